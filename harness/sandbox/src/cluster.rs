@@ -130,6 +130,8 @@ impl Cluster {
             // This program is a node as well; by this name it is found even after a rebuild has replaced its file.
             let mut command = Command::new("/proc/self/exe");
             command.arg("node").arg("--config").arg(configurations.join(format!("{node}.yaml")));
+            // The huge pages that the simulator gains from would double the memory of an idle node.
+            command.env("MIMALLOC_ALLOW_THP", "0");
             if let Some(bug) = &planted {
                 command.arg("--plant").arg(bug);
             }

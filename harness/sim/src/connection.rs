@@ -46,19 +46,17 @@ impl Party {
     }
 }
 
-/// What travels on a stream, in order.
+/// What travels on a stream, in order. Contents are boxed: every event has the size of the largest, and is moved several times.
 #[derive(Clone, Debug)]
 pub(super) enum Frame {
     Hello,
     /// Nothing; its sender wants to know whether the connection lives.
     Probe,
     /// With the number that stands for it in the run's hash.
-    Message(u64, PeerMessage),
+    Message(u64, Box<PeerMessage>),
     /// With the number of the client's call.
-    Request(u64, ClientRequest),
+    Request(u64, Box<ClientRequest>),
     /// With the number of the client's call.
-    ///
-    /// Boxed: a status report is far larger than all else, and every event would have its size.
     Response(u64, Box<ClientResponse>),
 }
 
@@ -72,7 +70,7 @@ pub(super) enum Packet {
     /// On a stream, with its bytes.
     Frame(Lane, Frame, u32),
     /// A message that may be lost, with the number that stands for it in the run's hash.
-    Datagram(u64, PeerMessage),
+    Datagram(u64, Box<PeerMessage>),
     /// "I live."
     Ping,
     /// "I know no such connection."

@@ -1,13 +1,22 @@
 //! Events by (time, sequence): of two at one time, the one that was planned first comes first.
 //!
+//! Most of what waits are timers far ahead, and most of what happens is near. So only near events are in a heap; the others lie unsorted
+//! in the slots of a timing wheel (Varghese and Lauck, 1987) until their slot is next.
+//!
 //! The heap holds places in a table, not the events, so that moving within it stays cheap; time, sequence and place are one number, so
 //! that comparing does, too.
+//!
+//! Invariant: the first event of the heap is the first of all.
 
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BinaryHeap, VecDeque};
 
 /// Bits of a place: more events than fit into memory wait at once.
 const PLACE_BITS: u32 = 28;
+/// A slot is 2^22 ns long, about 4 ms.
+const SLOT_BITS: u32 = 22;
+/// Most slots, about a minute. The few events beyond wait in the heap.
+const SLOTS_MAX: u64 = 1 << 14;
 
 /// What is to come.
 #[derive(Debug)]
@@ -16,13 +25,18 @@ pub(super) struct EventQueue<E> {
     heap: BinaryHeap<Reverse<u128>>,
     events: Vec<Option<E>>,
     free: Vec<u32>,
+    /// Events with their time and sequence, by slot.
+    wheel: VecDeque<Vec<(u64, u64, E)>>,
+    /// The number of its first slot.
+    first_slot: u64,
     planned: u64,
     now: u64,
 }
 
 impl<E> EventQueue<E> {
     pub(super) fn new() -> EventQueue<E> {
-        EventQueue { heap: BinaryHeap::new(), events: Vec::new(), free: Vec::new(), planned: 0, now: 0 }
+        let (heap, wheel) = (BinaryHeap::new(), VecDeque::new());
+        EventQueue { heap, events: Vec::new(), free: Vec::new(), wheel, first_slot: 0, planned: 0, now: 0 }
     }
 
     /// The time of the last event taken, or that was waited for.
@@ -32,20 +46,43 @@ impl<E> EventQueue<E> {
 
     /// Plans an event at `time`, or now if that is past.
     pub(super) fn push(&mut self, time: u64, event: E) {
-        let place = match self.free.pop() {
-            Some(place) => {
-                self.events[place as usize] = Some(event);
-                place
-            }
-            None => {
-                self.events.push(Some(event));
-                u32::try_from(self.events.len() - 1).expect("memory ends before four thousand million events wait")
-            }
-        };
-        assert!(place >> PLACE_BITS == 0 && self.planned >> (64 - PLACE_BITS) == 0, "more events than a run can have");
-        let order = self.planned << PLACE_BITS | u64::from(place);
-        self.heap.push(Reverse(u128::from(time.max(self.now)) << 64 | u128::from(order)));
+        let (time, sequence) = (time.max(self.now), self.planned);
         self.planned += 1;
+        if self.wheel.is_empty() {
+            self.first_slot = (self.now >> SLOT_BITS) + 1;
+        }
+        match (time >> SLOT_BITS).checked_sub(self.first_slot) {
+            Some(slot @ ..SLOTS_MAX) => {
+                if self.wheel.len() <= slot as usize {
+                    self.wheel.resize_with(slot as usize + 1, Vec::new);
+                }
+                self.wheel[slot as usize].push((time, sequence, event));
+                self.turn_wheel();
+            }
+            _ => self.push_to_heap(time, sequence, event),
+        }
+    }
+
+    fn push_to_heap(&mut self, time: u64, sequence: u64, event: E) {
+        let place = self.free.pop().unwrap_or_else(|| {
+            self.events.push(None);
+            u32::try_from(self.events.len() - 1).expect("memory ends before four thousand million events wait")
+        });
+        self.events[place as usize] = Some(event);
+        assert!(place >> PLACE_BITS == 0 && sequence >> (64 - PLACE_BITS) == 0, "more events than a run can have");
+        self.heap.push(Reverse(u128::from(time) << 64 | u128::from(sequence << PLACE_BITS | u64::from(place))));
+    }
+
+    /// Empties slots into the heap until its first event is before all that are left.
+    fn turn_wheel(&mut self) {
+        while self.next_time().is_none_or(|next| next >> SLOT_BITS >= self.first_slot)
+            && let Some(slot) = self.wheel.pop_front()
+        {
+            self.first_slot += 1;
+            for (time, sequence, event) in slot {
+                self.push_to_heap(time, sequence, event);
+            }
+        }
     }
 
     /// The time of the next event.
@@ -60,6 +97,7 @@ impl<E> EventQueue<E> {
         let place = (order & ((1 << PLACE_BITS) - 1)) as u32;
         assert!(time >= self.now, "time runs forward");
         self.now = time;
+        self.turn_wheel();
         self.free.push(place);
         let event = self.events[place as usize].take().expect("a place in the heap holds an event");
         Some((order >> PLACE_BITS, event))
@@ -97,6 +135,23 @@ pub fn turn_bare_queue(pending: usize, turns: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn near_far_and_very_far_events_come_as_from_a_sorted_set() {
+        use rand::Rng;
+        let mut noise = crate::noise::Noise::new(1, "test", &[]);
+        let (mut queue, mut sorted) = (EventQueue::new(), std::collections::BTreeSet::new());
+        for number in 0..50_000 {
+            if noise.next_u64() % 100 < 49 {
+                let time = queue.now() + (noise.next_u64() >> (25 + noise.next_u64() % 39));
+                queue.push(time, number);
+                sorted.insert((time, number));
+            } else {
+                assert_eq!(queue.pop().map(|(_, number)| (queue.now(), number)), sorted.pop_first());
+            }
+            assert_eq!(queue.next_time(), sorted.first().map(|(time, _)| *time));
+        }
+    }
 
     #[test]
     fn by_time_then_by_order_of_planning() {

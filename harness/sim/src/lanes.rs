@@ -5,7 +5,7 @@
 //! by the control lane, writes by the data lane, both straight to it.
 
 use hearsay_core::dissemination::{BroadcastKind, DisseminationConfig, MembershipKind};
-use hearsay_core::ring::Ring;
+use hearsay_core::ring::{Ring, Token, TokenSet};
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Key, Level, NodeId, Value};
 
 use super::run_hash::Watch;
@@ -72,9 +72,19 @@ impl Pair {
 
     /// So many keys of this prefix that both hold.
     pub fn keys(&self, prefix: &str, count: u32) -> Vec<Key> {
-        let keys = (0..).map(|number: u64| Key(format!("{prefix}{number:09}").into_bytes()));
-        let both = |key: &Key| self.ring.is_replica(FIRST, key) && self.ring.is_replica(self.away, key);
-        keys.filter(both).take(count as usize).collect()
+        // Among thousands of nodes millions are tried.
+        let ranges = |node| self.ring.owned_token_ranges(node).into_iter().collect::<TokenSet>();
+        let both = ranges(FIRST).intersection(&ranges(self.away));
+        let (mut key, mut keys) = (Key(format!("{prefix}000000000").into_bytes()), Vec::new());
+        while keys.len() < count as usize {
+            if both.contains(Token::of_key(&key)) {
+                keys.push(key.clone());
+            }
+            let last = key.0.iter().rposition(|digit| *digit != b'9').expect("a prefix");
+            key.0[last] += 1;
+            key.0[last + 1..].fill(b'0');
+        }
+        keys
     }
 }
 

@@ -36,14 +36,14 @@ pub(super) struct Outgoing {
     pub(super) lane: Lane,
     pub(super) number: u64,
     pub(super) bytes: u32,
-    pub(super) message: PeerMessage,
+    pub(super) message: Box<PeerMessage>,
 }
 
 /// What of an output waits for the disk.
 #[derive(Debug, Default)]
 pub(super) struct Effects {
     pub(super) send: Vec<Outgoing>,
-    pub(super) reply: Vec<(RequestId, ClientResponse, u32)>,
+    pub(super) reply: Vec<(RequestId, Box<ClientResponse>, u32)>,
 }
 
 /// What a node knows of its link to a peer.

@@ -101,10 +101,12 @@ impl RunHash {
     }
 
     fn flush(&mut self) {
-        self.hasher.update(&self.buffer);
-        self.buffer.clear();
+        // BLAKE3 hashes chunks side by side only from a boundary of its tree on.
+        let whole = self.buffer.len() / BUFFER_BYTES * BUFFER_BYTES;
+        self.hasher.update(&self.buffer[..whole]);
+        self.buffer.drain(..whole);
         if let Some(events) = &mut self.events {
-            events.moved_to(0);
+            events.moved_to(self.buffer.len());
         }
     }
 
@@ -196,8 +198,8 @@ impl RunHash {
 
     fn encode<T: Serialize>(&mut self, value: &T) -> u32 {
         let before = self.buffer.len();
-        let buffer = std::mem::take(&mut self.buffer);
-        self.buffer = postcard::to_extend(value, buffer).expect("messages of the core always serialize");
+        postcard::serialize_with_flavor(value, Append(&mut self.buffer))
+            .expect("messages of the core always serialize");
         // The frame's version byte and length come on top.
         u32::try_from(self.buffer.len() - before + 5).expect("frames stay below their limit")
     }
@@ -216,5 +218,29 @@ impl RunHash {
     fn bytes(&mut self, bytes: &[u8]) {
         self.tag(17, &[bytes.len() as u64]);
         self.buffer.extend_from_slice(bytes);
+    }
+}
+
+/// Lets postcard write behind what is there.
+struct Append<'a>(&'a mut Vec<u8>);
+
+impl postcard::ser_flavors::Flavor for Append<'_> {
+    type Output = ();
+
+    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        match bytes {
+            [byte] => self.0.push(*byte),
+            _ => self.0.extend_from_slice(bytes),
+        }
+        Ok(())
+    }
+
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.0.push(byte);
+        Ok(())
+    }
+
+    fn finalize(self) -> postcard::Result<()> {
+        Ok(())
     }
 }

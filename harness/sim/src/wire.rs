@@ -160,7 +160,7 @@ impl World {
     }
 
     /// Sends a message once, and forgets it. A closed side sends nothing.
-    pub(super) fn send_datagram(&mut self, id: ConnectionId, from: Side, message: (u64, PeerMessage), bytes: u32) {
+    pub(super) fn send_datagram(&mut self, id: ConnectionId, from: Side, message: (u64, Box<PeerMessage>), bytes: u32) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id).filter(|connection| connection.is_open(from)) else {
             return;
@@ -459,12 +459,12 @@ impl World {
             (Frame::Hello, ..) => self.offer_dialled(id),
             (Frame::Message(number, message), Party::Node(node), Party::Node(from)) => {
                 if up {
-                    self.input(node, hearsay_core::Input::Peer { from, message }, number);
+                    self.input(node, hearsay_core::Input::Peer { from, message: *message }, number);
                 } else if to == Side::Dialler && connection.early.len() < EARLY_MAX {
                     connection.early.push((lane, Frame::Message(number, message)));
                 }
             }
-            (Frame::Request(call, request), Party::Node(node), _) => self.take_request(id, node, call, request),
+            (Frame::Request(call, request), Party::Node(node), _) => self.take_request(id, node, call, *request),
             (Frame::Response(call, response), Party::Client(slot), _) => {
                 self.tell_client(super::world::ClientEvent::Response {
                     slot,

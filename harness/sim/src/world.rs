@@ -436,11 +436,11 @@ impl World {
                 self.messages += 1;
                 let number = self.messages;
                 let bytes = self.hash.send(to, lane, number, &message);
-                effects.send.push(Outgoing { to, lane, number, bytes, message });
+                effects.send.push(Outgoing { to, lane, number, bytes, message: Box::new(message) });
             }
             for (request_id, response) in reply {
                 let bytes = self.hash.reply(request_id.0, &response);
-                effects.reply.push((request_id, response, bytes));
+                effects.reply.push((request_id, Box::new(response), bytes));
             }
             let releases_early = self.releases_early() || planted!(self.planted, AcknowledgeBeforeDurable);
             let node = &mut self.nodes[place(id)];
@@ -476,14 +476,14 @@ impl World {
         }
         for (request_id, mut response, bytes) in effects.reply.drain(..) {
             if let Some(examined) = self.examined.get_mut(&(id, request_id)) {
-                *examined = Some(response);
+                *examined = Some(*response);
                 continue;
             }
             self.add_driver_counters(id, &mut response);
             let asked = self.nodes[place(id)].asking.remove(&request_id);
             let (connection, call) = asked.expect("the replica answers each request once");
             self.hash.trace(|trace| trace.leaves(now, MessageRef::Response(call)));
-            let frame = Frame::Response(call, Box::new(response));
+            let frame = Frame::Response(call, response);
             self.send_frame(connection, Side::Acceptor, hearsay_core::Lane::Data, frame, bytes);
         }
     }
@@ -543,7 +543,7 @@ impl World {
     pub(super) fn send_request(&mut self, connection: ConnectionId, call: u64, request: ClientRequest) {
         let (now, bytes) = (self.now(), self.hash.request(&request));
         self.hash.trace(|trace| trace.leaves(now, MessageRef::Request(call)));
-        let frame = Frame::Request(call, request);
+        let frame = Frame::Request(call, Box::new(request));
         self.send_frame(connection, Side::Dialler, hearsay_core::Lane::Data, frame, bytes);
     }
 }

@@ -1,7 +1,6 @@
 //! What a node sends to others, counted by what it is for: messages, and bytes as framed. Kept by the drivers, which know the length of
 //! a frame; both name and count alike.
 
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 
@@ -146,8 +145,8 @@ impl MessageKind {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SentTraffic {
     kinds: [(u64, u64); MessageKind::ALL.len()],
-    /// Bytes to each peer.
-    links: BTreeMap<NodeId, u64>,
+    /// The first peers, one more than are told, and the bytes to each.
+    links: [(Option<NodeId>, u64); SentTraffic::LINKS_TOLD_MAX + 1],
 }
 
 impl SentTraffic {
@@ -157,7 +156,9 @@ impl SentTraffic {
     /// As [`SentTraffic::note`], of a message to `peer`.
     pub fn note_to(&mut self, peer: NodeId, kind: MessageKind, bytes: u64) {
         self.note(kind, bytes);
-        *self.links.entry(peer).or_default() += bytes;
+        if let Some(link) = self.links.iter_mut().find(|(to, _)| to.is_none_or(|to| to == peer)) {
+            *link = (Some(peer), link.1 + bytes);
+        }
     }
 
     /// Notes a message and the bytes of its frame, length and version included.
@@ -174,8 +175,8 @@ impl SentTraffic {
             let name = kind.name();
             [(format!("sent_{name}_messages"), messages), (format!("sent_{name}_bytes"), bytes)]
         });
-        let links = self.links.iter().filter(|_| self.links.len() <= SentTraffic::LINKS_TOLD_MAX);
-        kinds.chain(links.map(|(peer, bytes)| (format!("link_bytes_to_{peer}"), *bytes)))
+        let links = self.links.iter().filter(|_| self.links[SentTraffic::LINKS_TOLD_MAX].0.is_none());
+        kinds.chain(links.filter_map(|(peer, bytes)| Some((format!("link_bytes_to_{}", (*peer)?), *bytes))))
     }
 }
 

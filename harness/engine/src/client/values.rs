@@ -20,7 +20,8 @@ pub fn encode_value_of(number: u64, bytes: usize) -> Value {
     let mut text = number.to_string().into_bytes();
     if text.len() < bytes {
         text.push(SEPARATOR);
-        text = text.iter().copied().cycle().take(bytes).collect();
+        text = text.repeat(bytes.div_ceil(text.len()));
+        text.truncate(bytes);
     }
     Value(text)
 }

@@ -45,7 +45,7 @@ fn quiet() -> World {
 
 fn heartbeat(world: &mut World, number: u64) {
     let (connection, side) = link(world, 1, 2).expect("n1 has a link to n2");
-    world.send_datagram(connection, side, (number, PeerMessage::Heartbeat), 30);
+    world.send_datagram(connection, side, (number, PeerMessage::Heartbeat.into()), 30);
 }
 
 fn heard(world: &World) -> u64 {

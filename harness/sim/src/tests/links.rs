@@ -16,7 +16,7 @@ use crate::world::{ClientEvent, ConnectionEvent, Event};
 pub(super) fn send(world: &mut World, lane: Lane, numbers: impl IntoIterator<Item = u64>, bytes: u32) {
     let (connection, side) = link(world, 1, 2).expect("n1 has a link to n2");
     for number in numbers {
-        world.send_frame(connection, side, lane, Frame::Message(number, PeerMessage::Heartbeat), bytes);
+        world.send_frame(connection, side, lane, Frame::Message(number, PeerMessage::Heartbeat.into()), bytes);
     }
 }
 
@@ -242,7 +242,10 @@ fn what_is_said_to_all_at_once_waits_until_each_has_been_dialled() {
     let before = dropped(&world);
     for other in (2..=40).map(n) {
         let message = PeerMessage::Heartbeat;
-        world.send_message(n(1), Outgoing { to: other, lane: Lane::Control, number: 0, bytes: 30, message });
+        world.send_message(
+            n(1),
+            Outgoing { to: other, lane: Lane::Control, number: 0, bytes: 30, message: message.into() },
+        );
     }
     let dialling = |state: &&LinkState| matches!(state, LinkState::Dialling { .. });
     let states = || world.nodes[place(n(1))].peers.values().map(|peer| &peer.state);
