@@ -207,7 +207,7 @@ impl Replica {
             self.membership.forgotten.extend(forgotten);
         }
         self.lose_too_early();
-        self.move_causal_store();
+        self.move_causal_store(&former);
         let held = self.topology.held();
         let neighbours = held.neighbours(identity);
         let present: BTreeSet<NodeId> = self.topology.present().filter(|node| *node != identity).collect();

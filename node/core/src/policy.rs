@@ -73,10 +73,6 @@ pub(crate) trait Policy: Joinable + From<Self::Record> {
     fn into_update(self) -> Self::Update;
     /// Joins an update into the store of this node, which holds the key; false: it can't be one.
     fn apply(node: &mut Replica, key: Key, update: Self::Update) -> bool;
-    /// The same of what was kept for this node while it was out of reach.
-    fn apply_kept(node: &mut Replica, key: Key, update: Self::Update) -> bool {
-        Self::apply(node, key, update)
-    }
     /// What a coordinator keeps of an update for a replica that missed it. `None`: nothing (a planted bug).
     fn hint(update: &Self::Update, planted: Planted) -> Option<Content>;
     /// What was kept for an owner, as it is handed over.

@@ -88,7 +88,7 @@ impl Replica {
             if !self.is_out_of_place(&key, is_owned) {
                 // Repairs of scans count like acknowledged writes. There are none where pages don't tell all.
                 is_safe &= !P::PAGES_TELL_ALL || self.acknowledges(&key);
-                if P::apply_kept(self, key, update) {
+                if P::apply(self, key, update) {
                     continue;
                 }
                 self.counters.note_invalid();

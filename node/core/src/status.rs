@@ -62,6 +62,7 @@ impl Replica {
                 counters.insert("causal_dots_logged".into(), siblings.store.log().len() as u64);
                 counters.insert("causal_bare_containers".into(), siblings.store.bare_len() as u64);
                 counters.insert("causal_clock_words".into(), siblings.store.clock().words() as u64);
+                counters.extend(siblings.store.keepers().iter().map(|member| (format!("causal_awaits_{member}"), 1)));
                 let table = siblings.store.table();
                 (table.len(), table.state_digest(), table.merkle_roots())
             }
@@ -71,6 +72,7 @@ impl Replica {
             let named = |(name, count)| (format!("dissemination_{name}"), count);
             counters.extend(layer.counters().by_name().into_iter().map(named));
             counters.insert("dissemination_neighbours".into(), layer.peers().len() as u64);
+            counters.insert("dissemination_passive".into(), layer.passive_view().len() as u64);
             counters.insert("dissemination_entries".into(), layer.state_size() as u64);
             counters.insert("dissemination_flaws".into(), u64::from(layer.flaw().is_some()));
         }

@@ -13,7 +13,7 @@
 //! until it is settled:      containers of other tokens are neither stripped nor filled: their vectors are whole
 //!                           what others claim to have made is not claimed, single dots still enter the clock
 //!                           it makes no dots for other tokens: it may have made some before it lost them, and not know them
-//! settled:                  every member has handed over what it kept for this node from before, and then everything was
+//! settled:                  every member has handed over what it kept of this node's keys from before, and then everything was
 //!                           compared, in this view, with everybody who holds any of its ranges in it:
 //!                           the clock speaks for all that is held, and grows by claims again
 //! ```
@@ -26,23 +26,24 @@
 //! nobody carries out what was sent in another view. So every older dot may be claimed, whoever made it. A dot of this view was made by
 //! a holder that stays one as long as the view, so what holds without changes holds for it.
 //!
-//! Hints, what fallback replicas took, and what proxy actors wrote are values that no holder may have. So whoever keeps such a thing when the members
-//! change keeps it for *everybody* who holds its key from then on (a write that its coordinator can't store any more is kept the same way),
-//! and a node is not settled before every member has said, in its view, that nothing older is left for it. What still comes until
-//! then may be deleted at those that were compared before: the comparisons begin again. A member that is away is waited for, until it is
-//! removed; meanwhile others make the dots of ranges that were gained.
+//! Hints, what fallback replicas took, and what proxy actors wrote are values that no holder may have. So whoever keeps such a thing when the
+//! members change keeps it for *somebody* who holds its key from then on (a write that its coordinator can't store any more is kept the same
+//! way). Every member says, in this view, when nothing older is left of the node's keys. Only comparisons after the last such word count:
+//! they bring what was handed to other holders, and tell whether what came late was deleted. A member that is away is waited for, until
+//! it is removed; meanwhile others make the dots of ranges that were gained. Who has heard them all asks no more after a restart.
 //!
 //! Who holds none of this node's ranges makes no dot for them in this view. Once settled, whatever a vector or a neighbour's clock names
 //! of such an actor is claimed. So what is left of nodes that are out for good is stripped, and their deletes take no room, as everybody's.
 //! And who slept while it lost a range and got it back brings back no value that was deleted meanwhile: others have its dot in their
-//! clocks, also those that came later.
+//! clocks. Where all of those were exchanged, it drops the range as it would have awake, and gains it anew.
 //!
 //! Invariants: all of a move is in one write batch, that of the new members: a crash finds both or neither. What the clock speaks for
 //! and the comparisons of this view are on the disk.
 //!
 //! Left out:
-//! - A sleeper as above is not told from who held its range all the time. If everybody who held it meanwhile was exchanged, and none of
-//!   those who came was ever settled, deletes of that time are forgotten.
+//! - While a member is waited for, deletes keep their containers; the status names it (`causal_awaits_n3`). It may keep the only copy of
+//!   an acknowledged write, which a clock that had gone on without it would take for deleted.
+//! - What a member keeps while it is away and *all* holders of the key are exchanged may have been deleted at the former ones.
 //! - Once the ring has changed anybody may have made dots of a key, so vectors are filled with every actor of the clock, not with the
 //!   key's replicas alone: some bytes more for each node.
 //! - A move deletes what is no longer held at once, not in steps.
@@ -83,7 +84,10 @@ pub(super) struct Changed {
 
 impl CausalStore {
     /// The same store, opened in a ring that has changed since the configuration was written.
-    pub fn in_changed_ring(mut self, members: Members, spoken_for: Option<TokenSet>) -> CausalStore {
+    pub fn in_changed_ring(mut self, mut members: Members, spoken_for: Option<TokenSet>) -> CausalStore {
+        if self.compared.contains_key(&self.actor) {
+            members.keepers.clear();
+        }
         let neighbours = self.ring.neighbours(self.actor.node).into_iter().collect();
         self.changed = Some(Changed { members, neighbours, spoken_for, settled: false });
         self.changed_mut().settled = self.has_compared_all();
@@ -152,18 +156,23 @@ impl CausalStore {
         self.changed.iter().flat_map(|changed| changed.members.keepers.iter().copied()).collect()
     }
 
-    /// A member keeps nothing for this node from before this view.
+    /// A member keeps nothing of this node's keys from before this view. With the last one's word the comparisons begin again.
     pub fn on_nothing_kept(&mut self, keeper: NodeId, durable: &mut WriteBatch) {
-        if let Some(changed) = &mut self.changed {
-            changed.members.keepers.remove(&keeper);
-            self.check_settled(durable);
+        let Some(Changed { members: Members { keepers, .. }, .. }) = &mut self.changed else { return };
+        if keepers.remove(&keeper) && keepers.is_empty() {
+            if !planted!(self.planted, KeptNewsNotCompared) {
+                self.forget_comparisons(durable);
+            }
+            // Noted among the comparisons, since it holds as long as they do.
+            self.note_compared(self.actor, 0, durable);
         }
     }
 
     /// Something that was kept for this node was news. Whether comparisons count for nothing any more: whoever was compared before may know
     /// that it is deleted.
+    #[deprecated(note = "`on_nothing_kept` begins the comparisons again")]
     pub fn on_kept_news(&mut self, durable: &mut WriteBatch) -> bool {
-        let waits = !self.keepers().is_empty() && !planted!(self.planted, KeptNewsNotCompared);
+        let waits = !self.keepers().is_empty();
         if waits {
             self.forget_comparisons(durable);
         }

@@ -8,6 +8,7 @@
 //! | `c` actor | the clock's entry of this actor, postcard; the log's dots of it belong to it as well |
 //! | `l` actor, counter (8 bytes big endian) | the key that the dot belongs to |
 //! | `x` actor | mark of that neighbour's log when everything was last compared with it, 8 bytes big endian |
+//! | `x` own actor | 0: every member has handed over what it kept from before this view |
 //! | `d` key | format byte 2, the stripped container, postcard |
 //!
 //! An actor is its node (2 bytes) and its life (8 bytes), big endian.
@@ -43,7 +44,7 @@ pub struct CausalContent {
     pub clock: NodeClock,
     /// The dot log.
     pub log: BTreeMap<Dot, Key>,
-    /// CoverageCounts of neighbours' logs.
+    /// Marks of neighbours' logs.
     pub compared: BTreeMap<ActorId, u64>,
     /// The containers.
     pub containers: Vec<(Key, Container)>,

@@ -51,7 +51,7 @@ impl Replica {
         };
         let queues = &mut self.handoff.queues;
         let (own, moved) = queues.bequeath(self.identity, heirs, &mut self.output.durable);
-        queues.begin_view();
+        queues.begin_view(topology.held());
         self.counters.hints_rerouted += moved;
         for (key, content) in own {
             match content {

@@ -28,7 +28,8 @@
 //! Source: *Database Internals*, chapter 12, "Hinted handoff" and "Sloppy quorums"; the window and the time to live are
 //! Cassandra's, the fallbacks Dynamo's and Riak's.
 //!
-//! When the ring changes, what is kept for nodes that are no owners of its key any more goes on to those that are. A node that
+//! When the ring changes, what is kept for nodes that are no owners of its key any more goes on to those that are, where their
+//! queues have room. Only a last copy is moved into a full queue, so the node keeps no more for it than before. A node that
 //! leaves stays until it keeps nothing any more, for its writes for others would end with its process; what it keeps for a node that is out
 //! of reach goes on to members that stay (`transfer`).
 //!

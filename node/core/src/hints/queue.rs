@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 
 use super::content::{Content, Parcel};
 use crate::counters::Counters;
+use crate::ring::Ring;
 use crate::{Key, NodeId, Planted, Version, WallTime, WriteBatch, planted, store_codec};
 
 /// Bytes that a record takes besides its key and value.
@@ -67,6 +68,17 @@ struct Queue {
     since: Option<WallTime>,
     /// What was kept before the ring last changed.
     former: BTreeSet<Key>,
+    /// Who holds any of those keys.
+    former_holders: BTreeSet<NodeId>,
+}
+
+/// A record on its way to other queues.
+struct Bequest {
+    key: Key,
+    held: Held,
+    heirs: Vec<NodeId>,
+    /// This node has it nowhere else.
+    is_last: bool,
 }
 
 /// What is kept for the other nodes.
@@ -111,66 +123,80 @@ impl HintQueues {
         heirs: impl Fn(NodeId, &Key) -> Vec<NodeId>,
         durable: &mut WriteBatch,
     ) -> (Vec<(Key, Content)>, u64) {
-        let (mut own, mut moved, mut count) = (Vec::new(), Vec::new(), 0);
-        let mut removed = Vec::new();
-        for (owner, queue) in &self.queues {
-            for (key, held) in &queue.held {
-                let heirs = heirs(*owner, key);
-                count += u64::from(heirs != [*owner]);
-                if !heirs.contains(owner) {
-                    removed.push((*owner, key.clone()));
+        let (mut own, mut moved) = (Vec::new(), Vec::new());
+        for (owner, queue) in &mut self.queues {
+            queue.held.retain(|key, held| {
+                let mut heirs = heirs(*owner, key);
+                let stays = heirs.contains(owner);
+                if !stays {
+                    queue.bytes -= held.bytes(key);
+                    durable.deletes.push(store_codec::hint_key(*owner, key));
                 }
-                moved.extend(
-                    heirs.into_iter().filter(|heir| heir != owner).map(|heir| (heir, key.clone(), held.clone())),
-                );
-            }
+                if heirs != [*owner] {
+                    let is_own = heirs.contains(&identity);
+                    own.extend(is_own.then(|| (key.clone(), held.content.clone())));
+                    heirs.retain(|heir| ![identity, *owner].contains(heir));
+                    moved.push(Bequest { key: key.clone(), held: held.clone(), heirs, is_last: !stays && !is_own });
+                }
+                stays
+            });
         }
-        for (owner, key) in removed {
-            let queue = self.queues.get_mut(&owner).expect("seen just now");
-            let held = queue.held.remove(&key).expect("seen just now");
-            queue.bytes -= held.bytes(&key);
-            durable.deletes.push(store_codec::hint_key(owner, &key));
-        }
-        moved.retain(|(heir, key, held)| {
-            let is_own = *heir == identity;
-            own.extend(is_own.then(|| (key.clone(), held.content.clone())));
-            !is_own
-        });
+        let count = moved.len() as u64;
         self.adopt(moved, durable);
         self.queues.retain(|_, queue| !queue.held.is_empty());
         (own, count)
     }
 
-    /// Keeps records that can't be refused, durably with the output being made.
-    fn adopt(&mut self, records: Vec<(NodeId, Key, Held)>, durable: &mut WriteBatch) {
+    /// Keeps records for those of their heirs that have room, durably with the output being made. Last copies go first, each to the
+    /// shortest queue, and are never refused: a write may have been acknowledged for them.
+    fn adopt(&mut self, bequests: Vec<Bequest>, durable: &mut WriteBatch) {
         let mut puts = BTreeMap::new();
-        for (owner, key, held) in records {
-            self.recover(owner, key.clone(), held);
-            let held = &self.queues[&owner].held[&key];
-            puts.insert(store_codec::hint_key(owner, &key), store_codec::hint_value(held));
+        let mut keep = |queues: &mut HintQueues, heir: NodeId, Bequest { key, held, .. }: &Bequest| {
+            queues.recover(heir, key.clone(), held.clone());
+            puts.insert(store_codec::hint_key(heir, key), store_codec::hint_value(&queues.queues[&heir].held[key]));
+        };
+        let bytes = |queues: &HintQueues, heir: &NodeId| queues.queues.get(heir).map_or(0, |queue| queue.bytes);
+        for bequest in bequests.iter().filter(|bequest| bequest.is_last) {
+            if let Some(heir) = bequest.heirs.iter().min_by_key(|heir| bytes(self, heir)) {
+                keep(self, *heir, bequest);
+            }
+        }
+        for bequest in &bequests {
+            for heir in &bequest.heirs {
+                if bytes(self, heir) + bequest.held.bytes(&bequest.key) <= self.bytes_max {
+                    keep(self, *heir, bequest);
+                }
+            }
         }
         // Deletes are carried out after the puts.
         durable.deletes.retain(|deleted| !puts.contains_key(deleted));
         durable.puts.extend(puts);
     }
 
-    /// Keeps updates without asking for room or a window.
-    pub(crate) fn insist(&mut self, updates: Vec<(NodeId, Key, Content)>, wall: WallTime, durable: &mut WriteBatch) {
+    /// Keeps each update for one of its owners at least, without asking for a window.
+    pub(crate) fn insist(
+        &mut self,
+        updates: Vec<(Vec<NodeId>, Key, Content)>,
+        wall: WallTime,
+        durable: &mut WriteBatch,
+    ) {
         let ttl_ms = self.grace_ms;
         let held = |content: Content| Held { born: content.born(wall), content, ttl_ms, kind: Kind::Hint };
-        self.adopt(updates.into_iter().map(|(owner, key, content)| (owner, key, held(content))).collect(), durable);
+        let bequest = |(heirs, key, content)| Bequest { key, held: held(content), heirs, is_last: true };
+        self.adopt(updates.into_iter().map(bequest).collect(), durable);
     }
 
-    /// The ring is another: whatever is kept now was kept before.
-    pub(crate) fn begin_view(&mut self) {
+    /// The ring is another, in which `ring` says who holds what: whatever is kept now was kept before.
+    pub(crate) fn begin_view(&mut self, ring: &Ring) {
         for queue in self.queues.values_mut() {
             queue.former = queue.held.keys().cloned().collect();
+            queue.former_holders = queue.former.iter().flat_map(|key| ring.replicas(key)).copied().collect();
         }
     }
 
-    /// Whether something is kept for an owner from before the ring last changed.
-    pub(crate) fn has_former(&self, owner: NodeId) -> bool {
-        self.queues.get(&owner).is_some_and(|queue| !queue.former.is_empty())
+    /// Whether something may be kept, for whomever, of a key that `holder` holds and from before the ring last changed.
+    pub(crate) fn has_former(&self, holder: NodeId) -> bool {
+        self.queues.values().any(|queue| !queue.former.is_empty() && queue.former_holders.contains(&holder))
     }
 
     /// Keeps something for its owner, durably with the output being made. Fallbacks' copies know no window: they were

@@ -106,15 +106,6 @@ impl Policy for Siblings {
         node.apply_causal(update.into_update(key)).is_some()
     }
 
-    fn apply_kept(node: &mut Replica, key: Key, update: Parcel) -> bool {
-        let news = node.apply_causal(update.into_update(key));
-        let siblings = node.siblings.as_mut().expect("only called under the policy dcc");
-        if news == Some(true) && siblings.store.on_kept_news(&mut node.output.durable) {
-            siblings.exchanges.on_ring();
-        }
-        news.is_some()
-    }
-
     fn hint(update: &Parcel, planted: Planted) -> Option<Content> {
         let hint = if planted!(planted, HintWithoutContext) { without_context(update) } else { update.clone() };
         Some(Content::Parcel(hint))

@@ -202,6 +202,8 @@ impl View {
 #[derive(Clone, Debug)]
 pub struct Topology {
     members: Arc<MemberMap>,
+    /// Their phases by id: each message asks for one.
+    phases: Arc<[Option<Phase>]>,
     view: View,
     natural: Arc<Ring>,
     /// While a change is under way.
@@ -223,6 +225,7 @@ impl Topology {
     pub fn of_founders(founders: &[NodeId], ring: Arc<Ring>) -> Topology {
         let members: MemberMap = founders.iter().map(|node| (*node, RingMember::founder())).collect();
         Topology {
+            phases: phases_of(&members),
             members: Arc::new(members),
             view: View::INITIAL,
             natural: ring,
@@ -278,7 +281,14 @@ impl Topology {
             Arc::new(Change { target, former, held: Arc::new(held) })
         });
         let view = View::of(&members, founders);
-        Topology { members: Arc::new(members), view, natural, change, replaced: Arc::new(replaced) }
+        Topology {
+            phases: phases_of(&members),
+            members: Arc::new(members),
+            view,
+            natural,
+            change,
+            replaced: Arc::new(replaced),
+        }
     }
 
     /// The same view, where addresses are known better.
@@ -302,7 +312,7 @@ impl Topology {
 
     /// Where a member is in its life; `None`: nobody ever heard of it.
     pub fn phase(&self, node: NodeId) -> Option<Phase> {
-        self.members.get(&node).map(|member| member.phase)
+        *self.phases.get(usize::from(node.0))?
     }
 
     /// Whether messages of this node are listened to.
@@ -419,10 +429,40 @@ impl Topology {
         }
     }
 
+    /// [`Topology::held`] without `node` in the ranges that it lost and got back unawares since `former`, while all their other holders
+    /// were exchanged; `None`: there is no such range.
+    ///
+    /// That it lost one shows in a member before it in the preference list that has become normal, and that it never saw enter: who enters
+    /// compares itself with every holder.
+    pub(crate) fn missed_since(&self, former: &Topology, node: NodeId) -> Option<Ring> {
+        let is_new =
+            |other: &NodeId| former.phase(*other) < Some(Phase::Entering) && self.phase(*other) >= Some(Phase::Normal);
+        if !self.present().any(|member| is_new(&member)) {
+            return None;
+        }
+        let ends: BTreeSet<u64> = self.held().ends.iter().chain(&former.held().ends).copied().collect();
+        let mut has_missed = false;
+        let list = |end: u64| {
+            let (then, now) = (former.held().replicas_at(Token(end)), self.held().replicas_at(Token(end)));
+            let was_lost = then.iter().filter(|holder| now.contains(holder)).eq([&node])
+                && !former.natural.replicas_at(Token(end)).contains(&node)
+                && now.iter().take_while(|holder| **holder != node).any(is_new);
+            has_missed |= was_lost;
+            (end, now.iter().copied().filter(|holder| !was_lost || *holder != node).collect())
+        };
+        let lists = ends.into_iter().map(list).collect();
+        has_missed.then(|| Ring::from_lists(lists, self.natural.copies()))
+    }
+
     /// The names of the ranges of [`Topology::held`] that a node holds.
     pub fn held_ranges(&self, node: NodeId) -> &[RangeId] {
         self.held().owned_ranges(node)
     }
+}
+
+fn phases_of(members: &MemberMap) -> Arc<[Option<Phase>]> {
+    let last = members.keys().next_back().map_or(0, |node| node.0);
+    (0..=last).map(|id| members.get(&NodeId(id)).map(|member| member.phase)).collect()
 }
 
 /// Whose tokens a member sits on: its own, or those of whom it replaces, whose tokens may be another's again.

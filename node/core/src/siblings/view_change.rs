@@ -8,7 +8,6 @@
 //!
 //! Left out: a write that was forwarded when the members changed is not forwarded again: whoever has it may carry it out.
 
-use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::vec::Vec;
 
@@ -55,10 +54,13 @@ impl Replica {
     }
 
     /// The members are others: so is what the store holds, and what its clock speaks for.
-    pub(crate) fn move_causal_store(&mut self) {
+    pub(crate) fn move_causal_store(&mut self, former: &Topology) {
         let Some(siblings) = &mut self.siblings else { return };
         let members = SiblingState::members(&self.topology, self.identity);
         let is_out = self.topology.phase(self.identity) == Some(Phase::Left);
+        if let Some(missed) = self.topology.missed_since(former, self.identity) {
+            siblings.store.move_to(missed.into(), members.clone(), is_out, &mut self.output.durable);
+        }
         siblings.store.move_to(self.topology.held().clone(), members, is_out, &mut self.output.durable);
         siblings.exchanges.on_ring();
         siblings.proxy_actors.end_all();
@@ -73,14 +75,14 @@ impl Replica {
             Work::Write(write) if !is_held(&operation.key) => Some((&operation.key, &write.update)),
             _ => None,
         });
-        let mut updates: Vec<(NodeId, Key, Content)> = Vec::new();
+        let mut updates: Vec<(Vec<NodeId>, Key, Content)> = Vec::new();
         for (key, update) in written {
             let holders = self.topology.held().replicas(key);
-            updates.extend(holders.iter().map(|holder| (*holder, key.clone(), Content::Parcel(update.clone()))));
+            updates.push((holders.to_vec(), key.clone(), Content::Parcel(update.clone())));
         }
         for Unacknowledged { key, update, waiting, .. } in missed {
-            let owners: BTreeSet<NodeId> = waiting.into_values().filter(|owner| *owner != self.identity).collect();
-            updates.extend(owners.into_iter().map(|owner| (owner, key.clone(), Content::Parcel(update.clone()))));
+            let owners = waiting.into_values().filter(|owner| *owner != self.identity).collect();
+            updates.push((owners, key, Content::Parcel(update)));
         }
         self.handoff.queues.insist(updates, self.now.wall, &mut self.output.durable);
     }
@@ -106,9 +108,12 @@ impl Replica {
 
     /// A member keeps nothing for this node from before this view.
     pub(crate) fn on_nothing_kept(&mut self, from: NodeId) {
-        if let Some(siblings) = &mut self.siblings {
-            siblings.store.on_nothing_kept(from, &mut self.output.durable);
+        let Some(siblings) = &mut self.siblings else { return };
+        if siblings.store.keepers() == [from] {
+            // What is being compared may have begun before all was handed over.
+            siblings.exchanges.on_ring();
         }
+        siblings.store.on_nothing_kept(from, &mut self.output.durable);
     }
 
     /// A peer is in this view now: it is compared with.

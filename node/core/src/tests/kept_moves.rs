@@ -224,3 +224,92 @@ fn who_has_left_acknowledges_nothing_for_a_hint() {
         "{answer:?}"
     );
 }
+
+#[test]
+fn a_change_of_the_ring_fills_no_queue_beyond_its_bound_and_loses_nothing() {
+    const BYTES_MAX: u64 = 20 * VALUE_BYTES as u64;
+    let keeper = NodeId(1);
+    let config = ClusterConfig { replication: 1, hints_bytes_max: BYTES_MAX, ..settings(8, Conflict::Dcc) };
+    let [now, then] = [8, 9].map(|count| Ring::new(&members(count), config.vnodes, 1));
+    // Nearly a full queue for each of several owners, all of keys that the newcomer gains.
+    let gained = (0..3_000).map(|number| key(&format!("k{number}"))).filter(|key| then.is_replica(NodeId(9), key));
+    let now = &now;
+    let of = |owner| gained.clone().filter(move |key| now.is_replica(NodeId(owner), key)).take(18);
+    let keys: Vec<Key> = (2..=8).flat_map(of).collect();
+    assert!(keys.len() > 40, "they would fit into one queue");
+    let mut cluster = TestCluster::ready(config, 1);
+    (2..=8).for_each(|owner| cluster.cut_both(keeper, NodeId(owner)));
+    for key in &keys {
+        // Who shares no range is held for dead only after a try.
+        cluster.get(keeper, key, Level::One);
+        write(&mut cluster, keeper, key, Level::Any);
+    }
+    cluster.add(NodeId(9), None);
+    cluster.start(NodeId(9));
+    cluster.run_until("the keeper has heard of it", 10_000, |cluster| cluster.topology(keeper).is_member(NodeId(9)));
+    assert_eq!(cluster.counter(keeper, "hints_pending_n9"), 19, "as many as fit");
+    cluster.heal();
+    cluster.run_until("all is handed over", 200_000, |cluster| cluster.pending() == 0);
+    cluster.run_ms(20_000);
+    assert!(keys.iter().all(|key| is_there(&cluster, NodeId(9), key)));
+}
+
+#[test]
+fn a_member_that_has_handed_over_all_is_not_waited_for_after_a_restart() {
+    let (node, away) = (NodeId(1), NodeId(2));
+    let mut cluster = TestCluster::ready(settings(5, Conflict::Dcc), 1);
+    let is_settled = |cluster: &TestCluster| cluster.causal_store(node).is_some_and(|store| store.is_settled());
+    join(&mut cluster, NodeId(6));
+    cluster.run_until("it is settled", 60_000, is_settled);
+    cluster.run_ms(100);
+    cluster.crash(away);
+    cluster.crash(node);
+    cluster.start(node);
+    assert!(is_settled(&cluster));
+
+    cluster.add(NodeId(7), None);
+    cluster.start(NodeId(7));
+    cluster.run_ms(10_000);
+    assert!(!is_settled(&cluster), "of the next change the absent one has said nothing");
+    assert_eq!(cluster.counter(node, "causal_awaits_n2"), 1);
+}
+
+#[test]
+fn who_slept_while_it_lost_and_regained_a_range_brings_back_nothing_deleted() {
+    let config = ClusterConfig { vnodes: 1, replication: 2, hints: Hints::None, ..settings(6, Conflict::Dcc) };
+    let list = |more: &[NodeId], key: &Key| Ring::new(&[&members(6), more].concat(), 1, 2).replicas(key).to_vec();
+    // Two keys of one range, and two newcomers whose tokens lie between them and their owners.
+    let deleted = key("k");
+    let newcomers: Vec<NodeId> =
+        (7..).map(NodeId).filter(|node| list(&[*node], &deleted)[0] == *node).take(2).collect();
+    let mut others = (0..).map(|number| key(&format!("k{number}")));
+    let kept = others.find(|key| list(&newcomers, key) == list(&newcomers, &deleted)).expect("some key");
+    let ([owner, sleeper], [first, second]) = ([0, 1].map(|at| list(&[], &deleted)[at]), [newcomers[0], newcomers[1]]);
+
+    let mut cluster = TestCluster::ready(config, 1);
+    write(&mut cluster, owner, &deleted, Level::All);
+    write(&mut cluster, owner, &kept, Level::All);
+    let enter = |cluster: &mut TestCluster, node| {
+        cluster.add(node, None);
+        cluster.start(node);
+        cluster.run_until("it is normal", 60_000, |cluster| cluster.topology(node).phase(node) == Some(Phase::Normal));
+    };
+    enter(&mut cluster, first);
+    assert!(is_there(&cluster, sleeper, &deleted), "it has not heard that the range is lost");
+    cluster.crash(sleeper);
+    cluster.run_ms(8_000);
+    let Some(ClientResponse::Siblings { context, .. }) = cluster.get(owner, &deleted, Level::All) else { panic!() };
+    cluster.call(owner, ClientRequest::Write { key: deleted.clone(), value: None, level: Level::All, context });
+    cluster.run_ms(8_000);
+    enter(&mut cluster, second);
+    for node in [owner, first] {
+        cluster.crash(node);
+        cluster.run_ms(8_000);
+        assert!(matches!(cluster.call(second, ClientRequest::Remove { node }), Some(ClientResponse::Ring(_))));
+    }
+    cluster.start(sleeper);
+    cluster.run_ms(30_000);
+    for node in [second, sleeper] {
+        assert_eq!([&kept, &deleted].map(|key| is_there(&cluster, node, key)), [true, false], "{node}");
+    }
+}
