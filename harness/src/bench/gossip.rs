@@ -179,7 +179,7 @@ impl Gossiped {
                 format!("{nodes} real nodes: overlay formed"),
                 format!("{:.1} s, {cpu:.1} s of processor time", self.formed_s),
                 "none: processes started together, two cores or more".to_owned(),
-                hundred.then_some(("within 10 s", self.formed_s <= 10.0)),
+                Some(("within 10 s", self.formed_s <= 10.0)),
             ),
             line(
                 format!("{nodes} real nodes: broadcast to all right after forming, 99 %"),

@@ -77,7 +77,7 @@ pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
         let duration = options.duration;
         // Beside the runtime: a connection that is not served for so long is given up.
         let syncs = tokio::task::spawn_blocking(move || syncs_per_s(duration)).await??;
-        for (which, name, goal) in [(1, "reads at ONE", 0.5), (2, "durable writes at ONE", 0.35)] {
+        for (which, name, goal) in [(1, "reads at ONE", 0.5), (2, "durable writes at ONE", 0.5)] {
             let ratio = median(rounds.iter().map(|round| round[which].rate() / round[0].rate()).collect());
             let rate = median(rounds.iter().map(|round| round[which].rate()).collect());
             let reference = median(rounds.iter().map(|round| round[0].rate()).collect());
@@ -95,7 +95,7 @@ pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
                     _ => format!("bare quinn echo {reference:.0}/s; append + fdatasync {syncs:.0}/s"),
                 },
                 ratio: Some(ratio),
-                met: goal.as_ref().map(|_| ratio >= if which == 1 { 0.5 } else { 0.35 }),
+                met: goal.as_ref().map(|_| ratio >= 0.5),
                 goal,
             });
         }

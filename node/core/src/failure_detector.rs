@@ -163,6 +163,13 @@ impl FailureDetector {
         FailureDetector { peers, forgets, interval_ms, timeout_ms, phi_threshold, last_tick, planted }
     }
 
+    /// Leaves the first dial to the neighbours above `identity` for a time-out, unless they are needed before. Where hundreds of nodes
+    /// start at once, two of five handshakes would be of pairs that dial each other.
+    pub(crate) fn await_those_above(&mut self, identity: NodeId) {
+        let until = self.last_tick.plus_ms(self.timeout_ms);
+        self.peers.range_mut(identity..).for_each(|(_, peer)| peer.probed = Some(until));
+    }
+
     /// The same, judging by suspicion.
     pub(crate) fn with_phi(self, threshold: u8) -> FailureDetector {
         FailureDetector { phi_threshold: Some(threshold), ..self }
@@ -450,11 +457,20 @@ mod tests {
             (1_000, Tick, NEIGHBOUR, Alive),
             (1_100, Heard(NEIGHBOUR), NEIGHBOUR, Alive),
             (2_000, Tick, NEIGHBOUR, Alive),
+            (2_600, Tick, NEIGHBOUR, Alive),
             (2_601, Tick, NEIGHBOUR, Dead),
             (3_000, Tick, NEIGHBOUR, Dead),
             (3_001, Heard(NEIGHBOUR), NEIGHBOUR, Alive),
         ]);
         assert_eq!(events, vec![Event::PeerUp(NEIGHBOUR), Event::PeerDown(NEIGHBOUR), Event::PeerUp(NEIGHBOUR)]);
+    }
+
+    #[test]
+    fn at_the_first_start_those_above_get_a_time_out_to_dial() {
+        let mut detector = FailureDetector::of_neighbours(&[1, 3].map(NodeId), 1_000, 1_500, Time(0));
+        detector.await_those_above(NodeId(2));
+        let mut tick = |ms| detector.tick(Time(0).plus_ms(ms), |_| false, &mut Counters::default(), &mut Vec::new());
+        assert_eq!([0, 1_000, 2_000, 3_000].map(|ms| tick(ms).heartbeats.len()), [1, 1, 1, 2]);
     }
 
     #[test]

@@ -11,10 +11,12 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::dissemination::DisseminationInput;
+use crate::failure_detector::Liveness;
 use crate::message::PeerMessage;
 use crate::metadata::{Member, MemberState, MetadataMessage, Name, OptionRecord, Plane, PlaneEffects, Record};
 use crate::ring::topology::{Phase, RingMember, Topology, View};
 use crate::rng::sub_stream;
+use crate::timers::Timer;
 use crate::{
     ClientError, ClientErrorKind, ClientResponse, Cluster, ClusterConfig, CoverageProbe, Event, KnownMember, Lane,
     NodeId, NodeOption, Now, Planted, Replica, Time, planted, store_codec,
@@ -93,8 +95,10 @@ const SWITCHED_OFF: &str =
 impl Replica {
     /// Carries out what the plane wants of its start.
     pub(crate) fn start_metadata(&mut self, host: Box<MetadataHost>, effects: PlaneEffects) {
+        let recovered: Vec<Name> = host.plane.map().learned().cloned().collect();
         self.metadata = Some(host);
         self.apply_options();
+        self.on_members_changed(&recovered);
         self.carry_out_metadata(effects, None);
     }
 
@@ -124,9 +128,7 @@ impl Replica {
         if effects.changed.iter().any(|name| matches!(name, Name::Option(name) if ClusterConfig::is_option(name))) {
             self.apply_options();
         }
-        if effects.changed.iter().any(|name| matches!(name, Name::Member(_))) {
-            self.on_members_changed();
-        }
+        self.on_members_changed(&effects.changed);
         for records in effects.announce {
             self.announce(&records);
         }
@@ -150,10 +152,12 @@ impl Replica {
         self.config = Arc::new(config);
     }
 
-    /// Somebody joined, changed or left.
-    fn on_members_changed(&mut self) {
+    /// Tells the overlay if any of these joined or left.
+    fn on_members_changed(&mut self, changed: &[Name]) {
         let Some(host) = &mut self.metadata else { return };
-        if host.current_members().eq(host.members.iter().copied()) {
+        let is_there = |node| host.plane.map().member(node).is_some_and(|member| member.state != MemberState::Left);
+        let is_news = |node: &NodeId| is_there(*node) != host.members.binary_search(node).is_ok();
+        if !changed.iter().any(|name| matches!(name, Name::Member(node) if is_news(node))) {
             return;
         }
         host.members = host.current_members().collect();
@@ -182,7 +186,7 @@ impl Replica {
 
     /// The failure detector changed its mind: others may want to know.
     pub(crate) fn publish_failures(&mut self) {
-        if self.metadata.is_none() {
+        if self.metadata.is_none() || self.output.events.is_empty() {
             return;
         }
         let (mut down, mut up) = (Vec::new(), Vec::new());
@@ -193,11 +197,25 @@ impl Replica {
                 Event::CatchingUp | Event::CaughtUp | Event::Ring(_) | Event::Warning(_) => {}
             }
         }
+        // Each mark and its refutation cost every node a write. On a crowded machine that makes more links fail, and so on without
+        // end. So a large cluster suspects first, as SWIM does. With one replica nobody would go on watching the suspect.
+        if self.config.replication > 1 && !self.config.is_full_mesh(self.topology.members().len()) {
+            for peer in down.drain(..) {
+                self.timers.set(self.now.time.plus_ms(self.config.heartbeats_ms().1), Timer::Suspicion(peer));
+            }
+        }
         if !down.is_empty() {
             self.with_plane(|plane, _| plane.mark_down(&down));
         }
         if !up.is_empty() {
             self.with_plane(|plane, _| plane.mark_up(&up));
+        }
+    }
+
+    /// A peer was held for dead a time-out ago.
+    pub(crate) fn on_suspicion(&mut self, peer: NodeId) {
+        if self.detector.liveness(peer, self.now.time) == Liveness::Dead {
+            self.with_plane(|plane, _| plane.mark_down(&[peer]));
         }
     }
 

@@ -327,6 +327,7 @@ impl Replica {
                 Timer::Retry(id) => self.on_retry::<Register>(id),
                 Timer::RequestTimeout(id) if is_dcc => self.on_request_timeout::<Siblings>(id),
                 Timer::RequestTimeout(id) => self.on_request_timeout::<Register>(id),
+                Timer::Suspicion(peer) => self.on_suspicion(peer),
                 Timer::Repair => self.answer_repairs(),
                 Timer::Exchange => self.on_exchange_timer(),
             }

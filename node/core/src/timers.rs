@@ -25,33 +25,38 @@ pub(crate) enum Timer {
     Repair,
     /// Exchange bitmap version vectors with the next neighbour.
     Exchange,
+    /// Tell the cluster of a peer that is still held for dead.
+    Suspicion(NodeId),
 }
 
 /// Timers by time. Two timers of one time go off in the order of [`Timer`].
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
     by_time: BTreeSet<(Time, Timer)>,
+    /// The time of the first, which drivers ask for after every input.
+    next: Option<Time>,
 }
 
 impl Timers {
     pub(crate) fn set(&mut self, at: Time, timer: Timer) {
         self.by_time.insert((at, timer));
+        self.next = Some(self.next.map_or(at, |next| next.min(at)));
     }
 
     pub(crate) fn clear(&mut self, at: Time, timer: Timer) {
         self.by_time.remove(&(at, timer));
+        self.next = self.by_time.first().map(|(at, _)| *at);
     }
 
     /// Takes the first timer that is due.
     pub(crate) fn take_due(&mut self, now: Time) -> Option<Timer> {
-        match self.by_time.first() {
-            Some((at, _)) if *at <= now => self.by_time.pop_first().map(|(_, timer)| timer),
-            _ => None,
-        }
+        let &(at, timer) = self.by_time.first().filter(|(at, _)| *at <= now)?;
+        self.clear(at, timer);
+        Some(timer)
     }
 
     pub(crate) fn next(&self) -> Option<Time> {
-        self.by_time.first().map(|(at, _)| *at)
+        self.next
     }
 
     /// How many timers are set.

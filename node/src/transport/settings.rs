@@ -6,7 +6,8 @@ use std::time::Duration;
 use hearsay_core::links::limits;
 use quinn::crypto::HmacKey;
 use quinn::{
-    AckFrequencyConfig, ConnectionId, ConnectionIdGenerator, EndpointConfig, IdleTimeout, TransportConfig, VarInt,
+    AckFrequencyConfig, ConnectionId, ConnectionIdGenerator, EndpointConfig, IdleTimeout, MtuDiscoveryConfig,
+    TransportConfig, VarInt,
 };
 use rustls_pki_types::pem::PemObject;
 
@@ -75,8 +76,12 @@ const PACKETS_PER_ACK: u32 = 10;
 pub(crate) fn transport(streams_in: u32, keep_alive: Option<Duration>) -> Arc<TransportConfig> {
     let mut acks = AckFrequencyConfig::default();
     acks.ack_eliciting_threshold(VarInt::from_u32(PACKETS_PER_ACK));
+    // One probe for the size of Ethernet: a search by halves costs each link more packets than its handshake.
+    let mut sizes = MtuDiscoveryConfig::default();
+    sizes.minimum_change(200);
     let mut config = TransportConfig::default();
     config
+        .mtu_discovery_config(Some(sizes))
         .ack_frequency_config(Some(acks))
         .max_concurrent_bidi_streams(VarInt::from_u32(0))
         .max_concurrent_uni_streams(VarInt::from_u32(streams_in))

@@ -95,6 +95,8 @@ pub enum Merged {
 struct Entry {
     record: Record,
     hash: u64,
+    /// Of its name.
+    bucket: u8,
 }
 
 /// The versioned map. Clones share what the configuration says of the members.
@@ -160,6 +162,11 @@ impl MetadataMap {
         })
     }
 
+    /// The names of which more is known than the configuration says.
+    pub(crate) fn learned(&self) -> impl Iterator<Item = &Name> {
+        self.entries.keys()
+    }
+
     /// Merges a record from wherever.
     pub fn merge(&mut self, name: Name, record: Record) -> Merged {
         if !record.belongs_to(&name) {
@@ -199,7 +206,7 @@ impl MetadataMap {
                 self.options += usize::from(matches!(name, Name::Option(_)));
             }
         }
-        self.entries.insert(name, Entry { record, hash });
+        self.entries.insert(name, Entry { record, hash, bucket: bucket as u8 });
     }
 
     /// Drops what is known of a member that left; whether there was anything.
@@ -293,10 +300,8 @@ impl MetadataMap {
         for bucket in (0..BUCKETS).filter(|bucket| wanted[*bucket]) {
             found.insert(bucket, Vec::new());
         }
-        for (name, entry) in self.all() {
-            if let Some(names) = found.get_mut(&name.bucket()) {
-                names.push((name, entry.hash));
-            }
+        for (name, entry) in self.all().filter(|(_, entry)| wanted[usize::from(entry.bucket)]) {
+            found.entry(entry.bucket.into()).or_default().push((name, entry.hash));
         }
         found
     }

@@ -141,6 +141,9 @@ impl Replica {
         if config.detection == Detection::Phi {
             detector = detector.with_phi(config.phi_threshold);
         }
+        if is_founding && content.identity.is_none() && !config.is_full_mesh(topology.members().len()) {
+            detector.await_those_above(identity);
+        }
         detector.planted = planted;
         let caught_up = content.caught_up == Some(fingerprint) || planted!(planted, EmptyNodeAnswers);
         let sync = AntiEntropy::new(
@@ -209,7 +212,6 @@ impl Replica {
         if content.ring.is_none() && !is_founding {
             replica.output.durable.puts.push(store_codec::ring_entry(replica.topology.members()));
         }
-        replica.tell_addresses();
         if content.caught_up.is_some() && !caught_up && is_founding {
             replica.counters.mark(CoverageProbe::BootWithOtherRing);
             let sentence = "members, vnodes or replication changed since this node caught up: it compares itself anew";
@@ -224,6 +226,7 @@ impl Replica {
             replica.begin_catching_up();
         }
         if !is_founding {
+            replica.tell_addresses();
             replica.begin_comparisons();
         }
         // What it gave away in this view, the disk does not say.
