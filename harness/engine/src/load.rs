@@ -13,6 +13,7 @@ use hearsay_plan::{Plan, PlannedOperation, members_at_end};
 #[derive(Clone, Debug)]
 pub struct Load {
     settings: ClientSettings,
+    is_sloppy: bool,
     timeout: Duration,
     clients: u32,
     readers: Vec<NodeId>,
@@ -39,7 +40,7 @@ impl Load {
         let members = members_at_end(plan);
         let count = members.len().min(READERS_MAX);
         let readers = (0..count).map(|reader| members[reader * members.len() / count]).collect();
-        Load { settings, timeout, clients: register.clients, readers }
+        Load { settings, is_sloppy: plan.cluster.sloppy, timeout, clients: register.clients, readers }
     }
 
     /// Longest wait of a client for an answer.
@@ -50,6 +51,13 @@ impl Load {
     /// What all its clients have in common.
     pub fn settings(&self) -> ClientSettings {
         self.settings
+    }
+
+    /// The same of the final readers. They ask a key's own replicas: a coordinator may hold one for dead a little longer than it was, and
+    /// the empty answer of a fallback replica would pass for a loss.
+    pub fn final_settings(&self) -> ClientSettings {
+        let own = self.is_sloppy.then_some(self.settings.read_level);
+        ClientSettings { read_primaries: self.settings.read_primaries.or(own), ..self.settings }
     }
 
     /// Clients take the first slots, the final readers the rest.

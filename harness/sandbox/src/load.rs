@@ -61,7 +61,7 @@ pub(super) async fn final_reads<S: System>(
     let keys = keys_of(plan);
     let mut readers = JoinSet::new();
     for (node, slot) in load.readers() {
-        let (settings, operations) = reads(slot, load.settings(), node, &keys);
+        let (settings, operations) = reads(slot, load.final_settings(), node, &keys);
         let client = system.client((slot, load.slots()), settings, operations);
         readers.spawn(read_all(client, keys.clone(), recorder.clone(), load.timeout()));
     }

@@ -187,7 +187,8 @@ impl<'a> Simulation<'a> {
         let mut context = Context::from_waker(&waker);
         let mut run = pin!(run);
         loop {
-            if woken.0.swap(false, Ordering::Relaxed) {
+            if woken.0.load(Ordering::Relaxed) {
+                woken.0.store(false, Ordering::Relaxed);
                 if let Poll::Ready(result) = run.as_mut().poll(&mut context) {
                     return result;
                 }
@@ -392,7 +393,7 @@ impl Environment for Simulation<'_> {
             let State { world, clients, .. } = &mut *self.state.borrow_mut();
             let keys = keys_of(self.plan);
             for (node, slot) in self.load.readers() {
-                let (settings, operations) = reads(slot, self.load.settings(), node, &keys);
+                let (settings, operations) = reads(slot, self.load.final_settings(), node, &keys);
                 let slot = u32::try_from(slot).expect("few clients");
                 clients.add(world, (slot, self.load.slots()), settings, operations, Some(keys.clone()));
             }
