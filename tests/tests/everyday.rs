@@ -137,3 +137,21 @@ fn a_benchmark_prints_each_figure_and_says_what_it_measures() {
     let figures: Vec<Value> = figures.map(|line| serde_json::from_str(line).expect("JSON lines")).collect();
     assert!(!figures.is_empty() && figures.iter().all(|figure| figure["reference"].is_string()), "{figures:?}");
 }
+
+#[test]
+fn limits_on_counters_are_judged_in_both_worlds_and_again_later() {
+    let place = Workplace::new();
+    let run = |limits: &str, world: &[&str]| {
+        let campaign = small_campaign("", "{warmup: 2500ms}");
+        place.file("small.yaml", &format!("{campaign}\nlimits: {{{limits}}}\n"));
+        place.run(&[&["run", "small.yaml", "--seed", "1"], world].concat())
+    };
+    run("hints_dropped: 0, writes_applied: [1, 1000000]", &["--sim"]).expect_code(0);
+    run("writes_aplied: 5", &["--sim"]).expect_code(2).expect_words("No node told of a counter writes_aplied");
+    run("writes_applied: many", &["--sim"]).expect_code(64);
+    for world in [&[][..], &["--sim"]] {
+        run("writes_applied: 0", world).expect_code(1).expect_words("writes_applied; the campaign allows 0 to 0");
+        place.run(&["check", "latest"]).expect_code(1);
+    }
+    place.run(&["shrink", "latest"]).expect_code(0).expect_words("too-many-writes-applied");
+}

@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 /// Stands among the checkers of a campaign for something that no history tells: whether nodes run again after faults, and go on to.
 pub const RESTARTS: &str = "restarts";
 
+/// The same for whether what the nodes counted is within the `limits` of the campaign.
+pub const LIMITS: &str = "limits";
+
 /// What a checker is expected to say.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -22,7 +22,7 @@ pub use action::{ACTIONS_ALLOWED, Action, KEY_LENGTH_MAX};
 pub use campaigns::{campaign, campaigns};
 pub use collections::{CounterSpec, SetSpec};
 pub use data::{DataOperation, DataSpec, DataType};
-pub use expectation::{Expectation, RESTARTS};
+pub use expectation::{Expectation, LIMITS, RESTARTS};
 pub use level::{LEVELS_ALLOWED, Level, WRITE_LEVELS_ALLOWED};
 pub use maelstrom::{MaelstromSpec, MaelstromWorkload};
 pub use publish::{NEWS, PublishSpec};

@@ -10,11 +10,12 @@ use hearsay_core::Conflict;
 use hearsay_workloads::{DataKind, Expectation, RESTARTS};
 
 use crate::report::{JudgedVerdict, Problem, ProblemKind, RunReport, operations_of_case, outcome_of, required_outcome};
-use crate::store::{RunDirectory, load_case, plain_or_packed};
+use crate::store::{RunDirectory, load_case, open_lines, plain_or_packed};
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::Plan;
 
-use super::metrics::sampled_marks;
+use super::limits::judge_limits;
+use super::metrics::{sampled_counters, sampled_marks};
 use super::restarts::judge_restarts;
 use super::{RunOutcome, tombstones_collected};
 
@@ -78,6 +79,9 @@ const ABOUT_REAL_TIME: [&str; 2] = ["acknowledged-writes", "linearizable"];
 /// would not be the same without, each with a space in front.
 pub fn report_of(plan: &Plan, directory: &RunDirectory, options: &str, mut ran: RunOutcome) -> RunReport {
     ran.marks = sampled_marks(&directory.metrics());
+    if !plan.limits.is_empty() {
+        ran.counted = open_lines(&directory.metrics()).map(sampled_counters).unwrap_or_default();
+    }
     // Without a history nothing was started that could be judged; the problems say why.
     let there_is = plain_or_packed(&directory.history()).exists();
     let case = there_is.then(|| load_case(directory.path()).map_err(|error| error.to_string()));
@@ -119,6 +123,11 @@ pub fn judged_report(
         None => {}
     }
     verdicts.extend(restarts);
+    // A run that was cut short has not counted its least.
+    verdicts.extend(
+        (!plan.limits.is_empty() && case.is_some() && !ran.interrupted)
+            .then(|| judge_limits(&plan.limits, &ran.counted)),
+    );
     let outcome = outcome_of(&verdicts, &problems);
     RunReport {
         outcome,

@@ -15,6 +15,7 @@ mod environment;
 pub mod exit;
 pub mod final_reads;
 pub mod judge;
+mod limits;
 pub mod load;
 pub mod metrics;
 mod nemesis;

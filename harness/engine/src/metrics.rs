@@ -1,4 +1,4 @@
-//! The nodes' counters over time, into `metrics.jsonl`. Nothing is judged by them; they tell what happened.
+//! The nodes' counters over time, into `metrics.jsonl`. They tell what happened, and only a campaign's `limits` are judged by them.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -42,9 +42,15 @@ impl<'a> Sample<'a> {
     }
 }
 
-/// The marks in a file of samples, by name, over all processes of all nodes. What a process did after its last sample is
-/// not in it.
+/// The marks among [`sampled_counters`] of a file; without the file there are none.
 pub fn sampled_marks(path: &Path) -> BTreeMap<String, u64> {
+    let counters = open_lines(path).map(sampled_counters).unwrap_or_default();
+    counters.into_iter().filter_map(|(name, count)| Some((name.strip_prefix(MARK_PREFIX)?.to_owned(), count))).collect()
+}
+
+/// The counters in lines of samples, by name, over all processes of all nodes. What a process did after its last whole sample is
+/// not in it.
+pub fn sampled_counters(file: impl BufRead) -> BTreeMap<String, u64> {
     #[derive(Deserialize)]
     struct Line {
         node: String,
@@ -53,18 +59,16 @@ pub fn sampled_marks(path: &Path) -> BTreeMap<String, u64> {
         #[serde(default)]
         counters: BTreeMap<String, u64>,
     }
-    // Nothing depends on them: without a file, or with a line that is cut, there are fewer.
-    let Ok(file) = open_lines(path) else { return BTreeMap::new() };
     let mut last: BTreeMap<(String, u64), BTreeMap<String, u64>> = BTreeMap::new();
     for line in file.lines().map_while(Result::ok) {
         let Ok(Line { node, incarnation, counters }) = serde_json::from_str(&line) else { continue };
-        let marks =
-            counters.into_iter().filter_map(|(name, count)| Some((name.strip_prefix(MARK_PREFIX)?.to_owned(), count)));
-        last.insert((node, incarnation), marks.collect());
+        last.insert((node, incarnation), counters);
     }
     let mut sums: BTreeMap<String, u64> = BTreeMap::new();
     for (name, count) in last.into_values().flatten() {
-        *sums.entry(name).or_default() += count;
+        // Some are digests.
+        let sum = sums.entry(name).or_default();
+        *sum = sum.saturating_add(count);
     }
     sums
 }

@@ -25,6 +25,8 @@ pub struct RunOutcome {
     pub pending: Vec<String>,
     /// How often each rare branch of the node's code was taken, by name.
     pub marks: BTreeMap<String, u64>,
+    /// What all processes of all nodes counted, by name; needed only where the plan has limits.
+    pub counted: BTreeMap<String, u64>,
     /// Of a simulated run.
     pub simulation: Option<Simulation>,
     /// Whether somebody ended it early.

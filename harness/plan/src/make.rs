@@ -31,6 +31,7 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         workload: campaign.workload.clone(),
         phases: campaign.phases,
         expect: campaign.expect.clone(),
+        limits: campaign.limits.clone(),
         planted: None,
         at_leader: faults.is_some_and(|schedule| schedule.at_leader),
         faults: faults.map_or_else(Vec::new, |schedule| draw_faults(schedule, &campaign.phases, nodes, seed)),

@@ -39,6 +39,9 @@ pub struct Plan {
     pub phases: Phases,
     /// What each checker is expected to say: checker name -> `holds`, `violated` or `any`.
     pub expect: BTreeMap<String, hearsay_workloads::Expectation>,
+    /// Least and most of counters, summed over all processes of all nodes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub limits: BTreeMap<String, (u64, u64)>,
     /// Name of the bug that is planted in every node. Only builds with the feature `planted-bugs` carry out such a plan.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planted: Option<String>,

@@ -13,6 +13,7 @@ use super::trace::Trace;
 use super::world::{LogLine, World};
 use hearsay_engine::RunOutcome;
 use hearsay_engine::judge::judged_report;
+use hearsay_engine::metrics::sampled_counters;
 use hearsay_engine::report::marks::by_name;
 use hearsay_engine::report::{ProblemKind, RunReport, Simulation as Summary};
 use hearsay_engine::store::{
@@ -100,7 +101,11 @@ pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated
     }
     let simulation = Simulation::new(plan, world);
     let ran = simulation.drive(hearsay_engine::run(plan, &simulation));
-    gather(simulation.state.into_inner(), ran)
+    let mut simulated = gather(simulation.state.into_inner(), ran);
+    if !plan.limits.is_empty() {
+        simulated.ran.counted = sampled_counters(simulated.metrics.as_slice());
+    }
+    simulated
 }
 
 /// How nodes that are no members at the start come into the cluster.

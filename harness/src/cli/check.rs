@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_checkers::{Case, Verdict};
-use hearsay_workloads::{Expectation, RESTARTS};
+use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 use serde::Serialize;
 
 use crate::engine::judge::{judge_case, options_of};
@@ -122,9 +122,9 @@ fn judge(args: &CheckArgs) -> Result<Judged, String> {
     // What the run itself had to say stays said: a fault that never bit does not bite by judging again.
     let mut problems = Vec::new();
     if plan.is_some() && args.model.is_empty() {
-        let (told, restarts) = earlier(path)?;
+        let (told, judged) = earlier(path)?;
         problems = told;
-        verdicts.extend(restarts);
+        verdicts.extend(judged);
     }
     let outcome = outcome_of(&verdicts, &problems);
     Ok(Judged {
@@ -168,17 +168,18 @@ fn expectations(args: &CheckArgs, case: &Case, plan: Option<&Plan>) -> BTreeMap<
     all.map(expected).collect()
 }
 
-/// Problems of the run, and what it said of restarts, which its history does not tell.
-fn earlier(path: &Path) -> Result<(Vec<Problem>, Option<JudgedVerdict>), String> {
+/// Problems of the run, and what it said of restarts and limits, which its history does not tell.
+fn earlier(path: &Path) -> Result<(Vec<Problem>, Vec<JudgedVerdict>), String> {
     let report: Option<RunReport> =
         load_json(&RunDirectory::open(path).verdict()).map_err(|error| error.to_string())?;
     Ok(match report {
         Some(report) => {
-            (report.problems, report.verdicts.into_iter().find(|judged| judged.verdict.checker == RESTARTS))
+            let is_kept = |judged: &JudgedVerdict| [RESTARTS, LIMITS].contains(&judged.verdict.checker.as_str());
+            (report.problems, report.verdicts.into_iter().filter(is_kept).collect())
         }
         None => {
             let message = "the run did not come to its end: it has no verdict.json".to_owned();
-            (vec![Problem { kind: ProblemKind::DidNotEnd, message }], None)
+            (vec![Problem { kind: ProblemKind::DidNotEnd, message }], Vec::new())
         }
     })
 }

@@ -16,7 +16,7 @@ use crate::plan::Plan;
 use crate::report::{Problem, ProblemKind, RunReport};
 use crate::store::{RunDirectory, load_case, load_json};
 
-use super::witness::witness_of;
+use super::witness::{is_of_limits, reported, witness_of};
 use super::{Anomaly, Trial, Witness};
 
 /// Between two looks whether a run has ended.
@@ -137,6 +137,9 @@ impl RealProcesses {
 }
 
 fn stored_witness(plan: &Plan, directory: &RunDirectory, report: &RunReport, anomaly: &Anomaly) -> Option<Witness> {
+    if is_of_limits(anomaly) {
+        return reported(plan, report, anomaly);
+    }
     let case = load_case(directory.path()).ok();
     let ended = report.phases.last().map_or(0, |phase| phase.to);
     witness_of(plan, case.as_ref(), ended, &report.problems, anomaly)

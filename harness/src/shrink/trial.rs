@@ -3,7 +3,7 @@
 use crate::plan::Plan;
 use crate::sim::{Settings, simulate};
 
-use super::witness::witness_of;
+use super::witness::{is_of_limits, reported, witness_of};
 use super::{Anomaly, Witness};
 
 /// A way to try a plan.
@@ -30,7 +30,11 @@ impl Trial for Simulator {
         let case = simulated.case.as_ref().and_then(|case| case.as_ref().ok());
         let ended = simulated.ran.phases.last().map_or(0, |phase| phase.to);
         let events = simulated.ran.simulation.as_ref().map_or(0, |simulation| simulation.events);
-        let witness = witness_of(plan, case, ended, &simulated.ran.problems, anomaly)?;
+        let witness = if is_of_limits(anomaly) {
+            reported(plan, &simulated.report(plan, String::new(), String::new()), anomaly)?
+        } else {
+            witness_of(plan, case, ended, &simulated.ran.problems, anomaly)?
+        };
         Some(Witness { events, ..witness })
     }
 }

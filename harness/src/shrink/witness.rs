@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hearsay_checkers::{Case, FinalEntry, Function, Judgement, KindCount, Operation, Verdict};
-use hearsay_workloads::{Action, Expectation};
+use hearsay_workloads::{Action, Expectation, LIMITS};
 
 use crate::engine::judge::{judge_case, options_of};
 use crate::engine::load::Load;
 use crate::plan::{Plan, PlannedOperation};
-use crate::report::{Problem, ProblemKind};
+use crate::report::{Problem, ProblemKind, RunReport};
 
 use super::Anomaly;
-use super::anomaly::last_words;
+use super::anomaly::{anomalies_of, last_words};
 
 /// Keys that a verdict without operations is followed on, at most.
 const FOCUSES_MAX: usize = 6;
@@ -88,6 +88,17 @@ pub fn witness_of(
                 .then(|| involved(plan, case, &verdict))
         }
     }
+}
+
+/// Whether the anomaly is a broken limit of the campaign, which no history shows.
+pub(super) fn is_of_limits(anomaly: &Anomaly) -> bool {
+    matches!(anomaly, Anomaly::Violation { checker, .. } if checker == LIMITS)
+}
+
+/// Whether a report has the anomaly. All of the plan may matter to it.
+pub(super) fn reported(plan: &Plan, report: &RunReport, anomaly: &Anomaly) -> Option<Witness> {
+    let is_there = anomalies_of(report).iter().any(|found| found.anomaly == *anomaly);
+    is_there.then(|| Witness { until_ms: plan.phases.load_ms(), ..Witness::default() })
 }
 
 /// Keys, clients and times of the operations that a verdict names; of keys that differ where it names none.

@@ -16,6 +16,7 @@ pub(super) const CAMPAIGN_KEYS: &[KeyDoc] = &[
     ("phases", "how long each phase takes"),
     ("faults", "what is done to the cluster; left out: nothing but load"),
     ("expect", "what each checker is to say: holds, violated or any"),
+    ("limits", "what all nodes together may count: a counter of their status, and its most or [least, most]"),
     ("swarm", "what --swarm may draw per seed, besides faults and mix; left out: nothing else"),
 ];
 

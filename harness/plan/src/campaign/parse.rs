@@ -18,7 +18,7 @@ use super::parse_swarm::{Around, read_swarm};
 use super::parse_workload::read_workload;
 use super::types::{Campaign, NODES_MAX, PROCESSES_MAX, Phases, Swarm};
 use crate::promises::expected;
-use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Mistakes, Node, Place, Reader, join, show_ms};
+use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Mistakes, Node, Place, Reader, Value, join, show_ms};
 
 const NAME_LENGTH_MAX: usize = 64;
 const YEAR_MS: u64 = 365 * 86_400_000;
@@ -121,6 +121,8 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
         }
         _ => None,
     };
+    let limits =
+        fields.get("limits").map_or(Some(BTreeMap::new()), |node| read_limits(node, subject.is_some(), reader));
     Some(Campaign {
         name: name?,
         about: about?,
@@ -134,6 +136,7 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
         faults: faults?,
         swarm: swarm?,
         expect: expect?,
+        limits: limits?,
         by_promise,
     })
 }
@@ -394,6 +397,23 @@ fn check_size(workload: &WorkloadSpec, rate: Place, phases: &Phases, place: Plac
         let mistake = Mistake::new(rate, what).allowed(format!("up to {OPERATIONS_MAX} operations in all"));
         reader.note(mistake.mend("lower the rate, or shorten the phases"));
     }
+}
+
+fn read_limits(node: &Node, is_subject: bool, reader: &mut Reader) -> Option<BTreeMap<String, (u64, u64)>> {
+    if is_subject {
+        reader.note(Mistake::new(node.place, "nodes of a subject tell no counters").mend("leave out `limits`"));
+    }
+    let mut limits = BTreeMap::new();
+    for (counter, value) in
+        reader.map(node, "limits", "a counter and its most on each line, such as hints_dropped: 0")?
+    {
+        let limit = match value.value {
+            Value::List(_) => reader.range(value, &counter.name, 0..=u64::MAX),
+            _ => reader.number(value, &counter.name, 0..=u64::MAX).map(|most| (0, most)),
+        };
+        limits.extend(limit.map(|limit| (counter.name.clone(), limit)));
+    }
+    Some(limits)
 }
 
 fn read_expectations(

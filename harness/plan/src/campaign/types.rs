@@ -40,6 +40,8 @@ pub struct Campaign {
     pub swarm: Swarm,
     /// For every checker of the workload: what it is expected to say (`any` unless the file says otherwise).
     pub expect: BTreeMap<String, Expectation>,
+    /// Least and most of counters, summed over all processes of all nodes.
+    pub limits: BTreeMap<String, (u64, u64)>,
     /// The file says nothing of it: what the cluster promises under these faults is expected ([`crate::promises`]).
     pub by_promise: bool,
 }
