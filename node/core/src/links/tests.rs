@@ -413,3 +413,12 @@ proptest! {
         prop_assert_eq!(pair.up, [true; 2]);
     }
 }
+
+#[test]
+fn a_lane_is_filled_to_its_bounds_and_no_further() {
+    use super::limits::{LANE_BYTES_MAX, LANE_FRAMES_MAX, LANES, has_room};
+    for ((lane, frames), bytes) in LANES.into_iter().zip(LANE_FRAMES_MAX).zip(LANE_BYTES_MAX) {
+        assert!(has_room(lane, frames - 1, bytes - 5, 5));
+        assert!(!has_room(lane, frames, 0, 5) && !has_room(lane, 0, bytes - 5, 6));
+    }
+}

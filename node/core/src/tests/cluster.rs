@@ -115,7 +115,7 @@ pub(super) struct TestCluster {
     requests: BTreeMap<RequestId, (NodeId, u64)>,
     pub(super) replies: BTreeMap<RequestId, ClientResponse>,
     /// Every output, for comparing two runs.
-    pub(super) trace: blake3::Hasher,
+    pub(super) trace: Option<blake3::Hasher>,
 }
 
 impl TestCluster {
@@ -152,7 +152,7 @@ impl TestCluster {
             planted,
             requests: BTreeMap::new(),
             replies: BTreeMap::new(),
-            trace: blake3::Hasher::new(),
+            trace: None,
             config,
         };
         for node in cluster.members() {
@@ -618,7 +618,9 @@ impl TestCluster {
     }
 
     fn take(&mut self, node: NodeId, output: Output) {
-        self.trace.update(format!("{} {node} {output:?}", self.now).as_bytes());
+        if let Some(trace) = &mut self.trace {
+            trace.update(format!("{} {node} {output:?}", self.now).as_bytes());
+        }
         let delay = if output.durable.is_empty() { 0 } else { self.rng.random_range(MS / 2..3 * MS) };
         let state = self.nodes.get_mut(&node).expect("member");
         let at = state.pending.back().map_or(0, |last| last.at).max(self.now + delay);
@@ -703,7 +705,7 @@ impl TestCluster {
                     assert!(durable, "seed {}: {node} stood in before durable", self.seed);
                     return;
                 }
-                let clock = self.causal_disk(node).whole_clock();
+                let clock = self.clock_on_disk(node);
                 let updates = &self.updates_sent[&(send.to, node, *operation)];
                 let mut dots = updates.iter().flat_map(|update| update.container.dots().chain(update.dots.clone()));
                 assert!(dots.all(|dot| clock.contains(dot)), "seed {}: {node} acknowledged before durable", self.seed);
@@ -711,7 +713,7 @@ impl TestCluster {
             PeerMessage::Causal(CausalMessage::Exchange(
                 ExchangeMessage::Request { clock, .. } | ExchangeMessage::Page { clock, .. },
             )) => {
-                let disk = self.causal_disk(node).whole_clock();
+                let disk = self.clock_on_disk(node);
                 let mut joined = disk.clone();
                 joined.join(clock);
                 assert!(joined == disk, "seed {}: {node} claims what is not on its disk", self.seed);

@@ -155,3 +155,16 @@ fn a_scan_goes_on_without_a_silent_node_and_is_unavailable_without_a_quorum() {
         other => panic!("{other:?}"),
     }
 }
+
+#[test]
+fn a_page_that_is_full_in_bytes_waits_for_all_its_reads() {
+    let mut cluster = TestCluster::ready(quiet(3), 1);
+    cluster.partition(&[C]);
+    cluster.run_ms(4_000);
+    for i in 0..12 {
+        cluster.put(A, &name(i), &"v".repeat(60 << 10), Level::Quorum);
+    }
+    cluster.heal();
+    cluster.run_ms(4_000);
+    assert_eq!(scan(&mut cluster, C, KeyRange::default(), 100).len(), 12);
+}

@@ -242,6 +242,7 @@ fn tombstones_go_after_their_grace_everywhere_and_do_not_come_back() {
 fn equal_inputs_give_equal_outputs() {
     let run = |seed: u64| {
         let mut cluster = TestCluster::ready(config(4, 3), seed);
+        cluster.trace = Some(blake3::Hasher::new());
         cluster.partition(&[NodeId(1)]);
         for i in 0..20 {
             let node = NodeId(1 + i % 4);
@@ -253,7 +254,7 @@ fn equal_inputs_give_equal_outputs() {
         cluster.run_ms(3_000);
         cluster.start(NodeId(2));
         cluster.run_ms(3_000);
-        cluster.trace.finalize()
+        cluster.trace.map(|trace| trace.finalize())
     };
     assert_eq!(run(7), run(7));
     assert_ne!(run(7), run(8));

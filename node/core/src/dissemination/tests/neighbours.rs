@@ -69,3 +69,16 @@ fn a_newcomer_is_asked_once_and_a_neighbour_not_at_all() {
     }
     assert_eq!(asked(&mut node), [40]);
 }
+
+#[test]
+fn the_place_of_a_lazy_neighbour_is_taken_by_one_lazy_one() {
+    let mut node = Lone::new(&overlay(), Planted::NONE).with_neighbours(3);
+    node.tree(3, PlumtreeMessage::Prune);
+    node.views(3, HyParViewMessage::Disconnect { alternatives: vec![] });
+    for newcomer in [7, 8] {
+        node.views(newcomer, HyParViewMessage::Neighbor { priority: Priority::Low });
+    }
+    node.gossip(2, 1, 0);
+    let pushed = node.sent.iter().filter(|(_, message)| matches!(message, DisseminationMessage::Gossip { .. }));
+    assert_eq!(pushed.map(|(to, _)| to.0).collect::<Vec<_>>(), [8]);
+}

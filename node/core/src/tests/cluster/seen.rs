@@ -54,10 +54,13 @@ impl TestCluster {
         self.nodes[&node].disk.entries.contains_key(&store_codec::data_key(key))
     }
 
-    /// The whole store on the node's disk.
-    pub(super) fn causal_disk(&self, node: NodeId) -> CausalContent {
-        let entries = self.nodes[&node].disk.entries.clone().into_iter().collect();
-        store_codec::decode(RecoveredState { entries }, Conflict::Dcc).expect("own entries").causal
+    /// The clock on the node's disk.
+    pub(super) fn clock_on_disk(&self, node: NodeId) -> crate::causal::NodeClock {
+        let mut content = CausalContent::default();
+        for (key, value) in self.nodes[&node].disk.entries.iter().filter(|(key, _)| matches!(key[0], b'c' | b'l')) {
+            content.take(key, value).expect("own entries");
+        }
+        content.whole_clock()
     }
 
     /// What the running node stores.
