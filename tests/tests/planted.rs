@@ -133,6 +133,16 @@ tests! {
     drops_too_early = DropsTooEarly,
     leaves_with_kept = LeavesWithKept,
     kept_not_awaited = KeptNotAwaited,
+    kept_news_not_compared = KeptNewsNotCompared,
+    expired_tombstone_spread = ExpiredTombstoneSpread,
+    sender_stays_lazy = SenderStaysLazy,
+    disconnect_names_nobody = DisconnectNamesNobody,
+    join_stays_with_contact = JoinStaysWithContact,
+    other_view_served = OtherViewServed,
+    collected_member_revived = CollectedMemberRevived,
+    state_moves_backward = StateMovesBackward,
+    foreign_incarnation = ForeignIncarnation,
+    incarnation_not_durable = IncarnationNotDurable,
 }
 
 #[test]

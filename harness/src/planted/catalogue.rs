@@ -26,13 +26,13 @@ impl Case {
     }
 }
 
-/// The case of a bug; `None`: no campaign can find it, see [`Bug::WITHOUT_CAMPAIGN`].
+/// The case of a bug; each has one.
 pub fn case(bug: Bug) -> Option<&'static Case> {
     CASES.iter().find(|case| case.bug == bug)
 }
 
 /// All of them.
-pub const CASES: [Case; Bug::ALL.len() - Bug::WITHOUT_CAMPAIGN.len()] = [
+pub const CASES: [Case; Bug::ALL.len()] = [
     Case {
         bug: Bug::AcknowledgeBeforeDurable,
         seen_in: "NATS JetStream",
@@ -324,7 +324,17 @@ pub const CASES: [Case; Bug::ALL.len() - Bug::WITHOUT_CAMPAIGN.len()] = [
     Case::of(Bug::ClockKeptForGained, "ring-siblings", "removals", 3),
     Case::of(Bug::DropsTooEarly, "single-copies", "linearizable", 4),
     Case::of(Bug::LeavesWithKept, "leaving-keepers", "acknowledged-writes", 3),
-    Case::of(Bug::KeptNotAwaited, "slow-handoffs", "set", 8),
+    Case::of(Bug::KeptNotAwaited, "full-queues", "set", 3),
+    Case::of(Bug::KeptNewsNotCompared, "full-queues", "set", 3),
+    Case::of(Bug::ExpiredTombstoneSpread, "expired-tombstones", "limits", 2),
+    Case::of(Bug::SenderStaysLazy, "crossing-prunes", "limits", 3),
+    Case::of(Bug::DisconnectNamesNobody, "crowded-joins", "limits", 2),
+    Case::of(Bug::JoinStaysWithContact, "crowded-joins", "limits", 2),
+    Case::of(Bug::OtherViewServed, "stale-views", "limits", 5),
+    Case::of(Bug::CollectedMemberRevived, "departures", "limits", 3),
+    Case::of(Bug::StateMovesBackward, "departures", "limits", 8),
+    Case::of(Bug::ForeignIncarnation, "failure-marks", "limits", 3),
+    Case::of(Bug::IncarnationNotDurable, "failure-marks", "limits", 3),
 ];
 
 #[cfg(test)]
@@ -335,10 +345,15 @@ mod tests {
     fn every_bug_has_one_case_with_a_known_campaign_and_checker() {
         for bug in Bug::ALL {
             let cases = CASES.iter().filter(|case| case.bug == bug).count();
-            assert_eq!(cases + usize::from(Bug::WITHOUT_CAMPAIGN.contains(&bug)), 1, "{}", bug.name());
+            assert_eq!(cases, 1, "{}", bug.name());
             let Some(&Case { campaign, checker, within, .. }) = case(bug) else { continue };
             let campaign = crate::campaign::load(campaign).expect("a campaign that ships");
-            assert!(campaign.expect.contains_key(checker), "{}: {checker} does not judge there", bug.name());
+            let is_limited = checker == hearsay_workloads::LIMITS && !campaign.limits.is_empty();
+            assert!(
+                is_limited || campaign.expect.contains_key(checker),
+                "{}: {checker} does not judge there",
+                bug.name()
+            );
             assert!((1..=10).contains(&within), "{}", bug.name());
         }
     }

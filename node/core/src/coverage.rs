@@ -1,4 +1,4 @@
-//! CoverageCounts of rare branches: which of them were ever taken. Tests and campaigns that never get to a branch say nothing about
+//! Counts of rare branches: which of them were ever taken. Tests and campaigns that never get to a branch say nothing about
 //! it; a mark makes that visible.
 //!
 //! A mark is a count in a fixed array: no memory is asked for, nothing in the protocol reads it, and two replicas share

@@ -72,8 +72,8 @@ macro_rules! bugs {
             /// All of them.
             pub const ALL: [Bug; [$(Bug::$bug),+].len()] = [$(Bug::$bug),+];
 
-            /// Those that the tests of this crate find and no campaign can: its clients never ask what shows them.
-            pub const WITHOUT_CAMPAIGN: &[Bug] = WITHOUT_CAMPAIGN;
+            /// Those that no campaign finds: none.
+            pub const WITHOUT_CAMPAIGN: &[Bug] = &[];
 
             /// What it is called on command lines and in reports.
             pub fn name(self) -> &'static str {
@@ -91,33 +91,6 @@ macro_rules! bugs {
         }
     };
 }
-
-// Of the data plane these are left, each with its test in `tests/planted.rs`, because a second mechanism covers for what is missing:
-// - `ExpiredTombstoneSpread`: a replica that stores nothing refuses an expired tombstone, so that only messages are wasted
-//   (`expired_tombstones_do_not_spread`).
-// - `OtherViewServed`: whoever hears of another view by any other message moves there, and does its requests again
-//   (`requests_of_another_view_are_not_carried_out`).
-#[cfg(feature = "planted-bugs")]
-const WITHOUT_CAMPAIGN: &[Bug] = &[
-    Bug::ExpiredTombstoneSpread,
-    // Who asks over a lazy link makes it eager when it asks; what came unasked came over an eager one. So only the test of one node
-    // (`news_travels_on`) sees it: in campaigns the tree costs the same.
-    Bug::SenderStaysLazy,
-    // Campaigns compare broadcasts on every replica, so on nine nodes at most: there each knows the others anyway, and the overlay costs
-    // the same (`joins_are_passed_on`).
-    Bug::DisconnectNamesNobody,
-    Bug::JoinStaysWithContact,
-    Bug::OtherViewServed,
-    Bug::KeptNewsNotCompared,
-    // Both need members that leave for good; members are compared where options are, on every node, and there nobody may leave
-    // (`who_is_gone_stays_gone`, `states_go_forward`).
-    Bug::CollectedMemberRevived,
-    Bug::StateMovesBackward,
-    // The member answers either with an incarnation above all it heard, as it would anyway: as many are raised, and all agree
-    // (`a_member_that_is_heard_again_speaks_for_itself`, `only_its_own_disk_raises_an_incarnation`).
-    Bug::ForeignIncarnation,
-    Bug::IncarnationNotDurable,
-];
 
 #[cfg(feature = "planted-bugs")]
 bugs! {

@@ -36,6 +36,15 @@ fn quickstart_is_as_expected_2() {
     as_expected("quickstart", 16..=30);
 }
 
+/// In this run a coordinator still holds the only replica of a key for dead when the final reads begin.
+#[test]
+fn what_a_fallback_replica_lacks_at_the_end_is_not_lost() {
+    let plan = hearsay_plan::make_swarm_plan(&campaign::load("sibling-shapes").unwrap(), 291);
+    assert!(plan.cluster.sloppy && plan.cluster.replication == 1);
+    let report = report(&plan, Settings::default());
+    assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
+}
+
 #[test]
 fn stale_reads_are_found() {
     as_expected("stale-reads", 1..=10);

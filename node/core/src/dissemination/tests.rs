@@ -321,7 +321,7 @@ fn joins_are_passed_on(planted: Planted) -> Result<(), String> {
     let named = sent.iter().any(|(to, message)| {
         !node.layer.peers().contains(*to)
             && matches!(message, DisseminationMessage::HyParView(HyParViewMessage::Disconnect { alternatives })
-                if alternatives.first() == Some(&NodeId(9)))
+                if alternatives.first() == Some(&NodeId(9)) && alternatives.len() == 3)
     });
     ensure(named, "who is put out hears of the newcomer")
 }
@@ -609,9 +609,17 @@ fn messages_survive_the_wire_and_know_their_length() {
 }
 
 #[test]
+fn with_full_membership_every_other_member_is_a_peer() {
+    let peers = super::membership::Peers::All { members: &[1, 2, 4].map(NodeId), identity: NodeId(2) };
+    assert_eq!([1, 2, 3, 4].map(|node| peers.contains(NodeId(node))), [true, false, false, true]);
+}
+
+#[test]
 fn mistakes_in_the_configuration_are_named() {
     type Mistake = (fn(&mut DisseminationConfig), &'static str);
-    let mistakes: [Mistake; 5] = [
+    let mistakes: [Mistake; 7] = [
+        (|config| config.hyparview.active_max = 65, "above 64"),
+        (|config| config.hyparview.passive_max = 1_001, "passive_max"),
         (|config| config.protocol = BroadcastKind::Direct, "set membership to full"),
         (|config| config.rumor.k = 0, "rumor.k is 0"),
         (|config| config.exchange.fan_out = 0, "exchange.fan_out is 0"),
@@ -662,7 +670,7 @@ holds! {
 
 /// Every planted bug of this layer breaks one of the checks.
 #[cfg(feature = "planted-bugs")]
-pub(crate) mod planted {
+mod planted {
     use crate::{Bug, Planted};
 
     macro_rules! found {
@@ -672,9 +680,6 @@ pub(crate) mod planted {
                 let found = super::$check(Planted(Some(Bug::$bug)));
                 found.expect_err("the check is blind for it");
             })+
-
-            /// What is found here.
-            pub(crate) const PLANTED: &[Bug] = &[$(Bug::$bug),+];
         };
     }
 

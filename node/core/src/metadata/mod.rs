@@ -26,7 +26,7 @@ pub mod plane;
 #[cfg(test)]
 mod plane_tests;
 #[cfg(all(test, feature = "planted-bugs"))]
-pub(crate) mod planted_tests;
+mod planted_tests;
 #[cfg(test)]
 mod tests;
 

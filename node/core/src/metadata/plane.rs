@@ -55,6 +55,8 @@ counters! {
     exchanges_differed,
     /// Times that this node raised its incarnation because of what others said of it.
     incarnations_raised,
+    /// Times that it heard of an incarnation of its own above the last one it knew: only after it lost its disk.
+    incarnations_unknown,
     /// Failure marks that this node made.
     failures_marked,
     /// Members whose record was dropped after they left.
@@ -353,6 +355,8 @@ impl Plane {
         if !said.0 && planted!(self.planted, FailureMarkOutlives) && self.counters.incarnations_raised > 0 {
             return;
         }
+        let heard = self.map.member(self.identity).map_or(0, |member| member.incarnation);
+        self.counters.incarnations_unknown += u64::from(heard > self.own.incarnation);
         self.counters.incarnations_raised += 1;
         self.raise(effects);
     }

@@ -93,9 +93,6 @@ macro_rules! found {
             assert!(check(Planted::NONE), "the check fails without the bug");
             assert!(!check(Planted(Some(Bug::$bug))), "the check is blind for it");
         })+
-
-        /// What is found here.
-        pub(crate) const PLANTED: &[Bug] = &[$(Bug::$bug),+];
     };
 }
 

@@ -71,6 +71,20 @@ fn maps_are_equal(cluster: &mut TestCluster) -> bool {
     roots.iter().all(|root| *root == roots[0])
 }
 
+#[test]
+fn a_large_cluster_hears_of_a_failure_that_lasts_and_not_of_one_that_passes() {
+    let mut cluster = TestCluster::ready(gossiping(12), 1);
+    cluster.run_ms(3_000);
+    cluster.crash(C);
+    cluster.run_until("it is held for dead", 10_000, |cluster| cluster.links_of(C).is_empty());
+    cluster.start(C);
+    cluster.run_ms(10_000);
+    assert!(cluster.members().into_iter().all(|node| cluster.counter(node, "metadata_failures_marked") == 0));
+    cluster.crash(C);
+    cluster.run_ms(10_000);
+    assert!(known(&mut cluster, A, C).down.is_some());
+}
+
 fn an_option_gets_everywhere(planted: Planted) -> bool {
     let mut cluster = cluster(planted);
     cluster.partition(&[A, B]);
@@ -345,7 +359,7 @@ fn members_and_options_come_in_pages() {
 }
 
 #[cfg(feature = "planted-bugs")]
-pub(super) mod planted {
+mod planted {
     use super::*;
 
     macro_rules! found {
@@ -354,9 +368,6 @@ pub(super) mod planted {
             fn $name() {
                 assert!(!super::$scenario(Planted(Some(Bug::$bug))), "the scenario is blind for it");
             })+
-
-            /// What is found here.
-            pub(in crate::tests) const PLANTED: &[Bug] = &[$(Bug::$bug),+];
         };
     }
 

@@ -231,20 +231,6 @@ macro_rules! tests {
         fn $name() {
             check(Bug::$bug, $scenario);
         })+
-
-        #[test]
-        fn every_bug_that_no_campaign_finds_has_its_test() {
-            use crate::causal::{exchange_tests, model_tests};
-            use crate::dissemination::tests::planted;
-            use crate::metadata::planted_tests;
-            use crate::tests::metadata::planted as metadata;
-            let here = [$(Bug::$bug),+, exchange_tests::PLANTED];
-            for bug in Bug::WITHOUT_CAMPAIGN {
-                let lists = [model_tests::PLANTED, planted::PLANTED, planted_tests::PLANTED, metadata::PLANTED];
-                let elsewhere = lists.iter().any(|list| list.contains(bug));
-                assert!(elsewhere || here.contains(bug), "{}", bug.name());
-            }
-        }
     };
 }
 
