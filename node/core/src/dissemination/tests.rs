@@ -609,6 +609,20 @@ fn messages_survive_the_wire_and_know_their_length() {
 }
 
 #[test]
+fn rounds_of_rumors_keep_their_phase_whenever_news_comes() {
+    let phases = [1_000, 1_030, 2_070].map(|ms| {
+        let mut node = Lone::new(&full(BroadcastKind::Rumor), Planted::NONE);
+        node.wait_ms(ms);
+        node.hears(
+            9,
+            DisseminationMessage::Rumor(RumorMessage::Rumors { rumors: vec![(1, broadcast(0))], feedback: true }),
+        );
+        node.layer.next_deadline().expect("a round").since_ms(Time(0)) % RumorConfig::default().round_ms
+    });
+    assert_eq!(phases, [phases[0]; 3]);
+}
+
+#[test]
 fn with_full_membership_every_other_member_is_a_peer() {
     let peers = super::membership::Peers::All { members: &[1, 2, 4].map(NodeId), identity: NodeId(2) };
     assert_eq!([1, 2, 3, 4].map(|node| peers.contains(NodeId(node))), [true, false, false, true]);

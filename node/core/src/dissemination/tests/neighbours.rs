@@ -82,3 +82,16 @@ fn the_place_of_a_lazy_neighbour_is_taken_by_one_lazy_one() {
     let pushed = node.sent.iter().filter(|(_, message)| matches!(message, DisseminationMessage::Gossip { .. }));
     assert_eq!(pushed.map(|(to, _)| to.0).collect::<Vec<_>>(), [8]);
 }
+
+#[test]
+fn a_lost_peer_is_tried_again_unless_it_joins_anew() {
+    for (newcomer, is_tried) in [(3, false), (40, true)] {
+        let mut node = Lone::new(&overlay(), Planted::NONE).with_neighbours(6);
+        node.loses(3);
+        node.views(7, HyParViewMessage::Neighbor { priority: Priority::High });
+        node.views(2, HyParViewMessage::ForwardJoin { node: NodeId(newcomer), ttl: 6 });
+        node.take_sent();
+        node.wait_ms(60_000);
+        assert_eq!(asked(&mut node).contains(&3), is_tried);
+    }
+}
