@@ -12,7 +12,7 @@ cluster:
   dissemination: {protocol: plumtree, membership: hyparview}
 
 workload:
-  register: {keys: 5, clients: 2, rate: 10, mix: {read: 50, write: 50}, read_level: all, write_level: all}
+  register: {keys: 2, clients: 2, rate: 40, mix: {read: 50, write: 50}, read_level: all, write_level: all}
 
 phases: {warmup: 4s}
 
