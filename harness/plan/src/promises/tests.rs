@@ -98,7 +98,9 @@ fn the_campaigns_that_ship_agree() {
         }
         let crate::campaign::Campaign { cluster, workload, faults, phases, .. } = &campaign;
         // Hints alone bring all that is missing where no coordinator dies, and who loses its disk has nothing to bring back.
-        let is_narrower = !Configuration::of_load(cluster, workload.load()).compares || *name == "hint-grace";
+        // Past the grace of tombstones deleted values may return, which `time-jumps` allows: it asks only that they return everywhere.
+        let is_narrower =
+            !Configuration::of_load(cluster, workload.load()).compares || ["hint-grace", "time-jumps"].contains(name);
         for (model, promise) in expected(cluster, workload, faults.as_ref(), phases) {
             let is = campaign.expect.get(&model).copied().unwrap_or(Expectation::Any);
             let is_less = is == Expectation::Holds && promise == Expectation::Any && model != "availability";
