@@ -162,7 +162,8 @@ fn a_page_that_is_full_in_bytes_waits_for_all_its_reads() {
     cluster.partition(&[C]);
     cluster.run_ms(4_000);
     for i in 0..12 {
-        cluster.put(A, &name(i), &"v".repeat(60 << 10), Level::Quorum);
+        // Each side fills a page, so that both together have more than one.
+        cluster.put(if i % 2 == 0 { A } else { C }, &name(i), &"v".repeat(60 << 10), Level::One);
     }
     cluster.heal();
     cluster.run_ms(4_000);
