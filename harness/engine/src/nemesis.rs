@@ -13,12 +13,11 @@
 //! Proofs run beside the next faults: what those break meanwhile is not asked for.
 
 use std::collections::BTreeMap;
-use std::future::Future;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::time::Duration;
 
 use futures::StreamExt;
-use futures::future::{Either, select};
+use futures::future::{Either, LocalBoxFuture, select};
 use futures::stream::FuturesUnordered;
 use hearsay_core::NodeId;
 use hearsay_workloads::stream;
@@ -58,7 +57,7 @@ pub struct FaultLine<'a> {
 }
 
 /// A fault, whether it is proven to be healed, and what was seen of it only then.
-type ProofOfFault<'a> = Pin<Box<dyn Future<Output = (usize, Proof, Option<Evidence>)> + 'a>>;
+type ProofOfFault = (usize, Proof, Option<Evidence>);
 
 /// The one that carries out faults.
 pub(super) struct Nemesis<'a, E: Environment> {
@@ -76,7 +75,7 @@ pub(super) struct Nemesis<'a, E: Environment> {
     former: BTreeMap<usize, BTreeMap<NodeId, u64>>,
     made: BTreeMap<usize, Evidence>,
     reports: BTreeMap<usize, FaultReport>,
-    proofs: FuturesUnordered<ProofOfFault<'a>>,
+    proofs: FuturesUnordered<LocalBoxFuture<'a, ProofOfFault>>,
 }
 
 impl<'a, E: Environment> Nemesis<'a, E> {
@@ -124,8 +123,7 @@ impl<'a, E: Environment> Nemesis<'a, E> {
                     let report = report_of(&self.faults[index].id, self.fault(index));
                     self.leave_out(index, report, "earlier faults took its time".to_owned(), None)?;
                 }
-                FaultStep::Inject => self.inject(index).await?,
-                FaultStep::Heal => self.heal(index).await?,
+                _ => self.take_step(step, index).await?,
             }
             let took = primitives.now().saturating_sub(due);
             if !primitives.nodes_tell() && took > SLOW_STEP {
@@ -134,7 +132,7 @@ impl<'a, E: Environment> Nemesis<'a, E> {
         }
         for index in 0..self.faults.len() {
             // Does nothing for those that are not in force.
-            self.heal(index).await?;
+            self.take_step(FaultStep::Heal, index).await?;
         }
         ended = ended || unless_ended(environment, async { while self.take_proof().await {} }).await.is_none();
         if ended {
@@ -159,6 +157,31 @@ impl<'a, E: Environment> Nemesis<'a, E> {
             FaultStep::Inject => stream(self.seed, "fault-moment", name).next_u64() % MILLISECOND,
             FaultStep::Heal => 0,
         }
+    }
+
+    /// Makes or heals a fault while the proofs of earlier ones go on. A proof that stood still might keep its turn at a connection that the
+    /// step waits for, and the run would never end.
+    async fn take_step(&mut self, step: FaultStep, index: usize) -> Done<()> {
+        let (mut earlier, mut ended) = (std::mem::take(&mut self.proofs), Vec::new());
+        let done = {
+            let mut stepping = pin!(async {
+                match step {
+                    FaultStep::Inject => self.inject(index).await,
+                    FaultStep::Heal => self.heal(index).await,
+                }
+            });
+            loop {
+                match select(stepping.as_mut(), earlier.next()).await {
+                    Either::Left((done, _)) => break done,
+                    Either::Right((Some(proof), _)) => ended.push(proof),
+                    Either::Right((None, _)) => break stepping.await,
+                }
+            }
+        };
+        let begun = std::mem::replace(&mut self.proofs, earlier);
+        self.proofs.extend(begun);
+        ended.into_iter().for_each(|proof| self.note_proof(proof));
+        done
     }
 
     async fn inject(&mut self, index: usize) -> Done<()> {
@@ -317,7 +340,12 @@ impl<'a, E: Environment> Nemesis<'a, E> {
 
     /// Takes in the next proof; false when none is under way.
     async fn take_proof(&mut self) -> bool {
-        let Some((index, proof, late)) = self.proofs.next().await else { return false };
+        let Some(proof) = self.proofs.next().await else { return false };
+        self.note_proof(proof);
+        true
+    }
+
+    fn note_proof(&mut self, (index, proof, late): ProofOfFault) {
         let mut report = self.reports.remove(&index).expect("what is proven was made");
         let (step, text) = match proof {
             Ok(took) => {
@@ -335,7 +363,6 @@ impl<'a, E: Environment> Nemesis<'a, E> {
             report.heal_evidence = format!("{} ({error})", report.heal_evidence);
         }
         self.reports.insert(index, report);
-        true
     }
 
     fn keep(&self, report: &FaultReport, step: &str, evidence: Option<&Evidence>, text: Option<&str>) -> Done<()> {

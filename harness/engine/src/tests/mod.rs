@@ -88,3 +88,14 @@ fn faults_behind_a_slow_one_last_as_long_as_planned_or_are_left_out() {
     assert!(made.len() > 1 && !left_out.is_empty(), "{outcome:?}");
     assert!(made.iter().all(|fault| fault.to.unwrap() - fault.from.unwrap() > 1_990 * MILLISECOND), "{made:?}");
 }
+
+#[test]
+fn a_fault_that_needs_the_connection_that_a_proof_holds_gets_it() {
+    let mut plan = full_plan(CRASH);
+    plan.faults.truncate(2);
+    // The second fault begins while the proof of the first one connects.
+    plan.faults[1].at_ms = plan.faults[0].until_ms() + 100;
+    let outcome = Toy { connecting: 200 * MILLISECOND, ..Toy::default() }.run(&plan);
+    assert_eq!(problems(&outcome), []);
+    assert!(outcome.faults.iter().all(|fault| fault.bit && fault.healed), "{outcome:?}");
+}

@@ -4,7 +4,9 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::{pending, poll_fn};
 use std::pin::pin;
-use std::task::{Context, Poll, Waker};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use hearsay_checkers::FinalState;
@@ -28,6 +30,9 @@ pub(super) struct Toy {
     pub(super) hangs: bool,
     /// How long a node takes to die, nanoseconds.
     pub(super) dying: u64,
+    /// How long a node takes to be reached, nanoseconds. Meanwhile nobody else gets through.
+    pub(super) connecting: u64,
+    pub(super) connection: futures::lock::Mutex<()>,
     /// When the user ends the run, nanoseconds.
     pub(super) ended_at: Option<u64>,
     pub(super) down: RefCell<BTreeSet<NodeId>>,
@@ -40,15 +45,30 @@ impl Toy {
     /// Carries out a plan, from one timer to the next.
     pub(super) fn run(&self, plan: &Plan) -> RunOutcome {
         let mut running = pin!(run(plan, self));
+        let woken = Arc::new(Woken::default());
+        let waker = Waker::from(Arc::clone(&woken));
         for _ in 0..100_000 {
-            if let Poll::Ready(outcome) = running.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            if let Poll::Ready(outcome) = running.as_mut().poll(&mut Context::from_waker(&waker)) {
                 return outcome;
+            }
+            if woken.0.swap(false, Ordering::Relaxed) {
+                continue;
             }
             let (time, sleepers) = self.timers.borrow_mut().pop_first().expect("the run waits for some time");
             self.now.set(time);
             sleepers.into_iter().for_each(Waker::wake);
         }
         panic!("the run has no end");
+    }
+}
+
+/// Whether the run can go on before time passes.
+#[derive(Default)]
+struct Woken(AtomicBool);
+
+impl Wake for Woken {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::Relaxed);
     }
 }
 
@@ -67,10 +87,13 @@ impl Primitives for Toy {
     }
     async fn reach(&self, node: NodeId) -> Result<(), String> {
         if self.hangs { pending::<()>().await }
+        let _held = self.connection.lock().await;
+        self.sleep_until(self.now() + self.connecting).await;
         let away = if self.never_heals { &self.killed } else { &self.down };
         if away.borrow().contains(&node) { Err("it is away".to_owned()) } else { Ok(()) }
     }
     async fn kill(&self, _: &mut Evidence, nodes: &[NodeId], _: KillTime) -> Done<bool> {
+        drop(self.connection.lock().await);
         self.sleep_until(self.now() + self.dying).await;
         self.killed.borrow_mut().extend(nodes);
         Ok(nodes.iter().all(|node| self.down.borrow_mut().insert(*node)))
