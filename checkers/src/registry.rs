@@ -20,8 +20,8 @@ use crate::taken::Taken;
 use crate::transactions::{Level, checker::checker};
 use crate::{Case, CheckOptions, Verdict};
 
-// A constant would be compiled again, with its checkers, in each crate that looks at it.
-pub(crate) static CHECKERS: &[Checker] = &[
+// A static would be compiled, with all checkers, into unit tests that call none of them.
+pub(crate) const CHECKERS: &[Checker] = &[
     read_your_writes::CHECKER,
     monotonic_reads::CHECKER,
     monotonic_writes::CHECKER,
@@ -87,6 +87,8 @@ pub(crate) static CHECKERS: &[Checker] = &[
 ];
 
 /// All checkers.
+// Inlined, the checkers would be compiled again in each crate that calls it.
+#[inline(never)]
 pub fn checkers() -> &'static [Checker] {
     CHECKERS
 }

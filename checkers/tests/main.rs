@@ -27,6 +27,8 @@ mod shapes;
 mod simulated;
 mod stream;
 mod transactions_databases;
+mod transactions_import;
+mod transactions_pictures;
 mod transactions_reference;
 mod transactions_stories;
 mod two_atomic;
