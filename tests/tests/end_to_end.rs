@@ -255,3 +255,33 @@ fn a_full_disk_ends_the_run_and_the_history_stays_readable() {
     let judged = place.run(&["check", "history.jsonl", "--model", "monotonic-reads"]);
     assert!(matches!(judged.code, Some(0 | 2)), "{judged:?}");
 }
+
+/// A run whose load is over, and whose replicas stay unequal for a minute: nothing repairs the one that was away.
+fn waiting_for_convergence(place: &Workplace) -> Child {
+    let faults = "  between: 300ms\n  kinds:\n    - crash: {nodes: one, for: 1s}";
+    let campaign = small_campaign(faults, "{warmup: 500ms, faults: 2s, healed: 500ms, converge_within: 60s}");
+    let campaign = campaign.replace("merkle_interval: 500ms", "merkle_interval: 0s").replace("keys: 8", "keys: 1000");
+    place.file("small.yaml", &campaign);
+    let child = start(place, &["run", "small.yaml", "--seed", "7"]);
+    wait_for("the end of the load", || place.path().join("store/latest/phases.json").exists().then_some(()));
+    child
+}
+
+#[test]
+fn the_wait_for_convergence_can_be_interrupted() {
+    let place = Workplace::new();
+    let child = waiting_for_convergence(&place);
+    kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).expect("it takes signals");
+    end(child).expect_code(2).expect_words("the run was interrupted");
+    expect_nothing_left(&place);
+}
+
+#[test]
+fn a_node_that_dies_after_the_load_is_named() {
+    let place = Workplace::new();
+    let child = waiting_for_convergence(&place);
+    let victim = *nodes_of(&place).first().expect("nodes are running");
+    kill(Pid::from_raw(victim), Signal::SIGABRT).expect("the node is there");
+    end(child).expect_words("ended by itself");
+    expect_nothing_left(&place);
+}

@@ -19,10 +19,11 @@ pub(super) enum Stop {
     Recorder(RecorderError),
 }
 
-/// Tells everybody to stop; the first reason stays.
+/// Tells everybody to stop; the first reason stays. The end of the load gives way to any other: the wait for convergence and the final
+/// reads are still to come.
 pub(super) fn stop_for(sender: &watch::Sender<Option<Stop>>, reason: Stop) {
     sender.send_if_modified(|known| {
-        let first = known.is_none();
+        let first = matches!(known, None | Some(Stop::LoadEnded));
         if first {
             *known = Some(reason);
         }
@@ -91,8 +92,7 @@ mod tests {
             |mut receiver: watch::Receiver<Option<Stop>>| until_ended_early(&mut receiver).now_or_never().is_some();
         assert!(!ended_early(receiver.clone()));
         stop_for(&sender, Stop::LoadEnded);
-        assert!(!ended_early(receiver));
-        let (sender, receiver) = watch::channel(None);
+        assert!(!ended_early(receiver.clone()));
         stop_for(&sender, Stop::Interrupted);
         stop_for(&sender, Stop::LoadEnded);
         assert_eq!(*receiver.borrow(), Some(Stop::Interrupted));
