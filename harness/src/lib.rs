@@ -7,6 +7,7 @@
 pub mod bench;
 pub mod claims;
 pub mod cli;
+mod former_paths;
 pub mod history_file;
 pub mod model_program;
 pub mod overlay_moments;
@@ -16,6 +17,8 @@ pub mod promises;
 pub mod shrink;
 pub mod trace;
 
+#[expect(deprecated, reason = "they are the old names")]
+pub use former_paths::{input, links, run};
 pub use hearsay_engine::{self as engine, COMMIT, exit, store};
 pub use hearsay_faults::reading;
 pub use hearsay_plan::{self as plan, campaign};
@@ -28,32 +31,11 @@ pub mod faults {
     pub use hearsay_faults::*;
 
     #[doc(hidden)]
-    pub use hearsay_faults::HarnessError as FaultError;
-    #[doc(hidden)]
-    pub use hearsay_sandbox::firewall::{self, Firewall, FirewallError, FirewallKind};
+    pub use crate::former_paths::faults::*;
 }
 
 /// What a run ended with: as data ([`RunReport`](report::RunReport), the content of `verdict.json`) and for people.
 pub mod report {
     pub use hearsay_engine::report::*;
     pub use hearsay_report::*;
-}
-
-/// Where earlier releases had the run and [`sandbox::execute`].
-#[deprecated(note = "use `hearsay::engine` and `hearsay::sandbox::execute`")]
-pub mod run {
-    pub use crate::engine::*;
-
-    /// A run on real processes.
-    pub mod execute {
-        pub use crate::engine::{RunOutcome as Ran, tombstones_collected};
-        pub use crate::sandbox::execute;
-    }
-}
-
-/// Where earlier releases had bad links.
-#[deprecated(note = "use `hearsay::faults::link` and `hearsay::sandbox::links`")]
-pub mod links {
-    pub use crate::faults::link::*;
-    pub use crate::sandbox::links::*;
 }

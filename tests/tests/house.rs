@@ -127,6 +127,7 @@ const HARNESS: &[&str] = &[
     "claims",
     "promises",
     "cli",
+    "former_paths",
 ];
 
 #[test]

@@ -97,13 +97,19 @@ fn names_of_then_are_still_there() {
     use hearsay::links::{BadLinks, LinkError};
     use hearsay::run::execute::{Ran, execute};
     use hearsay::sim::{Hindrance, Parcel, Settings, Tape, simulate};
+    use hearsay::{faults, run};
 
     fn is_named<T: ?Sized>() {}
     is_named::<dyn Firewall>();
     is_named::<(FaultError, FirewallKind, BadLinks, LinkError, Ran)>();
     is_named::<(Hindrance, Parcel, Tape)>();
     is_named::<(hearsay_core::Mark, hearsay_core::Marks, hearsay_core::Reach)>();
-    let _ = execute;
+    is_named::<(faults::iptables::Iptables, faults::nftables::Nftables, faults::firewall::Pair, faults::evidence::Step)>(
+    );
+    is_named::<(run::ring::Outside, run::timeline::Turn, run::proof::InForce, run::load::Undone, run::clocks::Reading)>(
+    );
+    is_named::<(run::cluster::Cluster, run::observer::Observer, hearsay::campaign::LinkRanges)>();
+    let _ = (execute, hearsay::input::read_text, run::evidence_text::bit_text, run::timeline::proof_of_healing);
     let campaign = hearsay::campaign::load("quickstart").expect("it ships with the program");
     let plan = hearsay::plan::make_plan(&campaign, 5);
     let report = simulate(&plan, Settings::default()).report(&plan, String::new(), String::new());

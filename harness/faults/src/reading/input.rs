@@ -40,7 +40,7 @@ const SHOWN_MAX: usize = 160;
 const CUT: &str = "...";
 
 /// A line cut around a column (from 1), and the column in what is left.
-pub(crate) fn cut_around(line: &str, column: usize) -> (String, usize) {
+pub fn cut_around(line: &str, column: usize) -> (String, usize) {
     let length = line.chars().count();
     if length <= SHOWN_MAX {
         return (line.to_owned(), column);

@@ -5,7 +5,7 @@ mod mistakes;
 mod reader;
 mod tree;
 
-pub use input::{cut_lines, read_text};
+pub use input::{cut_around, cut_lines, read_text};
 pub use mistakes::{Mistake, Mistakes, Place};
 pub use reader::{DURATION_MAX_MS, join, parse_duration, show_ms};
 pub use reader::{Fields, KeyDoc, Reader, Span};
