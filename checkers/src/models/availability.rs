@@ -54,6 +54,10 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut judged = 0;
     let mut broken = Vec::new();
     let mut told = Vec::new();
+    // Tables show the first sentence alone, and the warm-up says nothing of the run.
+    if by_phase.len() != 1 && !operations.is_empty() {
+        told.push(format!("In all: {}.", total.describe()));
+    }
     let mut phase_names: Vec<&str> = case.phases.iter().map(|phase| phase.name.as_str()).collect();
     phase_names.dedup();
     for name in phase_names {
@@ -68,9 +72,6 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
                 verdict.found("low-success", 1);
             }
         }
-    }
-    if case.phases.is_empty() && !operations.is_empty() {
-        told.push(format!("In all: {}.", total.describe()));
     }
     if let Some((from, length)) = outage {
         let text = format!("{} ms, from {}", length / 1_000_000, crate::explain::at(from));
