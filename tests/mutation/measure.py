@@ -10,6 +10,7 @@ import argparse
 import hashlib
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -36,6 +37,8 @@ def arguments() -> argparse.Namespace:
         metavar="S",
         help="processor time of the campaigns of each (%(default)s)",
     )
+    parser.add_argument("--tests-for", type=float, default=float("inf"), metavar="S", help="the same of its tests (no limit)")
+    parser.add_argument("--only", default="", metavar="REGEX", help="draw only mutants whose names, with their files, match")
     parser.add_argument("--both", action="store_true", help="campaigns for those, too, that the tests catch")
     parser.add_argument(
         "--survivors",
@@ -83,7 +86,7 @@ class Results:
         self.path = WORK / f"seed-{options.seed}.json"
         self.sample, self.options = sample, options
         self.verdicts: dict[str, dict] = {}
-        self.state = state_of_copy()
+        self.state = f"{state_of_copy()} {options.tests_for} {options.campaigns_for}"
         before = json.loads(self.path.read_text()) if self.path.exists() else {}
         if options.survivors or before.get("state") == self.state:
             names = {mutant.name for mutant in sample}
@@ -118,7 +121,7 @@ def state_of_copy() -> str:
 
 def try_mutant(trials: Trials, number: int, options: argparse.Namespace) -> dict:
     """The tests, then the campaigns."""
-    tests = trials.meets_tests(number)
+    tests = trials.meets_tests(number, options.tests_for)
     if tests.by and not options.both:
         return as_found(tests)
     campaigns = trials.meets_campaigns(number, options.campaigns_for)
@@ -127,8 +130,7 @@ def try_mutant(trials: Trials, number: int, options: argparse.Namespace) -> dict
         found["by"] = "both" if campaigns.by else "tests"
         found["said"] = "; ".join(filter(None, [tests.said, campaigns.said]))
     elif not campaigns.by:
-        tested = "reached by tests" if number in trials.reached_by_tests else "no test reaches it"
-        found["said"] = f"{tested}; {campaigns.campaigns} campaigns do, and it changes the events of {len(campaigns.changed)}"
+        found["said"] = f"{tests.said}; {campaigns.campaigns} campaigns do, and it changes the events of {len(campaigns.changed)}"
     found["processor_s"] = round(tests.processor_s + campaigns.processor_s, 1)
     return found
 
@@ -140,14 +142,14 @@ def as_found(verdict: Verdict) -> dict:
 
 def measure(options: argparse.Namespace, pool: ThreadPoolExecutor, processes: Processes) -> Results:
     """Everything between the command line and the last line."""
-    order = drawn(listed(TOP), options.seed)
+    order = drawn([mutant for mutant in listed(TOP) if re.search(options.only, mutant.name)], options.seed)
     say(f"{len(order)} mutants, of which {options.mutants} are drawn with seed {options.seed}")
     sample = sample_that_compiles(TOP, WORK / "tree", order, options.mutants, cargo, say)
     results = Results(options, sample)
     if not results.missing():
         return results
     tests = program("test", "--no-run", "--package", "hearsay-core", "--lib")
-    hearsay = program("build", "--package", "hearsay", "--bin", "hearsay")
+    hearsay = program("build", "--package", "hearsay", "--bin", "hearsay") if options.campaigns_for else None
     trials = Trials(tests, hearsay, TOP / "workloads" / "campaigns", processes)
     trials.try_without(lambda each, items: list(pool.map(each, items)), say)
 

@@ -3,19 +3,15 @@
 import itertools
 import json
 import os
-import re
 import signal
 import subprocess
 import tempfile
 import threading
-import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
 # A mutant may fill the memory as well as loop for ever.
 MEMORY_KIB = 6 << 20
-# Of the time of all tests: whoever takes more comes last.
-SLOW_TEST_SHARE = 0.01
 SEED = 1
 
 
@@ -41,8 +37,8 @@ class Processes:
         self.running: set[int] = set()
         self.stopped = False
 
-    def run(self, command: list, processor_s: float, until=None, **environment: str) -> Ended:
-        """Runs a command until it ends, or prints a line for which `until` is true."""
+    def run(self, command: list, processor_s: float, **environment: str) -> Ended:
+        """Runs a command until it ends."""
         limits = f'ulimit -v {MEMORY_KIB}; ulimit -t {int(processor_s) + 1}; exec "$0" "$@"'
         with self.lock:
             if self.stopped:
@@ -60,11 +56,7 @@ class Processes:
         # Who waits for ever uses no processor time; the machine may be shared with others.
         watch = threading.Timer(10 * processor_s + 60, self.end, [process.pid])
         watch.start()
-        lines = []
-        for line in process.stdout:
-            lines.append(line.rstrip("\n"))
-            if until and until(lines[-1]):
-                self.end(process.pid)
+        lines = process.stdout.read().splitlines()
         os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
         with self.lock:
             _, status, usage = os.wait4(process.pid, 0)
@@ -94,6 +86,15 @@ class Processes:
 
 
 @dataclass(frozen=True)
+class Test:
+    """A test of the core, as it passes without a mutant."""
+
+    name: str
+    processor_s: float
+    reached: frozenset[int]
+
+
+@dataclass(frozen=True)
 class Campaign:
     """A campaign with one seed, as it ends without a mutant."""
 
@@ -119,36 +120,29 @@ class Verdict:
 class Trials:
     """The two programs, and how they behave without a mutant."""
 
-    def __init__(self, tests: Path, hearsay: Path, campaigns: Path, processes: Processes) -> None:
+    def __init__(self, tests: Path, hearsay: Path | None, campaigns: Path, processes: Processes) -> None:
         self.tests, self.hearsay, self.processes = tests, hearsay, processes
-        self.names = shipped(campaigns)
-        # Names of the tests, quick ones and slow ones, each with the processor time of all.
-        self.tests_by_time: list[tuple[list[str], float]] = []
-        self.reached_by_tests: frozenset[int] = frozenset()
+        self.names = shipped(campaigns) if hearsay else []
+        self.tests_by_time: list[Test] = []
         self.campaigns: list[Campaign] = []
         self.as_expected: dict[tuple[str, int], bool] = {}
 
     def try_without(self, run_each, say) -> None:
         """Runs everything without a mutant: all has to be as expected, and what it reaches is remembered."""
-        seconds, last = {}, time.monotonic()
-
-        def note(line: str) -> bool:
-            nonlocal last
-            if ended := re.match(r"test (\S+).* \.\.\. ok$", line):
-                seconds[ended[1]], last = time.monotonic() - last, time.monotonic()
-            return False
-
-        with tempfile.NamedTemporaryFile() as reached:
-            ended = self.run_tests(None, [], 1800, note, MUTANTS_REACHED=reached.name)
-            self.reached_by_tests = numbers(reached)
-        if ended.code != 0:
-            raise SystemExit("the tests fail without a mutant:\n" + "\n".join(ended.lines[-30:]))
-        slow = {name for name in seconds if seconds[name] > SLOW_TEST_SHARE * sum(seconds.values())}
-        for names in ([name for name in seconds if name not in slow], sorted(slow)):
-            share = sum(map(seconds.get, names)) / sum(seconds.values())
-            self.tests_by_time.append((names, share * ended.processor_s))
-        say(f"{len(seconds)} tests pass without a mutant, in {ended.processor_s:.0f} s of processor time")
+        listing = self.processes.run([self.tests, "--list"], 10).lines
+        names = [line.removesuffix(": test") for line in listing if line.endswith(": test")]
+        self.tests_by_time = sorted(run_each(self.test_without, names), key=lambda test: test.processor_s)
+        seconds = sum(test.processor_s for test in self.tests_by_time)
+        say(f"{len(names)} tests pass without a mutant, in {seconds:.0f} s of processor time")
         self.campaigns = sorted(filter(None, run_each(self.campaign_without, self.names)), key=lambda c: c.processor_s)
+
+    def test_without(self, name: str) -> Test:
+        """In a process of its own, which tells what this test alone reaches."""
+        with tempfile.NamedTemporaryFile() as reached:
+            ended = self.run_test(name, None, 600, MUTANTS_REACHED=reached.name)
+            if ended.code != 0:
+                raise SystemExit(f"{name} fails without a mutant:\n" + "\n".join(ended.lines[-30:]))
+            return Test(name, ended.processor_s, numbers(reached))
 
     def campaign_without(self, name_and_swarm: tuple[str, bool]) -> Campaign | None:
         """A campaign that takes too long for a minute with others, or isn't as expected, is left out."""
@@ -160,12 +154,12 @@ class Trials:
                 return None
             return Campaign(name, swarm, ended.processor_s, report(ended)["hash_of_all"], numbers(reached))
 
-    def run_tests(self, mutant: int | None, names: list[str], processor_s: float, until, **environment: str) -> Ended:
-        """Runs these of the core's tests; no names: all."""
+    def run_test(self, name: str, mutant: int | None, processor_s: float, **environment: str) -> Ended:
+        """Runs one of the core's tests."""
         # The same random cases each time, and none kept for the next mutant.
         cases = {"PROPTEST_RNG_SEED": "1", "PROPTEST_DISABLE_FAILURE_PERSISTENCE": "1"}
-        command = [self.tests, "--test-threads=1"] + ["--exact"] * bool(names) + names
-        return self.processes.run(command, processor_s, until, **cases, **switch(mutant), **environment)
+        quick_to_fail = {"PROPTEST_MAX_SHRINK_ITERS": "0", "RUST_BACKTRACE": "0"}
+        return self.processes.run([self.tests, "--exact", name], processor_s, **cases, **quick_to_fail, **switch(mutant), **environment)
 
     def run_campaign(self, name: str, swarm: bool, seed: int, mutant: int | None, processor_s: float, **environment: str) -> Ended:
         """Runs one seed of a campaign."""
@@ -174,16 +168,17 @@ class Trials:
             command += ["--store", store] + ["--swarm"] * swarm
             return self.processes.run(command, processor_s, **switch(mutant), **environment)
 
-    def meets_tests(self, mutant: int) -> Verdict:
-        """The tests alone, quick ones first, up to the first that fails. A mutant that none of them reaches needn't run."""
-        verdict = Verdict()
-        for names, processor_s in self.tests_by_time if mutant in self.reached_by_tests else ():
-            ended = self.run_tests(mutant, names, 5 * processor_s + 10, failed_test)
+    def meets_tests(self, mutant: int, budget_s: float) -> Verdict:
+        """Tests that run the mutated code, quickest first, until one fails or the time is used up."""
+        reaching = [test for test in self.tests_by_time if mutant in test.reached]
+        verdict = Verdict(said=f"{len(reaching)} tests reach it")
+        for test in reaching:
+            if verdict.processor_s > budget_s:
+                break
+            ended = self.run_test(test.name, mutant, 5 * test.processor_s + 3)
             verdict.processor_s += ended.processor_s
             if ended.code != 0:
-                failed = next(filter(None, map(failed_test, ended.lines)), None)
-                verdict.by = "tests"
-                verdict.said = failed or ("timeout" if ended.timed_out else f"ended with {ended.code}")
+                verdict.by, verdict.said = "tests", test.name + ": timeout" * ended.timed_out
                 break
         return verdict
 
@@ -228,12 +223,6 @@ def switch(mutant: int | None) -> dict[str, str]:
 def numbers(file) -> frozenset[int]:
     """The mutants that a program wrote down when it reached them."""
     return frozenset(map(int, Path(file.name).read_text().split()))
-
-
-def failed_test(line: str) -> str | None:
-    """The name of the test that a line of the test program calls failed."""
-    found = re.match(r"test (\S+).* \.\.\. FAILED$", line)
-    return found[1] if found else None
 
 
 def report(ended: Ended) -> dict:
