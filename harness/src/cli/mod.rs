@@ -233,7 +233,11 @@ fn dispatch() -> ExitCode {
         Command::Kv(args) => args.run(),
         Command::Ring(args) => args.run(),
         Command::Repair(args) => args.run(),
-        Command::Node(args) => args.run(),
+        Command::Node(args) => {
+            // The allocator asks for huge pages for the simulator's sake. A node only grows by them, and serves as well if this fails.
+            let _ = nix::sys::prctl::set_thp_disable(true);
+            args.run()
+        }
         Command::Certificates(args) => args.run(),
         Command::Bench(args) => bench::run(&args).unwrap_or_else(|error| failed(&format!("{error:#}"))),
         Command::Claims(args) => claims::run(&args),
