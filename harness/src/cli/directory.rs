@@ -34,6 +34,13 @@ pub(super) fn named_plan(text: &str) -> Result<PathBuf, std::convert::Infallible
     Ok(if path.is_dir() { path.join("plan.yaml") } else { path })
 }
 
+/// The plan of the run that is called so, if it is one.
+pub(super) fn plan_of_stored_run(text: &str) -> Option<PathBuf> {
+    let Ok(path) = named_or_planned(text);
+    let is_run = hearsay_workloads::campaign(text).is_none() && has_history(&path);
+    Some(path.join("plan.yaml")).filter(|plan| is_run && plan.exists())
+}
+
 /// What to say of a directory that is none of a run: which file or directory in it to give.
 pub(super) fn meant(path: &Path) -> String {
     let about = "this directory is of no run of this program: it has no history.jsonl";

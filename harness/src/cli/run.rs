@@ -41,7 +41,7 @@ const SEEDS_MAX: u64 = 100_000;
 #[group(skip)]
 #[command(group = ArgGroup::new("many").args(["seeds", "time"]).multiple(true))]
 pub(super) struct RunArgs {
-    /// One that ships (see `hearsay list`), or a file
+    /// One that ships (see `hearsay list`), a file, or a stored run such as latest
     #[arg(value_name = "CAMPAIGN", required_unless_present = "plan", conflicts_with = "plan")]
     pub(super) campaign: Option<String>,
     /// More of them, one after the other; a folder stands for the campaign files in it
@@ -157,6 +157,16 @@ impl RunArgs {
 
 /// Runs: outside the sandbox everything is checked first, so that nothing is started in vain; inside it happens.
 pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
+    if let Some(plan) = args.campaign.as_deref().and_then(directory::plan_of_stored_run) {
+        if args.seed.is_some() || args.runs_max().is_some() || args.swarm || !args.more.is_empty() {
+            return misused(&format!(
+                "{} is the plan of one run, and nothing is drawn\n  mend: leave out --seed, --seeds, --for, --swarm and other \
+                 campaigns, or give its campaign",
+                plan.display()
+            ));
+        }
+        return run(&RunArgs { campaign: None, plan: Some(plan), ..args.clone() }, inside);
+    }
     if let (None, Some(parent)) = (&inside, args.end_with)
         && let Err(error) = end_with(parent)
     {
