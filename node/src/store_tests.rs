@@ -91,7 +91,8 @@ impl Stored {
 
     /// Opens a store of these files and closes it again.
     fn open(&self) -> Result<RecoveredState, StoreError> {
-        let directory = tempfile::tempdir().unwrap();
+        // Thousands are opened, and in memory none of them waits for a sync.
+        let directory = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
         self.lay_into(directory.path());
         Store::open(directory.path()).map(|(_, recovered)| recovered)
     }

@@ -107,7 +107,7 @@ fn the_replay_line_finds_the_same_store() {
 #[test]
 fn an_interrupted_simulation_says_so() {
     let place = Workplace::new();
-    let campaign = small_campaign("", "{warmup: 1h, converge_within: 30s}");
+    let campaign = small_campaign("", "{warmup: 10m, converge_within: 30s}");
     place.file("long.yaml", &campaign);
     for json in [false, true] {
         let mut arguments = vec!["run", "long.yaml", "--sim", "--seed", "7"];

@@ -35,7 +35,7 @@ fn a_server_that_forgets_to_sync_is_found_by_power_cuts() {
     let page = fs::read_to_string(place.latest().join("report.html")).expect("there is a page");
     assert!(page.contains("linearizable"));
     // No simulator knows this server: it is shrunk on real processes.
-    let shrunk = place.run(&["shrink", "latest", "--checker", "linearizable", "--budget", "30s"]);
+    let shrunk = place.run(&["shrink", "latest", "--checker", "linearizable", "--budget", "10s", "--jobs", "3"]);
     assert_eq!(shrunk.code, Some(0), "{}{}", shrunk.stdout, shrunk.stderr);
     assert!(shrunk.stdout.contains("on real processes"), "{}", shrunk.stdout);
 }

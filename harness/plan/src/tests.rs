@@ -247,6 +247,7 @@ fn a_phase_just_long_enough_holds_what_every_plan_has() {
     for mut campaign in shipped() {
         let Some(schedule) = &campaign.faults else { continue };
         campaign.phases.faults_ms = schedule.required_ms();
+        campaign.workload.load_mut().rate_per_s = 1;
         for seed in 0..20 {
             assert_rules(&campaign, &make_plan(&campaign, seed));
         }

@@ -1,7 +1,7 @@
 //! Cutting links: a set of blocked (source, destination) pairs in the router, replaced as a whole.
 //!
 //! Two ways to do it, one contract: [`Nftables`] over netlink, which needs nothing installed, and
-//! [`Iptables`]. Both answer to the same conformance test (`harness/tests/kernel.rs`).
+//! [`Iptables`]. Both answer to the same conformance test (`harness/tests/kernel`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;

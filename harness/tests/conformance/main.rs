@@ -24,7 +24,7 @@ use sandboxed::{enter, fail, resume, words};
 use support::{Real, Simulated};
 
 /// Bodies that are tried side by side.
-const AT_ONCE: usize = 4;
+const AT_ONCE: usize = 8;
 /// Of a body that a busy machine can spoil.
 const TRIES_MAX: usize = 3;
 

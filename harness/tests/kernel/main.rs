@@ -24,7 +24,7 @@ use std::sync::Arc;
 use hearsay::sandbox::{Network, Sandbox};
 use hearsay_core::NodeId;
 use sandboxed::{enter, fail, resume, words};
-use support::{Context, run_as_ordinary_user, run_cases, run_self};
+use support::{AsOrdinaryUser, Context, run_cases, run_self};
 
 const NODES: u16 = 200;
 
@@ -41,15 +41,14 @@ fn outside() -> ExitCode {
     if words.first().is_some_and(|word| word.starts_with("mode:")) {
         return enter(inside);
     }
-    let root = nix::unistd::Uid::effective().is_root();
-    let who = if root { "root" } else { "an ordinary user" };
+    let is_root = nix::unistd::Uid::effective().is_root();
+    let ordinary = is_root.then(|| AsOrdinaryUser::start(&words));
+    let who = if is_root { "root" } else { "an ordinary user" };
     println!("\nkernel tests as {who}, outside of a sandbox");
     let mut good = run_cases(&lifetime::cases(), &words, &Context { network: None, sandbox: None });
     println!("\nkernel tests as {who}, inside of a sandbox");
     good &= run_self("mode:inside", &words);
-    if root {
-        good &= run_as_ordinary_user(&words);
-    }
+    good &= ordinary.is_none_or(AsOrdinaryUser::passes);
     if good { ExitCode::SUCCESS } else { ExitCode::from(101) }
 }
 

@@ -3,7 +3,7 @@
 use std::os::unix::process::CommandExt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -95,19 +95,33 @@ pub(crate) fn run_self(mode: &str, words: &[String]) -> bool {
     Command::new("/proc/self/exe").arg(mode).args(words).status().is_ok_and(|status| status.success())
 }
 
-/// All of it again as nobody. The program is copied where nobody may read it.
-pub(crate) fn run_as_ordinary_user(words: &[String]) -> bool {
-    let directory = scratch_directory("kernel-test");
-    let program = directory.join("kernel");
-    std::fs::copy("/proc/self/exe", &program).expect("copying the test program");
-    for path in [&directory, &program] {
-        let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-        std::fs::set_permissions(path, mode).expect("letting everybody read the test program");
+/// All of it again as nobody, at the same time. The program is copied where nobody may read it.
+pub(crate) struct AsOrdinaryUser {
+    process: Child,
+    directory: PathBuf,
+}
+
+impl AsOrdinaryUser {
+    pub(crate) fn start(words: &[String]) -> AsOrdinaryUser {
+        let directory = scratch_directory("kernel-test");
+        let program = directory.join("kernel");
+        std::fs::copy("/proc/self/exe", &program).expect("copying the test program");
+        for path in [&directory, &program] {
+            let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
+            std::fs::set_permissions(path, mode).expect("letting everybody read the test program");
+        }
+        let mut command = Command::new(&program);
+        command.args(words).uid(NOBODY).gid(NOBODY).current_dir("/").stdout(Stdio::piped());
+        AsOrdinaryUser { process: command.spawn().expect("starting the test program as an ordinary user"), directory }
     }
-    let mut command = Command::new(&program);
-    let status = command.args(words).uid(NOBODY).gid(NOBODY).current_dir("/").status();
-    std::fs::remove_dir_all(&directory).expect("removing the copy");
-    status.expect("starting the test program as an ordinary user").success()
+
+    /// Waits for its end, and prints its results.
+    pub(crate) fn passes(self) -> bool {
+        let ended = self.process.wait_with_output().expect("the results of the ordinary user");
+        print!("{}", String::from_utf8_lossy(&ended.stdout));
+        std::fs::remove_dir_all(&self.directory).expect("removing the copy");
+        ended.status.success()
+    }
 }
 
 pub(crate) fn scratch_directory(name: &str) -> PathBuf {

@@ -11,7 +11,7 @@ use hearsay_checkers::record::{Datum, Process, Record, Recording};
 use hearsay_checkers::{Budget, Case, CheckOptions, EventType, Judgement, StopFn, Verdict};
 
 fn models() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("models")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../harness/models")
 }
 
 /// Whether there is a Python to run the example with; says so loudly if not.

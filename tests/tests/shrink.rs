@@ -6,11 +6,12 @@ use std::process::Command;
 
 use hearsay::plan::{Endpoint, Fault, Partition, PartitionShape, Phases, Plan, PlannedFault, SlowDisk};
 use hearsay_core::NodeId;
+use hearsay_tests::program;
 use serde_json::Value;
 
 /// Runs the program; exit code, what it printed, what it complained.
 fn hearsay(here: &Path, arguments: &[&str]) -> (i32, String, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_hearsay"));
+    let mut command = Command::new(program());
     let ran = command.current_dir(here).args(arguments).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (ran.status.code().unwrap(), text(&ran.stdout), text(&ran.stderr))

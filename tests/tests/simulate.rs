@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use hearsay::store::plain_or_packed;
+use hearsay_tests::program;
 use serde_json::Value;
 
 /// Runs the program; exit code and what it printed, as JSON.
 fn hearsay(store: &Path, arguments: &[&str]) -> (i32, Value) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_hearsay"));
+    let mut command = Command::new(program());
     let ran = command.arg("run").args(arguments).args(["--sim", "--json", "--store"]).arg(store).output().unwrap();
     let printed = String::from_utf8_lossy(&ran.stdout);
     let told = String::from_utf8_lossy(&ran.stderr);
@@ -25,7 +26,7 @@ fn hash(report: &Value) -> &str {
 /// Says where two runs part that should be one.
 fn assert_same_run(one: &Value, other: &Value, what: &dyn std::fmt::Debug) {
     if hash(one) != hash(other) {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_hearsay"));
+        let mut command = Command::new(program());
         let ran = command.args(["trace", "--compare"]).args([directory(one), directory(other)]).output().unwrap();
         let told = String::from_utf8_lossy(&ran.stdout).into_owned() + &String::from_utf8_lossy(&ran.stderr);
         panic!("{} and {} are no one run ({what:?}):\n{told}", hash(one), hash(other));
@@ -101,7 +102,7 @@ fn many_seeds_give_one_hash_however_many_at_once_and_keep_only_what_failed() {
 #[test]
 fn a_cluster_too_large_for_processes_is_refused_before_anything_starts() {
     let store = tempfile::tempdir().unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_hearsay"));
+    let mut command = Command::new(program());
     let ran = command.args(["run", "ten-thousand", "--seed", "1", "--store"]).arg(store.path()).output().unwrap();
     let told = String::from_utf8_lossy(&ran.stderr);
     assert_eq!(ran.status.code(), Some(64), "{told}");
@@ -130,7 +131,7 @@ fn the_first_event_that_differs_between_two_processes_is_shown() {
     run(&["--plan", &changed, "--events", &other]);
 
     let compare = |one: &str, two: &str| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_hearsay"));
+        let mut command = Command::new(program());
         let ran = command.args(["trace", "--compare", one, two]).output().unwrap();
         (ran.status.code().unwrap(), String::from_utf8_lossy(&ran.stdout).into_owned())
     };
