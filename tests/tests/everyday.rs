@@ -155,3 +155,16 @@ fn limits_on_counters_are_judged_in_both_worlds_and_again_later() {
     }
     place.run(&["shrink", "latest"]).expect_code(0).expect_words("too-many-writes-applied");
 }
+
+#[test]
+fn a_stored_run_is_run_and_reported_by_each_of_its_names() {
+    let place = Workplace::new();
+    place.file("small.yaml", &small_campaign("", "{warmup: 2s}"));
+    place.run(&["run", "small.yaml", "--sim", "--seed", "77"]).expect_code(0);
+    for name in ["latest", "store/latest", "store/latest/plan.yaml"] {
+        place.run(&["run", name, "--sim", "--junit", "junit.xml"]).expect_code(0).expect_words("seed 77");
+        place.run(&["report", name]).expect_code(0).expect_words("report.html");
+    }
+    place.run(&["run", "latest"]).expect_code(0).expect_words("seed 77");
+    place.run(&["run", "latest", "--sim", "--seeds", "2"]).expect_code(64).expect_words("the plan of one run");
+}

@@ -142,6 +142,15 @@ fn the_morning_after() {
     browser.script("document.querySelector('[data-copy=again]').click()");
     assert_eq!(browser.script("return window.copied"), verdict["replay"]);
 
+    // The messages are drawn, and those of the smaller plan once there is one.
+    let drawn = || browser.script("return document.getElementById('messages').naturalHeight").as_u64();
+    assert!(drawn() > Some(0));
+    place.run(&["shrink", "latest", "--checker", "monotonic-reads"]).expect_code(0);
+    place.run(&["report", "latest"]).expect_code(0);
+    browser.open(&run.join("report.html"));
+    assert!(drawn() > Some(0));
+    assert_eq!(browser.script("return document.body.innerText.includes('in the smallest plan')"), true);
+
     let complaints = browser.complaints();
     assert_eq!(complaints, json!([]), "the console is not empty");
 }

@@ -11,7 +11,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_checkers::record::Recording;
-use hearsay_checkers::{Phase, Verdict};
+use hearsay_checkers::{Judgement, Phase, Verdict};
 use hearsay_workloads::Expectation;
 
 use crate::engine::RunOutcome;
@@ -25,13 +25,16 @@ use crate::store::{
     Observed, RunDirectory, StoreError, load_case, load_json, plain_or_packed, write_json, write_whole,
 };
 
-use super::{directory, failed, misused, print};
+use super::{directory, failed, misused, print, trace};
+
+/// A drawing takes two more simulations of the run: about a second at this length.
+const DRAWN_EVENTS_MAX: u64 = 500_000;
 
 /// Which pages to make again.
 #[derive(Clone, Debug, Args)]
 pub(super) struct ReportArgs {
     /// Directories of stored runs, such as store/latest
-    #[arg(value_name = "RUN", required = true)]
+    #[arg(value_name = "RUN", required = true, value_parser = directory::named_or_planned)]
     runs: Vec<PathBuf>,
     /// Write the page of a single run to this file; without it each goes to report.html in its run's directory
     #[arg(long, value_name = "FILE")]
@@ -79,6 +82,7 @@ fn write_three(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Resul
         write_json(&run.verdict(), report).and_then(|()| write_whole(&run.report(), render(report).as_bytes()))
     };
     write(report)?;
+    draw_violation(run, report);
     let made = catch_unwind(AssertUnwindSafe(|| {
         let html = html_of(run, report, Some(Load::of(plan).slots()))?;
         write_whole(&run.page(), html.as_bytes())
@@ -90,6 +94,18 @@ fn write_three(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Resul
     };
     report.notes.push(format!("report.html is missing: {reason}. `hearsay report {}` makes it.", run.path().display()));
     write(report)
+}
+
+/// Draws the messages around a simulated violation that matters to the campaign. Not every violation has messages to show, so a run is
+/// whole without.
+fn draw_violation(run: &RunDirectory, report: &RunReport) {
+    let matters = |judged: &JudgedVerdict| {
+        judged.verdict.judgement == Judgement::Violated && judged.expectation != Expectation::Any
+    };
+    let is_short = report.simulation.as_ref().is_some_and(|simulation| simulation.events <= DRAWN_EVENTS_MAX);
+    if is_short && !report.interrupted && report.verdicts.iter().any(matters) {
+        let _ = catch_unwind(|| trace::draw(run.path(), &run.drawing()));
+    }
 }
 
 /// Makes the page of a run again, as something was added to its directory. Whoever did that has results of their own, so a page that
@@ -132,7 +148,14 @@ fn html_of(run: &RunDirectory, report: &RunReport, slots: Option<u64>) -> Result
     };
     let samples = samples::samples(run)?;
     let smaller = evidence::smaller_plan(run)?;
-    Ok(render_page(&Page { report, operations: &operations, slots, samples: &samples, smaller }))
+    Ok(render_page(&Page {
+        report,
+        operations: &operations,
+        slots,
+        samples: &samples,
+        smaller,
+        drawing: evidence::drawing(run),
+    }))
 }
 
 /// The report of a run that was ended before it could write one: what it left is judged now.
@@ -204,7 +227,13 @@ pub(super) fn write_history_page(
     };
     let verdicts = verdicts.iter().map(judged).collect();
     let report = RunReport { replay, verdicts, ..bare_report(file.display().to_string(), about, outcome) };
-    let html =
-        render_page(&Page { report: &report, operations: &operations, slots: None, samples: &[], smaller: None });
+    let html = render_page(&Page {
+        report: &report,
+        operations: &operations,
+        slots: None,
+        samples: &[],
+        smaller: None,
+        drawing: None,
+    });
     write_whole(page, html.as_bytes()).map_err(|error| error.to_string())
 }

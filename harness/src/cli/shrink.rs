@@ -265,6 +265,8 @@ fn keep(
     std::fs::create_dir_all(directory.logs()).map_err(|error| {
         format!("can't make {}: {error}; give a place that can be written with --out", path.display())
     })?;
+    // It would be of what was shrunk here before.
+    let _ = std::fs::remove_file(directory.drawing());
     plan.save(&directory.plan()).map_err(|error| error.to_string())?;
     let simulated = simulate(plan, simulator.settings);
     let replay = format!("hearsay run --sim --plan {}", shell_word(&directory.plan()));

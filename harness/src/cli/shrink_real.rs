@@ -150,6 +150,8 @@ fn keep(args: &ShrinkArgs, subject: &Subject, real: &RealProcesses, plan: &Plan)
     std::fs::create_dir_all(&runs).map_err(|error| {
         format!("can't make {}: {error}; give a place that can be written with --out", runs.display())
     })?;
+    // It would be of what the simulator shrank here before.
+    let _ = std::fs::remove_file(RunDirectory::open(&place).drawing());
     let file = place.join("plan.yaml");
     plan.save(&file).map_err(|error| error.to_string())?;
     let (mut count, mut last) = (0, None);

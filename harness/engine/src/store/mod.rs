@@ -12,6 +12,7 @@
 //!   verdict.json       the report for programs
 //!   report.txt         the report for people
 //!   report.html        the same with a timeline, in one file
+//!   trace.svg          of a simulated violation: the messages around it
 //!   logs/n1.log ...    what the nodes said
 //!   data/n1 ...        their disks; removed when all was as expected
 //! store/latest         the newest run
@@ -147,6 +148,10 @@ impl RunDirectory {
     /// The report as a page.
     pub fn page(&self) -> PathBuf {
         self.path.join("report.html")
+    }
+    /// The messages around a violation, drawn.
+    pub fn drawing(&self) -> PathBuf {
+        self.path.join("trace.svg")
     }
     /// Directory of what the nodes said.
     pub fn logs(&self) -> PathBuf {

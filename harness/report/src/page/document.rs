@@ -11,7 +11,7 @@ pub(crate) fn document(title: &str, body: &Markup, script: &'static str) -> Stri
     // What stands in the body can't know the hash of all of it, and so can't pass for the page's own script.
     let nonce = blake3::hash(body.0.as_bytes()).to_hex();
     let policy = format!(
-        "default-src 'none'; script-src 'nonce-{nonce}'; style-src 'nonce-{nonce}'; base-uri 'none'; form-action 'none'"
+        "default-src 'none'; img-src data:; script-src 'nonce-{nonce}'; style-src 'nonce-{nonce}'; base-uri 'none'; form-action 'none'"
     );
     html! {
         (DOCTYPE)

@@ -1,5 +1,6 @@
 //! The page's text: what it says without scripts, on paper and to a screen reader.
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use hearsay_checkers::{Judgement, Outcome as OperationOutcome, Verdict};
 use hearsay_workloads::Expectation;
 use maud::{Markup, PreEscaped, html};
@@ -8,11 +9,13 @@ use super::arrows::Arrow;
 use super::data::{Data, violations};
 use super::document::{command, document, tone};
 use super::series::longest_silence;
-use super::{OPERATIONS_MAX, Page, SmallerPlan};
+use super::{Drawing, OPERATIONS_MAX, Page, SmallerPlan};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations, RunReport};
 
 const SCRIPT: &str = concat!(include_str!("page.js"), include_str!("input.js"));
+/// A larger drawing has thousands of rows, which nobody reads on a page.
+const DRAWING_BYTES_MAX: usize = 512 << 10;
 
 /// The whole page.
 pub fn render_page(page: &Page<'_>) -> String {
@@ -41,6 +44,7 @@ pub fn render_page(page: &Page<'_>) -> String {
             (faults(page, data.end))
             (phases(report))
             @if let Some(smaller) = &page.smaller { (smaller_plan(smaller)) }
+            @if let Some(drawing) = &page.drawing { (messages(drawing)) }
         }
         footer {
             "Exit code " (report.exit_code) ". "
@@ -78,8 +82,8 @@ fn sentence(report: &RunReport) -> String {
             Some(verdict) => format!("{} is violated, which this campaign allows.", verdict.checker),
             None => "Nothing was expected of this run.".to_owned(),
         },
-        ([], 1) => "The one model that had to hold does.".to_owned(),
-        ([], held) => format!("The {held} models that had to hold do."),
+        ([], 1) => "The expected model holds.".to_owned(),
+        ([], held) => format!("All {held} expected models hold."),
         (broken, _) => format!("The violation of {} that this campaign provokes was found.", broken.join(" and ")),
     }
 }
@@ -296,7 +300,7 @@ fn phases(report: &RunReport) -> Markup {
                 th scope="row" { (row.phase) }
                 td.number { (row.ok) } td.number { (row.fail) } td.number { (row.info) }
                 td.number { (format!("{:.0}", row.ok_per_s)) }
-                td.number { (format!("{:.1}", row.p50_ms)) } td.number { (format!("{:.1}", row.p99_ms)) }
+                @for ms in [row.p50_ms, row.p99_ms] { td.number { @if row.ok == 0 { "-" } @else { (format!("{ms:.1}")) } } }
             }
         }
     };
@@ -329,6 +333,21 @@ fn smaller_plan(smaller: &SmallerPlan) -> Markup {
             h2 { "The smallest plan that still shows it" }
             (command("smaller", "Run the smaller plan", &smaller.replay))
             pre { (smaller.text.trim_end()) }
+        }
+    }
+}
+
+/// As an image, in which nothing runs, whatever the file holds.
+fn messages(drawing: &Drawing) -> Markup {
+    html! {
+        section {
+            h2 { "Message by message" @if drawing.is_of_smaller { ", in the smallest plan" } }
+            @if drawing.svg.len() > DRAWING_BYTES_MAX {
+                p.soft { "The drawing is too long for this page: it is " code { "trace.svg" } " among the evidence." }
+            } @else {
+                img #messages src={ "data:image/svg+xml;base64," (BASE64_STANDARD.encode(&drawing.svg)) }
+                    alt="The messages between clients and nodes around the violation; hearsay trace prints them as text";
+            }
         }
     }
 }

@@ -22,7 +22,7 @@ mod types;
 
 pub use data::OPERATIONS_MAX;
 pub use html::render_page;
-pub use types::{Page, PageOperation, Sample, SmallerPlan};
+pub use types::{Drawing, Page, PageOperation, Sample, SmallerPlan};
 
 #[cfg(test)]
 mod tests;

@@ -70,7 +70,7 @@ fn violated(operations: &[u64]) -> JudgedVerdict {
 }
 
 fn page<'a>(report: &'a RunReport, operations: &'a [PageOperation]) -> Page<'a> {
-    Page { report, operations, slots: Some(10), samples: &[], smaller: None }
+    Page { report, operations, slots: Some(10), samples: &[], smaller: None, drawing: None }
 }
 
 /// The JSON in a page, as a browser finds it: up to the first end of a script.
@@ -115,7 +115,8 @@ fn hostile_text_stays_text() {
     operations[0].key = HOSTILE.to_owned();
     operations[0].error = Some(HOSTILE.to_owned());
     let smaller = SmallerPlan { text: HOSTILE.to_owned(), replay: HOSTILE.to_owned() };
-    let html = render_page(&Page { smaller: Some(smaller), ..page(&report, &operations) });
+    let drawing = Some(super::Drawing { svg: HOSTILE.into(), is_of_smaller: true });
+    let html = render_page(&Page { smaller: Some(smaller), drawing, ..page(&report, &operations) });
 
     assert_eq!(html.matches("<script").count(), 2, "the data and the page's own");
     assert_eq!(html.matches("</script").count(), 2);

@@ -20,6 +20,8 @@ pub struct Page<'a> {
     pub samples: &'a [Sample],
     /// What `hearsay shrink` made of the plan, if somebody asked.
     pub smaller: Option<SmallerPlan>,
+    /// The messages around the violation, where they are known.
+    pub drawing: Option<Drawing>,
 }
 
 /// An operation as the page shows it.
@@ -71,4 +73,13 @@ pub struct SmallerPlan {
     pub text: String,
     /// The command that runs it.
     pub replay: String,
+}
+
+/// What `hearsay trace` draws.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Drawing {
+    /// The picture.
+    pub svg: Vec<u8>,
+    /// Whether it shows the run of the [`SmallerPlan`], not the page's own.
+    pub is_of_smaller: bool,
 }

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use crate::report::FaultReport;
-use crate::report::page::{PageOperation, SmallerPlan};
+use crate::report::page::{Drawing, PageOperation, SmallerPlan};
 use crate::store::{RunDirectory, StoreError, load_json, open_lines};
 
 /// A value of the lines of a file, one after the other; a last line that was cut off is none. No file, no lines.
@@ -149,4 +149,11 @@ pub(super) fn smaller_plan(run: &RunDirectory) -> Result<Option<SmallerPlan>, St
         }
     }
     Ok(None)
+}
+
+/// The drawing of the smaller plan, which has nothing beside the violation, or else the run's own.
+pub(super) fn drawing(run: &RunDirectory) -> Option<Drawing> {
+    let read =
+        |run: &RunDirectory, is_of_smaller| Some(Drawing { svg: std::fs::read(run.drawing()).ok()?, is_of_smaller });
+    read(&RunDirectory::open(&run.path().join("shrunk")), true).or_else(|| read(run, false))
 }
