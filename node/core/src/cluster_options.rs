@@ -98,6 +98,8 @@ mod tests {
                 assert!(sentence.contains(name) && sentence.contains("allowed"), "{sentence}");
             }
         }
+        let set_and_unset = [("speculative_delay_ms", "5"), ("speculative_delay_ms", "")];
+        assert_eq!(config().with_options(set_and_unset.into_iter()), (config(), vec![]));
         assert!(config().with_option("request_timeout_ms", "0").is_err());
         assert!(
             config().with_option("replication", "2").expect_err("it decides who holds what").0.contains("no option")

@@ -11,7 +11,10 @@ use alloc::vec::Vec;
 use super::*;
 use crate::{Link, NodeId, Planted, Time};
 
+mod costs;
 mod neighbours;
+mod rumors;
+mod views;
 
 /// A node and its clock.
 struct Lone {

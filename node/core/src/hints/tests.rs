@@ -184,3 +184,22 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_record_that_moves_frees_its_bytes_and_never_replaces_a_newer_one() {
+    let (mut queues, heir, mut durable) = (queues(1_000), NodeId(3), WriteBatch::default());
+    let newer = Content::Version(version(500, 20));
+    put(&mut queues, 1, &version(1, 10), Kind::Fallback, 1);
+    put(&mut queues, 2, &version(1, 10), Kind::Hint, 1);
+    queues.insist(vec![(vec![heir], key(1), newer.clone())], wall(500), &mut durable);
+    let heirs = |owner, of: &Key| vec![if *of == key(1) { heir } else { owner }];
+    assert_eq!(queues.bequeath(NodeId(1), heirs, &mut durable), (vec![], 1));
+    assert_eq!(queues.pending().collect::<Vec<_>>(), [(OWNER, 1, 1 + 10 + 64), (heir, 1, 1 + 20 + 64)]);
+    assert_eq!(
+        queues.batch(heir, 9, 900, wall(GRACE_MS + 100)),
+        [(key(1), newer.clone())],
+        "it is as old as the newer one"
+    );
+    let kind = queues.remove(heir, &key(1), &newer, &mut durable).map(|held| held.kind);
+    assert_eq!(kind, Some(Kind::Fallback), "a quorum has counted on it");
+}

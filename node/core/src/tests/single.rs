@@ -15,6 +15,9 @@ use crate::message::{OperationId, PeerMessage, ReadAnswer, ScanAnswer, SyncMessa
 use crate::table::version_digest;
 use crate::*;
 
+mod limits;
+mod scans;
+
 const MS: u64 = 1_000_000;
 const WALL: u64 = 1_700_000_000_000_000_000;
 const A: NodeId = NodeId(2);
@@ -60,6 +63,11 @@ impl Single {
     fn client(&mut self, request: ClientRequest) -> Output {
         self.requests += 1;
         self.input(Input::Client { request_id: RequestId(self.requests), request })
+    }
+
+    /// A request that is answered at once.
+    fn ask(&mut self, request: ClientRequest) -> ClientResponse {
+        self.client(request).reply.pop().expect("an answer").1
     }
 
     fn get(&mut self, level: Level) -> Output {
@@ -557,5 +565,50 @@ proptest! {
         }
         replies += node.pass_ms(1_100).reply.len();
         prop_assert_eq!(replies, 1);
+    }
+}
+
+#[test]
+fn one_replica_is_asked_for_the_value_unless_this_node_has_it_and_all_are_without_digests() {
+    let kinds =
+        |mut node: Single| sends(&node.get(Level::Quorum)).iter().map(|send| send[3..].into()).collect::<Vec<String>>();
+    assert_eq!(kinds(Single::boot(config(), Vec::new())), ["read", "digest"]);
+    assert_eq!(kinds(Single::new(ClusterConfig { digest_reads: false, ..config() }, &[])), ["read"]);
+}
+
+/// Campaigns set limits on these.
+#[test]
+fn each_request_and_message_is_counted_as_what_it_is() {
+    let (operation, key) = (OperationId(9), key("k"));
+    let peer = |message| Input::Peer { from: A, message };
+    let client = |request| Input::Client { request_id: RequestId(1), request };
+    let write = |stamp| peer(PeerMessage::Write { operation, key: key.clone(), version: version(stamp) });
+    let read = |digest_only| peer(PeerMessage::Read { operation, key: key.clone(), digest_only });
+    let cases: [(Input, &[&str]); 9] = [
+        (write(6), &["writes_applied"]),
+        (write(4), &["writes_stale"]),
+        (read(false), &["replica_reads"]),
+        (read(true), &["replica_digest_reads"]),
+        (peer(PeerMessage::Heartbeat), &["heartbeats_received"]),
+        (
+            peer(PeerMessage::StandInRead { operation, owner: B, key: key.clone(), digest_only: true }),
+            &["stand_in_reads"],
+        ),
+        (
+            peer(PeerMessage::StandInWrite { operation, owner: B, key: key.clone(), version: version(6) }),
+            &["stand_in_writes"],
+        ),
+        (client(ClientRequest::Get { key: key.clone(), level: Level::One }), &["reads_coordinated", "replica_reads"]),
+        (
+            client(ClientRequest::Delete { key: key.clone(), level: Level::One }),
+            &["writes_applied", "writes_coordinated"],
+        ),
+    ];
+    for (input, names) in cases {
+        let mut node = Single::new(config(), &[(key.clone(), version(5))]);
+        let mut expected = node.replica.counters.by_name();
+        names.iter().for_each(|name| *expected.get_mut(*name).expect("a counter") += 1);
+        node.input(input);
+        assert_eq!(node.replica.counters.by_name(), expected, "{names:?}");
     }
 }
