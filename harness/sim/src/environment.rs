@@ -43,6 +43,8 @@ const SAMPLE_INTERVAL_PER_NODE: u64 = MILLISECOND;
 const REACHED_WITHIN: Duration = Duration::from_secs(1);
 /// Slots from here on belong to the harness, which asks nodes along the clients' path.
 const PROBE_SLOTS: u32 = u32::MAX - u16::MAX as u32;
+/// Clients number their calls from 1, and a trace knows a call by its number alone.
+const PROBE_CALL: u64 = 0;
 
 /// What a future waits for, besides a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,15 +69,14 @@ pub(super) struct State {
     timers: BTreeMap<u64, Waker>,
     /// Who waits for a condition.
     conditions: BTreeMap<u64, (Condition, Waker)>,
-    /// Nodes that are asked along the clients' path, by slot.
-    probes: BTreeMap<u32, Probe>,
+    /// Nodes that are asked along the clients' path. Several proofs may ask one node at a time.
+    probes: BTreeMap<ConnectionId, Probe>,
     waits: u64,
 }
 
 /// A question along the clients' path.
 #[derive(Debug)]
 struct Probe {
-    connection: ConnectionId,
     answer: Option<Result<(), String>>,
     waker: Option<Waker>,
 }
@@ -131,14 +132,16 @@ impl State {
     }
 
     fn hear_probe(&mut self, event: ClientEvent) {
-        let Some(probe) = self.probes.get_mut(&event.slot()) else { return };
+        let (ClientEvent::Connected { connection, .. }
+        | ClientEvent::Response { connection, .. }
+        | ClientEvent::Lost { connection, .. }) = event;
+        let Some(probe) = self.probes.get_mut(&connection) else { return };
         let answer = match event {
-            ClientEvent::Connected { connection, .. } if connection == probe.connection => {
-                return self.world.send_request(connection, 1, ClientRequest::Status);
+            ClientEvent::Connected { .. } => {
+                return self.world.send_request(connection, PROBE_CALL, ClientRequest::Status);
             }
-            ClientEvent::Response { connection, .. } if connection == probe.connection => Ok(()),
-            ClientEvent::Lost { connection, reason, .. } if connection == probe.connection => Err(reason.to_owned()),
-            _ => return,
+            ClientEvent::Response { .. } => Ok(()),
+            ClientEvent::Lost { reason, .. } => Err(reason.to_owned()),
         };
         probe.answer = Some(answer);
         probe.waker.take().into_iter().for_each(Waker::wake);
@@ -291,7 +294,7 @@ impl Drop for Sleep<'_> {
 /// A question to a node along the clients' path.
 struct ReachNode<'a> {
     state: &'a RefCell<State>,
-    slot: u32,
+    connection: ConnectionId,
 }
 
 impl Future for ReachNode<'_> {
@@ -299,7 +302,7 @@ impl Future for ReachNode<'_> {
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<(), String>> {
         let mut state = self.state.borrow_mut();
-        let probe = state.probes.get_mut(&self.slot).expect("it was begun");
+        let probe = state.probes.get_mut(&self.connection).expect("it was begun");
         match probe.answer.take() {
             Some(answer) => Poll::Ready(answer),
             None => {
@@ -313,9 +316,8 @@ impl Future for ReachNode<'_> {
 impl Drop for ReachNode<'_> {
     fn drop(&mut self) {
         let mut state = self.state.borrow_mut();
-        if let Some(probe) = state.probes.remove(&self.slot) {
-            state.world.close(probe.connection, Side::Dialler, false);
-        }
+        state.probes.remove(&self.connection);
+        state.world.close(self.connection, Side::Dialler, false);
     }
 }
 
@@ -323,13 +325,9 @@ impl Simulation<'_> {
     /// Asks a node anything over the wire that clients use.
     pub(super) async fn reach_node(&self, node: NodeId) -> Result<(), String> {
         let slot = PROBE_SLOTS + u32::from(node.0);
-        {
-            let mut state = self.state.borrow_mut();
-            let connection = state.world.dial(Party::Client(slot), node);
-            let former = state.probes.insert(slot, Probe { connection, answer: None, waker: None });
-            assert!(former.is_none(), "{node} is asked one thing at a time");
-        }
-        let reach = ReachNode { state: &self.state, slot };
+        let connection = self.state.borrow_mut().world.dial(Party::Client(slot), node);
+        self.state.borrow_mut().probes.insert(connection, Probe { answer: None, waker: None });
+        let reach = ReachNode { state: &self.state, connection };
         match select(reach, pin!(self.sleep(REACHED_WITHIN))).await {
             Either::Left((answer, _)) => answer,
             Either::Right(_) => Err(format!("no answer within {} ms", REACHED_WITHIN.as_millis())),

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::settings::MILLISECOND;
-use crate::{Simulated, simulate};
+use crate::{MessageRef, Simulated, Trace, What, simulate, simulate_with};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{FaultReport, RunReport};
 use hearsay_plan::campaign;
@@ -151,4 +151,28 @@ fn a_cluster_that_can_not_work_is_said() {
     let report = report(&plan, Settings::default());
     assert_eq!(report.outcome, Outcome::HarnessFailed);
     assert!(report.problems[0].message.contains("without a gap"), "{:?}", report.problems);
+}
+
+/// Clients are cut off again and again behind slow links, so that one proof still asks a node when the next begins.
+fn overlapping_proofs(seed: u64) -> Plan {
+    let text = "campaign: overlapping\ncluster: {nodes: 3}\nphases: {warmup: 1s, faults: 10s, healed: 2s}\n\
+        workload: {register: {keys: 1, clients: 2, rate: 20, mix: {read: 1, write: 1}, read_level: one, write_level: one}}\n\
+        faults: {between: 100ms, at_once: 3, kinds: [partition: {shapes: [clients], for: [100ms, 300ms]}, \
+        links: {between: clients, latency: 150ms, for: 4s}]}\n";
+    make_plan(&campaign::parse("overlapping", text).unwrap_or_else(|mistakes| panic!("{mistakes}")), seed)
+}
+
+#[test]
+fn several_proofs_ask_one_node_at_a_time() {
+    for seed in 1..=3 {
+        let report = report(&overlapping_proofs(seed), Settings::default());
+        assert!(report.faults.len() > 5 && report.faults.iter().all(|fault| fault.healed), "{}", render(&report));
+    }
+}
+
+#[test]
+fn a_trace_takes_no_question_of_a_proof_for_a_request_of_a_client() {
+    let watch = Watch { trace: Some(Trace::of(["k0".to_owned()])), ..Watch::default() };
+    let trace = simulate_with(&overlapping_proofs(1), Settings::default(), watch).trace.unwrap();
+    assert_eq!(trace.notes().iter().filter(|note| note.what == What::Leaves(MessageRef::Request(1))).count(), 1);
 }
