@@ -72,6 +72,8 @@ fn promised(
         let round_ms = cluster.merkle_interval_ms.saturating_mul(u64::from(configuration.nodes));
         configuration.outage_ms = phases.faults_ms.saturating_add(round_ms);
     }
+    // Where every node was a replica of every key, one that joins is the first that can be a fallback.
+    configuration.nodes = configuration.nodes.saturating_add(faults.map_or(0, |schedule| schedule.spares));
     let clocks_agree = ActiveFaults::of(&samples).skewed.is_empty();
     let mut promises = promises(&configuration);
     promises.retain(|promise| match promise.standing {

@@ -163,3 +163,19 @@ fn a_copy_of_ones_own_is_enough_for_a_session() {
     configuration.sticky = true;
     assert_eq!(letters(&configuration, &["sequential", "pram"]), "c-", "other keys may be behind");
 }
+
+#[test]
+fn a_sloppy_quorum_is_strict_only_until_a_node_joins_that_is_no_replica() {
+    for (faults, expected) in [
+        ("kinds: [crash: {nodes: one, for: 1s}]", Expectation::Holds),
+        ("spares: 1, kinds: [join: {for: 1s}]", Expectation::Any),
+    ] {
+        let text = format!(
+            "campaign: grows\ncluster: {{nodes: 3, replication: 3, sloppy: true}}\nphases: {{warmup: 1s, faults: 9s, healed: 1s}}\n\
+             workload: {{register: {{keys: 1, clients: 1, rate: 1, mix: {{read: 1, write: 1}}, read_level: quorum, write_level: quorum}}}}\n\
+             faults: {{between: 1s, {faults}}}\n"
+        );
+        let campaign = crate::campaign::parse("grows", &text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
+        assert_eq!(campaign.expect["linearizable"], expected, "{faults}");
+    }
+}
