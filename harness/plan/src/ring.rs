@@ -183,6 +183,10 @@ pub(super) fn name_members(faults: &mut Vec<PlannedFault>, founders: u16, spares
                         renamed
                     }
                 };
+                // So many have left that other faults have all the rest.
+                if renamed.is_empty() && !wanted.is_empty() {
+                    continue;
+                }
                 fault.take_nodes(&renamed);
             }
         }
@@ -223,7 +227,8 @@ pub(super) fn send_to_members(plan: &mut Plan) {
                 there.remove(&node)
             };
         }
-        if !there.contains(&operation.node) {
+        // Nobody is there while the only node is replaced: the operation fails then.
+        if !there.is_empty() && !there.contains(&operation.node) {
             let place = usize::from(operation.node.0) % there.len();
             operation.node = *there.iter().nth(place).expect("within its length");
         }

@@ -526,3 +526,39 @@ fn faults_for_which_too_few_members_are_left_are_not_planned() {
         assert!(problems.is_empty(), "seed {seed}: {problems:?}");
     }
 }
+
+/// People mix faults as no shipped campaign does.
+#[test]
+fn whatever_mix_of_faults_is_accepted_gives_plans_that_can_be_carried_out() {
+    use rand::RngExt;
+    use rand::seq::IndexedRandom;
+
+    let kinds = "partition: {shapes: [clients, one-way, isolate-one], ; partition: {shapes: [halves, bridge, majorities-ring], ; \
+        links: {between: [all, one-node, random-pairs], latency: 5ms, ; crash: {nodes: SIZE, ; pause: {nodes: SIZE, ; \
+        leave: {nodes: SIZE, ; leave: {nodes: one, join: empty, ; power-cut: {nodes: SIZE, ; slow-disk: {nodes: SIZE, sync: 10ms, ; \
+        failing-disk: {nodes: SIZE, ; full-disk: {nodes: SIZE, ; clock: {nodes: SIZE, offset: 2s, ; bit-rot: {; wipe: {; \
+        join: {; retire: {; retire: {at_least: 2, ; replace: {";
+    let kinds: Vec<&str> = kinds.split("; ").collect();
+    let mut accepted = 0;
+    for seed in 0..4_000 {
+        let mut random = hearsay_workloads::stream(seed, "mix", 0);
+        let [nodes, replication, at_once, spares, count] =
+            [1..=6, 1..=3, 1..=4, 0..=2, 1..=6].map(|range| random.random_range(range));
+        let mut text = format!(
+            "campaign: mix\ncluster: {{nodes: {nodes}, replication: {replication}}}\nphases: {{warmup: 1s, faults: 40s, healed: 1s}}\n\
+             workload: {{register: {{keys: 1, clients: 1, rate: 1, mix: {{read: 1}}, read_level: one, write_level: one}}}}\n\
+             faults:\n  between: [100ms, 1s]\n  at_once: {at_once}\n  spares: {spares}\n  kinds:\n"
+        );
+        for kind in kinds.sample(&mut random, count) {
+            let size =
+                ["one", "one", "[one, all]", "minority", "majority"].choose(&mut random).expect("there are some");
+            text += &format!("    - {}for: [500ms, 3s]}}\n", kind.replace("SIZE", size));
+        }
+        let Ok(campaign) = crate::campaign::parse("mix", &text) else { continue };
+        accepted += 1;
+        // Both check the plan that they make.
+        let made = std::panic::catch_unwind(|| (make_plan(&campaign, seed), crate::make_swarm_plan(&campaign, seed)));
+        assert!(made.is_ok(), "seed {seed} of\n{text}");
+    }
+    assert!(accepted > 2_000, "only {accepted} campaigns");
+}
