@@ -76,8 +76,7 @@ impl World {
         for connection in self.connections.of_node(id) {
             for side in [Side::Dialler, Side::Acceptor] {
                 let known = self.connections.get_mut(connection);
-                if let Some(known) = known.filter(|known| known.is_open(side) && known.party(side) == Party::Node(id)) {
-                    known.dialling = false;
+                if known.is_some_and(|known| known.is_open(side) && known.party(side) == Party::Node(id)) {
                     self.close(connection, side, false);
                 }
             }

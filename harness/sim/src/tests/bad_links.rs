@@ -145,3 +145,19 @@ fn handshakes_get_through_a_link_that_loses_half_of_everything() {
         .count();
     assert_eq!(connected, 50, "a dialler tries again, and connects once");
 }
+
+#[test]
+fn a_node_that_leaves_at_any_moment_of_a_handshake_is_linked_again() {
+    for after_ms in (0..600).step_by(25) {
+        let mut world = settled(2, good());
+        let slow = LinkConditions { latency_ms: 100, ..Default::default() };
+        Faults::new().inject(&mut world, &bad("f1", &[pair(1, 2), pair(2, 1)], slow));
+        world.hang_up(n(1), n(2));
+        pass(&mut world, after_ms * MILLISECOND);
+        assert!(world.leave(n(2)));
+        pass(&mut world, SECOND);
+        assert!(world.start(n(2)));
+        pass(&mut world, 10 * SECOND);
+        assert!(link(&world, 1, 2).is_some() && link(&world, 2, 1).is_some(), "it left after {after_ms} ms");
+    }
+}
