@@ -133,6 +133,14 @@ mod tests {
     }
 
     #[test]
+    fn the_time_before_a_new_link_teaches_nothing() {
+        let (mut arrivals, _) = after([250]);
+        arrivals.begin_anew(at(9_000));
+        arrivals.on_heartbeat(at(9_250), INTERVAL_MS);
+        assert_eq!(arrivals.recent, [250, 250]);
+    }
+
+    #[test]
     fn returns_raise_the_patience_up_to_a_limit_and_calm_takes_it_back() {
         let (mut arrivals, now) = after([250; 100]);
         let once = arrivals.borne_ms(8, INTERVAL_MS, now);

@@ -319,3 +319,20 @@ fn options_are_bounded() {
     let (name, record) = option("schema.t7", 2, 1, "v");
     assert_eq!(map.merge(name, record), Merged::Changed);
 }
+
+#[test]
+fn the_names_of_a_full_map_fill_their_messages_and_none_overflows() {
+    let record = Record::Option(OptionRecord { version: 1, origin: NodeId(1), value: String::new() });
+    let mut map =
+        map_of((0..OPTIONS_MAX).map(|number| (Name::Option(format!("schema.t{number:050}")), record.clone())));
+    let replies = map.on_message(MetadataMessage::Buckets { hashes: vec![1; BUCKETS] }).replies;
+    let lengths: Vec<usize> =
+        replies.iter().map(|reply| postcard::to_allocvec(reply).expect("it is ours").len()).collect();
+    let (last, full) = lengths.split_last().expect("the buckets differ");
+    // The name that ends a page stands in it twice.
+    let about_full = BYTES_MAX * 8 / 10..BYTES_MAX + 200;
+    assert!(full.iter().all(|length| about_full.contains(length)) && *last < about_full.end, "{lengths:?}");
+    assert!(replies.into_iter().all(|reply| map.on_message(reply).replies.is_empty()), "each name is on its page");
+    let records = vec![(Name::Member(NodeId(7)), record)];
+    assert_eq!(map.on_message(MetadataMessage::Records { records, wanted: vec![] }).refused, 1);
+}

@@ -16,6 +16,7 @@ use crate::table::version_digest;
 use crate::*;
 
 mod limits;
+mod ring;
 mod scans;
 
 const MS: u64 = 1_000_000;
