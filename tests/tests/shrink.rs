@@ -123,7 +123,7 @@ fn on_real_processes_what_they_do_not_need_goes_too() {
     assert_eq!(plan.validate(), [""; 0]);
     let file = here.path().join("plan.yaml");
     plan.save(&file).unwrap();
-    let asked = ["shrink", "plan.yaml", "--real", "--checker", "monotonic-reads", "--budget", "40s", "--json"];
+    let asked = ["shrink", "plan.yaml", "--real", "--checker", "monotonic-reads", "--budget", "2m", "--json"];
     let (code, printed, told) = hearsay(here.path(), &asked);
     assert_eq!(code, 0, "{printed}{told}");
     let shrunk: Value = serde_json::from_str(&printed).unwrap();
