@@ -84,7 +84,10 @@ pub fn operations_by_client(plan: &Plan) -> BTreeMap<u32, VecDeque<PlannedOperat
 pub fn keys_of(plan: &Plan) -> BTreeSet<String> {
     let actions = plan.operations.iter().map(|operation| &operation.action);
     let keys = actions.filter(|action| !matches!(action, Action::Scan { .. })).map(Action::key);
-    keys.collect::<BTreeSet<&str>>().into_iter().map(str::to_owned).collect()
+    // One by one: `collect` would sort all operations first.
+    let mut distinct = BTreeSet::new();
+    distinct.extend(keys);
+    distinct.into_iter().map(str::to_owned).collect()
 }
 
 /// The node's own type for the same thing.

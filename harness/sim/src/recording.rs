@@ -1,6 +1,6 @@
 //! The history of a simulated run while it is made.
 
-use hearsay_checkers::{Event as HistoryEvent, EventType};
+use hearsay_checkers::{Event as HistoryEvent, EventType, HistoryBuilder, HistoryError};
 
 use super::world::World;
 
@@ -8,7 +8,9 @@ use super::world::World;
 #[derive(Debug)]
 pub(super) struct Recording {
     start: u64,
-    pub(super) events: Vec<HistoryEvent>,
+    events: u64,
+    /// Or why the first event that does not fit makes it none.
+    pub(super) history: Result<HistoryBuilder, HistoryError>,
     pub(super) lines: Vec<u8>,
     acknowledged_writes: u64,
 }
@@ -16,13 +18,8 @@ pub(super) struct Recording {
 impl Recording {
     /// Nothing is recorded yet; the run begins at that time of the world.
     pub(super) fn starting_at(start: u64) -> Recording {
-        Recording { start, events: Vec::new(), lines: Vec::new(), acknowledged_writes: 0 }
-    }
-
-    /// The history so far.
-    #[cfg(test)]
-    pub(super) fn events(&self) -> &[HistoryEvent] {
-        &self.events
+        let history = Ok(HistoryBuilder::default());
+        Recording { start, events: 0, history, lines: Vec::new(), acknowledged_writes: 0 }
     }
 
     /// Writes and deletes acknowledged so far.
@@ -42,7 +39,8 @@ impl Recording {
 
     /// Gives an event its index and time.
     pub(super) fn record(&mut self, world: &mut World, mut event: HistoryEvent) {
-        event.index = self.events.len() as u64;
+        event.index = self.events;
+        self.events += 1;
         event.time = self.time(world.now());
         let begin = self.lines.len();
         event.write_json_line(&mut self.lines);
@@ -50,6 +48,10 @@ impl Recording {
         let now = world.now();
         world.hash.line(now, &self.lines[begin..]);
         world.hash.trace(|trace| trace.history(now, &event));
-        self.events.push(event);
+        if let Ok(history) = &mut self.history
+            && let Err(error) = history.push(event)
+        {
+            self.history = Err(error);
+        }
     }
 }

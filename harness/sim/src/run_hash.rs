@@ -75,7 +75,7 @@ impl RunHash {
     }
 
     /// Takes the trace away.
-    pub(super) fn take_tape(&mut self) -> Option<Trace> {
+    pub(super) fn take_trace(&mut self) -> Option<Trace> {
         self.trace.take().map(|trace| *trace)
     }
 
@@ -198,8 +198,7 @@ impl RunHash {
 
     fn encode<T: Serialize>(&mut self, value: &T) -> u32 {
         let before = self.buffer.len();
-        postcard::serialize_with_flavor(value, Append(&mut self.buffer))
-            .expect("messages of the core always serialize");
+        hearsay_core::codec::append(value, &mut self.buffer);
         // The frame's version byte and length come on top.
         u32::try_from(self.buffer.len() - before + 5).expect("frames stay below their limit")
     }
@@ -218,29 +217,5 @@ impl RunHash {
     fn bytes(&mut self, bytes: &[u8]) {
         self.tag(17, &[bytes.len() as u64]);
         self.buffer.extend_from_slice(bytes);
-    }
-}
-
-/// Lets postcard write behind what is there.
-struct Append<'a>(&'a mut Vec<u8>);
-
-impl postcard::ser_flavors::Flavor for Append<'_> {
-    type Output = ();
-
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        match bytes {
-            [byte] => self.0.push(*byte),
-            _ => self.0.extend_from_slice(bytes),
-        }
-        Ok(())
-    }
-
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        self.0.push(byte);
-        Ok(())
-    }
-
-    fn finalize(self) -> postcard::Result<()> {
-        Ok(())
     }
 }

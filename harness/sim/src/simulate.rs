@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use hearsay_checkers::{Case, FinalState, History};
+use hearsay_checkers::{Case, FinalState, HistoryBuilder};
 use hearsay_core::{Event as NodeEvent, Joining, NodeId};
 
 use super::environment::{Simulation, State};
@@ -125,12 +125,12 @@ fn gather(state: State, mut ran: RunOutcome) -> Simulated {
     let (events, virtual_ns) = (world.events(), world.now());
     let logs = logs(&world.log, world.log_left_out);
     ran.marks = by_name(&world.marks());
-    let trace = world.hash.take_tape();
+    let trace = world.hash.take_trace();
     let run_hash = world.hash.finish();
     ran.simulation = Some(Summary { run_hash, events, virtual_ns });
     // Without a load there is nothing to judge.
     let has_load = !ran.phases.is_empty();
-    let case = has_load.then(|| match History::from_events(recording.events) {
+    let case = has_load.then(|| match recording.history.map(HistoryBuilder::finish) {
         Ok(history) => {
             let recording = needs_recording(&history).then(|| recording_of(recording.lines.as_slice())).transpose();
             recording.map(|recording| Case {

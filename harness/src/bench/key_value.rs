@@ -29,8 +29,8 @@ fn key(number: u64) -> Key {
 }
 
 async fn put(connection: &ClientConnection, number: u64, level: Level) -> Result<()> {
-    let mut value = number.to_be_bytes().to_vec();
-    value.resize(MESSAGE_LENGTH, 7);
+    let mut value = vec![7; MESSAGE_LENGTH];
+    value[..8].copy_from_slice(&number.to_be_bytes());
     let request = ClientRequest::Put { key: key(number), value: Value(value), level };
     match connection.request(&request, REQUEST_TIMEOUT).await? {
         ClientResponse::Written { .. } => Ok(()),

@@ -27,9 +27,7 @@ mod session;
 #[cfg(test)]
 mod tests;
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use core::ops::Bound;
 
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
@@ -38,7 +36,7 @@ use self::session::{Next, Session};
 use crate::message::SyncMessage;
 use crate::ring::{RangeId, Ring};
 use crate::table::{Record, Table};
-use crate::{CoverageCounts, CoverageProbe, Key, NodeId, Time};
+use crate::{CoverageCounts, CoverageProbe, Key, NodeId, NodeMap, Time};
 
 /// Sessions that a node runs as initiator at once.
 pub const SESSIONS_MAX: usize = 4;
@@ -139,10 +137,10 @@ impl SyncCounters {
 #[derive(Debug)]
 pub struct AntiEntropy {
     /// Every node that shares ranges with this one, and which.
-    shared: BTreeMap<NodeId, Vec<RangeId>>,
-    sessions: BTreeMap<NodeId, Session>,
+    shared: NodeMap<Vec<RangeId>>,
+    sessions: NodeMap<Session>,
     /// Peers that a session must be finished with, and when to try next.
-    requested: BTreeMap<NodeId, Time>,
+    requested: NodeMap<Time>,
     /// When the schedule starts its next session; `None`: never.
     scheduled_at: Option<Time>,
     interval_ms: u64,
@@ -173,14 +171,14 @@ impl AntiEntropy {
         now: Time,
     ) -> AntiEntropy {
         let ranges = |peer| ring.shared_ranges(identity, peer).into_iter().map(RangeId).collect();
-        let shared: BTreeMap<NodeId, Vec<RangeId>> =
+        let shared: NodeMap<Vec<RangeId>> =
             ring.neighbours(identity).into_iter().map(|peer| (peer, ranges(peer))).collect();
         let process = blake3::hash(&incarnation.to_be_bytes());
         let process = process.as_bytes().iter().take(4).fold(0, |number, &byte| number << 8 | u64::from(byte));
         let mut anti_entropy = AntiEntropy {
             shared,
-            sessions: BTreeMap::new(),
-            requested: BTreeMap::new(),
+            sessions: NodeMap::new(),
+            requested: NodeMap::new(),
             scheduled_at: None,
             interval_ms,
             scheduled_last: None,
@@ -372,8 +370,8 @@ impl AntiEntropy {
         }
         // Round robin: the peers behind the last one, then the others.
         let last = self.scheduled_last.unwrap_or(NodeId(0));
-        let behind = self.shared.range((Bound::Excluded(last), Bound::Unbounded));
-        let mut peers = behind.chain(self.shared.range(..=last)).map(|(&peer, _)| peer);
+        let behind = self.shared.keys().skip_while(|peer| **peer <= last);
+        let mut peers = behind.chain(self.shared.keys().take_while(|peer| **peer <= last)).copied();
         if let Some(peer) = peers.find(|&peer| !self.sessions.contains_key(&peer) && host.alive(peer)) {
             self.scheduled_last = Some(peer);
             self.start(now, peer, host);

@@ -32,9 +32,40 @@ pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
     // Room for a small value, so that most frames never grow.
     let mut frame = Vec::with_capacity(192);
     frame.push(FRAME_VERSION);
-    let frame = postcard::to_extend(message, frame).expect("messages of this crate always serialize");
+    append(message, &mut frame);
     assert!(frame.len() <= FRAME_LENGTH_MAX, "a message of {} bytes was built, above the frame limit", frame.len());
     frame
+}
+
+/// Writes `message` behind what is in `bytes`, without the version byte.
+pub fn append<T: Serialize>(message: &T, bytes: &mut Vec<u8>) {
+    postcard::serialize_with_flavor(message, Append(bytes)).expect("messages of this crate always serialize");
+}
+
+/// Lets postcard write behind what is there. Its own `to_extend` copies byte by byte unless the caller is built for speed.
+struct Append<'a>(&'a mut Vec<u8>);
+
+impl postcard::ser_flavors::Flavor for Append<'_> {
+    type Output = ();
+
+    #[inline]
+    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+        match bytes {
+            [byte] => self.0.push(*byte),
+            _ => self.0.extend_from_slice(bytes),
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+        self.0.push(byte);
+        Ok(())
+    }
+
+    fn finalize(self) -> postcard::Result<()> {
+        Ok(())
+    }
 }
 
 /// The message in `frame`; every byte must belong to it.

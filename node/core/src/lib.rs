@@ -72,6 +72,7 @@ pub use planted::Planted;
 pub use replica::{Joining, Replica};
 pub use store_codec::{stored_key, stored_version};
 pub use traffic::{MessageKind, SentTraffic};
+use types::NodeMap;
 pub use types::{Key, NodeId, Now, Time, Value, Version, WallTime};
 
 /// The name of earlier releases.

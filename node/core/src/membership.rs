@@ -26,7 +26,7 @@ use crate::joinable::{Register, Siblings};
 use crate::message::{PeerMessage, RingMessage};
 use crate::ring::topology::{MemberMap, Phase, RingMember, Topology, View, is_usable, merge_members};
 use crate::ring::{RangeId, Token, TokenRange};
-use crate::{CoverageProbe, Event, Key, Lane, Link, NodeId, Replica, Time, planted};
+use crate::{CoverageProbe, Event, Key, Lane, Link, NodeId, NodeMap, Replica, Time, planted};
 
 /// Between two tellings of the same view to the same peer.
 const TELL_AGAIN_MS: u64 = 250;
@@ -47,12 +47,12 @@ pub(crate) struct MembershipChange {
     /// Who has to be settled before this node takes its next step.
     awaited: BTreeSet<NodeId>,
     /// Who is in this view, and whether it is settled.
-    seen: BTreeMap<NodeId, bool>,
+    seen: NodeMap<bool>,
     /// Whether those in the middle of a change were told that this node is settled: once, and then with the ticks, or two of them would
     /// answer each other without end.
     said_settled: bool,
     /// When the members were last told to whom, in this view.
-    told: BTreeMap<NodeId, Time>,
+    told: NodeMap<Time>,
     /// Linked, and no members yet.
     strangers: BTreeSet<NodeId>,
     /// Keys on the disk that are no longer held.

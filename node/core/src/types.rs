@@ -16,6 +16,9 @@ impl fmt::Display for NodeId {
     }
 }
 
+/// Something for each peer of a node or replica of a request, in the order of their numbers. They are few, and seldom change.
+pub(crate) type NodeMap<V> = litemap::LiteMap<NodeId, V>;
+
 /// Nanoseconds on the monotonic clock of one node. Its zero means nothing to other nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]

@@ -205,7 +205,8 @@ fn outcome_of_a_write(trouble: impl Fn(&mut World, u64)) -> (EventType, String) 
             clients.hear(&mut world, &mut recording, event);
         }
     }
-    let last = recording.events().last().unwrap().clone();
+    let line = recording.lines.trim_ascii_end().rsplit(|byte| *byte == b'\n').next().unwrap();
+    let last: hearsay_checkers::Event = serde_json::from_slice(line).unwrap();
     assert_eq!(last.value, Some(2));
     (last.kind, last.error.unwrap_or_default())
 }

@@ -61,7 +61,7 @@ impl SyncHost for Host<'_> {
 /// Some nodes and the messages between them, in order.
 struct Room {
     ring: Ring,
-    nodes: BTreeMap<NodeId, Node>,
+    nodes: NodeMap<Node>,
     now: Time,
     /// Whom everybody holds for dead.
     dead: BTreeSet<NodeId>,

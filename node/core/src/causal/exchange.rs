@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 
 use super::store::{CausalStore, Update};
 use super::{ActorId, Container, Dot, NodeClock, VersionVector};
-use crate::{Key, NodeId, Time, WriteBatch, planted};
+use crate::{Key, NodeId, NodeMap, Time, WriteBatch, planted};
 
 /// Words of bitmaps in a clock on the wire; a clock with more claims less there.
 pub const CLOCK_WORDS_MAX: usize = 4_096;
@@ -112,11 +112,11 @@ struct Running {
 /// The exchanges of one node.
 #[derive(Debug)]
 pub struct Exchanges {
-    running: BTreeMap<NodeId, Running>,
+    running: NodeMap<Running>,
     /// Peers to be compared with, and then what their log's mark was before.
-    to_compare: BTreeMap<NodeId, (ActorId, u64)>,
+    to_compare: NodeMap<(ActorId, u64)>,
     /// Compared, but not yet confirmed by an answer of the same life.
-    unconfirmed: BTreeMap<NodeId, (ActorId, u64)>,
+    unconfirmed: NodeMap<(ActorId, u64)>,
     question_next: u64,
 }
 
@@ -126,9 +126,9 @@ impl Exchanges {
         let process = blake3::hash(&incarnation.to_be_bytes());
         let process = process.as_bytes().iter().take(4).fold(0, |number, &byte| number << 8 | u64::from(byte));
         Exchanges {
-            running: BTreeMap::new(),
-            to_compare: BTreeMap::new(),
-            unconfirmed: BTreeMap::new(),
+            running: NodeMap::new(),
+            to_compare: NodeMap::new(),
+            unconfirmed: NodeMap::new(),
             question_next: process << 32,
         }
     }

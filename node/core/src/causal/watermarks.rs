@@ -3,15 +3,15 @@
 //!
 //! It is not stored: after a restart nothing is known of anybody until they are heard again, and the log is kept so long.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 
 use super::{ActorId, Dot, NodeClock};
-use crate::NodeId;
+use crate::{NodeId, NodeMap};
 
 /// The rows of the matrix but the node's own, which is its clock.
 #[derive(Clone, Debug, Default)]
 pub struct Watermarks {
-    rows: BTreeMap<NodeId, (ActorId, NodeClock)>,
+    rows: NodeMap<(ActorId, NodeClock)>,
     /// Former lives of neighbours. A late message of one says nothing about the present one.
     retired: BTreeSet<ActorId>,
 }
@@ -35,7 +35,7 @@ impl Watermarks {
 
     /// The ring is another: what a neighbour accounted for was said of other keys.
     pub fn forget_clocks(&mut self) {
-        self.rows.values_mut().for_each(|(_, clock)| *clock = NodeClock::default());
+        self.rows.iter_mut().for_each(|(_, (_, clock))| *clock = NodeClock::default());
     }
 
     /// Whether the neighbour is known to have accounted for the dot.

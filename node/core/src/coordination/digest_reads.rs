@@ -4,14 +4,14 @@
 //! The *merge listener* is [`difference`]: of any number of answers about one key it makes their join and says for each replica how
 //! its answer differs. Reads of keys and scans share it.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::joinable::Joinable;
 use crate::message::ReadAnswer;
-use crate::{Key, Level, NodeId, Planted, ReadOptions, planted};
+use crate::{Key, Level, NodeId, NodeMap, Planted, ReadOptions, planted};
 
 /// What a contacted replica said.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,12 +40,12 @@ pub(crate) struct ReadWork<V> {
     /// Of these, replicas of the key itself.
     pub(super) primaries: usize,
     /// Fallback replicas that may be or were contacted, with the replicas in whose place they answer.
-    pub(super) fallbacks: BTreeMap<NodeId, NodeId>,
+    pub(super) fallbacks: NodeMap<NodeId>,
     /// A further replica was asked, or the silent again.
     pub(super) retried: bool,
     /// Replicas that may still be contacted, in this read's order.
     pub(super) uncontacted: Vec<NodeId>,
-    pub(super) answers: BTreeMap<NodeId, Answer<V>>,
+    pub(super) answers: NodeMap<Answer<V>>,
     /// The first answers did not agree: only full answers help.
     pub(super) merging: bool,
     pub(super) repair: Option<Repair<V>>,
@@ -261,10 +261,10 @@ mod tests {
         ReadWork {
             needed: 2,
             primaries: 0,
-            fallbacks: BTreeMap::new(),
+            fallbacks: NodeMap::new(),
             retried: false,
             uncontacted: vec![C],
-            answers: BTreeMap::from([(A, Answer::FullAsked), (B, Answer::DigestAsked)]),
+            answers: NodeMap::from_iter([(A, Answer::FullAsked), (B, Answer::DigestAsked)]),
             merging: false,
             repair: None,
             planted: Planted::NONE,

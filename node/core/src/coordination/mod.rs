@@ -47,8 +47,8 @@ use crate::message::OperationId;
 use crate::policy::Policy;
 use crate::timers::Timer;
 use crate::{
-    ClientError, ClientErrorKind, ClientResponse, CoverageProbe, Key, NodeId, Replica, RequestId, Time, WallTime,
-    planted,
+    ClientError, ClientErrorKind, ClientResponse, CoverageProbe, Key, NodeId, NodeMap, Replica, RequestId, Time,
+    WallTime, planted,
 };
 
 /// Who waits for an operation.
@@ -129,7 +129,7 @@ pub(crate) struct Coordinator {
     latencies: Latencies,
     last_stamp: WallTime,
     /// Records and bytes that read repairs have sent to each replica, to this node included.
-    pub(crate) repaired: BTreeMap<NodeId, (u64, u64)>,
+    pub(crate) repaired: NodeMap<(u64, u64)>,
     read_order: ChaCha8Rng,
     /// How far its clock is behind the node's: a planted bug.
     #[cfg(feature = "planted-bugs")]
@@ -143,7 +143,7 @@ impl Coordinator {
             siblings: Requests::new("hearsay dcc", incarnation),
             latencies: Latencies::default(),
             last_stamp: WallTime(0),
-            repaired: BTreeMap::new(),
+            repaired: NodeMap::new(),
             read_order,
             #[cfg(feature = "planted-bugs")]
             clock_behind_ns: 0,

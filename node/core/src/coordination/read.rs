@@ -22,7 +22,6 @@
 //!
 //! Source: *Database Internals*, chapter 12, "Read repair" and "Digest reads".
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use rand::seq::SliceRandom;
@@ -32,7 +31,9 @@ use super::{Admitted, Conditions, Requester, Work};
 use crate::failure_detector::Liveness;
 use crate::message::{OperationId, ReadAnswer};
 use crate::policy::Policy;
-use crate::{ClientError, ClientResponse, CoverageProbe, Key, Lane, NodeId, ReadOptions, Replica, Time, planted};
+use crate::{
+    ClientError, ClientResponse, CoverageProbe, Key, Lane, NodeId, NodeMap, ReadOptions, Replica, Time, planted,
+};
 
 impl Replica {
     /// A client wants what is stored under `key`.
@@ -90,7 +91,7 @@ impl Replica {
             fallbacks: fallbacks.into_iter().map(|fallback| (fallback.node, fallback.owner)).collect(),
             retried: false,
             uncontacted,
-            answers: BTreeMap::new(),
+            answers: NodeMap::new(),
             merging: false,
             repair: None,
             planted: self.planted,

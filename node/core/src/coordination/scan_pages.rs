@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use super::digest_reads::{Difference, difference};
 use crate::joinable::Joinable;
 use crate::message::ScanAnswer;
-use crate::{Key, KeyBound, KeyRange, NodeId, Planted, planted};
+use crate::{Key, KeyBound, KeyRange, NodeId, NodeMap, Planted, planted};
 
 /// Up to where a node's answers reach.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,7 +52,7 @@ pub(crate) struct ScanPages<V> {
     needed: usize,
     /// The distinct preference lists of the ring.
     lists: BTreeSet<Vec<NodeId>>,
-    nodes: BTreeMap<NodeId, Pages<V>>,
+    nodes: NodeMap<Pages<V>>,
     /// Everything before it is decided.
     decided: Covered,
     planted: Planted,
@@ -61,7 +61,7 @@ pub(crate) struct ScanPages<V> {
 impl<V: Joinable> ScanPages<V> {
     pub(crate) fn new(range: KeyRange, needed: usize, lists: BTreeSet<Vec<NodeId>>, planted: Planted) -> ScanPages<V> {
         let decided = Covered::Below(range.from.clone());
-        ScanPages { range, needed, lists, nodes: BTreeMap::new(), decided, planted }
+        ScanPages { range, needed, lists, nodes: NodeMap::new(), decided, planted }
     }
 
     /// Which of `candidates`, best first, it takes for R answers about every key; `None`: they are not enough.
@@ -164,7 +164,7 @@ impl<V: Joinable> ScanPages<V> {
                 break;
             }
         }
-        for pages in self.nodes.values_mut() {
+        for (_, pages) in &mut self.nodes {
             pages.entries.retain(|key, _| !frontier.reaches(key));
         }
         self.decided = frontier;

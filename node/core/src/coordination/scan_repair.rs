@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use super::scan::entry_bytes;
 use crate::message::OperationId;
 use crate::policy::Policy;
-use crate::{CoverageProbe, Key, Lane, NodeId, ReadRepair, Replica};
+use crate::{CoverageProbe, Key, Lane, NodeId, NodeMap, ReadRepair, Replica};
 
 /// A key on which replicas differ.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub(super) struct Lacking<P> {
 #[derive(Debug)]
 pub(super) struct ScanRepair<P: Policy> {
     needed: usize,
-    sent: BTreeMap<NodeId, Vec<(Key, P::Update)>>,
+    sent: NodeMap<Vec<(Key, P::Update)>>,
     /// Keys that too few replicas hold yet, and how many more it takes.
     missing: BTreeMap<Key, usize>,
 }
@@ -47,7 +47,7 @@ impl Replica {
         if lacking.is_empty() || self.config.read_repair == ReadRepair::None {
             return self.answer_scan::<P>(id);
         }
-        let mut repair = ScanRepair::<P> { needed, sent: BTreeMap::new(), missing: BTreeMap::new() };
+        let mut repair = ScanRepair::<P> { needed, sent: NodeMap::new(), missing: BTreeMap::new() };
         for (key, Lacking { joined, mut holders, nodes }) in lacking {
             let bytes = entry_bytes(&key, &joined) as u64;
             let update = joined.into_update();

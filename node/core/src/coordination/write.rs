@@ -13,7 +13,7 @@
 //!
 //! Left out: sending again; hints, anti-entropy and read repair bring the silent up to date.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -25,8 +25,8 @@ use crate::message::OperationId;
 use crate::policy::{ClientWrite, Policy};
 use crate::timers::Timer;
 use crate::{
-    ClientError, ClientErrorKind, ClientResponse, CoverageProbe, Hints, Key, Lane, Level, NodeId, Replica, Time, Value,
-    Version, WriteOptions, planted,
+    ClientError, ClientErrorKind, ClientResponse, CoverageProbe, Hints, Key, Lane, Level, NodeId, NodeMap, Replica,
+    Time, Value, Version, WriteOptions, planted,
 };
 
 /// Writes that were answered and miss acknowledgements, as a multiple of `requests_max`; beyond it they are hinted at once.
@@ -58,7 +58,7 @@ impl Reach {
     }
 
     /// Who is sent the write, and for which replica: itself, or the one in whose place it takes it.
-    fn asked(&self) -> BTreeMap<NodeId, NodeId> {
+    fn asked(&self) -> NodeMap<NodeId> {
         let fallbacks = self.fallbacks.iter().map(|fallback| (fallback.node, fallback.owner));
         self.usable.iter().map(|&node| (node, node)).chain(fallbacks).collect()
     }
@@ -75,7 +75,7 @@ impl Reach {
 pub(crate) struct WriteWork<P: Policy> {
     needed: Needed,
     /// Who was sent it, and for which replica.
-    asked: BTreeMap<NodeId, NodeId>,
+    asked: NodeMap<NodeId>,
     acknowledged: BTreeSet<NodeId>,
     /// Will own the key, and were sent it, too.
     pending: Vec<NodeId>,
@@ -88,7 +88,7 @@ pub(crate) struct Unacknowledged<P: Policy> {
     pub(crate) key: Key,
     pub(crate) update: P::Update,
     /// Who was sent it, and for which replica.
-    pub(crate) waiting: BTreeMap<NodeId, NodeId>,
+    pub(crate) waiting: NodeMap<NodeId>,
     deadline: Time,
 }
 
@@ -114,9 +114,10 @@ impl<P: Policy> WriteWork<P> {
     }
 
     /// Who has not acknowledged, and for which replica.
-    fn waiting(&self) -> BTreeMap<NodeId, NodeId> {
-        let silent = self.asked.iter().filter(|(node, _)| !self.acknowledged.contains(node));
-        silent.map(|(node, owner)| (*node, *owner)).collect()
+    fn waiting(&self) -> NodeMap<NodeId> {
+        let mut silent = self.asked.clone();
+        silent.retain(|node, _| !self.acknowledged.contains(node));
+        silent
     }
 
     /// Whom `node` was sent it for, if it has not acknowledged it.
@@ -136,6 +137,11 @@ impl<P: Policy> WriteWork<P> {
             self.needed.all
         )
     }
+}
+
+/// The replicas that these nodes were sent a write for.
+fn owners(waiting: &NodeMap<NodeId>) -> BTreeSet<NodeId> {
+    waiting.values().copied().collect()
 }
 
 impl Replica {
@@ -158,7 +164,7 @@ impl Replica {
         let admitted = self.admit(&write.key, Conditions { level, primaries, durable, is_write: true })?;
         let any = level == Level::Any && primaries.is_none() && durable.is_none();
         let mut needed = Needed { all: admitted.needed, primaries: admitted.primaries, any };
-        let reach = self.reach(&write.key);
+        let reach = self.reach_among(&write.key, &admitted.replicas);
         if planted!(self.planted, StandInCountsAsPrimary) {
             needed.primaries = 0;
         }
@@ -172,7 +178,10 @@ impl Replica {
 
     /// Who can be reached for a write.
     pub(crate) fn reach(&self, key: &Key) -> Reach {
-        let replicas = self.ring.replicas(key);
+        self.reach_among(key, self.ring.replicas(key))
+    }
+
+    fn reach_among(&self, key: &Key, replicas: &[NodeId]) -> Reach {
         let (usable, dead) = replicas.iter().partition(|node| self.is_usable(**node));
         Reach { usable, dead, fallbacks: self.fallbacks(key, replicas) }
     }
@@ -335,14 +344,15 @@ impl Replica {
         let Some(Operation { key, deadline, work: Work::Write(write), .. }) = requests.operations.get(&id) else {
             unreachable!("only writes in work are answered")
         };
-        let (written, waiting) = (P::written(&write.update), write.waiting());
-        if self.config.hints != Hints::None && !waiting.is_empty() {
+        let written = P::written(&write.update);
+        let waiting = (self.config.hints != Hints::None).then(|| write.waiting());
+        if let Some(waiting) = waiting.filter(|waiting| !waiting.is_empty()) {
             let (key, update, deadline) = (key.clone(), write.update.clone(), *deadline);
             if requests.unacknowledged.len() < most {
                 requests.unacknowledged.insert(id, Unacknowledged { key, update, waiting, deadline });
                 self.timers.set(deadline, Timer::Unacknowledged(id));
             } else {
-                self.hint::<P>(waiting.into_values().collect::<BTreeSet<_>>(), &key, &update);
+                self.hint::<P>(owners(&waiting), &key, &update);
             }
         }
         self.finish::<P>(id, written);
@@ -367,8 +377,7 @@ impl Replica {
     pub(crate) fn on_unacknowledged<P: Policy>(&mut self, id: OperationId) {
         let Some(missed) = P::requests_mut(&mut self.coordinator).unacknowledged.remove(&id) else { return };
         if !planted!(self.planted, LateNotHinted) {
-            let owners = missed.waiting.into_values().collect::<BTreeSet<_>>();
-            self.hint::<P>(owners, &missed.key, &missed.update);
+            self.hint::<P>(owners(&missed.waiting), &missed.key, &missed.update);
         }
     }
 
@@ -384,8 +393,7 @@ impl Replica {
         let operation = P::requests(&self.coordinator).operations.get(&id);
         let Some(Operation { key, work: Work::Write(write), .. }) = operation else { return false };
         let (key, update, needed) = (key.clone(), write.update.clone(), write.needed);
-        let owners = write.waiting().into_values().collect::<BTreeSet<_>>();
-        let hinted = self.hint::<P>(owners, &key, &update);
+        let hinted = self.hint::<P>(owners(&write.waiting()), &key, &update);
         let is_reached = needed.any && (hinted > 0 || planted!(self.planted, AnyWithoutHint));
         if is_reached {
             self.counters.writes_hinted_only += 1;
@@ -449,7 +457,7 @@ mod tests {
         let mut write = work(2, 2, &[(1, 1), (4, 2), (3, 3)]);
         assert_eq!(write.on_acknowledged(NodeId(4)), Counted::Waiting);
         assert_eq!(write.on_acknowledged(NodeId(1)), Counted::Waiting);
-        assert_eq!(write.waiting(), BTreeMap::from([(NodeId(3), NodeId(3))]));
+        assert_eq!(write.waiting(), NodeMap::from_iter([(NodeId(3), NodeId(3))]));
         assert_eq!(write.on_acknowledged(NodeId(3)), Counted::Reached);
     }
 }

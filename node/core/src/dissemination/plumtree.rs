@@ -32,7 +32,7 @@ use super::config::PlumtreeConfig;
 use super::membership::Peers;
 use super::message::{DisseminationMessage, MessageId, PlumtreeMessage};
 use super::protocol::{Broadcast, Context};
-use crate::{NodeId, Time, planted};
+use crate::{NodeId, NodeMap, Time, planted};
 
 /// Most broadcasts that are known to be missing.
 const MISSING_MAX: usize = 1_024;
@@ -73,7 +73,7 @@ pub(super) struct Plumtree {
     cut: BTreeSet<NodeId>,
     missing: BTreeMap<MessageId, Missing>,
     timers: BTreeSet<(Time, MessageId)>,
-    announcements: BTreeMap<NodeId, Vec<(MessageId, u16)>>,
+    announcements: NodeMap<Vec<(MessageId, u16)>>,
     flush: Option<Time>,
 }
 
@@ -109,7 +109,7 @@ impl Plumtree {
             cut: BTreeSet::new(),
             missing: BTreeMap::new(),
             timers: BTreeSet::new(),
-            announcements: BTreeMap::new(),
+            announcements: NodeMap::new(),
             flush: None,
         }
     }
@@ -364,7 +364,7 @@ impl Broadcast for Plumtree {
         remove(&mut self.lazy, peer);
         self.announcements.remove(&peer);
         // Only the newest of each origin says which way its news take now.
-        let mut ways: BTreeMap<NodeId, Option<NodeId>> = BTreeMap::new();
+        let mut ways: NodeMap<Option<NodeId>> = NodeMap::new();
         for id in context.log.recent(self.recent_since(context.now), super::message::IDS_MAX) {
             ways.entry(id.origin).or_insert_with(|| context.log.held(id).and_then(|held| held.from));
         }

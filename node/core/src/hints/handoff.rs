@@ -11,7 +11,7 @@ use super::transfer::Transfer;
 use crate::counters::Counters;
 use crate::message::OperationId;
 use crate::timers::{Timer, Timers};
-use crate::{ClusterConfig, Key, NodeId, Now, Planted, Time, WriteBatch, planted};
+use crate::{ClusterConfig, Key, NodeId, NodeMap, Now, Planted, Time, WriteBatch, planted};
 
 /// Most records of a batch.
 const BATCH_RECORDS: usize = 256;
@@ -66,7 +66,7 @@ struct Owner {
 #[derive(Debug)]
 pub(crate) struct HintedHandoff {
     pub(crate) queues: HintQueues,
-    owners: BTreeMap<NodeId, Owner>,
+    owners: NodeMap<Owner>,
     /// What goes on to other members, because this node leaves.
     pub(super) transfers: BTreeMap<OperationId, Transfer>,
     /// Whether any of it has arrived in this view.
@@ -80,7 +80,7 @@ fn back_off_ms(timeout_ms: u64, failures: u32) -> u64 {
 
 impl HintedHandoff {
     pub(crate) fn new(queues: HintQueues) -> HintedHandoff {
-        HintedHandoff { queues, owners: BTreeMap::new(), transfers: BTreeMap::new(), has_transferred: false }
+        HintedHandoff { queues, owners: NodeMap::new(), transfers: BTreeMap::new(), has_transferred: false }
     }
 
     /// Keeps something for an owner and sees to it that it is handed over; `at_once`: without a first wait.

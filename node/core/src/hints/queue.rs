@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use super::content::{Content, Parcel};
 use crate::counters::Counters;
 use crate::ring::Ring;
-use crate::{Key, NodeId, Planted, Version, WallTime, WriteBatch, planted, store_codec};
+use crate::{Key, NodeId, NodeMap, Planted, Version, WallTime, WriteBatch, planted, store_codec};
 
 /// Bytes that a record takes besides its key and value.
 const RECORD_BYTES: u64 = 64;
@@ -84,7 +84,7 @@ struct Bequest {
 /// What is kept for the other nodes.
 #[derive(Debug)]
 pub(crate) struct HintQueues {
-    queues: BTreeMap<NodeId, Queue>,
+    queues: NodeMap<Queue>,
     bytes_max: u64,
     window_ms: u64,
     grace_ms: u64,
@@ -95,7 +95,7 @@ pub(crate) struct HintQueues {
 
 impl HintQueues {
     pub(crate) fn new(bytes_max: u64, window_ms: u64, grace_ms: u64, planted: Planted) -> HintQueues {
-        HintQueues { queues: BTreeMap::new(), bytes_max, window_ms, grace_ms, sweep_after: None, planted }
+        HintQueues { queues: NodeMap::new(), bytes_max, window_ms, grace_ms, sweep_after: None, planted }
     }
 
     /// Another length of the window, for hints from now on.
@@ -188,7 +188,7 @@ impl HintQueues {
 
     /// The ring is another, in which `ring` says who holds what: whatever is kept now was kept before.
     pub(crate) fn begin_view(&mut self, ring: &Ring) {
-        for queue in self.queues.values_mut() {
+        for (_, queue) in &mut self.queues {
             queue.former = queue.held.keys().cloned().collect();
             queue.former_holders = queue.former.iter().flat_map(|key| ring.replicas(key)).copied().collect();
         }
@@ -333,7 +333,7 @@ impl HintQueues {
             Some((owner, key)) => (*owner, Some(key.clone())),
             None => (NodeId(0), None),
         };
-        'step: for (owner, queue) in self.queues.range(first..) {
+        'step: for (owner, queue) in self.queues.iter().filter(|(owner, _)| **owner >= first) {
             let after = after.as_ref().filter(|_| *owner == first);
             let bound = after.map_or(core::ops::Bound::Unbounded, core::ops::Bound::Excluded);
             for (key, held) in queue.held.range::<Key, _>((bound, core::ops::Bound::Unbounded)) {

@@ -4,9 +4,7 @@
 //! process has died just now, an acknowledgement may still be on its way. So a node believes a peer that says it
 //! [`BELIEVED`] times in a row, with the dialler's back-off between.
 
-use alloc::collections::BTreeMap;
-
-use crate::NodeId;
+use crate::{NodeId, NodeMap};
 
 /// How often one peer has to say it.
 pub const BELIEVED: u32 = 3;
@@ -14,7 +12,7 @@ pub const BELIEVED: u32 = 3;
 /// Who has said so how often since it was last linked.
 #[derive(Debug, Default)]
 pub struct Contest {
-    said: BTreeMap<NodeId, u32>,
+    said: NodeMap<u32>,
 }
 
 impl Contest {

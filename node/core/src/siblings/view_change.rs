@@ -81,7 +81,7 @@ impl Replica {
             updates.push((holders.to_vec(), key.clone(), Content::Parcel(update.clone())));
         }
         for Unacknowledged { key, update, waiting, .. } in missed {
-            let owners = waiting.into_values().filter(|owner| *owner != self.identity).collect();
+            let owners = waiting.values().copied().filter(|owner| *owner != self.identity).collect();
             updates.push((owners, key, Content::Parcel(update)));
         }
         self.handoff.queues.insist(updates, self.now.wall, &mut self.output.durable);

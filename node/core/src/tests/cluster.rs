@@ -24,7 +24,7 @@ use crate::*;
 const MS: u64 = 1_000_000;
 const EPOCH_NS: u64 = 1_700_000_000_000_000_000;
 
-enum Happening {
+enum ClusterEvent {
     Deadline { node: NodeId, start: u64 },
     Arrive { from: NodeId, to: NodeId, message: PeerMessage },
     Release { node: NodeId, start: u64 },
@@ -81,12 +81,12 @@ pub(super) struct TestCluster {
     rng: ChaCha8Rng,
     now: u64,
     sequence: u64,
-    queue: BTreeMap<(u64, u64), Happening>,
+    queue: BTreeMap<(u64, u64), ClusterEvent>,
     nodes: BTreeMap<NodeId, SimNode>,
     /// Pairs (smaller, larger) with a link.
     links: BTreeSet<(NodeId, NodeId)>,
     /// Stopped nodes, with what waits for them.
-    paused: BTreeMap<NodeId, Vec<Happening>>,
+    paused: BTreeMap<NodeId, Vec<ClusterEvent>>,
     /// Lost links that the first of the pair has not noticed yet.
     unnoticed: BTreeSet<(NodeId, NodeId)>,
     /// Messages waiting for a link that is being made.
@@ -239,9 +239,9 @@ impl TestCluster {
         Now { time: Time(self.now), wall: WallTime(wall) }
     }
 
-    fn schedule(&mut self, delay: u64, happening: Happening) {
+    fn schedule(&mut self, delay: u64, event: ClusterEvent) {
         self.sequence += 1;
-        self.queue.insert((self.now + delay, self.sequence), happening);
+        self.queue.insert((self.now + delay, self.sequence), event);
     }
 
     // ---- nodes
@@ -286,7 +286,7 @@ impl TestCluster {
                 let observer = if a == node { b } else { a };
                 self.unnoticed.insert((observer, node));
                 self.unnoticed.remove(&(node, observer));
-                self.schedule(20 * MS, Happening::LossNoticed { node: observer, peer: node });
+                self.schedule(20 * MS, ClusterEvent::LossNoticed { node: observer, peer: node });
             }
         }
         self.dialing.retain(|(from, _), _| *from != node);
@@ -298,15 +298,15 @@ impl TestCluster {
             self.paused.insert(node, Vec::new());
             for (a, b) in self.links.clone() {
                 if a == node || b == node {
-                    self.schedule(3_000 * MS, Happening::LinkLost { a, b });
+                    self.schedule(3_000 * MS, ClusterEvent::LinkLost { a, b });
                 }
             }
         }
     }
 
     pub(super) fn resume(&mut self, node: NodeId) {
-        for happening in self.paused.remove(&node).into_iter().flatten() {
-            self.schedule(0, happening);
+        for event in self.paused.remove(&node).into_iter().flatten() {
+            self.schedule(0, event);
         }
     }
 
@@ -340,7 +340,7 @@ impl TestCluster {
         let pair = (from.min(to), from.max(to));
         if self.links.contains(&pair) {
             // The idle time-out of the connection.
-            self.schedule(3_000 * MS, Happening::LinkLost { a: pair.0, b: pair.1 });
+            self.schedule(3_000 * MS, ClusterEvent::LinkLost { a: pair.0, b: pair.1 });
         }
     }
 
@@ -469,27 +469,27 @@ impl TestCluster {
     }
 
     fn step(&mut self) {
-        let Some(((at, _), happening)) = self.queue.pop_first() else { panic!("nothing left to happen") };
+        let Some(((at, _), event)) = self.queue.pop_first() else { panic!("nothing left to happen") };
         self.now = at;
-        let happens_to = match happening {
-            Happening::Deadline { node, .. } | Happening::Release { node, .. } => Some(node),
-            Happening::Arrive { to: node, .. } | Happening::LossNoticed { node, .. } => Some(node),
-            Happening::Connect { from: node, .. } => Some(node),
-            Happening::LinkLost { .. } => None,
+        let happens_to = match event {
+            ClusterEvent::Deadline { node, .. } | ClusterEvent::Release { node, .. } => Some(node),
+            ClusterEvent::Arrive { to: node, .. } | ClusterEvent::LossNoticed { node, .. } => Some(node),
+            ClusterEvent::Connect { from: node, .. } => Some(node),
+            ClusterEvent::LinkLost { .. } => None,
         };
         if let Some(held) = happens_to.and_then(|node| self.paused.get_mut(&node)) {
-            held.push(happening);
+            held.push(event);
             return;
         }
-        match happening {
-            Happening::Deadline { node, start } => {
+        match event {
+            ClusterEvent::Deadline { node, start } => {
                 let state = self.nodes.get_mut(&node).expect("member");
                 if state.start == start && state.replica.is_some() && state.armed.is_some_and(|armed| armed <= at) {
                     state.armed = None;
                     self.feed(node, Input::Deadline);
                 }
             }
-            Happening::Arrive { from, to, message } => {
+            ClusterEvent::Arrive { from, to, message } => {
                 let linked = self.links.contains(&(from.min(to), from.max(to)));
                 if linked && !self.cut.contains(&(from, to)) && self.is_up(to) {
                     let bare = message.bare();
@@ -534,20 +534,20 @@ impl TestCluster {
                     self.feed(to, Input::Peer { from, message });
                 }
             }
-            Happening::Release { node, start } => {
+            ClusterEvent::Release { node, start } => {
                 if self.nodes[&node].start == start && self.is_up(node) {
                     self.release(node);
                 }
             }
-            Happening::Connect { from, to } => self.connect(from, to),
-            Happening::LinkLost { a, b } => {
+            ClusterEvent::Connect { from, to } => self.connect(from, to),
+            ClusterEvent::LinkLost { a, b } => {
                 let cut = self.cut.contains(&(a, b)) || self.cut.contains(&(b, a));
                 let broken = cut || self.is_paused(a) || self.is_paused(b);
                 if broken && self.links.remove(&(a, b)) {
                     self.link_changed(a, b, Link::Down);
                 }
             }
-            Happening::LossNoticed { node, peer } => self.notice_loss(node, peer),
+            ClusterEvent::LossNoticed { node, peer } => self.notice_loss(node, peer),
         }
     }
 
@@ -562,7 +562,7 @@ impl TestCluster {
             if self.is_paused(node) {
                 assert!(state == Link::Down, "a stopped node makes no link");
                 self.unnoticed.insert((node, peer));
-                self.schedule(0, Happening::LossNoticed { node, peer });
+                self.schedule(0, ClusterEvent::LossNoticed { node, peer });
             } else if self.is_up(node) {
                 self.feed(node, Input::Link { peer, state });
             }
@@ -590,7 +590,7 @@ impl TestCluster {
     fn transmit(&mut self, from: NodeId, to: NodeId, message: PeerMessage) {
         if self.links.contains(&(from.min(to), from.max(to))) {
             let delay = self.rng.random_range(MS / 10..2 * MS);
-            self.schedule(delay, Happening::Arrive { from, to, message });
+            self.schedule(delay, ClusterEvent::Arrive { from, to, message });
             return;
         }
         let open = !self.cut.contains(&(from, to)) && !self.cut.contains(&(to, from)) && self.is_up(to);
@@ -598,14 +598,14 @@ impl TestCluster {
         waiting.push(message);
         if waiting.len() == 1 {
             let delay = if open { 3 * MS } else { 400 * MS };
-            self.schedule(delay, Happening::Connect { from, to });
+            self.schedule(delay, ClusterEvent::Connect { from, to });
         }
     }
 
     /// Hands a node a message of a peer that never sent it.
     #[cfg(feature = "planted-bugs")]
     pub(super) fn deliver(&mut self, from: NodeId, to: NodeId, message: PeerMessage) {
-        self.schedule(0, Happening::Arrive { from, to, message });
+        self.schedule(0, ClusterEvent::Arrive { from, to, message });
     }
 
     // ---- replicas and their disks
@@ -632,9 +632,9 @@ impl TestCluster {
         if arm.is_some() {
             state.armed = arm;
         }
-        self.schedule(at - self.now, Happening::Release { node, start });
+        self.schedule(at - self.now, ClusterEvent::Release { node, start });
         if let Some(deadline) = arm {
-            self.schedule(deadline - self.now, Happening::Deadline { node, start });
+            self.schedule(deadline - self.now, ClusterEvent::Deadline { node, start });
         }
         if self.crash_behind == Some((node, self.nodes[&node].outputs)) {
             self.crash_behind = None;

@@ -25,7 +25,7 @@
 //!   out. Candidates that were all tried in vain are tried again more and more seldom.
 //! - The hops of every walk are counted down from at most what the configuration says.
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 use rand::RngExt;
@@ -35,7 +35,7 @@ use super::views::Views;
 use super::{Change, MembershipContext, chance};
 use crate::dissemination::config::HyParViewConfig;
 use crate::dissemination::message::{DisseminationMessage, HyParViewMessage, Priority};
-use crate::{NodeId, Time, planted};
+use crate::{NodeId, NodeMap, Time, planted};
 
 /// Most lost peers that are remembered.
 const LOST_MAX: usize = 16;
@@ -60,7 +60,7 @@ pub(in crate::dissemination) struct HyParView {
     rng: ChaCha8Rng,
     views: Views,
     /// Asked and not yet answered, with the time until which the answer is awaited.
-    asked: BTreeMap<NodeId, (Asked, Time)>,
+    asked: NodeMap<(Asked, Time)>,
     /// Passive peers that were asked in vain since the last round began.
     tried: BTreeSet<NodeId>,
     lost: VecDeque<NodeId>,
@@ -108,7 +108,7 @@ impl HyParView {
             next_probe,
             next_shuffle: now.plus_ms(phase_ms),
             next_replenish: None,
-            asked: BTreeMap::new(),
+            asked: NodeMap::new(),
             tried: BTreeSet::new(),
             lost: VecDeque::new(),
             sent: Vec::new(),
