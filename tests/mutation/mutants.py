@@ -8,6 +8,7 @@ import itertools
 import json
 import random
 import re
+import shutil
 import subprocess
 from collections import defaultdict
 from dataclasses import dataclass
@@ -185,6 +186,7 @@ def copy_tree(top: Path, copy: Path) -> None:
     for name in wanted:
         if not name.startswith(f"{CORE}/"):
             write_if_changed(copy / name, (top / name).read_bytes())
+            shutil.copymode(top / name, copy / name)
     for path in [path for path in copy.rglob("*") if path.is_file()]:
         if path.relative_to(copy).as_posix() not in wanted:
             path.unlink()

@@ -1,5 +1,7 @@
 //! All end-to-end tests, and the rules of the house, in one binary: linking one for each file would take longer than most of them run.
 
+// Tests start in the order of their names, and these take longest.
+mod anomaly_shrinking;
 mod clocks_and_leaves;
 mod command_line;
 mod disks;
@@ -12,6 +14,5 @@ mod model_program;
 mod nightly;
 mod released;
 mod report_page;
-mod shrink;
 mod simulate;
 mod subjects;

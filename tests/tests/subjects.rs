@@ -190,30 +190,43 @@ for line in sys.stdin:
     print(json.dumps(answer), flush=True)
 "#;
 
-#[test]
-fn banks_queues_locks_and_watches_are_judged_over_a_client_in_any_language() {
+/// A workload over a client that is a program: the checker holds where that is whole, and is violated where it is broken.
+fn is_judged_over_a_client_in_any_language(workload: &str, mix: &str, checker: &str) {
     let place = examples();
     place.file("keeper.py", KEEPER);
     let system = fs::read_to_string(place.path().join("python.yaml")).expect("it was written");
-    for (workload, mix, checker) in [
-        ("bank", "{read: 50, transfer: 50}", "bank"),
-        ("queue", "{enqueue: 50, dequeue: 50}", "queue"),
-        ("lock", "{acquire: 100}", "mutex"),
-        ("watch", "{write: 50, watch: 50}", "watch"),
-    ] {
-        for (argument, found) in [("whole", "holds"), ("broken", "violated")] {
-            let client = format!("{{program: [python3, keeper.py, {argument}]}}");
-            place.file("keeper.yaml", &system.replace("{program: [python3, client.py]}", &client));
-            place.file("state", "");
-            let campaign = format!(
-                "campaign: keeper\nsubject: keeper.yaml\nworkload:\n  {workload}: {{keys: 3, clients: 4, rate: 100, mix: {mix}, \
-                 read_level: one, write_level: one}}\nphases: {{warmup: 2s}}\nexpect: {{{checker}: {found}}}\n"
-            );
-            place.file("campaign.yaml", &campaign);
-            let run = place.run(&["run", "campaign.yaml", "--seed", "3"]);
-            assert_eq!(run.code, Some(0), "{workload} {argument}: {}{}", run.stdout, run.stderr);
-        }
+    for (argument, found) in [("whole", "holds"), ("broken", "violated")] {
+        let client = format!("{{program: [python3, keeper.py, {argument}]}}");
+        place.file("keeper.yaml", &system.replace("{program: [python3, client.py]}", &client));
+        place.file("state", "");
+        let campaign = format!(
+            "campaign: keeper\nsubject: keeper.yaml\nworkload:\n  {workload}: {{keys: 3, clients: 4, rate: 100, mix: {mix}, \
+             read_level: one, write_level: one}}\nphases: {{warmup: 3s}}\nexpect: {{{checker}: {found}}}\n"
+        );
+        place.file("campaign.yaml", &campaign);
+        let run = place.run(&["run", "campaign.yaml", "--seed", "3"]);
+        assert_eq!(run.code, Some(0), "{workload} {argument}: {}{}", run.stdout, run.stderr);
     }
+}
+
+#[test]
+fn banks_are_judged() {
+    is_judged_over_a_client_in_any_language("bank", "{read: 50, transfer: 50}", "bank");
+}
+
+#[test]
+fn queues_are_judged() {
+    is_judged_over_a_client_in_any_language("queue", "{enqueue: 50, dequeue: 50}", "queue");
+}
+
+#[test]
+fn locks_are_judged() {
+    is_judged_over_a_client_in_any_language("lock", "{acquire: 100}", "mutex");
+}
+
+#[test]
+fn watches_are_judged() {
+    is_judged_over_a_client_in_any_language("watch", "{write: 50, watch: 50}", "watch");
 }
 
 #[test]

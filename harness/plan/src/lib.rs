@@ -12,9 +12,6 @@ mod swarm;
 mod types;
 mod validate;
 
-#[cfg(test)]
-mod tests;
-
 pub use crate::campaign::{FAULTS_MAX, Phases};
 pub use file::{FORMAT, PlanError};
 // A plan is made of faults: who reads one has their types at hand.

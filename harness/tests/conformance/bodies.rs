@@ -10,8 +10,10 @@ use crate::support::{
 /// A test body.
 pub(crate) type Body = fn(&dyn World);
 
-/// All of them.
+/// All of them, the longest first.
 pub(crate) const BODIES: &[(&str, Body)] = &[
+    (LANE_ORDER, crate::traffic::lane_order),
+    (LOST_DATAGRAM, crate::traffic::datagrams),
     ("a_blocked_pair_hears_nothing_and_then_all_of_it", partition),
     ("what_a_broken_connection_had_not_delivered_is_lost", broken_connection),
     ("one_way_the_other_way_is_open", one_way),
@@ -20,8 +22,6 @@ pub(crate) const BODIES: &[(&str, Body)] = &[
     ("who_is_paused_answers_afterwards", pause),
     (LEAVE, leave),
     ("with_a_clock_behind_the_later_write_loses", clock),
-    (LANE_ORDER, crate::traffic::lane_order),
-    (LOST_DATAGRAM, crate::traffic::datagrams),
 ];
 
 const LEAVE: &str = "who_leaves_answers_what_it_has_taken";
@@ -34,9 +34,10 @@ const LOST_DATAGRAM: &str = "a_lost_datagram_stays_lost_and_a_stream_loses_nothi
 pub(crate) const WITH_BAD_LINKS: &[&str] = &[LANE_ORDER, LOST_DATAGRAM];
 
 /// They need an answer to each of hundreds of requests a second in time, which a busy machine does not give.
-pub(crate) const ALONE: &[&str] = &[LEAVE, LANE_ORDER];
+pub(crate) const ALONE: &[&str] = &[LEAVE];
 
-/// They fill a line for seconds, and a machine that does not come round to it for so long fails them as a broken link does.
+/// They fill a line for seconds, and a machine that does not come round to it for so long fails them as a broken link does. By
+/// the second try the others have ended.
 pub(crate) const TRIED_AGAIN: &[&str] = &[LANE_ORDER];
 
 /// Both ways between n1 and the others.

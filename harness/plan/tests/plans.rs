@@ -4,12 +4,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use hearsay_core::NodeId;
+use hearsay_plan::campaign::{Campaign, FaultKind, FaultSchedule, Size, Span, Variant, load, parse};
+use hearsay_plan::*;
 use hearsay_workloads::Action;
 use proptest::prelude::*;
-
-use super::schedule::draw_faults;
-use super::*;
-use crate::campaign::{Campaign, FaultKind, FaultSchedule, Size, Span, Variant, load, parse};
 
 const SEEDS: u64 = 200;
 
@@ -125,10 +123,10 @@ fn a_swarm_of_seeds_obeys_the_rules() {
 
 #[test]
 fn quickstart_does_what_it_says_with_every_seed() {
-    let campaign = load("quickstart").expect("it ships");
-    let schedule = campaign.faults.as_ref().expect("it has faults");
+    let mut campaign = load("quickstart").expect("it ships");
+    campaign.workload.load_mut().rate_per_s = 1;
     for seed in 0..SEEDS {
-        let faults = draw_faults(schedule, &campaign.phases, campaign.nodes(), seed);
+        let faults = make_plan(&campaign, seed).faults;
         let crashes_of_all = faults.iter().filter(|fault| fault.fault.processes().len() == 5).count();
         assert!(crashes_of_all >= 3, "seed {seed}: {crashes_of_all} ends of all nodes");
         let power_cuts: Vec<Vec<NodeId>> = faults
@@ -258,9 +256,8 @@ fn a_phase_just_long_enough_holds_what_every_plan_has() {
 fn an_hour_of_short_faults_is_bounded() {
     let text = PINNED.replace("faults: 30s", "faults: 1h").replace("between: [1s, 2s]", "between: 100ms");
     let text = text.replace("for: 1s}\n    - wipe", "for: 100ms, weight: 1000}\n    - wipe");
-    let campaign = parse("pinned.yaml", &text).expect("a right campaign");
-    let schedule = campaign.faults.as_ref().expect("it has faults");
-    assert_eq!(draw_faults(schedule, &campaign.phases, 5, 1).len(), FAULTS_MAX);
+    let campaign = parse("pinned.yaml", &text.replace("rate: 50", "rate: 1")).expect("a right campaign");
+    assert_eq!(make_plan(&campaign, 1).faults.len(), FAULTS_MAX);
 }
 
 #[test]
@@ -520,7 +517,7 @@ fn faults_for_which_too_few_members_are_left_are_not_planned() {
         workload: {register: {keys: 1, clients: 1, rate: 1, mix: {read: 1}, read_level: one, write_level: one}}\n\
         faults: {between: 200ms, at_once: 3, kinds: [retire: {for: 1s, at_least: 2}, crash: {nodes: all, for: 2s}, \
         partition: {shapes: [bridge, halves], for: 1s}]}\n";
-    let campaign = crate::campaign::parse("dwindling", text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
+    let campaign = parse("dwindling", text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
     for seed in 0..100 {
         let problems = make_plan(&campaign, seed).validate();
         assert!(problems.is_empty(), "seed {seed}: {problems:?}");
@@ -554,10 +551,10 @@ fn whatever_mix_of_faults_is_accepted_gives_plans_that_can_be_carried_out() {
                 ["one", "one", "[one, all]", "minority", "majority"].choose(&mut random).expect("there are some");
             text += &format!("    - {}for: [500ms, 3s]}}\n", kind.replace("SIZE", size));
         }
-        let Ok(campaign) = crate::campaign::parse("mix", &text) else { continue };
+        let Ok(campaign) = parse("mix", &text) else { continue };
         accepted += 1;
         // Both check the plan that they make.
-        let made = std::panic::catch_unwind(|| (make_plan(&campaign, seed), crate::make_swarm_plan(&campaign, seed)));
+        let made = std::panic::catch_unwind(|| (make_plan(&campaign, seed), make_swarm_plan(&campaign, seed)));
         assert!(made.is_ok(), "seed {seed} of\n{text}");
     }
     assert!(accepted > 2_000, "only {accepted} campaigns");
