@@ -365,6 +365,25 @@ mod tests {
     }
 
     #[test]
+    fn every_flag_takes_a_time_in_the_same_ways() {
+        let mut commands = vec![<Cli as clap::CommandFactory>::command()];
+        let mut flags = 0;
+        while let Some(command) = commands.pop() {
+            let is_time = |flag: &&clap::Arg| flag.get_value_names().is_some_and(|names| names == ["TIME"]);
+            for flag in command.get_arguments().filter(is_time) {
+                flags += 1;
+                let alone = clap::Arg::new("time").value_parser(flag.get_value_parser().clone());
+                for time in ["250ms", "1.5s", "1h 30m", "2h30m", "90sec", "2 days"] {
+                    let parsed = clap::Command::new("").arg(&alone).try_get_matches_from(["", time]);
+                    assert!(parsed.is_ok(), "{} {flag} refuses {time}", command.get_name());
+                }
+            }
+            commands.extend(command.get_subcommands().cloned());
+        }
+        assert!(flags >= 15, "{flags} flags take a time");
+    }
+
+    #[test]
     fn a_run_needs_a_campaign_or_a_plan_and_never_both() {
         let parse = |line: &str| Cli::try_parse_from(line.split(' '));
         for good in [

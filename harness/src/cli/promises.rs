@@ -10,11 +10,11 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use hearsay_checkers::Judgement;
 use hearsay_core::{ClusterConfig, Conflict, Hints, NodeId, ReadRepair};
+use hearsay_node::cli::parse_time;
 use hearsay_workloads::{LEVELS_ALLOWED, Level};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::campaign::parse_duration;
 use crate::engine::judge::shell_word;
 use crate::exit::Outcome;
 use crate::plan::Plan;
@@ -62,7 +62,7 @@ pub(super) struct PromisesArgs {
     #[arg(long, default_value = "none", value_parser = word::<Hints>(&["none", "coordinator"]))]
     hints: Hints,
     /// Between two comparisons of replicas; 0s: they never compare
-    #[arg(long, value_name = "TIME", default_value = "2s", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "2s", value_parser = parse_time)]
     merkle_interval: Duration,
     /// Each client keeps to one node
     #[arg(long)]
@@ -71,10 +71,10 @@ pub(super) struct PromisesArgs {
     #[arg(long)]
     lost_disks: bool,
     /// Longest time that a replica is out of reach, such as 3h
-    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_time)]
     outage: Duration,
     /// Age at which the mark of a deleted key is removed
-    #[arg(long, value_name = "TIME", default_value = "10d", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "10d", value_parser = parse_time)]
     tombstone_grace: Duration,
     /// Run it in the simulator: what is promised has to hold, and what is not gets a counterexample, shrunk and drawn
     #[arg(long)]
@@ -86,7 +86,7 @@ pub(super) struct PromisesArgs {
     #[arg(long, value_name = "S", default_value_t = 1, requires = "measure")]
     seed: u64,
     /// With --measure: look for a smaller counterexample for so long, each
-    #[arg(long, value_name = "TIME", default_value = "10s", requires = "measure", value_parser = parse_duration)]
+    #[arg(long, value_name = "TIME", default_value = "10s", requires = "measure", value_parser = parse_time)]
     budget: Duration,
     /// With --measure: where counterexamples are kept
     #[arg(long, value_name = "DIR", default_value = "store", requires = "measure")]

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use hearsay_faults::reading::parse_duration;
+use hearsay_node::cli::parse_time;
 
 use crate::campaign;
 use crate::exit::Outcome;
@@ -31,7 +31,7 @@ enum SubjectCommand {
         #[arg(value_name = "SUBJECT")]
         subject: PathBuf,
         /// How long its nodes may take until they serve
-        #[arg(long, value_name = "TIME", default_value = "30s", value_parser = parse_duration)]
+        #[arg(long, value_name = "TIME", default_value = "30s", value_parser = parse_time)]
         wait: Duration,
     },
 }

@@ -7,6 +7,6 @@ mod tree;
 
 pub use input::{cut_around, cut_lines, read_text};
 pub use mistakes::{Mistake, Mistakes, Place};
-pub use reader::{DURATION_MAX_MS, join, parse_duration, show_ms};
+pub use reader::{DURATION_MAX_MS, join, show_ms};
 pub use reader::{Fields, KeyDoc, Reader, Span};
 pub use tree::{Node, Value};

@@ -25,7 +25,7 @@ pub type KeyDoc = (&'static str, &'static str);
 /// Longest duration, in milliseconds, of whatever is waited for: an hour.
 pub const DURATION_MAX_MS: u64 = 3_600_000;
 
-const DURATIONS_ALLOWED: &str = "a number with its unit: 1500ms, 5s, 2m, 1h";
+const DURATIONS_ALLOWED: &str = "a number with its unit, in whole milliseconds: 1500ms, 1.5s, 2m, 1h 30m";
 
 /// Collects the mistakes.
 #[derive(Default)]
@@ -308,28 +308,11 @@ pub fn join<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
     words.into_iter().collect::<Vec<_>>().join(", ")
 }
 
-/// A duration on the command line, written as in a campaign.
-///
-/// # Errors
-/// It is none; what is allowed.
-pub fn parse_duration(text: &str) -> Result<std::time::Duration, String> {
-    let duration_ms = parse_duration_ms(text).ok_or_else(|| format!("allowed: {DURATIONS_ALLOWED}"))?;
-    Ok(std::time::Duration::from_millis(duration_ms))
-}
-
-/// `1500ms`, `5s`, `2m`, `1h`, `10d` in milliseconds.
+/// `1500ms`, `1.5s`, `1h 30m`, `10 days` in milliseconds, as on the command line; `None` of what is no whole number of them.
 fn parse_duration_ms(text: &str) -> Option<u64> {
-    let unit_at = text.find(|c: char| !c.is_ascii_digit())?;
-    let (number, unit) = text.split_at(unit_at);
-    let factor = match unit {
-        "ms" => 1,
-        "s" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        "d" => 86_400_000,
-        _ => return None,
-    };
-    number.parse::<u64>().ok()?.checked_mul(factor)
+    let span = text.parse::<jiff::Span>().ok()?;
+    let exact = span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()).ok()?;
+    u64::try_from(exact.as_millis()).ok().filter(|_| !exact.is_negative() && exact.subsec_nanos() % 1_000_000 == 0)
 }
 
 /// The shortest way to write a duration.
@@ -358,10 +341,11 @@ mod tests {
     fn durations_are_numbers_with_a_unit() {
         let good =
             [("1500ms", 1500), ("5s", 5_000), ("2m", 120_000), ("1h", 3_600_000), ("10d", 864_000_000), ("0s", 0)];
-        for (text, duration_ms) in good {
+        let spelled = [("1.5s", 1_500), ("5 s", 5_000), ("5sec", 5_000), ("1h 30m", 5_400_000), ("2min", 120_000)];
+        for (text, duration_ms) in good.into_iter().chain(spelled) {
             assert_eq!(parse_duration_ms(text), Some(duration_ms), "{text}");
         }
-        for bad in ["", "5", "s", "5 s", "-5s", "1.5s", "5sec", "99999999999999999999s", "18446744073709551615d"] {
+        for bad in ["", "5", "s", "-5s", "1500us", "1 month", "99999999999999999999s", "18446744073709551615d"] {
             assert_eq!(parse_duration_ms(bad), None, "{bad}");
         }
         for (duration_ms, text) in [(0, "0ms"), (1500, "1500ms"), (60_000, "1m"), (61_000, "61s"), (38_240, "38.2s")] {

@@ -24,6 +24,5 @@ pub use parse::parse;
 pub use types::{Campaign, FAULTS_MAX, FaultSchedule, NODES_MAX, PROCESSES_MAX, Phases, Swarm};
 
 pub use hearsay_faults::kinds::{FAULT_KINDS, LinkRanges};
-pub use hearsay_faults::reading::parse_duration;
 pub use hearsay_faults::reading::{KeyDoc, Mistake, Mistakes, Place, Span};
 pub use hearsay_faults::{FaultKind, SIZES_ALLOWED, Size, Variant};

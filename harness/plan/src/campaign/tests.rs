@@ -101,7 +101,7 @@ const CASES: &[&[(&str, &str)]] = &[
     &[("{read: 5, write: 5}", "{read: 0}")],
     &[("warmup: 1s", "warmup: 61m")],
     &[("warmup: 1s", "warmup: 1")],
-    &[("warmup: 1s", "warmup: 1.5s")],
+    &[("warmup: 1s", "warmup: 1,5x")],
     &[("faults: 30s", "faults: 10s")],
     &[("[1s, 2s]", "[2s, 1s]")],
     &[("[1s, 2s]", "[1s]")],
