@@ -143,6 +143,10 @@ fn github_gets_a_summary_and_annotations_unless_a_program_reads_the_output() {
     assert!(!ended.stdout.contains("::error"), "{}", ended.stdout);
     let summary = read(&place, "step.md");
     assert_eq!(summary.matches("## Hearsay: VIOLATION").count(), 2, "each run appends");
+    assert!(
+        summary.contains("later read") && !summary.contains("So "),
+        "it says what was seen, not its conclusion\n{summary}"
+    );
     assert_eq!(summary.matches("| known finding | since |").count(), 1, "the second night knows it\n{summary}");
 }
 

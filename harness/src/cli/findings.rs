@@ -90,10 +90,11 @@ impl Findings {
             let more = seeds.len().saturating_sub(SEEDS_NAMED_MAX);
             let more = if more > 0 { format!(" and {more} more") } else { String::new() };
             let Shortest { faults, operations, seed, directory } = shortest;
+            let faults = if *faults == 1 { "1 fault".to_owned() } else { format!("{faults} faults") };
             writeln!(out, "  {count:>5}  {name}; seeds {}{more}", named.join(", "))?;
             writeln!(
                 out,
-                "         shortest: {command} {seed} ({faults} faults, {operations} operations); hearsay shrink {directory}"
+                "         shortest: {command} {seed} ({faults}, {operations} operations); hearsay shrink {directory}"
             )?;
         }
         Ok(())

@@ -13,7 +13,7 @@ pub fn annotations(night: &Night) -> String {
 }
 
 fn annotation(row: &Row<'_>) -> String {
-    let mut lines = vec![row.said.lines().last().unwrap_or_default().to_owned(), row.seeds()];
+    let mut lines = vec![row.gist().to_owned(), row.seeds()];
     lines.extend(row.known_since().map(|date| format!("known since {date}")));
     if !row.replay().is_empty() {
         lines.push(format!("again: {}", row.replay()));
@@ -42,8 +42,10 @@ mod tests {
 
     #[test]
     fn an_annotation_is_one_line_whatever_text_is_in_it() {
-        let night =
-            Night { campaigns: vec![red("a,b: 5%\n::error::x", "First.\n100% \u{1b}[31m,: sure")], ..Night::default() };
+        let night = Night {
+            campaigns: vec![red("a,b: 5%\n::error::x", "100% \u{1b}[31m,: sure\nSo it is.")],
+            ..Night::default()
+        };
         let expected = "::error title=a%2Cb%3A 5%25%0A%3A%3Aerror%3A%3Ax%3A monotonic-reads%3A stale-read::100%25 \u{fffd}[31m,: \
             sure%0Aseeds 4, 7, 9%0Aagain: hearsay run small --sim --seed 4\n";
         assert_eq!(annotations(&night), expected);

@@ -78,9 +78,8 @@ fn finding_line(row: &Row<'_>) -> String {
         _ => String::new(),
     };
     // The last sentence is the contradiction.
-    let said = row.said.lines().last().unwrap_or_default();
     let outcome = row.outcome.words();
-    format!("| {outcome} | {} | {} | {} | {} |\n", cell(&row.title()), cell(&runs), cell(said), again(row))
+    format!("| {outcome} | {} | {} | {} | {} |\n", cell(&row.title()), cell(&runs), cell(row.gist()), again(row))
 }
 
 fn known_line(row: &Row<'_>) -> String {
@@ -139,7 +138,8 @@ mod tests {
         let mut green = CampaignTally::new("calm", "");
         green.outcome = Outcome::AsExpected;
         green.by_outcome.insert(Outcome::AsExpected, 7);
-        let night = Night { campaigns: vec![green, red("small", "First.\nIt went backward.")], ..Night::default() };
+        let night =
+            Night { campaigns: vec![green, red("small", "It went backward.\nSo no order fits.")], ..Night::default() };
         let expected = "## Hearsay: VIOLATION\n\n2 campaigns, 1 not as expected, 11 runs\n\n\
             | outcome | found | runs | said | again |\n|---|---|---|---|---|\n\
             | VIOLATION | small: monotonic-reads: stale-read | 3: seeds 4, 7, 9 | It went backward. | \

@@ -379,6 +379,13 @@ impl Night {
 }
 
 impl Row<'_> {
+    /// The line of what was said that stands by itself: a violation begins with what was seen, and of anything else the last line says
+    /// what was missing.
+    pub fn gist(&self) -> &str {
+        let mut lines = self.said.lines();
+        if self.outcome == Outcome::Violation { lines.next() } else { lines.last() }.unwrap_or_default()
+    }
+
     /// Where and what, such as `small: monotonic-reads: stale-read`.
     pub fn title(&self) -> String {
         let mut parts = vec![self.campaign, self.check, self.kind];

@@ -218,7 +218,7 @@ fn finding_text(row: &Row<'_>) -> String {
         return format!("\nknown since {date}: {}; {} runs\n", row.title(), finding.runs);
     }
     let seeds = Some(row.seeds()).filter(|seeds| !seeds.is_empty()).map_or(String::new(), |seeds| format!("; {seeds}"));
-    let said = row.said.lines().last().unwrap_or_default();
+    let said = row.gist();
     let replay = if row.replay().is_empty() { String::new() } else { format!("    again: {}\n", row.replay()) };
     format!("\n{}: {}{seeds}\n    {said}\n{replay}", row.outcome.words(), row.title())
 }
@@ -226,7 +226,7 @@ fn finding_text(row: &Row<'_>) -> String {
 /// A line for each campaign, and the last word.
 fn campaigns_text(night: &Night) -> String {
     let width = night.campaigns.iter().map(|tally| tally.campaign.chars().count()).max().unwrap_or_default();
-    let mut text = "\nCampaigns\n".to_owned();
+    let mut text = if night.campaigns.is_empty() { "\n" } else { "\nCampaigns\n" }.to_owned();
     for tally in &night.campaigns {
         let (campaign, runs, words) = (&tally.campaign, tally.runs(), tally.outcome.words());
         text += &format!("  {campaign:width$}  {runs:>6} runs  {words}\n");
