@@ -28,7 +28,7 @@ use super::{directory, failed, misused, print, print_json, shrink_real};
 #[derive(Clone, Debug, Args)]
 pub(super) struct ShrinkArgs {
     /// A stored run, such as store/latest, or a plan
-    #[arg(value_name = "RUN", value_parser = directory::named)]
+    #[arg(value_name = "RUN", value_parser = directory::pinned)]
     run: PathBuf,
     /// Keep a violation of this checker, expected or not; without it the first that was not expected
     #[arg(long, value_name = "NAME")]
