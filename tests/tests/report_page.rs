@@ -7,7 +7,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use hearsay_tests::{Workplace, small_campaign};
+use hearsay_tests::{Workplace, small_campaign, wait_for};
 use serde_json::{Value, json};
 
 const DRIVER: &str = "chromedriver";
@@ -137,6 +137,20 @@ fn the_morning_after() {
     let details = details.as_str().expect("details are text");
     assert!(details.contains(&format!("op {index}: ")) && details.contains("process"), "{details}");
 
+    // A click into a plot brings that time onto the timeline, and the plot says what was there.
+    let frame = "return document.querySelector('.plot i').getBoundingClientRect().left";
+    let at = browser.script(
+        "const plot = document.querySelector('.plot'); plot.scrollIntoView({block: 'center'});
+         const area = plot.getBoundingClientRect(); return [area.left + 0.8 * area.width, area.top + 40]",
+    );
+    let (x, y) = (at[0].as_f64().expect("it is there"), at[1].as_f64().expect("it is there"));
+    let is_framed = || browser.script(frame).as_f64().is_some_and(|left| (left - x).abs() < 30.0);
+    assert!(!is_framed());
+    browser.click(x, y);
+    wait_for("the frame where the plot was clicked", || is_framed().then_some(()));
+    let tip = browser.script("return document.getElementById('tip').innerText");
+    assert!(tip.as_str().is_some_and(|tip| tip.contains("p99")), "{tip}");
+
     // What is copied can't be read back from every clipboard.
     browser.script("navigator.clipboard.writeText = async (text) => { window.copied = text; }");
     browser.script("document.querySelector('[data-copy=again]').click()");
@@ -150,6 +164,12 @@ fn the_morning_after() {
     browser.open(&run.join("report.html"));
     assert!(drawn() > Some(0));
     assert_eq!(browser.script("return document.body.innerText.includes('in the smallest plan')"), true);
+    // Its command works more than once, though each run is the latest then.
+    let smaller = browser.script("return document.getElementById('smaller').innerText");
+    let words: Vec<&str> = smaller.as_str().expect("a command").split(' ').skip(1).collect();
+    for _ in 0..2 {
+        place.run(&words).expect_words("violated");
+    }
 
     let complaints = browser.complaints();
     assert_eq!(complaints, json!([]), "the console is not empty");

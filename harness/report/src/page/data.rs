@@ -36,7 +36,7 @@ pub(super) struct Data<'a> {
     phases: &'a [Phase],
     faults: &'a [FaultReport],
     pub(super) findings: Vec<Finding<'a>>,
-    series: Series,
+    pub(super) series: Series,
     pub(super) samples: Samples,
     /// Operations that are not here.
     #[serde(skip)]
@@ -66,6 +66,8 @@ struct Columns {
 #[derive(Debug, Serialize)]
 pub(super) struct Finding<'a> {
     pub(super) checker: &'a str,
+    /// The timeline does not open with it.
+    allowed: bool,
     /// Places of the operations that the verdict names.
     named: Vec<usize>,
     /// Places of others that arrows need.
@@ -211,6 +213,13 @@ pub(super) fn violations(report: &RunReport) -> impl Iterator<Item = &Verdict> {
     judged.into_iter().map(|judged| &judged.verdict)
 }
 
+/// Whether a run was as expected, and its campaign had said nothing of this model: then the violation is not what the page is about.
+pub(super) fn is_allowed(report: &RunReport, verdict: &Verdict) -> bool {
+    let is_free =
+        |judged: &JudgedVerdict| judged.verdict.checker == verdict.checker && judged.expectation == Expectation::Any;
+    report.outcome == Outcome::AsExpected && report.verdicts.iter().any(is_free)
+}
+
 fn findings<'a>(page: &Page<'a>) -> Vec<Finding<'a>> {
     let mut findings = Vec::new();
     for verdict in violations(page.report) {
@@ -219,7 +228,13 @@ fn findings<'a>(page: &Page<'a>) -> Vec<Finding<'a>> {
         let named: Vec<usize> = (0..page.operations.len()).filter(is_named).collect();
         if !named.is_empty() {
             let (arrows, added) = arrows(page.operations, &named, &verdict.explanation);
-            findings.push(Finding { checker: &verdict.checker, named, added, arrows });
+            findings.push(Finding {
+                checker: &verdict.checker,
+                allowed: is_allowed(page.report, verdict),
+                named,
+                added,
+                arrows,
+            });
         }
     }
     findings

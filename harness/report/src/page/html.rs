@@ -6,9 +6,10 @@ use hearsay_workloads::Expectation;
 use maud::{Markup, PreEscaped, html};
 
 use super::arrows::Arrow;
-use super::data::{Data, violations};
+use super::data::{Data, is_allowed, violations};
 use super::document::{command, document, tone};
-use super::series::longest_silence;
+use super::plots::{self, Plots, short};
+use super::series::{Chart, longest_silence};
 use super::{Drawing, OPERATIONS_MAX, Page, SmallerPlan};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{FaultReport, JudgedVerdict, PhaseOperations, RunReport};
@@ -40,11 +41,18 @@ pub fn render_page(page: &Page<'_>) -> String {
             (checkers(report))
             (explanations(report, &data))
             (remarks(report))
-            @if !page.operations.is_empty() { (timeline(page, &data)) } @else { p.empty { "No operation was recorded." } }
+            // What is left after shrinking is the quickest to understand.
+            @if let Some(smaller) = &page.smaller { (smaller_plan(smaller)) }
+            @if let Some(drawing) = &page.drawing && drawing.is_of_smaller { (messages(drawing)) }
+            @if !page.operations.is_empty() {
+                (timeline(page, &data))
+                (over_time(&data, &report.faults))
+            } @else {
+                p.empty { "No operation was recorded." }
+            }
             (faults(page, data.end))
             (phases(report))
-            @if let Some(smaller) = &page.smaller { (smaller_plan(smaller)) }
-            @if let Some(drawing) = &page.drawing { (messages(drawing)) }
+            @if let Some(drawing) = &page.drawing && !drawing.is_of_smaller { (messages(drawing)) }
         }
         footer {
             "Exit code " (report.exit_code) ". "
@@ -159,8 +167,9 @@ fn explanations(report: &RunReport, data: &Data<'_>) -> Markup {
     }
     html! {
         @for (place, (names, verdict)) in told.iter().enumerate() {
-            details.violation open[place == 0] {
-                summary { (names.join(", ")) ": violated" }
+            @let is_allowed = is_allowed(report, verdict);
+            details.violation.allowed[is_allowed] open[place == 0 && !is_allowed] {
+                summary { (names.join(", ")) ": violated" @if is_allowed { span.soft { ", which this campaign allows" } } }
                 div.columns {
                     div {
                         @for sentence in &verdict.explanation { p { (sentence) } }
@@ -218,11 +227,6 @@ fn timeline(page: &Page<'_>, data: &Data<'_>) -> Markup {
             (chart("overview", "The whole run; drag over a part to see it closer"))
             canvas #lanes tabindex="0" role="application" aria-label="Operations of each client over time" aria-describedby="keys" {}
             div #details aria-live="polite" { span.soft { "Select an operation or a fault to see its details." } }
-            (chart("rates", "Operations a second that succeeded, failed, or ended unknown; in numbers under Phases"))
-            (chart("latency", "Latency of successful operations; in numbers under Phases"))
-            @for (number, chart) in data.samples.charts.iter().enumerate() {
-                canvas data-sample=(number) role="img" aria-label=(chart.name) {}
-            }
             p #keys .soft {
                 "Drag to move, Ctrl and the wheel or two fingers to zoom. Keys: " kbd { "←" } kbd { "→" } " move, " kbd { "+" } kbd { "−" }
                 " zoom, " kbd { "0" } " whole run, " kbd { "n" } kbd { "p" } " next and previous operation of a client, " kbd { "↑" }
@@ -231,10 +235,35 @@ fn timeline(page: &Page<'_>, data: &Data<'_>) -> Markup {
             @if data.left_out > 0 {
                 p.left-out {
                     "The timeline has " (count - data.left_out) " of " (count) " operations, as a page holds " (OPERATIONS_MAX)
-                    " at most: all around the violations, then what did not succeed, then an even part of the rest. The charts count all."
+                    " at most: all around the violations, then what did not succeed, then an even part of the rest. The plots count all."
                 }
             }
-            noscript { p { "The timeline and its charts need scripts; the rest of the page does not." } }
+            noscript { p { "The timeline needs scripts; the rest of the page does not." } }
+        }
+    }
+}
+
+fn over_time(data: &Data<'_>, faults: &[FaultReport]) -> Markup {
+    let plots = Plots { end: data.end, faults };
+    // `plotters` escapes the few texts that it is given.
+    let figure = |name: &str, caption: &str, svg: String| {
+        html! { figure { figcaption { (caption) } div.plot data-plot=(name) role="img" aria-label=(caption) { (PreEscaped(svg)) } } }
+    };
+    let caption = |chart: &Chart| match chart.lines.len() {
+        1 => [chart.name, chart.unit].join(" "),
+        _ => format!("{}: at most {} {}, where it is strongest", chart.name, short(chart.highest() as f64), chart.unit),
+    };
+    html! {
+        section #plots data-width=(plots::WIDTH) data-left=(plots::LEFT) data-right=(plots::RIGHT) {
+            h2 { "The whole run" }
+            div.scroll {
+                (figure("series", "operations a second: ok as an area, failed as a line, unknown dashed; rare peaks are cut", plots.rates(&data.series)))
+                (figure("series", "latency: p50 thick, p95 thin, p99 dashed", plots.latency(&data.series)))
+                @for (number, chart) in data.samples.charts.iter().enumerate() {
+                    (figure(&number.to_string(), &caption(chart), plots.samples(&data.samples.times, chart)))
+                }
+            }
+            p.soft { "Faults are the bands behind. Drag over a plot to see that time on the timeline." }
         }
     }
 }

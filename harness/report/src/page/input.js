@@ -77,92 +77,95 @@
   const lanes = $("lanes");
   const pointers = new Map();
   let moved = false;
-  const isWhole = (element) => element.id === "overview" || element.dataset.sample;
-  for (const { element } of panels.filter(({ element }) => !isWhole(element))) {
-    element.addEventListener("pointerdown", (event) => {
-      if (event.button !== 0) return;
-      pointers.set(event.pointerId, event.offsetX);
-      element.setPointerCapture(event.pointerId);
-      moved = false;
-    });
-    element.addEventListener("pointermove", (event) => {
-      const px = event.offsetX, py = event.offsetY, before = pointers.get(event.pointerId);
-      if (before === undefined) { hover(element, event, px, py); return; }
-      if (!moved && Math.abs(px - before) < 4) return;
-      moved = true;
-      tip.hidden = true;
-      const other = [...pointers].find(([id]) => id !== event.pointerId);
-      if (other) {
-        const factor = Math.abs(before - other[1]) / Math.max(8, Math.abs(px - other[1]));
-        zoom(factor, time(other[1]));
-      } else {
-        pan((before - px) / (width - GUTTER - RIGHT));
-      }
-      pointers.set(event.pointerId, px);
-    });
-    const release = (event) => {
-      if (pointers.delete(event.pointerId) && !moved && event.type === "pointerup" && element === lanes) {
-        const fault = faultAt(event.offsetX, event.offsetY);
-        if (fault) fill(details, `${fault.id} ${fault.name}`, faultRows(fault));
-        else select(operationAt(event.offsetX, event.offsetY));
-      }
-    };
-    element.addEventListener("pointerup", release);
-    element.addEventListener("pointercancel", release);
-    element.addEventListener("pointerleave", () => { tip.hidden = true; if (hovered !== null) { hovered = null; redraw(); } });
-    element.addEventListener("dblclick", (event) => zoom(0.4, time(event.offsetX)));
-    // The plain wheel scrolls the page, as everywhere.
-    element.addEventListener("wheel", (event) => {
-      if (event.ctrlKey || event.metaKey) zoom(Math.exp(event.deltaY * (event.deltaMode ? 0.05 : 0.004)), time(event.offsetX));
-      else if (event.shiftKey || Math.abs(event.deltaX) > Math.abs(event.deltaY)) pan((event.deltaX || event.deltaY) / width);
-      else return;
-      event.preventDefault();
-    }, { passive: false });
-  }
-  function hover(element, event, px, py) {
-    const fault = element === lanes ? faultAt(px, py) : null, op = element === lanes && !fault ? operationAt(px, py) : null;
+  lanes.addEventListener("pointerdown", (event) => {
+    if (event.button !== 0) return;
+    pointers.set(event.pointerId, event.offsetX);
+    lanes.setPointerCapture(event.pointerId);
+    moved = false;
+  });
+  lanes.addEventListener("pointermove", (event) => {
+    const px = event.offsetX, py = event.offsetY, before = pointers.get(event.pointerId);
+    if (before === undefined) { hover(event, px, py); return; }
+    if (!moved && Math.abs(px - before) < 4) return;
+    moved = true;
+    tip.hidden = true;
+    const other = [...pointers].find(([id]) => id !== event.pointerId);
+    if (other) {
+      const factor = Math.abs(before - other[1]) / Math.max(8, Math.abs(px - other[1]));
+      zoom(factor, time(other[1]));
+    } else {
+      pan((before - px) / (width - GUTTER - RIGHT));
+    }
+    pointers.set(event.pointerId, px);
+  });
+  const release = (event) => {
+    if (pointers.delete(event.pointerId) && !moved && event.type === "pointerup") {
+      const fault = faultAt(event.offsetX, event.offsetY);
+      if (fault) fill(details, `${fault.id} ${fault.name}`, faultRows(fault));
+      else select(operationAt(event.offsetX, event.offsetY));
+    }
+  };
+  lanes.addEventListener("pointerup", release);
+  lanes.addEventListener("pointercancel", release);
+  lanes.addEventListener("pointerleave", () => { tip.hidden = true; if (hovered !== null) { hovered = null; redraw(); } });
+  lanes.addEventListener("dblclick", (event) => zoom(0.4, time(event.offsetX)));
+  // The plain wheel scrolls the page, as everywhere.
+  lanes.addEventListener("wheel", (event) => {
+    if (event.ctrlKey || event.metaKey) zoom(Math.exp(event.deltaY * (event.deltaMode ? 0.05 : 0.004)), time(event.offsetX));
+    else if (event.shiftKey || Math.abs(event.deltaX) > Math.abs(event.deltaY)) pan((event.deltaX || event.deltaY) / width);
+    else return;
+    event.preventDefault();
+  }, { passive: false });
+  function hover(event, px, py) {
+    const fault = faultAt(px, py), op = fault ? null : operationAt(px, py);
     if (op !== hovered) { hovered = op; redraw(); }
     if (fault) hint(event, `${fault.id} ${fault.name}`, faultRows(fault));
     else if (op !== null) hint(event, heading(op), rows(op));
-    else if (element.id === "rates" || element.id === "latency") {
-      const at = Math.floor(time(px) / step), { ok, fail, info, p50, p95, p99 } = data.series;
-      if (px < GUTTER || !(at >= 0 && at < steps)) { tip.hidden = true; return; }
-      const latency = [p50, p95, p99].map((values) => (values[at] === null ? "-" : duration(values[at] * 1e3)));
-      hint(event, `${moment(at * step)} to ${moment((at + 1) * step)}`,
-        [["ok", ok[at]], ["fail", fail[at]], ["info", info[at]], ["p50", latency[0]], ["p95", latency[1]], ["p99", latency[2]]]);
-    } else tip.hidden = true;
+    else tip.hidden = true;
   }
 
-  // Charts of the whole run: a part is chosen by dragging over it.
-  const wholeTime = (px) => ((px - GUTTER) / (width - GUTTER - RIGHT)) * whole.to;
-  for (const { element } of panels.filter(({ element }) => isWhole(element))) {
+  // The overview and the plots show the whole run: a part is chosen by dragging over it.
+  for (const element of [$("overview"), ...plots]) {
     let grabbed = null;
+    const timeAt = (clientX) => {
+      const area = element.getBoundingClientRect(), px = clientX - area.left;
+      if (!element.dataset.plot) return ((px - GUTTER) / (width - GUTTER - RIGHT)) * whole.to;
+      return ((px / area.width - plotShare(0)) / (plotShare(whole.to) - plotShare(0))) * data.end;
+    };
     element.addEventListener("pointerdown", (event) => {
-      grabbed = event.offsetX;
+      grabbed = event.clientX;
       element.setPointerCapture(event.pointerId);
     });
     element.addEventListener("pointermove", (event) => {
-      if (grabbed === null) { hoverSample(element, event); return; }
+      if (grabbed === null) { hint(event, ...figuresAt(element.dataset.plot, timeAt(event.clientX))); return; }
       tip.hidden = true;
-      if (Math.abs(event.offsetX - grabbed) > 4) {
-        const [from, to] = [grabbed, event.offsetX].sort((a, b) => a - b).map(wholeTime);
+      if (Math.abs(event.clientX - grabbed) > 4) {
+        const [from, to] = [grabbed, event.clientX].sort((a, b) => a - b).map(timeAt);
         show(Math.max(from, 0), Math.min(to, whole.to));
       }
     });
     element.addEventListener("pointerup", (event) => {
-      const half = (view.to - view.from) / 2, at = wholeTime(event.offsetX);
-      if (grabbed !== null && Math.abs(event.offsetX - grabbed) <= 4) show(at - half, at + half);
+      const half = (view.to - view.from) / 2, at = timeAt(event.clientX);
+      if (grabbed !== null && Math.abs(event.clientX - grabbed) <= 4) show(at - half, at + half);
       grabbed = null;
     });
+    element.addEventListener("pointercancel", () => { grabbed = null; });
     element.addEventListener("pointerleave", () => { tip.hidden = true; });
   }
-  function hoverSample(element, event) {
-    if (!element.dataset.sample || event.offsetX < GUTTER) return;
-    const { name, unit, lines } = data.samples.charts[element.dataset.sample], { times } = data.samples;
-    const wanted = wholeTime(event.offsetX), after = Math.min(firstAtLeast(times, wanted), times.length - 1);
+  // A heading and rows for what a plot shows at a time; nothing where it shows none.
+  function figuresAt(plot, wanted) {
+    if (!plot || wanted < 0 || wanted > data.end) return [];
+    if (plot === "series") {
+      const at = Math.floor(wanted / step), { series } = data;
+      const latency = (name) => [name, series[name][at] === null ? "-" : duration(series[name][at] * 1e3)];
+      const counts = ["ok", "fail", "info"].map((name) => [name, series[name][at]]);
+      return [`${moment(at * step)} to ${moment((at + 1) * step)}`, [...counts, ...["p50", "p95", "p99"].map(latency)]];
+    }
+    const { name, unit, lines } = data.samples.charts[plot], { times } = data.samples;
+    const after = Math.min(firstAtLeast(times, wanted), times.length - 1);
     const at = after > 0 && wanted - times[after - 1] < times[after] - wanted ? after - 1 : after;
     const value = (values) => (values[at] === null ? "not known" : `${values[at]} ${unit}`);
-    hint(event, `${moment(times[at])}: ${name}`, lines.map(([line, values]) => [line || "value", value(values)]));
+    return [`${moment(times[at])}: ${name}`, lines.map(([line, values]) => [line || "value", value(values)])];
   }
 
   function along(by) {
@@ -224,7 +227,7 @@
   }
   new ResizeObserver(redraw).observe(lanes);
   readColors();
-  if (data.findings.length) jump(0);
+  if (data.findings.length && !data.findings[0].allowed) jump(0);
   drawAll();
   // Where an operation is on the screen, by the number that verdicts give it.
   window.hearsay = {

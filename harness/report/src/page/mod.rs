@@ -2,8 +2,9 @@
 //!
 //! ```text
 //! Page (a RunReport, operations, samples) -> html.rs   text that can be read without scripts, and printed
+//!                                         -> plots.rs  rates, latencies and the nodes' figures, as SVG
 //!                                         -> data.rs   columns of JSON: operations, rates, faults, arrows
-//!                                         -> page.js   draws them: zoom, details, the command to copy
+//!                                         -> page.js   draws the timeline of them; input.js: zoom, details
 //! ```
 //!
 //! Invariants:
@@ -16,6 +17,7 @@ mod arrows;
 mod data;
 pub(crate) mod document;
 mod html;
+mod plots;
 mod reasons;
 mod series;
 mod types;

@@ -1,10 +1,12 @@
-// The timeline and the charts of a run's report. Everything on the page comes from the JSON in #data, and goes into it as text.
+// The timeline of a run's report. Everything on the page comes from the JSON in #data, and goes into it as text.
 "use strict";
 (() => {
   const $ = (id) => document.getElementById(id);
+  // Of a run without operations there is no timeline.
+  if (!$("lanes")) return;
   const data = JSON.parse($("data").textContent);
   const ops = decode(data.operations);
-  const GUTTER = 54, RIGHT = 10, AXIS = 20, FAULT_ROW = 16, LINK_ROW = 12;
+  const GUTTER = 54, RIGHT = 10, AXIS = 20, FAULT_ROW = 16;
   const OUTCOMES = { o: "ok", f: "fail", i: "info" };
 
   // ---- Operations, in columns -----------------------------------------------------------------------------------------------
@@ -95,15 +97,11 @@
   const panels = [
     canvas($("overview"), 30, drawOverview),
     canvas($("lanes"), top + data.lanes.length * laneHeight + 8, drawLanes),
-    canvas($("rates"), 92, drawRates),
-    canvas($("latency"), 92, drawLatency),
-    ...[...document.querySelectorAll("[data-sample]")].map((element) => {
-      const chart = data.samples.charts[element.dataset.sample], rows = chart.lines.length;
-      return rows > 1
-        ? canvas(element, 34 + rows * LINK_ROW, (g, height) => drawLinks(g, height, chart))
-        : canvas(element, 86, (g, height) => drawSamples(g, height, chart));
-    }),
   ];
+  // The plots show the whole run, each with a frame around what the timeline shows of it.
+  const plots = [...document.querySelectorAll(".plot")], frames = plots.map((plot) => plot.appendChild(document.createElement("i")));
+  const [plotWidth, plotLeft, plotRight] = ["width", "left", "right"].map((name) => Number($("plots").dataset[name]));
+  const plotShare = (time) => (plotLeft + Math.min(1, time / Math.max(data.end, 1)) * (plotWidth - plotLeft - plotRight)) / plotWidth;
 
   function readColors() {
     const style = getComputedStyle(document.documentElement);
@@ -128,6 +126,11 @@
       context.font = "11px system-ui, sans-serif";
       context.textBaseline = "middle";
       draw(context, height);
+    }
+    for (const { style } of frames) {
+      style.display = view.to - view.from < whole.to ? "block" : "none";
+      style.left = `${100 * plotShare(view.from)}%`;
+      style.width = `${100 * (plotShare(view.to) - plotShare(view.from))}%`;
     }
   }
 
@@ -308,132 +311,28 @@
     label(g, `violation: ${data.findings[finding].checker}`, left + 6, top + 4, colors.mark);
   }
 
-  function chart(g, height, name, highest, draw) {
-    bands(g, 0, height - 4);
-    g.fillStyle = colors.soft;
-    g.textAlign = "right";
-    g.fillText(highest, GUTTER - 8, 20);
-    g.fillText("0", GUTTER - 8, height - 8);
-    clipped(g, height, draw);
-    g.strokeStyle = colors.line;
-    g.lineWidth = 1;
-    g.beginPath(); g.moveTo(GUTTER, height - 4.5); g.lineTo(width - RIGHT, height - 4.5); g.stroke();
-    g.textAlign = "left";
-    label(g, name, GUTTER + 4, 8, colors.ink);
-  }
   const { step } = data.series, steps = data.series.ok.length;
-  const most = (values) => values.reduce((a, b) => Math.max(a, b ?? 0), 0);
   // The last reads come all at once: a chart that had room for them would be flat everywhere else.
-  const usual = (values) => Math.max(1, 1.25 * [...values].sort((a, b) => a - b)[Math.floor(values.length * 0.97)]);
-  const short = (number) =>
-    number >= 1e7 ? `${Math.round(number / 1e6)}M` : number >= 1e4 ? `${Math.round(number / 1e3)}k` : String(Math.round(number));
-  function stairs(g, values, y, base) {
-    g.beginPath();
-    let open = false;
-    values.forEach((value, at) => {
-      if (value === null) { open = false; return; }
-      const [left, right] = [x(at * step), x((at + 1) * step)];
-      if (!open) g.moveTo(left, base ?? y(value));
-      g.lineTo(left, y(value)); g.lineTo(right, y(value));
-      open = true;
-    });
-    if (base !== undefined) { g.lineTo(x(values.length * step), base); g.fill(); } else g.stroke();
-  }
-  function drawRates(g, height) {
-    const { ok, fail, info } = data.series, total = ok.map((count, at) => count + fail[at] + info[at]);
-    const high = Math.min(most(total), usual(total)) || 1;
-    const y = (count) => height - 5 - Math.min(1, count / high) * (height - 25), more = most(total) > high ? "+" : "";
-    chart(g, height, "operations a second: succeeded, unknown, failed", short(high / step * 1e9) + more, () => {
-      for (const [values, color] of [[total, colors.fail], [ok.map((count, at) => count + info[at]), colors.info], [ok, colors.ok]]) {
-        g.fillStyle = color;
-        stairs(g, values, y, height - 5);
-      }
-    });
-  }
-  function drawLatency(g, height) {
-    const { p50, p95, p99 } = data.series, high = Math.max(10, most(p99));
-    const y = (us) => height - 5 - (Math.log(Math.max(us, 1) / 100 + 1) / Math.log(high / 100 + 1)) * (height - 25);
-    chart(g, height, "latency: p50 thick, p95 thin, p99 dotted (logarithmic)", duration(high * 1e3), () => {
-      g.strokeStyle = colors.ink;
-      for (const [values, line, dash] of [[p99, 1, [2, 2]], [p95, 0.75, []], [p50, 2, []]]) {
-        g.lineWidth = line; g.setLineDash(dash);
-        stairs(g, values, y);
-      }
-      g.setLineDash([]);
-    });
-  }
-  // What the nodes say comes once a second: all of it stays in view, however close the operations above are.
-  function drawSamples(g, height, { name, unit, lines: [[, values]] }) {
-    const high = most(values), base = height - 16;
-    wholly(g, height, () => {
-      chart(g, base, name, short(high) + (unit && ` ${unit}`), () => {
-        let open = false;
-        g.lineWidth = 1.5;
-        g.strokeStyle = colors.accent;
-        g.beginPath();
-        data.samples.times.forEach((at, place) => {
-          if (values[place] === null) { open = false; return; }
-          const [px, py] = [x(at), base - 5 - (values[place] / high) * (base - 25)];
-          if (open) g.lineTo(px, py); else g.moveTo(px, py);
-          // What stands alone is no line.
-          if (!open && (values[place + 1] ?? null) === null) g.rect(px - 1, py - 1, 2, 2);
-          open = true;
-        });
-        g.stroke();
-      });
-      drawTimes(g, height);
-    });
-  }
-  // A row for each link: the darker, the more went over it; a link that is cut goes blank.
-  function drawLinks(g, height, { name, unit, lines }) {
-    const high = most(lines.map(([, values]) => most(values))), first = 18, base = height - 16;
-    wholly(g, height, () => {
-      bands(g, first, base);
-      lines.forEach(([link, values], row) => {
-        const y = first + row * LINK_ROW;
-        g.textAlign = "right";
-        g.fillStyle = colors.soft;
-        g.fillText(link, GUTTER - 8, y + LINK_ROW / 2);
-        g.textAlign = "left";
-        g.fillStyle = colors.ink;
-        values.forEach((value, place) => {
-          // The root lets a tenth of the most be seen, too.
-          g.globalAlpha = Math.sqrt((value ?? 0) / high);
-          const [left, right] = [x(data.samples.times[place - 1] ?? 0), x(data.samples.times[place])];
-          g.fillRect(left, y + 1, right - left, LINK_ROW - 2);
-        });
-        g.globalAlpha = 1;
-      });
-      label(g, `${name}: at most ${short(high)} ${unit}, where it is darkest`, GUTTER + 4, 8, colors.ink);
-      drawTimes(g, height);
-    });
-  }
-  function drawTimes(g, height) {
-    g.fillStyle = colors.soft;
-    for (const [at, words] of ticks()) if (x(at) < width - 50) g.fillText(words, x(at), height - 10);
-  }
-  // Draws the whole run, and a frame around what is in view.
-  function wholly(g, height, draw) {
-    const saved = { ...view };
+  const usual = (values) => Math.max(1, 1.5 * [...values].sort((a, b) => a - b)[Math.floor(values.length * 0.9)]);
+  // The whole run, and a frame around what is in view.
+  function drawOverview(g, height) {
+    const { ok, fail, info } = data.series, high = usual(ok), shown = { ...view };
     Object.assign(view, whole);
-    draw();
-    const [left, right] = [x(saved.from), x(saved.to)];
-    Object.assign(view, saved);
+    bands(g, 0, height);
+    clipped(g, height, () => {
+      for (let at = 0; at < steps; at++) {
+        const left = Math.round(x(at * step)), wide = Math.max(1, Math.round(x((at + 1) * step)) - left);
+        g.fillStyle = colors.ok;
+        g.fillRect(left, height, wide, -Math.min(1, ok[at] / high) * (height - 6));
+        g.fillStyle = colors.fail;
+        if (fail[at] + info[at]) g.fillRect(left, 0, wide, 3);
+      }
+      g.fillStyle = colors.mark;
+      for (const { named } of data.findings.filter(({ allowed }) => !allowed)) for (const op of named) g.fillRect(x(ops.start[op]) - 1, 0, 2.5, height);
+    });
+    const [left, right] = [x(shown.from), x(shown.to)];
+    Object.assign(view, shown);
     if (right - left > width - GUTTER - RIGHT - 4) return;
     g.strokeStyle = colors.accent; g.lineWidth = 1.5;
     g.strokeRect(left + 0.75, 0.75, Math.max(right - left - 1.5, 2), height - 1.5);
-  }
-  function drawOverview(g, height) {
-    const high = usual(data.series.ok);
-    wholly(g, height, () => {
-      bands(g, 0, height);
-      clipped(g, height, () => {
-        g.fillStyle = colors.ok;
-        stairs(g, data.series.ok, (count) => height - Math.min(1, count / high) * (height - 6), height);
-        g.fillStyle = colors.fail;
-        for (let at = 0; at < steps; at++) if (data.series.fail[at] + data.series.info[at]) g.fillRect(x(at * step), 0, Math.max(1, x(step) - x(0)), 3);
-        g.fillStyle = colors.mark;
-        for (const { named } of data.findings) for (const op of named) g.fillRect(x(ops.start[op]) - 1, 0, 2.5, height);
-      });
-    });
   }

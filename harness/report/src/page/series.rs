@@ -1,6 +1,7 @@
 //! Rates, latencies and silences over time, of all operations of a run.
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
 use hearsay_checkers::Outcome;
@@ -10,6 +11,8 @@ use super::{PageOperation, Sample};
 
 /// Steps of a chart at most: more than that a screen does not show.
 const STEPS_MAX: u64 = 400;
+/// Rows of traffic at most: the links of eight nodes.
+const SENDERS_MAX: usize = 56;
 /// How long after its end a fault is held to account for a silence, nanoseconds.
 const AFTERMATH: u64 = 5_000_000_000;
 
@@ -71,7 +74,7 @@ impl Series {
 #[derive(Debug, PartialEq, Serialize)]
 pub(super) struct Samples {
     /// Nanoseconds since the start of the run.
-    times: Vec<u64>,
+    pub(super) times: Vec<u64>,
     pub(super) charts: Vec<Chart>,
 }
 
@@ -80,15 +83,31 @@ pub(super) struct Samples {
 pub(super) struct Chart {
     pub(super) name: &'static str,
     /// What its numbers count, such as `B/s`.
-    unit: &'static str,
+    pub(super) unit: &'static str,
     /// Name and values, one for each sample.
-    lines: Vec<(String, Vec<Option<u64>>)>,
+    pub(super) lines: Vec<(String, Vec<Option<u64>>)>,
+}
+
+impl Chart {
+    /// Its highest value.
+    pub(super) fn highest(&self) -> u64 {
+        self.lines.iter().flat_map(|(_, values)| values).flatten().copied().max().unwrap_or(0)
+    }
 }
 
 impl Samples {
     pub(super) fn of(samples: &[Sample]) -> Samples {
         let line = |value: fn(&Sample) -> Option<u64>| vec![(String::new(), samples.iter().map(value).collect())];
-        let senders: BTreeSet<&String> = samples.iter().flat_map(|sample| sample.sent.keys()).collect();
+        let mut totals: BTreeMap<&String, u64> = BTreeMap::new();
+        for (sender, bytes) in samples.iter().flat_map(|sample| &sample.sent) {
+            *totals.entry(sender).or_default() += bytes;
+        }
+        let mut senders: Vec<&String> = totals.keys().copied().collect();
+        senders.sort_by_key(|sender| Reverse(totals[sender]));
+        senders.truncate(SENDERS_MAX);
+        // n2 before n10.
+        senders.sort_by_key(|sender| (sender.len(), *sender));
+        let traffic = if senders.len() < totals.len() { "sent by the busiest nodes" } else { "sent between nodes" };
         let sent = |sender: &&String| {
             let values = samples.iter().map(|sample| sample.sent.get(*sender).copied()).collect();
             (sender.to_string(), values)
@@ -101,11 +120,9 @@ impl Samples {
             chart("different states of the nodes, beyond one", "", line(others)),
             chart("hints waiting", "", line(|sample| sample.hints)),
             chart("copies of keys with siblings", "", line(|sample| sample.siblings)),
-            chart("sent between nodes", "B/s", senders.iter().map(sent).collect()),
+            chart(traffic, "B/s", senders.iter().map(sent).collect()),
         ];
-        charts.retain(|chart| {
-            chart.lines.iter().flat_map(|(_, values)| values).any(|value| value.is_some_and(|value| value > 0))
-        });
+        charts.retain(|chart| chart.highest() > 0);
         Samples { times: samples.iter().map(|sample| sample.time).collect(), charts }
     }
 }

@@ -251,7 +251,49 @@ fn figures_of_the_nodes_have_a_chart_each_if_there_ever_was_any() {
         charts.as_array().expect("charts").iter().filter_map(|chart| chart["name"].as_str()).collect();
     assert_eq!(names, ["keys that differ between their replicas, about", "sent between nodes"]);
     assert_eq!(charts[1]["lines"], serde_json::json!([["n1", [10, 20]], ["n2", [5, 5]]]));
-    assert_eq!(html.matches("data-sample=").count(), 2);
+    assert_eq!(html.matches("<svg").count(), 4, "with rates and latency, and all of them without a script");
+}
+
+#[test]
+fn plots_of_thousands_of_nodes_or_of_hours_stay_small() {
+    let (report, operations) = (report(), [operation(0, 0, "read", None, (1, 2))]);
+    let html_of = |nodes: u64, seconds: u64| {
+        let sample = |second: u64| Sample {
+            time: second * 1_000_000_000,
+            hints: Some(second % 7),
+            sent: (1..=nodes).map(|node| (format!("n{node}"), node * (second % 3))).collect(),
+            ..Sample::default()
+        };
+        let samples: Vec<Sample> = (1..=seconds).map(sample).collect();
+        render_page(&Page { samples: &samples, ..page(&report, &operations) })
+    };
+    let (wide, long) = (html_of(3_000, 5), html_of(5, 20_000));
+    assert!(wide.len() < 200_000 && long.len() < 1_000_000, "{} and {} bytes", wide.len(), long.len());
+    assert!(wide.contains("sent by the busiest nodes") && wide.contains("n3000") && !wide.contains("n2000"));
+}
+
+#[test]
+fn a_green_page_does_not_open_with_a_violation_that_is_allowed() {
+    let operations = [operation(0, 0, "read", None, (1, 2))];
+    let html_of = |outcome| {
+        let allowed = JudgedVerdict { expectation: Expectation::Any, outcome: Outcome::AsExpected, ..violated(&[0]) };
+        render_page(&page(&RunReport { outcome, verdicts: vec![allowed], ..report() }, &operations))
+    };
+    let (green, foreign) = (html_of(Outcome::AsExpected), html_of(Outcome::Violation));
+    assert!(
+        green.contains("<details class=\"violation allowed\">") && data_of(&green)["findings"][0]["allowed"] == true
+    );
+    assert!(
+        foreign.contains("<details class=\"violation\" open>") && data_of(&foreign)["findings"][0]["allowed"] == false
+    );
+}
+
+#[test]
+fn names_in_plots_stay_text() {
+    let sent = BTreeMap::from([("<script>alert(1)".to_owned(), 1), ("n2".to_owned(), 5)]);
+    let samples = [Sample { time: 1, sent, ..Sample::default() }];
+    let html = render_page(&Page { samples: &samples, ..page(&report(), &[operation(0, 0, "read", None, (1, 2))]) });
+    assert!(html.contains("&lt;script&gt;alert(1)") && !html.contains("<script>alert"));
 }
 
 /// Operations of 50 clients, some of which fail.

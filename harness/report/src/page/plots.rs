@@ -1,0 +1,226 @@
+//! Rates, latencies and what the nodes said, over the whole run and under its faults: SVG by `plotters`, which needs no script.
+//!
+//! Colours are those of the light theme; the style sheet knows them by their values and replaces them in the dark. Lines and marks
+//! differ in shape as well.
+
+use hearsay_engine::report::FaultReport;
+use plotters::coord::types::RangedCoordf64;
+use plotters::prelude::*;
+use plotters::style::text_anchor::{HPos, Pos, VPos};
+
+use super::series::{Chart, Series};
+
+/// Of every plot, in its own units; the script finds a time under the pointer by these.
+pub(super) const WIDTH: u32 = 1_300;
+/// Left of the time axis.
+pub(super) const LEFT: u32 = 70;
+/// Right of it.
+pub(super) const RIGHT: u32 = 10;
+const ABOVE: u32 = 6;
+const BELOW: u32 = 20;
+const HEIGHT: u32 = 110;
+/// Of a link.
+const ROW: u32 = 12;
+/// Points of a line and cells of a row at most: a day of samples would be megabytes.
+const POINTS_MAX: usize = 400;
+const CELLS_MAX: usize = 120;
+/// Cells of equal shade side by side are one rectangle.
+const SHADES: f64 = 8.0;
+
+const INK: RGBColor = RGBColor(0x1d, 0x23, 0x29);
+const SOFT: RGBColor = RGBColor(0x66, 0x70, 0x7a);
+const LINE: RGBColor = RGBColor(0xe3, 0xe7, 0xeb);
+const OK: RGBColor = RGBColor(0x7d, 0x98, 0xad);
+const FAIL: RGBColor = RGBColor(0xc2, 0x56, 0x0c);
+const INFO: RGBColor = RGBColor(0x7a, 0x4f, 0xb5);
+const BAND: RGBColor = RGBColor(0xa6, 0x7c, 0x12);
+const ACCENT: RGBColor = RGBColor(0x17, 0x67, 0xb0);
+
+const WRITTEN: &str = "a String takes all that is drawn";
+
+type Area<'a, 'b> = ChartContext<'a, SVGBackend<'b>, Cartesian2d<RangedCoordf64, RangedCoordf64>>;
+/// Nanoseconds and a value.
+type Point = (f64, f64);
+
+/// What all plots of a run have in common.
+pub(super) struct Plots<'a> {
+    /// When the run ended, nanoseconds.
+    pub(super) end: u64,
+    pub(super) faults: &'a [FaultReport],
+}
+
+impl Plots<'_> {
+    /// Operations a second: those that succeeded as an area, those that failed and are unknown as lines.
+    pub(super) fn rates(&self, series: &Series) -> String {
+        let per_second = |counts: &[u64]| counts.iter().map(|count| *count as f64 * 1e9 / series.step as f64).collect();
+        let [ok, fail, info]: [Vec<f64>; 3] = [&series.ok, &series.fail, &series.info].map(|counts| per_second(counts));
+        // The last reads come all at once: a plot that had room for them would be flat everywhere else.
+        let mut all: Vec<f64> = (0..ok.len()).map(|at| ok[at] + fail[at] + info[at]).filter(|all| *all > 0.0).collect();
+        all.sort_by(f64::total_cmp);
+        let high = all.get(all.len() * 9 / 10).map_or(1.0, |usual| usual * 1.5);
+        self.plot(HEIGHT, high, &short, &|area| {
+            let points = stairs(series.step, ok.iter().copied().map(Some)).concat();
+            area.draw_series(AreaSeries::new(points, 0.0, OK)).expect(WRITTEN);
+            for (rates, style, is_dashed) in [(&fail, FAIL.stroke_width(2), false), (&info, INFO.stroke_width(2), true)]
+            {
+                let rates = rates.iter().map(|rate| Some(*rate).filter(|rate| *rate > 0.0));
+                for mut points in stairs(series.step, rates) {
+                    // From the ground and back, so that a single failure is a mark.
+                    points.insert(0, (points[0].0, 0.0));
+                    points.push((points[points.len() - 1].0, 0.0));
+                    line(area, points, style, is_dashed);
+                }
+            }
+        })
+    }
+
+    /// Percentiles of the latency, on a logarithmic axis.
+    pub(super) fn latency(&self, series: &Series) -> String {
+        let decades = |microseconds: u64| (microseconds.max(1) as f64).log10();
+        let low = series.p50.iter().flatten().min().map_or(0.0, |least| decades(*least).floor());
+        let high = series.p99.iter().flatten().max().map_or(0.0, |most| decades(*most).ceil()).max(low + 1.0);
+        let label =
+            |above: f64| if above.fract() == 0.0 { time(10_f64.powf(low + above + 3.0)) } else { String::new() };
+        self.plot(HEIGHT, high - low, &label, &|area| {
+            for (values, width, is_dashed) in [(&series.p99, 1, true), (&series.p95, 1, false), (&series.p50, 2, false)]
+            {
+                for points in stairs(series.step, values.iter().map(|value| Some(decades((*value)?) - low))) {
+                    line(area, points, INK.stroke_width(width), is_dashed);
+                }
+            }
+        })
+    }
+
+    /// A figure of the nodes as a line; one of each link as a row that is the darker, the more went over it.
+    pub(super) fn samples(&self, times: &[u64], chart: &Chart) -> String {
+        let high = chart.highest().max(1) as f64;
+        if let [(_, values)] = chart.lines.as_slice() {
+            // Nobody counts half a hint.
+            let whole = |value: f64| if value.fract() == 0.0 { short(value) } else { String::new() };
+            return self.plot(HEIGHT, high, &whole, &|area| {
+                let peaks: Vec<_> = peaks(times, values, POINTS_MAX).collect();
+                for known in peaks.split(|(_, value)| value.is_none()) {
+                    let point = |(time, value): &(f64, Option<u64>)| Some((*time, (*value)? as f64));
+                    match known.iter().filter_map(point).collect::<Vec<Point>>() {
+                        points if points.len() == 1 => {
+                            area.draw_series([Circle::new(points[0], 2, ACCENT.filled())]).expect(WRITTEN);
+                        }
+                        points => line(area, points, ACCENT.stroke_width(2), false),
+                    }
+                }
+            });
+        }
+        let rows = chart.lines.len();
+        self.plot(ABOVE + BELOW + ROW * rows as u32, rows as f64, &|_| String::new(), &|area| {
+            for ((name, values), row) in chart.lines.iter().zip((0..rows).rev()) {
+                let (row, right) = (row as f64, Pos::new(HPos::Right, VPos::Center));
+                let name = Text::new(name.clone(), (-6, 0), font().pos(right));
+                area.draw_series([EmptyElement::at((0.0, row + 0.5)) + name]).expect(WRITTEN);
+                // The root lets a tenth of the most be seen, too; only a silent link is blank.
+                let shade = |value: Option<u64>| ((value.unwrap_or(0) as f64 / high).sqrt() * SHADES).ceil() / SHADES;
+                let cells: Vec<Point> = peaks(times, values, CELLS_MAX).map(|(to, value)| (to, shade(value))).collect();
+                let mut from = 0.0;
+                for equal in cells.chunk_by(|one, next| one.1 == next.1) {
+                    let (to, shade) = equal[equal.len() - 1];
+                    let cell = Rectangle::new([(from, row + 0.9), (to, row + 0.1)], INK.mix(shade).filled());
+                    area.draw_series((shade > 0.0).then_some(cell)).expect(WRITTEN);
+                    from = to;
+                }
+            }
+        })
+    }
+
+    /// Axes from nothing to `high`, the faults as bands, and over them what `draw` adds.
+    fn plot(&self, height: u32, high: f64, label: &dyn Fn(f64) -> String, draw: &dyn Fn(&mut Area<'_, '_>)) -> String {
+        let (mut svg, end) = (String::new(), self.end.max(1) as f64);
+        {
+            let root = SVGBackend::with_string(&mut svg, (WIDTH, height)).into_drawing_area();
+            let mut builder = ChartBuilder::on(&root);
+            builder.margin_top(ABOVE).margin_right(RIGHT).x_label_area_size(BELOW).y_label_area_size(LEFT);
+            let mut area = builder.build_cartesian_2d(0.0..end, 0.0..high).expect(WRITTEN);
+            let band = |fault: &FaultReport| {
+                let corners = [(fault.from? as f64, high), (fault.to.map_or(end, |to| to as f64), 0.0)];
+                Some(Rectangle::new(corners, BAND.mix(0.1).filled()))
+            };
+            area.draw_series(self.faults.iter().filter_map(band)).expect(WRITTEN);
+            let mut axes = area.configure_mesh();
+            axes.disable_mesh().axis_style(LINE).label_style(font()).set_all_tick_mark_size(3).x_labels(14).y_labels(6);
+            axes.x_label_formatter(&|at| time(*at)).y_label_formatter(&|value| label(*value)).draw().expect(WRITTEN);
+            draw(&mut area);
+        }
+        svg
+    }
+}
+
+fn font() -> TextStyle<'static> {
+    ("sans-serif", 13).into_font().color(&SOFT)
+}
+
+fn line(area: &mut Area<'_, '_>, points: Vec<Point>, style: ShapeStyle, is_dashed: bool) {
+    let drawn = match is_dashed {
+        true => area.draw_series(DashedLineSeries::new(points, 3, 3, style)),
+        false => area.draw_series(LineSeries::new(points, style)),
+    };
+    drawn.expect(WRITTEN);
+}
+
+/// A value for each step of time as level lines, one for each stretch of steps that have one.
+fn stairs(step: u64, values: impl Iterator<Item = Option<f64>>) -> Vec<Vec<Point>> {
+    let mut stretches = vec![Vec::new()];
+    for (at, value) in values.enumerate() {
+        match (value, stretches.last_mut().expect("there is one")) {
+            (Some(value), last) => last.extend([at, at + 1].map(|at| (at as f64 * step as f64, value))),
+            (None, _) => stretches.push(Vec::new()),
+        }
+    }
+    stretches.retain(|stretch| !stretch.is_empty());
+    stretches
+}
+
+/// At most `most` groups of samples in a row: when each ended, and its highest value.
+fn peaks(times: &[u64], values: &[Option<u64>], most: usize) -> impl Iterator<Item = (f64, Option<u64>)> {
+    let size = times.len().div_ceil(most).max(1);
+    let groups = times.chunks(size).zip(values.chunks(size));
+    groups.map(|(times, values)| (times[times.len() - 1] as f64, values.iter().flatten().copied().max()))
+}
+
+/// Nanoseconds in the largest unit of which they are one.
+fn time(nanoseconds: f64) -> String {
+    let units = [(1e9, "s"), (1e6, "ms"), (1e3, "µs")];
+    let (size, unit) = units.into_iter().find(|(size, _)| nanoseconds.round() >= *size).unwrap_or((1.0, "ns"));
+    if nanoseconds == 0.0 { "0".to_owned() } else { format!("{} {unit}", (nanoseconds / size * 1e3).round() / 1e3) }
+}
+
+/// A number in a few letters.
+pub(super) fn short(number: f64) -> String {
+    match number {
+        1e7.. => format!("{:.0}M", number / 1e6),
+        1e4.. => format!("{:.0}k", number / 1e3),
+        _ => format!("{}", (number * 10.0).round() / 10.0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_without_a_value_breaks_the_line() {
+        let lines = stairs(10, [None, Some(1.0), Some(2.0), None, None, Some(3.0)].into_iter());
+        assert_eq!(lines, [vec![(10.0, 1.0), (20.0, 1.0), (20.0, 2.0), (30.0, 2.0)], vec![(50.0, 3.0), (60.0, 3.0)]]);
+    }
+
+    #[test]
+    fn thinning_out_keeps_every_peak() {
+        let thinned: Vec<_> = peaks(&[1, 2, 3, 4, 5], &[Some(9), Some(1), None, None, Some(2)], 3).collect();
+        assert_eq!(thinned, [(2.0, Some(9)), (4.0, None), (5.0, Some(2))]);
+    }
+
+    #[test]
+    fn the_style_sheet_knows_every_colour() {
+        for RGBColor(red, green, blue) in [INK, SOFT, LINE, OK, FAIL, INFO, BAND, ACCENT] {
+            let selector = format!("=\"#{red:02X}{green:02X}{blue:02X}\"]");
+            assert!(include_str!("page.css").contains(&selector), "{selector}");
+        }
+    }
+}
