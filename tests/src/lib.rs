@@ -1,23 +1,11 @@
 //! What the end-to-end tests share: the program, folders of their own, campaigns, and waiting for states.
 
-use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 /// Longest wait for anything in a test.
 pub const PATIENCE: Duration = Duration::from_secs(120);
-
-/// The search path, with the folder of Python's interpreter first. The shim of a version manager takes ten times as long to start as
-/// the interpreter, and tests start hundreds of clients.
-static PATH: LazyLock<OsString> = LazyLock::new(|| {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let asked = Command::new("python3").args(["-c", "import sys; print(sys.executable)"]).output();
-    let python = asked.map(|output| PathBuf::from(Ended::from(output).stdout.trim())).unwrap_or_default();
-    let folders = python.parent().map(Path::to_owned).into_iter().chain(std::env::split_paths(&path));
-    std::env::join_paths(folders).unwrap_or(path)
-});
 
 /// A folder of a test's own, to work in.
 pub struct Workplace {
@@ -49,7 +37,8 @@ impl Workplace {
         command.args(arguments).current_dir(self.path()).stdin(Stdio::null());
         // Tests that run in GitHub Actions are no steps that it should hear of.
         command.env_remove("GITHUB_ACTIONS").env_remove("GITHUB_STEP_SUMMARY");
-        command.env("PATH", &*PATH);
+        // The system's Python first: tests start hundreds of clients, and a version manager's takes several times as long to start.
+        command.env("PATH", format!("/usr/bin:{}", std::env::var("PATH").unwrap_or_default()));
         command
     }
 

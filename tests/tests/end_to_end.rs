@@ -235,11 +235,12 @@ fn a_store_that_cant_be_made_is_named() {
 #[test]
 fn a_full_disk_ends_the_run_and_the_history_stays_readable() {
     let place = Workplace::new();
-    place.file("small.yaml", &small_campaign("", "{warmup: 120s}").replace("rate: 200", "rate: 2000"));
+    place.file("small.yaml", &small_campaign("", "{warmup: 120s}"));
     fs::create_dir(place.path().join("store")).expect("a folder can be made");
-    // A disk of its own, small, gone with the shell: room for the stores of three nodes and a while of history.
-    let script = "mount -t tmpfs -o size=8m none store && \"$0\" run small.yaml --seed 7; code=$?; \
-                  cp store/latest/history.jsonl* .; exit $code";
+    // A disk of its own, gone with the shell. Somebody else takes all of its room once the history has begun.
+    let script = "mount -t tmpfs -o size=16m none store || exit; \"$0\" run small.yaml --seed 7 & \
+                  for _ in $(seq 1200); do [ -s store/latest/history.jsonl ] && break; sleep 0.1; done; \
+                  cat /dev/zero >store/filler 2>/dev/null; wait $!; code=$?; cp store/latest/history.jsonl* .; exit $code";
     let user = if nix::unistd::geteuid().is_root() { "-m" } else { "-Urm" };
     let output = std::process::Command::new("unshare")
         .args([user, "sh", "-c", script])

@@ -26,6 +26,8 @@ fn a_store_below_run_is_kept() {
     for store in ["store", "other"] {
         assert!(folder.path().join(store).join("latest/verdict.json").exists(), "{store} is gone");
     }
+    let mut temporary = place.hearsay(&["run", &path("small.yaml"), "--seed", "3"]);
+    assert!(temporary.env("TMPDIR", folder.path()).status().expect("the program starts").success(), "as TMPDIR");
     let lost = "/run/made-inside-the-sandbox";
     place.run(&["run", &path("small.yaml"), "--store", lost]).expect_code(70).expect_words("would be gone");
     assert!(!Path::new(lost).exists());
@@ -128,6 +130,23 @@ fn what_was_not_as_expected_is_tried_again_with_the_same_plan() {
     let ended = place.run(&["run", "strict.yaml", "--seeds", "1", "--retry", "2", "--json"]);
     let told: Value = serde_json::from_str(&ended.expect_code(1).stdout).expect("one JSON object");
     assert_eq!(told["runs"][0]["again"], serde_json::json!({"times": 2, "found": 2}), "{told}");
+}
+
+#[test]
+fn many_seeds_are_told_in_one_shape_in_both_worlds() {
+    let place = Workplace::new();
+    place.file("strict.yaml", &small_campaign("", CALM).replace("convergence: holds", "convergence: violated"));
+    let told = |world: &[&str]| -> Value {
+        let ended = place.run(&[&["run", "strict.yaml", "--seed", "5", "--seeds", "2", "--json"], world].concat());
+        serde_json::from_str(&ended.expect_code(1).stdout).expect("one JSON object")
+    };
+    let (real, simulated) = (told(&[]), told(&["--sim"]));
+    for field in ["outcome", "exit_code", "finished", "by_outcome"] {
+        assert!(!real[field].is_null() && real[field] == simulated[field], "{field}: {real} and {simulated}");
+    }
+    let keys = |of: &Value| of.as_object().expect("an object").keys().cloned().collect::<Vec<_>>();
+    assert_eq!(keys(&real["findings"]), keys(&simulated["findings"]));
+    assert_eq!(keys(&real["failing"][0]), keys(&simulated["failing"][0]));
 }
 
 #[test]
