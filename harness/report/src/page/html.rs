@@ -263,7 +263,7 @@ fn over_time(data: &Data<'_>, faults: &[FaultReport]) -> Markup {
                     (figure(&number.to_string(), &caption(chart), plots.samples(&data.samples.times, chart)))
                 }
             }
-            p.soft { "Faults are the bands behind. Drag over a plot to see that time on the timeline." }
+            p.soft { @if !faults.is_empty() { "Faults are the bands behind. " } "Drag over a plot to see that time on the timeline." }
         }
     }
 }

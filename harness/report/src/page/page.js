@@ -223,25 +223,30 @@
       const begin = Math.max(left, GUTTER) + 4;
       g.fillText(fitted(g, title(op), Math.min(right, width - RIGHT) - begin - 4), begin, y + laneHeight / 2 + 0.5);
     }
-    for (const op of others) {
-      const left = x(ops.start[op]), right = x(ops.end[op]), middle = y + laneHeight / 2;
-      g.fillStyle = g.strokeStyle = ops.outcome[op] === "f" ? colors.fail : colors.info;
+    // One stroke for all of a kind, and one mark for all in a pixel: a partition leaves thousands.
+    const middle = y + laneHeight / 2;
+    for (const [outcome, color, dash] of [["i", colors.info, [3, 2]], ["f", colors.fail, []]]) {
+      g.fillStyle = g.strokeStyle = color;
       g.lineWidth = 1.25;
+      g.setLineDash(dash);
       g.beginPath();
-      if (ops.outcome[op] === "i") {
-        g.fillRect(left, low, 2, bar);
-        g.setLineDash([3, 2]);
-        g.moveTo(left, middle); g.lineTo(Math.max(right, left + 4), middle);
-        g.stroke();
-        g.setLineDash([]);
-      } else if (right - left < 6 || laneHeight < 8) {
-        g.fillRect(left, y + 1, 1.5, laneHeight - 2);
-      } else {
-        const centre = (left + right) / 2, arm = Math.min(3, bar / 2 - 1);
-        g.rect(left + 0.5, low + 0.5, right - left - 1, bar - 1);
-        for (const side of [-1, 1]) { g.moveTo(centre - arm, middle - side * arm); g.lineTo(centre + arm, middle + side * arm); }
-        g.stroke();
+      let marked = -Infinity;
+      for (const op of others) {
+        if (ops.outcome[op] !== outcome) continue;
+        // Dashes are worked out for the whole line, however far it leaves the view.
+        const left = Math.max(x(ops.start[op]), 0), right = Math.min(x(ops.end[op]), width);
+        if (outcome === "i") {
+          g.fillRect(left, low, 2, bar);
+          g.moveTo(left, middle); g.lineTo(Math.max(right, left + 4), middle);
+        } else if (right - left >= 6 && laneHeight >= 8) {
+          const centre = (left + right) / 2, arm = Math.min(3, bar / 2 - 1);
+          g.rect(left + 0.5, low + 0.5, right - left - 1, bar - 1);
+          for (const side of [-1, 1]) { g.moveTo(centre - arm, middle - side * arm); g.lineTo(centre + arm, middle + side * arm); }
+        } else if (left >= marked + 1) {
+          g.fillRect(marked = left, y + 1, 1.5, laneHeight - 2);
+        }
       }
+      g.stroke();
     }
   }
 
