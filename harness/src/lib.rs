@@ -39,3 +39,8 @@ pub mod report {
     pub use hearsay_engine::report::*;
     pub use hearsay_report::*;
 }
+
+// As in the program: simulated clusters allocate all the time.
+#[cfg(test)]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

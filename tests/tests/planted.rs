@@ -12,6 +12,10 @@ use hearsay::planted::{CASES, Case, FIRST_SEED, ShrunkBug, case, hunt, is_as_exp
 use hearsay::shrink::Budget;
 use hearsay_core::Bug;
 
+// As in the program: simulated clusters allocate all the time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Runs without a bug that were made already: campaigns are shared.
 static WITHOUT: Mutex<BTreeMap<(&str, u64), bool>> = Mutex::new(BTreeMap::new());
 

@@ -34,7 +34,8 @@ runs:
       shell: bash
       run: |
         cd "$GITHUB_ACTION_PATH/../../.."
-        cargo build --release --locked --target-dir "$RUNNER_TEMP/hearsay-target"
+        # The wrapper is for debug builds, and an action may be unpacked without the right to execute it.
+        RUSTC_WORKSPACE_WRAPPER= cargo build --release --locked --target-dir "$RUNNER_TEMP/hearsay-target"
         install -D "$RUNNER_TEMP/hearsay-target/release/hearsay" ~/.hearsay/bin/hearsay
     - name: Put it on the PATH
       shell: bash

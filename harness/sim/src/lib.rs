@@ -66,3 +66,8 @@ pub type Parcel = MessageRef;
 /// The name of earlier releases.
 #[deprecated(note = "use `DropReason`")]
 pub type Hindrance = DropReason;
+
+// As in the program: simulated clusters allocate all the time.
+#[cfg(test)]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

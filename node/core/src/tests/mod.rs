@@ -22,3 +22,7 @@ mod ring;
 mod scans;
 mod single;
 mod sloppy;
+
+// As in the program: simulated clusters allocate all the time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
