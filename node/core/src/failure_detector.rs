@@ -34,13 +34,13 @@
 
 mod phi;
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use self::phi::Arrivals;
 use crate::counters::Counters;
 use crate::message::PeerMessage;
-use crate::{CoverageProbe, Event, Link, NodeId, NodeMap, PeerStatus, Planted, Time, planted};
+use crate::{CoverageProbe, Event, Link, NodeId, PeerStatus, Planted, Time, planted};
 
 /// Between two attempts to reach a neighbour without a link.
 const PROBE_INTERVAL_MS: u64 = 1_000;
@@ -117,7 +117,7 @@ struct Peer {
 #[derive(Debug)]
 pub(crate) struct FailureDetector {
     /// Those that are watched.
-    peers: NodeMap<Peer>,
+    peers: BTreeMap<NodeId, Peer>,
     /// Others than neighbours are watched while they are used, and then forgotten.
     forgets: bool,
     interval_ms: u64,
@@ -152,7 +152,13 @@ impl FailureDetector {
         FailureDetector::new(peers, true, interval_ms, timeout_ms, now)
     }
 
-    fn new(peers: NodeMap<Peer>, forgets: bool, interval_ms: u64, timeout_ms: u64, now: Time) -> FailureDetector {
+    fn new(
+        peers: BTreeMap<NodeId, Peer>,
+        forgets: bool,
+        interval_ms: u64,
+        timeout_ms: u64,
+        now: Time,
+    ) -> FailureDetector {
         let (phi_threshold, last_tick, planted) = (None, now, Planted::NONE);
         FailureDetector { peers, forgets, interval_ms, timeout_ms, phi_threshold, last_tick, planted }
     }
@@ -161,7 +167,7 @@ impl FailureDetector {
     /// start at once, two of five handshakes would be of pairs that dial each other.
     pub(crate) fn await_those_above(&mut self, identity: NodeId) {
         let until = self.last_tick.plus_ms(self.timeout_ms);
-        self.peers.iter_mut().filter(|(id, _)| **id > identity).for_each(|(_, peer)| peer.probed = Some(until));
+        self.peers.range_mut(identity..).for_each(|(_, peer)| peer.probed = Some(until));
     }
 
     /// The same, judging by suspicion.

@@ -26,10 +26,10 @@
 //!
 //! Left out: silence. That a connection is dead, or needs a sign of life, is QUIC's to find, by the times in [`limits`].
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use core::net::SocketAddr;
 
-use crate::{NodeId, NodeMap, Time};
+use crate::{NodeId, Time};
 
 pub mod contest;
 pub mod limits;
@@ -161,7 +161,7 @@ pub enum Verdict<C> {
 /// The links of one node.
 #[derive(Clone, Debug)]
 pub struct Links<C> {
-    peers: NodeMap<Peer<C>>,
+    peers: BTreeMap<NodeId, Peer<C>>,
     /// Dials under way, those included whose peer got a link meanwhile.
     dials: usize,
     /// Those in the state `Waiting`, in their order.
@@ -170,7 +170,7 @@ pub struct Links<C> {
 
 impl<C> Default for Links<C> {
     fn default() -> Links<C> {
-        Links { peers: NodeMap::new(), dials: 0, waiting: VecDeque::new() }
+        Links { peers: BTreeMap::new(), dials: 0, waiting: VecDeque::new() }
     }
 }
 

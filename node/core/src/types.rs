@@ -16,7 +16,8 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// Something for each peer of a node or replica of a request, in the order of their numbers. They are few, and seldom change.
+/// Something for each peer of a node or replica of a request, in the order of their numbers. They are few, and seldom change. What
+/// is looked up for every message among hundreds of peers stays in a `BTreeMap`, whose keys share a cache line.
 pub(crate) type NodeMap<V> = litemap::LiteMap<NodeId, V>;
 
 /// Nanoseconds on the monotonic clock of one node. Its zero means nothing to other nodes.
