@@ -159,7 +159,7 @@ fn the_morning_after() {
     // The messages are drawn, and those of the smaller plan once there is one.
     let drawn = || browser.script("return document.getElementById('messages').naturalHeight").as_u64();
     assert!(drawn() > Some(0));
-    place.run(&["shrink", "latest", "--checker", "monotonic-reads"]).expect_code(0);
+    place.run(&["shrink", "store/latest/plan.yaml", "--checker", "monotonic-reads"]).expect_code(0);
     place.run(&["report", "latest"]).expect_code(0);
     browser.open(&run.join("report.html"));
     assert!(drawn() > Some(0));

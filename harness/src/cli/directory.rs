@@ -17,20 +17,11 @@ pub(super) fn named(text: &str) -> Result<PathBuf, std::convert::Infallible> {
     Ok(if text == "latest" && !path.exists() && latest.exists() { latest.to_owned() } else { path })
 }
 
-/// The same by the run's own name, for commands that are kept: `latest` is another run after the next one.
-pub(super) fn pinned(text: &str) -> Result<PathBuf, std::convert::Infallible> {
-    let mut path = PathBuf::new();
-    for part in named(text)?.components() {
-        let run = (part.as_os_str() == "latest").then(|| fs::read_link(path.join(part)).ok()).flatten();
-        path.push(run.as_deref().unwrap_or(part.as_ref()));
-    }
-    Ok(path)
-}
-
 /// The same, where a run's plan stands for all of it.
 pub(super) fn named_or_planned(text: &str) -> Result<PathBuf, std::convert::Infallible> {
     let path = named(text)?;
-    let folder = path.parent().filter(|folder| path.ends_with("plan.yaml") && has_history(folder));
+    let folder = path.parent().map(|folder| if folder.as_os_str().is_empty() { Path::new(".") } else { folder });
+    let folder = folder.filter(|folder| path.ends_with("plan.yaml") && has_history(folder));
     Ok(folder.map_or_else(|| path.clone(), Path::to_owned))
 }
 

@@ -375,7 +375,7 @@ mod tests {
                 let alone = clap::Arg::new("time").value_parser(flag.get_value_parser().clone());
                 for time in ["250ms", "1.5s", "1h 30m", "2h30m", "90sec", "2 days"] {
                     let parsed = clap::Command::new("").arg(&alone).try_get_matches_from(["", time]);
-                    assert!(parsed.is_ok(), "{} {flag} refuses {time}", command.get_name());
+                    assert!(parsed.is_ok(), "{} of {} refuses {time}", flag.get_id(), command.get_name());
                 }
             }
             commands.extend(command.get_subcommands().cloned());

@@ -28,7 +28,7 @@ use super::{directory, failed, misused, print, print_json, shrink_real};
 #[derive(Clone, Debug, Args)]
 pub(super) struct ShrinkArgs {
     /// A stored run, such as store/latest, or a plan
-    #[arg(value_name = "RUN", value_parser = directory::pinned)]
+    #[arg(value_name = "RUN", value_parser = directory::named_or_planned)]
     run: PathBuf,
     /// Keep a violation of this checker, expected or not; without it the first that was not expected
     #[arg(long, value_name = "NAME")]
@@ -220,7 +220,7 @@ fn load(args: &ShrinkArgs, simulator: &Simulator) -> Result<Subject, String> {
         // `store/latest` points elsewhere tomorrow.
         let folder = args.run.canonicalize().map_err(|error| format!("{name} can't be read: {error}"))?;
         let shown = std::env::current_dir().ok().and_then(|here| folder.strip_prefix(here).ok().map(Path::to_owned));
-        let folder = shown.unwrap_or(folder);
+        let folder = shown.filter(|shown| !shown.as_os_str().is_empty()).unwrap_or(folder);
         let plan = RunDirectory::open(&folder).plan();
         (folder, plan)
     } else {
