@@ -82,6 +82,9 @@ mod registry;
 mod retell;
 mod returned;
 pub mod search;
+#[cfg(test)]
+#[path = "../../tests/soak.rs"]
+mod soak;
 pub mod stream;
 pub mod svg;
 mod table;

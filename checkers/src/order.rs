@@ -312,7 +312,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 20_000, failure_persistence: None, ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig { cases: crate::soak::cases(20_000), failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
         fn finds_a_cycle_exactly_when_there_is_one_and_a_shortest(families in families(6)) {

@@ -7,6 +7,8 @@ use hearsay_checkers::record::{Datum, Recording};
 use hearsay_checkers::{Budget, CheckOptions, Judgement, applicable};
 use proptest::prelude::*;
 
+use crate::soak;
+
 /// A container that works.
 struct Container {
     inside: Vec<i64>,
@@ -75,7 +77,7 @@ fn fits(recording: &Recording, is_stack: bool) -> bool {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 3_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: soak::cases(3_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn containers_are_judged_by_their_definition(

@@ -7,6 +7,8 @@ use hearsay_checkers::record::{Datum, Process, Record, RecordedOperation, Record
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Outcome, Verdict, judge};
 use proptest::prelude::*;
 
+use crate::soak;
+
 /// One operation on its way: function, argument, result, outcome.
 #[derive(Clone, Debug)]
 struct Planned {
@@ -418,7 +420,7 @@ fn naive_views(recording: &Recording) -> Judgement {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 10_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: soak::cases(10_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn set_is_its_definition(recording in recordings(set_operation())) {

@@ -11,6 +11,8 @@ use hearsay_checkers::{Case, CheckOptions, Event, EventType, Function, History, 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
+use crate::soak;
+
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Call {
     Read(u64),
@@ -127,7 +129,8 @@ fn ops(history: &History) -> Vec<Op> {
 }
 
 fn run<S: Strategy>(cases: u32, strategy: &S, mut property: impl FnMut(S::Value) -> Result<(), TestCaseError>) {
-    let mut runner = TestRunner::new(Config { cases, failure_persistence: None, ..Config::default() });
+    let mut runner =
+        TestRunner::new(Config { cases: soak::cases(cases), failure_persistence: None, ..Config::default() });
     let property = std::cell::RefCell::new(&mut property);
     if let Err(error) = runner.run(strategy, |value| (property.borrow_mut())(value)) {
         panic!("{error}");
@@ -168,7 +171,7 @@ fn registers_with_equal_values_are_linearizable_where_some_order_is() {
         agree("linearizable", 1, &History::from_events(events(&steps, unique)).unwrap(), &mut seen)
     });
     println!("violated, held, unknown: {seen:?}");
-    assert!(seen[0] > 1_000 && seen[1] > 300, "{seen:?}");
+    assert!(soak::is_quick() || seen[0] > 1_000 && seen[1] > 300, "{seen:?}");
 }
 
 #[test]
@@ -178,7 +181,7 @@ fn registers_are_two_atomic_where_some_order_is() {
         agree("two-atomic", 2, &History::from_events(events(&steps, unique)).unwrap(), &mut seen)
     });
     println!("violated, held, unknown: {seen:?}");
-    assert!(seen[0] > 300 && seen[1] > 300, "{seen:?}");
+    assert!(soak::is_quick() || seen[0] > 300 && seen[1] > 300, "{seen:?}");
 }
 
 /// A file of another system: its text, and what happened by position.
@@ -301,5 +304,5 @@ fn recordings_of_others_are_linearizable_where_some_order_is() {
         Ok(())
     });
     println!("violated, held, unknown: {seen:?}");
-    assert!(seen[0] > 600 && seen[1] > 300, "{seen:?}");
+    assert!(soak::is_quick() || seen[0] > 600 && seen[1] > 300, "{seen:?}");
 }

@@ -11,6 +11,8 @@ use hearsay_checkers::{
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
+use crate::soak;
+
 /// The models of registers.
 fn models() -> Vec<&'static str> {
     checkers().iter().map(|checker| checker.name).filter(|name| can_judge(name) && *name != "staleness").collect()
@@ -86,7 +88,8 @@ fn verdicts_do_not_depend_on_the_form() {
     let step = (0..3_usize, 0..2_usize, 0..10_u8, 0..8_usize, 0..24_u8);
     let drawn = (proptest::collection::vec(step, 4..80), any::<bool>(), 0..60_000_u64);
     let said = std::cell::RefCell::new(vec![[0_u32; 3]; models.len()]);
-    let mut runner = TestRunner::new(Config { cases: 500, failure_persistence: None, ..Config::default() });
+    let mut runner =
+        TestRunner::new(Config { cases: soak::cases(500), failure_persistence: None, ..Config::default() });
     let outcome = runner.run(&drawn, |(steps, deletes, little)| {
         let events = events(&steps, deletes);
         let mut lines = Vec::new();
@@ -147,6 +150,6 @@ fn verdicts_do_not_depend_on_the_form() {
     for (model, said) in models.iter().zip(said.take()) {
         println!("{model}: holds, violated, unknown: {said:?}");
         let [holds, violated, _] = said;
-        assert!(holds > 25 && violated > 25, "{model} says hardly ever one of both: {said:?}");
+        assert!(soak::is_quick() || holds > 25 && violated > 25, "{model} says hardly ever one of both: {said:?}");
     }
 }

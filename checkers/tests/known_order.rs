@@ -12,6 +12,8 @@ use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, StopFn, Verdict, j
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
+use crate::soak;
+
 /// How the reason begins where there was too little to see.
 const NOTHING_SEEN: [&str; 2] = ["No operation could", "No read could"];
 
@@ -180,7 +182,8 @@ fn said(verdict: &Verdict, file: &str) -> String {
 }
 
 fn try_all<S: Strategy>(cases: u32, strategy: &S, mut property: impl FnMut(S::Value) -> Result<(), TestCaseError>) {
-    let mut runner = TestRunner::new(Config { cases, failure_persistence: None, ..Config::default() });
+    let mut runner =
+        TestRunner::new(Config { cases: soak::cases(cases), failure_persistence: None, ..Config::default() });
     let property = std::cell::RefCell::new(&mut property);
     if let Err(error) = runner.run(strategy, |value| (property.borrow_mut())(value)) {
         panic!("{error}");
@@ -238,7 +241,7 @@ fn appends_are_linearizable_where_some_order_is() {
         Ok(())
     });
     println!("held, violated, unknown: {seen:?}; {without_search} told without a search");
-    assert!(seen[0] > 300 && seen[1] > 300 && without_search > 200, "{seen:?}, {without_search}");
+    assert!(soak::is_quick() || seen[0] > 300 && seen[1] > 300 && without_search > 200, "{seen:?}, {without_search}");
 }
 
 #[test]
@@ -282,7 +285,7 @@ fn registers_with_versions_are_judged_as_their_versions_say() {
         Ok(())
     });
     println!("held, violated, unknown: {seen:?}; {by_version} by version");
-    assert!(seen[0] > 1_000 && seen[1] > 300 && by_version > 3_000, "{seen:?}, {by_version}");
+    assert!(soak::is_quick() || seen[0] > 1_000 && seen[1] > 300 && by_version > 3_000, "{seen:?}, {by_version}");
 }
 
 /// Appends all at once, then a read that lacks the last of them.

@@ -9,6 +9,8 @@ use hearsay_checkers::record::{Datum, RecordedOperation, Recording};
 use hearsay_checkers::{Case, CheckOptions, DataOptions, Judgement, applicable, judge};
 use proptest::prelude::*;
 
+use crate::soak;
+
 /// A lock that works: who holds it, and how often.
 struct Lock {
     held: BTreeMap<u64, i64>,
@@ -104,7 +106,7 @@ fn compare(recording: &Recording, model: &str, options: &CheckOptions, fits: boo
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 3_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: soak::cases(3_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn locks_are_judged_by_their_definition(
@@ -407,7 +409,7 @@ fn testimonies() -> impl Strategy<Value = Vec<(u64, i64, Option<u8>)>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 2_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: soak::cases(2_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn tokens_are_judged_by_their_definition(choices in choices(), changes in changes()) {

@@ -25,6 +25,8 @@ mod serial_order;
 mod sessions;
 mod shapes;
 mod simulated;
+#[path = "../../tests/soak.rs"]
+mod soak;
 mod stream;
 mod transactions_databases;
 mod transactions_import;

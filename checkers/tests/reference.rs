@@ -13,6 +13,8 @@ use hearsay_checkers::{
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
+use crate::soak;
+
 const CHANGES_MAX: usize = 6;
 
 /// Tries every order of the changes; `accept` gets the place of each change, from 1 (0 is the initial version).
@@ -264,7 +266,8 @@ fn for_histories(
     deletes: bool,
     mut property: impl FnMut(&History) -> Result<(), TestCaseError>,
 ) {
-    let mut runner = TestRunner::new(Config { cases, failure_persistence: None, ..Config::default() });
+    let mut runner =
+        TestRunner::new(Config { cases: soak::cases(cases), failure_persistence: None, ..Config::default() });
     let property = std::cell::RefCell::new(&mut property);
     let ended = runner.run(&steps(length), |steps| (property.borrow_mut())(&history(&steps, deletes)));
     if let Err(error) = ended {
@@ -289,7 +292,7 @@ fn agrees_without_deletes(model: &str) {
         }
         Ok(())
     });
-    assert!(seen.iter().all(|count| *count > 1_000), "both answers must be common: {seen:?}");
+    assert!(soak::is_quick() || seen.iter().all(|count| *count > 1_000), "both answers must be common: {seen:?}");
 }
 
 fn is_sound_with_deletes(model: &str) {
@@ -316,7 +319,10 @@ fn is_sound_with_deletes(model: &str) {
         Ok(())
     });
     println!("{model}: {found} violations found, {missed} not known, and {unsure} that hold not known");
-    assert!(found > 1_000 && (missed + unsure) * 20 < found, "{found} found, {missed} and {unsure} not known");
+    assert!(
+        soak::is_quick() || found > 1_000 && (missed + unsure) * 20 < found,
+        "{found} found, {missed} and {unsure} not known"
+    );
     assert!(missed == 0 || model != "linearizable", "all are found where operations are put in order: {missed} missed");
 }
 
@@ -385,7 +391,8 @@ fn atomic(steps: &[Step], deletes: bool) -> History {
 
 #[test]
 fn an_atomic_register_holds_and_swapped_reads_are_found() {
-    let mut runner = TestRunner::new(Config { cases: 4_000, failure_persistence: None, ..Config::default() });
+    let mut runner =
+        TestRunner::new(Config { cases: soak::cases(4_000), failure_persistence: None, ..Config::default() });
     let swapped_and_found = std::cell::Cell::new(0_u32);
     let strategy = (steps(20), any::<bool>(), any::<prop::sample::Index>(), 0..=CHANGES_MAX as u64);
     let models = ["monotonic-reads", "monotonic-quorum-reads", "read-your-writes", "linearizable"];
@@ -415,7 +422,11 @@ fn an_atomic_register_holds_and_swapped_reads_are_found() {
     if let Err(error) = ended {
         panic!("{error}");
     }
-    assert!(swapped_and_found.get() > 1_000, "swaps must often be violations: {}", swapped_and_found.get());
+    assert!(
+        soak::is_quick() || swapped_and_found.get() > 1_000,
+        "swaps must often be violations: {}",
+        swapped_and_found.get()
+    );
 }
 
 #[test]
@@ -455,7 +466,7 @@ fn acknowledged_writes_agree() {
         }
         Ok(())
     });
-    assert!(seen.iter().all(|count| *count > 1_000), "both answers must be common: {seen:?}");
+    assert!(soak::is_quick() || seen.iter().all(|count| *count > 1_000), "both answers must be common: {seen:?}");
 }
 
 /// Only the session says that the second write came after the first: it began the moment the first one ended.

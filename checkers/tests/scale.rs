@@ -6,6 +6,8 @@ use hearsay_checkers::{
     checkers, read_jsonl,
 };
 
+use crate::soak;
+
 /// A small generator of its own: the tests need no more than a fair spread.
 struct Spread(u64);
 
@@ -140,17 +142,17 @@ const HOLD: &[&str] = &[
 
 #[test]
 fn one_key() {
-    stays_near_linear(100_000, 1, 5, false);
+    stays_near_linear(soak::seeds(100_000), 1, 5, false);
 }
 
 #[test]
 fn one_key_with_deletes() {
-    stays_near_linear(100_000, 1, 5, true);
+    stays_near_linear(soak::seeds(100_000), 1, 5, true);
 }
 
 #[test]
 fn a_hundred_keys() {
-    stays_near_linear(200_000, 100, 20, false);
+    stays_near_linear(soak::seeds(200_000), 100, 20, false);
 }
 
 /// What a minute of a cluster under faults looks like: of a hundred operations five never answer, each of which ends its

@@ -12,6 +12,8 @@ use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, judge};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
+use crate::soak;
+
 /// Whether some order explains all calls, trying each that real time allows.
 fn some_order<M: SequentialModel>(model: &M, initial: M::State, calls: &[Called<M::Call>]) -> bool
 where
@@ -152,7 +154,8 @@ where
 }
 
 fn run<S: Strategy>(cases: u32, strategy: &S, mut property: impl FnMut(S::Value) -> Result<(), TestCaseError>) {
-    let mut runner = TestRunner::new(Config { cases, failure_persistence: None, ..Config::default() });
+    let mut runner =
+        TestRunner::new(Config { cases: soak::cases(cases), failure_persistence: None, ..Config::default() });
     let property = std::cell::RefCell::new(&mut property);
     if let Err(error) = runner.run(strategy, |value| (property.borrow_mut())(value)) {
         panic!("{error}");
@@ -167,7 +170,7 @@ fn registers_with_compare_and_set_agree() {
         seen[usize::from(agrees(&CasRegister, &0, &calls)?)] += 1;
         Ok(())
     });
-    assert!(seen.iter().all(|count| *count > 1_000), "both answers must be common: {seen:?}");
+    assert!(soak::is_quick() || seen.iter().all(|count| *count > 1_000), "both answers must be common: {seen:?}");
 }
 
 #[test]
@@ -188,7 +191,7 @@ fn registers_that_work_hold_and_a_changed_result_is_found_where_it_matters() {
         broken += u32::from(!agrees(&CasRegister, &0, &calls)?);
         Ok(())
     });
-    assert!(broken > 500, "changes must often be violations: {broken}");
+    assert!(soak::is_quick() || broken > 500, "changes must often be violations: {broken}");
 }
 
 #[test]
@@ -201,7 +204,7 @@ fn texts_with_append_agree() {
         prop_assert!(agrees(&AppendModel, &Box::from(""), &plain)?);
         Ok(())
     });
-    assert!(seen.iter().all(|count| *count > 1_000), "both answers must be common: {seen:?}");
+    assert!(soak::is_quick() || seen.iter().all(|count| *count > 1_000), "both answers must be common: {seen:?}");
 }
 
 #[test]
@@ -213,7 +216,7 @@ fn registers_of_the_last_two_versions_agree() {
         seen[usize::from(agrees(&LastVersions { versions: 2 }, &vec![0], &calls)?)] += 1;
         Ok(())
     });
-    assert!(seen.iter().all(|count| *count > 500), "both answers must be common: {seen:?}");
+    assert!(soak::is_quick() || seen.iter().all(|count| *count > 500), "both answers must be common: {seen:?}");
 }
 
 /// A register that overwrites as a whole, in the words of the format for tests.
@@ -272,7 +275,7 @@ fn delta_is_the_smallest_shift_that_makes_a_register_linearizable() {
         shifted += u32::from(by_trying != Some(0));
         Ok(())
     });
-    assert!(shifted > 300, "shifts must be common: {shifted}");
+    assert!(soak::is_quick() || shifted > 300, "shifts must be common: {shifted}");
 }
 
 #[test]

@@ -10,6 +10,8 @@ use hearsay_checkers::{
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
+use crate::soak;
+
 const MODELS: [&str; 9] = [
     "monotonic-writes",
     "writes-follow-reads",
@@ -365,7 +367,7 @@ fn copies_that_are_late_are_pram_and_what_more_they_are_agrees() {
     });
     println!("violated, held: {seen:?}");
     let causal = &seen[3..6];
-    assert!(causal.iter().all(|[violated, held]| *violated > 9 && *held > 9), "{seen:?}");
+    assert!(soak::is_quick() || causal.iter().all(|[violated, held]| *violated > 9 && *held > 9), "{seen:?}");
 }
 
 #[test]
@@ -401,7 +403,7 @@ fn the_compact_form_gives_the_same_verdicts_as_the_one_with_names() {
         }
         Ok(())
     });
-    assert!(fast > 1_600, "many must hold: {fast}");
+    assert!(soak::is_quick() || fast > 1_600, "many must hold: {fast}");
 }
 fn judged(model: &str, history: &History) -> hearsay_checkers::Verdict {
     let case = Case { history: history.clone(), ..Case::default() };
@@ -457,7 +459,8 @@ fn agree(model: &str, history: &History, seen: &mut [u32; 2]) -> Result<(), Test
 }
 
 fn run<S: Strategy>(cases: u32, strategy: &S, mut property: impl FnMut(S::Value) -> Result<(), TestCaseError>) {
-    let mut runner = TestRunner::new(Config { cases, failure_persistence: None, ..Config::default() });
+    let mut runner =
+        TestRunner::new(Config { cases: soak::cases(cases), failure_persistence: None, ..Config::default() });
     let property = std::cell::RefCell::new(&mut property);
     if let Err(error) = runner.run(strategy, |value| (property.borrow_mut())(value)) {
         panic!("{error}");
@@ -472,7 +475,10 @@ fn every_model_agrees_with_its_definition() {
         MODELS.into_iter().zip(&mut seen).try_for_each(|(model, seen)| agree(model, &history, seen))
     });
     println!("violated, held: {seen:?}");
-    assert!(seen.iter().flatten().all(|count| *count > 55), "both answers must be common: {seen:?}");
+    assert!(
+        soak::is_quick() || seen.iter().flatten().all(|count| *count > 55),
+        "both answers must be common: {seen:?}"
+    );
 }
 
 /// What is done to a valid history.
@@ -530,7 +536,10 @@ fn a_register_of_one_copy_fits_every_model_and_mutations_that_break_one_are_foun
         Ok(())
     });
     println!("broken by mutations: {broken:?}");
-    assert!(broken.iter().all(|count| *count > 33), "mutations must often break each model: {broken:?}");
+    assert!(
+        soak::is_quick() || broken.iter().all(|count| *count > 33),
+        "mutations must often break each model: {broken:?}"
+    );
 }
 
 /// Each register by itself can be put in order where the read of 3 ends the moment its write begins; both together can't.

@@ -10,6 +10,8 @@ use hearsay_checkers::{
 };
 use proptest::prelude::*;
 
+use crate::soak;
+
 /// The models of registers.
 fn models() -> Vec<&'static str> {
     checkers().iter().map(|checker| checker.name).filter(|name| can_judge(name) && *name != "staleness").collect()
@@ -79,7 +81,7 @@ fn in_memory(text: &[u8]) -> Vec<Verdict> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: soak::cases(1_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn with_room_the_verdicts_are_the_same(steps in steps(80), stale in proptest::collection::vec(1..20_usize, 0..2), at_once in 1..6_u64) {
@@ -135,7 +137,7 @@ fn judge_edn(text: &str, import: ImportOptions, memory_bytes_max: u64) -> Judged
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: soak::cases(1_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn other_systems_are_judged_as_in_memory(steps in steps(80), stale in proptest::collection::vec(1..20_usize, 0..2), form in (any::<bool>(), any::<bool>(), any::<bool>()), memory in 0..40_000_u64) {

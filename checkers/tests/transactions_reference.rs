@@ -11,6 +11,8 @@ use hearsay_checkers::transactions::{
 use hearsay_checkers::{CheckOptions, Judgement, OpIndex, Outcome, ProcessId, Reason};
 use proptest::prelude::*;
 
+use crate::soak;
+
 #[derive(Clone, Debug)]
 enum Op {
     Write(usize, i64),
@@ -611,7 +613,10 @@ fn changed(mut small: Small, change: Change, raws: &[Raw]) -> Small {
 /// Runs `cases` histories; the line that replays a failure is proptest's own.
 fn check(cases: u32, honest: u8, change: Change) {
     let totals = std::cell::Cell::new([0_u64; 3]);
-    let mut runner = proptest::test_runner::TestRunner::new(ProptestConfig { cases, ..ProptestConfig::default() });
+    let mut runner = proptest::test_runner::TestRunner::new(ProptestConfig {
+        cases: soak::cases(cases),
+        ..ProptestConfig::default()
+    });
     let result = runner.run(&raws(), |(lists, raws, touching)| {
         let counts = compare(&changed(small(lists, &raws, honest, touching), change, &raws))?;
         let mut all = totals.get();

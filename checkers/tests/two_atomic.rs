@@ -12,6 +12,8 @@ use hearsay_checkers::{
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
+use crate::soak;
+
 /// Client, what, pause, length, when in between it takes effect, versions that a read goes back, outcome.
 type Step = (usize, u8, u64, u64, u64, usize, u8);
 
@@ -146,7 +148,8 @@ fn agree(shape: Shape, steps: &[Step], seen: &mut [u32; 3]) -> Result<(), TestCa
 
 fn run(cases: u32, length: usize) -> [u32; 3] {
     let mut seen = [0; 3];
-    let mut runner = TestRunner::new(Config { cases, failure_persistence: None, ..Config::default() });
+    let mut runner =
+        TestRunner::new(Config { cases: soak::cases(cases), failure_persistence: None, ..Config::default() });
     let counted = std::cell::RefCell::new(&mut seen);
     if let Err(error) =
         runner.run(&(shapes(), steps(length)), |(shape, steps)| agree(shape, &steps, &mut counted.borrow_mut()))
@@ -160,13 +163,13 @@ fn run(cases: u32, length: usize) -> [u32; 3] {
 #[test]
 fn zones_agree_with_the_search_on_short_histories() {
     let seen = run(5_000, 14);
-    assert!(seen[0] > 250 && seen[1] > 500 && seen[2] < 12, "{seen:?}");
+    assert!(soak::is_quick() || seen[0] > 250 && seen[1] > 500 && seen[2] < 12, "{seen:?}");
 }
 
 #[test]
 fn zones_agree_with_the_search_on_histories_that_are_told_by_zones() {
     let seen = run(800, 90);
-    assert!(seen[0] > 80 && seen[1] > 30, "{seen:?}");
+    assert!(soak::is_quick() || seen[0] > 80 && seen[1] > 30, "{seen:?}");
 }
 
 /// With twenty clients the search does not end; what has no order is still told by a few operations.

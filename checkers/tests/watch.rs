@@ -6,6 +6,8 @@ use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::{Case, CheckOptions, Judgement, Reason, applicable, dsl, judge};
 use proptest::prelude::*;
 
+use crate::soak;
+
 /// A write, by positions in the history; `None`: indeterminate.
 #[derive(Clone, Copy, Debug)]
 struct Write {
@@ -122,7 +124,7 @@ fn verdict(lines: &[String]) -> hearsay_checkers::Verdict {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 4_000, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: soak::cases(4_000), ..ProptestConfig::default() })]
 
     #[test]
     fn it_is_violated_exactly_where_no_order_explains_it(steps in proptest::collection::vec((0..4_u8, 0..10_u8), 4..24)) {

@@ -157,7 +157,7 @@ class Trials:
     def run_test(self, name: str, mutant: int | None, processor_s: float, **environment: str) -> Ended:
         """Runs one of the core's tests."""
         # The same random cases each time, and none kept for the next mutant.
-        cases = {"PROPTEST_RNG_SEED": "1", "PROPTEST_DISABLE_FAILURE_PERSISTENCE": "1"}
+        cases = {"HEARSAY_SOAK": "1", "PROPTEST_RNG_SEED": "1", "PROPTEST_DISABLE_FAILURE_PERSISTENCE": "1"}
         quick_to_fail = {"PROPTEST_MAX_SHRINK_ITERS": "0", "RUST_BACKTRACE": "0"}
         return self.processes.run([self.tests, "--exact", name], processor_s, **cases, **quick_to_fail, **switch(mutant), **environment)
 

@@ -9,6 +9,8 @@ use hearsay_core::NodeId;
 use hearsay_tests::program;
 use serde_json::Value;
 
+use crate::soak;
+
 /// Runs the program; exit code, what it printed, what it complained.
 fn hearsay(here: &Path, arguments: &[&str]) -> (i32, String, String) {
     let mut command = Command::new(program());
@@ -124,7 +126,8 @@ fn on_real_processes_what_they_do_not_need_goes_too() {
     let file = here.path().join("plan.yaml");
     plan.save(&file).unwrap();
     let asked = ["shrink", "plan.yaml", "--real", "--checker", "monotonic-reads", "--budget", "2m", "--json"];
-    let (code, printed, told) = hearsay(here.path(), &asked);
+    let repeats = ["--repeats", if soak::is_quick() { "2" } else { "3" }];
+    let (code, printed, told) = hearsay(here.path(), &[&asked[..], &repeats].concat());
     assert_eq!(code, 0, "{printed}{told}");
     let shrunk: Value = serde_json::from_str(&printed).unwrap();
     assert_eq!(shrunk["world"], "real", "{shrunk}");

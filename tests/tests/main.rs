@@ -15,4 +15,6 @@ mod nightly;
 mod released;
 mod report_page;
 mod simulate;
+#[path = "../soak.rs"]
+mod soak;
 mod subjects;

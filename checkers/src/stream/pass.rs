@@ -469,7 +469,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 20_000, failure_persistence: None, ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig { cases: crate::soak::cases(20_000), failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
         fn one_pass_decides_as_all_operations_together_do(steps in steps(60), late in 1..4_u64, least in 1..4_usize) {

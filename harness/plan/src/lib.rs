@@ -7,6 +7,9 @@ mod make;
 pub mod promises;
 mod ring;
 mod schedule;
+#[cfg(test)]
+#[path = "../../../tests/soak.rs"]
+mod soak;
 pub mod subject;
 mod swarm;
 mod types;

@@ -325,7 +325,7 @@ mod tests {
     fn changes_of_the_ring_get_nodes_that_can_change_and_faults_nodes_that_are_there() {
         let campaign = load("ring-changes").expect("it ships");
         let mut subjects = 0;
-        for seed in 0..100 {
+        for seed in 0..crate::soak::seeds(100) {
             let plan = make_plan(&campaign, seed);
             assert_eq!(plan.spares, 2, "seed {seed}");
             assert_eq!(plan.validate(), [""; 0], "seed {seed}");
@@ -338,7 +338,7 @@ mod tests {
             let at_spares = plan.operations.iter().filter(|operation| is_spare(&operation.node)).count();
             assert!(at_spares > 100, "seed {seed}: {at_spares} operations at nodes that joined");
         }
-        assert!(subjects > 50, "only {subjects} faults took a node that joined");
+        assert!(subjects as u64 > crate::soak::seeds(50), "only {subjects} faults took a node that joined");
     }
 
     #[test]

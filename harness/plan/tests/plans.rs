@@ -1,5 +1,8 @@
 //! Tests of plans: swarms of seeds, pinned plans, files, validation.
 
+#[path = "../../../tests/soak.rs"]
+mod soak;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -115,7 +118,7 @@ fn a_swarm_of_seeds_obeys_the_rules() {
         assert_rules(&campaign, &make_plan(&campaign, SEEDS));
         // Faults are drawn alike however much the clients do, and drawing that takes nearly all of the time.
         campaign.workload.load_mut().rate_per_s = 1;
-        for seed in 0..SEEDS {
+        for seed in 0..soak::seeds(SEEDS) {
             assert_rules(&campaign, &make_plan(&campaign, seed));
         }
     }
@@ -264,7 +267,10 @@ fn an_hour_of_short_faults_is_bounded() {
 fn a_saved_plan_is_the_same_when_loaded() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("plan.yaml");
-    for campaign in shipped() {
+    for mut campaign in shipped() {
+        // Most of a plan are its operations, which are all alike.
+        let load = campaign.workload.load_mut();
+        load.rate_per_s = soak::cases(load.rate_per_s);
         let plan = make_plan(&campaign, 1);
         plan.save(&path).expect("it is written");
         assert_eq!(Plan::load(&path).expect("it is read"), plan);
@@ -537,7 +543,7 @@ fn whatever_mix_of_faults_is_accepted_gives_plans_that_can_be_carried_out() {
         join: {; retire: {; retire: {at_least: 2, ; replace: {";
     let kinds: Vec<&str> = kinds.split("; ").collect();
     let mut accepted = 0;
-    for seed in 0..4_000 {
+    for seed in 0..soak::seeds(4_000) {
         let mut random = hearsay_workloads::stream(seed, "mix", 0);
         let [nodes, replication, at_once, spares, count] =
             [1..=6, 1..=3, 1..=4, 0..=2, 1..=6].map(|range| random.random_range(range));
@@ -557,5 +563,5 @@ fn whatever_mix_of_faults_is_accepted_gives_plans_that_can_be_carried_out() {
         let made = std::panic::catch_unwind(|| (make_plan(&campaign, seed), make_swarm_plan(&campaign, seed)));
         assert!(made.is_ok(), "seed {seed} of\n{text}");
     }
-    assert!(accepted > 2_000, "only {accepted} campaigns");
+    assert!(accepted > soak::seeds(2_000), "only {accepted} campaigns");
 }

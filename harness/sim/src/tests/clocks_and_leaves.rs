@@ -29,7 +29,7 @@ fn clock_skew_loses_later_writes_and_is_caught() {
 
 #[test]
 fn churn_is_as_expected() {
-    as_expected("churn", 1..=4);
+    as_expected("churn", 1..=soak::seeds(4));
 }
 
 #[test]

@@ -39,7 +39,8 @@ fn missing(world: &mut World, change: &Fault, nodes: &[u16]) -> Vec<String> {
 #[test]
 fn ring_changes_is_as_expected() {
     let mut made = 0;
-    for seed in 1..=6 {
+    let seeds = soak::seeds(6);
+    for seed in 1..=seeds {
         let plan = make_plan(&campaign::load("ring-changes").unwrap(), seed);
         let report = simulate(&plan, Settings::default()).report(&plan, String::new(), String::new());
         assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
@@ -48,7 +49,7 @@ fn ring_changes_is_as_expected() {
         let changes = report.faults.iter().filter(|fault| ["join", "retire", "replace"].contains(&fault.name.as_str()));
         made += changes.filter(|fault| fault.healed).count();
     }
-    assert_eq!(made, 6 * 4, "a join, a replacement and two that retire in each");
+    assert_eq!(made as u64, seeds * 4, "a join, a replacement and two that retire in each");
 }
 
 /// A join whose planned end comes before any node can have heard of it.

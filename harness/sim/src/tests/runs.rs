@@ -29,7 +29,7 @@ fn as_expected(campaign: &str, seeds: impl IntoIterator<Item = u64>) {
 /// `.ci/run` has a hundred seeds of it, by the release.
 #[test]
 fn quickstart_is_as_expected() {
-    as_expected("quickstart", 1..=5);
+    as_expected("quickstart", 1..=soak::seeds(5));
 }
 
 /// In this run a coordinator still holds the only replica of a key for dead when the final reads begin.

@@ -17,6 +17,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::cluster::{TestCluster, config, key};
 use super::ring::Change::{self, *};
+use super::soak;
 use crate::ring::topology::View;
 use crate::rng::sub_stream;
 use crate::table::record_digest;
@@ -387,14 +388,20 @@ const CHANGES: [&[Change]; 9] = [
 #[test]
 fn changes_lose_nothing_and_bring_nothing_back() {
     for changes in CHANGES {
-        assert_good(&format!("{changes:?}"), (0..4).map(|seed| run(changes, Kept::Nothing, seed, Planted::NONE)));
+        assert_good(
+            &format!("{changes:?}"),
+            (0..soak::seeds(4)).map(|seed| run(changes, Kept::Nothing, seed, Planted::NONE)),
+        );
     }
 }
 
 #[test]
 fn changes_in_rough_weather_lose_nothing_and_bring_nothing_back() {
     for changes in CHANGES.into_iter().filter(|changes| !matches!(changes[0], Remove(_))) {
-        assert_good(&format!("{changes:?}"), (0..5).map(|seed| rough(changes, Kept::Nothing, seed, Planted::NONE)));
+        assert_good(
+            &format!("{changes:?}"),
+            (0..soak::seeds(5)).map(|seed| rough(changes, Kept::Nothing, seed, Planted::NONE)),
+        );
     }
 }
 
@@ -404,7 +411,7 @@ fn what_is_kept_for_others_survives_changes_in_rough_weather() {
     let (mut by_guests, mut by_stand_ins) = (0, 0);
     for changes in CHANGES.into_iter().filter(|changes| !matches!(changes[0], Remove(_))) {
         let kept = if nobody_dies(changes) { Kept::Any } else { Kept::Quorums };
-        let runs: Vec<Run> = (0..5).map(|seed| rough(changes, kept, seed, Planted::NONE)).collect();
+        let runs: Vec<Run> = (0..soak::seeds(5)).map(|seed| rough(changes, kept, seed, Planted::NONE)).collect();
         for run in &runs {
             let sum = |name| run.up().into_iter().map(|node| run.cluster.counter_now(node, name)).sum::<u64>();
             by_guests += sum("writes_hinted_only");
@@ -412,7 +419,10 @@ fn what_is_kept_for_others_survives_changes_in_rough_weather() {
         }
         assert_good(&format!("{changes:?}"), runs.into_iter());
     }
-    assert!(by_guests > 3 && by_stand_ins > 200, "{by_guests} writes of guests, {by_stand_ins} of stand-ins");
+    assert!(
+        soak::is_quick() || by_guests > 3 && by_stand_ins > 200,
+        "{by_guests} writes of guests, {by_stand_ins} of stand-ins"
+    );
 }
 
 /// A change with a crash of `victim` behind its output of this number since it began, and how many it made until all was over.
@@ -455,7 +465,7 @@ fn enumerate(change: Change, kept: Kept, victims: &[u16]) {
         assert!(whole.violations.is_empty(), "{change:?}: {:#?}", whole.violations);
         assert!(made > 10, "{change:?}: only {made} outputs of {victim} to crash behind");
         // Odd, so that all kinds of outputs have their turn.
-        let stride = (made / 30).max(1) | 1;
+        let stride = (made / soak::seeds(30)).max(1) | 1;
         for output in (1..=made).step_by(stride as usize) {
             let (run, _) = crash_behind(&[change], kept, victim, output, 1);
             let violations = &run.violations;

@@ -22,6 +22,8 @@ mod ring;
 mod scans;
 mod single;
 mod sloppy;
+#[path = "../../../../tests/soak.rs"]
+mod soak;
 
 // As in the program: simulated clusters allocate all the time.
 #[global_allocator]

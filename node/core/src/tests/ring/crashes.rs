@@ -2,6 +2,7 @@
 //! later with what its disk has by then; nothing that was acknowledged may be lost, and the change comes to its end.
 
 use super::*;
+use crate::tests::soak;
 
 /// One request in so many steps, so that a change has some dozens of outputs at each node, not thousands.
 const QUIET_STEPS: usize = 2;
@@ -62,7 +63,7 @@ fn crash_behind(changes: &[Change], victim: NodeId, output: u64, seed: u64) -> (
 /// All crashes of these nodes while these changes are under way.
 fn enumerate(changes: &[Change], victims: &[u16]) {
     let victims = victims.iter().copied().map(NodeId);
-    for (victim, seed) in victims.flat_map(|victim| (1..=2).map(move |seed| (victim, seed))) {
+    for (victim, seed) in victims.flat_map(|victim| (1..=soak::seeds(2)).map(move |seed| (victim, seed))) {
         let (whole, made) = crash_behind(changes, victim, u64::MAX, seed);
         assert!(whole.violations.is_empty(), "{changes:?}: {:#?}", whole.violations);
         assert!(made > 10, "{changes:?}: only {made} outputs of {victim} to crash behind");
