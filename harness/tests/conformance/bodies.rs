@@ -36,6 +36,9 @@ pub(crate) const WITH_BAD_LINKS: &[&str] = &[LANE_ORDER, LOST_DATAGRAM];
 /// They need an answer to each of hundreds of requests a second in time, which a busy machine does not give.
 pub(crate) const ALONE: &[&str] = &[LEAVE];
 
+/// They outlast all others, so they begin in both worlds at once. By then they mostly wait: those that run alone need not wait for their end.
+pub(crate) const LONG: &[&str] = &[LANE_ORDER];
+
 /// They fill a line for seconds, and a machine that does not come round to it for so long fails them as a broken link does. By
 /// the second try the others have ended.
 pub(crate) const TRIED_AGAIN: &[&str] = &[LANE_ORDER];

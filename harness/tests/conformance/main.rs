@@ -27,6 +27,7 @@ use support::{Real, Simulated};
 const AT_ONCE: usize = 8;
 /// Of a body that a busy machine can spoil.
 const TRIES_MAX: usize = 3;
+const CAUGHT: &str = "what panics in a body is caught";
 
 fn main() -> ExitCode {
     if std::env::args().nth(1).is_some_and(|word| word == "node") {
@@ -44,17 +45,23 @@ fn outside() -> ExitCode {
     let is_meant = |name: &str| words.is_empty() || words.iter().any(|word| name.contains(word.as_str()));
     let meant = bodies::BODIES.iter().filter(|(name, _)| is_meant(name));
     // Most of them wait most of the time.
-    let (alone, together): (Vec<_>, Vec<_>) = meant.partition(|(name, _)| bodies::ALONE.contains(name));
+    let (alone, others): (Vec<&_>, Vec<_>) = meant.partition(|(name, _)| bodies::ALONE.contains(name));
+    let (long, together): (Vec<&_>, Vec<_>) = others.into_iter().partition(|(name, _)| bodies::LONG.contains(name));
     let next = AtomicUsize::new(0);
+    let in_both_worlds = |body| WORLDS.map(|world| in_world(body, world));
     let worker = || {
         let taken = || together.get(next.fetch_add(1, Ordering::Relaxed)).copied();
         std::iter::from_fn(taken).flat_map(in_both_worlds).collect::<Vec<_>>()
     };
-    let mut outcomes: Vec<Outcome> = thread::scope(|scope| {
+    let outcomes = thread::scope(|scope| {
+        let long = long.into_iter().flat_map(|body| WORLDS.map(|world| scope.spawn(move || in_world(body, world))));
+        let long: Vec<_> = long.collect();
         let workers = [(); AT_ONCE].map(|()| scope.spawn(worker));
-        workers.into_iter().flat_map(|worker| worker.join().expect("a worker catches what panics")).collect()
+        let mut outcomes: Vec<Outcome> = workers.into_iter().flat_map(|worker| worker.join().expect(CAUGHT)).collect();
+        outcomes.extend(alone.into_iter().flat_map(in_both_worlds));
+        outcomes.extend(long.into_iter().map(|thread| thread.join().expect(CAUGHT)));
+        outcomes
     });
-    outcomes.extend(alone.into_iter().flat_map(in_both_worlds));
     let count = |wanted| outcomes.iter().filter(|outcome| **outcome == wanted).count();
     let (passed, failed, skipped) = (count(Outcome::Passed), count(Outcome::Failed), count(Outcome::Skipped));
     let word = if failed == 0 { "ok" } else { "FAILED" };
@@ -69,18 +76,21 @@ enum Outcome {
     Skipped,
 }
 
-fn in_both_worlds(&(name, body): &(&str, bodies::Body)) -> [Outcome; 2] {
-    [("simulated", simulated as fn(&str, bodies::Body) -> bool), ("real", real)].map(|(world, run)| {
-        if world == "real" && bodies::WITH_BAD_LINKS.contains(&name) && !has_tun() {
-            println!("test {name} (real) ... SKIPPED: this user gets no TUN device (chmod 666 /dev/net/tun)");
-            return Outcome::Skipped;
-        }
-        let began = Instant::now();
-        let good = run(name, body);
-        let word = if good { "ok" } else { "FAILED" };
-        println!("test {name} ({world}) ... {word} ({} ms)", began.elapsed().as_millis());
-        if good { Outcome::Passed } else { Outcome::Failed }
-    })
+/// Its name, and what tells whether a body passes in it.
+type World = (&'static str, fn(&str, bodies::Body) -> bool);
+
+const WORLDS: [World; 2] = [("simulated", simulated), ("real", real)];
+
+fn in_world(&(name, body): &(&str, bodies::Body), (world, run): World) -> Outcome {
+    if world == "real" && bodies::WITH_BAD_LINKS.contains(&name) && !has_tun() {
+        println!("test {name} (real) ... SKIPPED: this user gets no TUN device (chmod 666 /dev/net/tun)");
+        return Outcome::Skipped;
+    }
+    let began = Instant::now();
+    let good = run(name, body);
+    let word = if good { "ok" } else { "FAILED" };
+    println!("test {name} ({world}) ... {word} ({} ms)", began.elapsed().as_millis());
+    if good { Outcome::Passed } else { Outcome::Failed }
 }
 
 /// For root a device that can't be had is a failure, and its tests say so.

@@ -18,13 +18,13 @@ mod network;
 mod sandboxed;
 mod support;
 
-use std::process::ExitCode;
+use std::process::{Command, ExitCode, Stdio};
 use std::sync::Arc;
 
 use hearsay::sandbox::{Network, Sandbox};
 use hearsay_core::NodeId;
 use sandboxed::{enter, fail, resume, words};
-use support::{AsOrdinaryUser, Context, run_cases, run_self};
+use support::{AsOrdinaryUser, Context, passes, run_cases};
 
 const NODES: u16 = 200;
 
@@ -44,10 +44,13 @@ fn outside() -> ExitCode {
     let is_root = nix::unistd::Uid::effective().is_root();
     let ordinary = is_root.then(|| AsOrdinaryUser::start(&words));
     let who = if is_root { "root" } else { "an ordinary user" };
+    // Both halves mostly wait.
+    let mut half = Command::new("/proc/self/exe");
+    let half = half.arg("mode:inside").args(&words).stdout(Stdio::piped()).spawn().expect("starting the test program");
     println!("\nkernel tests as {who}, outside of a sandbox");
     let mut good = run_cases(&lifetime::cases(), &words, &Context { network: None, sandbox: None });
     println!("\nkernel tests as {who}, inside of a sandbox");
-    good &= run_self("mode:inside", &words);
+    good &= passes(half);
     good &= ordinary.is_none_or(AsOrdinaryUser::passes);
     if good { ExitCode::SUCCESS } else { ExitCode::from(101) }
 }

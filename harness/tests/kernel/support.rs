@@ -91,8 +91,11 @@ pub(crate) fn run_cases(cases: &[Case], words: &[String], context: &Context<'_>)
     failed == 0
 }
 
-pub(crate) fn run_self(mode: &str, words: &[String]) -> bool {
-    Command::new("/proc/self/exe").arg(mode).args(words).status().is_ok_and(|status| status.success())
+/// Waits for the end of another process of these tests, and prints its results.
+pub(crate) fn passes(process: Child) -> bool {
+    let ended = process.wait_with_output().expect("the results of the other process");
+    print!("{}", String::from_utf8_lossy(&ended.stdout));
+    ended.status.success()
 }
 
 /// All of it again as nobody, at the same time. The program is copied where nobody may read it.
@@ -117,10 +120,9 @@ impl AsOrdinaryUser {
 
     /// Waits for its end, and prints its results.
     pub(crate) fn passes(self) -> bool {
-        let ended = self.process.wait_with_output().expect("the results of the ordinary user");
-        print!("{}", String::from_utf8_lossy(&ended.stdout));
+        let good = passes(self.process);
         std::fs::remove_dir_all(&self.directory).expect("removing the copy");
-        ended.status.success()
+        good
     }
 }
 
