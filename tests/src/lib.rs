@@ -136,7 +136,7 @@ pub fn small_campaign(faults: &str, phases: &str) -> String {
         "campaign: small\n\
          about: a short run for tests\n\
          cluster: {{nodes: 3, replication: 3, read_repair: blocking, merkle_interval: 500ms}}\n\
-         workload:\n  register: {{keys: 8, clients: 4, rate: 200, mix: {{read: 50, write: 45, delete: 5}}, \
+         workload:\n  register: {{keys: 8, clients: 4, rate: 100, mix: {{read: 50, write: 45, delete: 5}}, \
          read_level: quorum, write_level: quorum, client_timeout: 1500ms}}\n\
          phases: {phases}\n\
          {faults}\

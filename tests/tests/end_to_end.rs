@@ -178,7 +178,7 @@ fn a_bad_campaign_is_refused_with_its_place_before_anything_starts() {
         ("crash:", "earthquake:", "crash"),
         ("monotonic-reads: holds", "monotonic-reads: yes", "holds"),
         ("convergence: holds", "convergance: holds", "convergence"),
-        ("rate: 200", "rate: 0", "rate"),
+        ("rate: 100", "rate: 0", "rate"),
     ];
     for (right, wrong, words) in cases {
         let place = Workplace::new();

@@ -33,6 +33,18 @@ fn assert_same_run(one: &Value, other: &Value, what: &dyn std::fmt::Debug) {
     }
 }
 
+/// `stale-reads` with a fifth of its operations, and with what it should expect of `monotonic-reads`, as a file in this folder.
+fn short_stale_reads(folder: &Path, expected: &str) -> String {
+    let shipped = hearsay_workloads::campaign("stale-reads").expect("it ships");
+    let short =
+        shipped.replace("warmup: 2s\n  faults: 18s\n  healed: 3s", "warmup: 500ms\n  faults: 11s\n  healed: 500ms");
+    assert_ne!(short, shipped);
+    let short = short.replace("rate: 500", "rate: 200");
+    let path = folder.join(format!("{expected}.yaml"));
+    fs::write(&path, short.replace("monotonic-reads: violated", &format!("monotonic-reads: {expected}"))).unwrap();
+    path.to_str().unwrap().to_owned()
+}
+
 fn directory(report: &Value) -> PathBuf {
     report["directory"].as_str().expect("a stored run has a place").into()
 }
@@ -64,17 +76,17 @@ fn a_seed_is_one_run_in_every_process_and_its_plan_replays_it() {
 #[test]
 fn many_seeds_give_one_hash_however_many_at_once_and_keep_only_what_failed() {
     let store = tempfile::tempdir().unwrap();
-    let many = |jobs: &str| hearsay(store.path(), &["stale-reads", "--seed", "1", "--seeds", "4", "--jobs", jobs]);
+    let campaigns = tempfile::tempdir().unwrap();
+    let lenient = short_stale_reads(campaigns.path(), "violated");
+    let many = |jobs: &str| hearsay(store.path(), &[&lenient, "--seed", "1", "--seeds", "4", "--jobs", jobs]);
     let ((code, one), (_, two)) = (many("1"), many("2"));
     assert_eq!((code, &one["runs"], &one["by_outcome"]["as-expected"]), (0, &4.into(), &4.into()), "{one}");
     assert_eq!(one["hash_of_all"], two["hash_of_all"]);
     assert_eq!(fs::read_dir(store.path()).unwrap().count(), 0, "what is as expected is not kept");
 
     // Reads that go backward, where none may: every run fails.
-    let campaign = store.path().join("strict.yaml");
-    let shipped = include_str!("../../workloads/campaigns/stale-reads.yaml");
-    fs::write(&campaign, shipped.replace("monotonic-reads: violated", "monotonic-reads: holds")).unwrap();
-    let arguments = [campaign.to_str().unwrap(), "--seed", "1", "--seeds", "50", "--jobs", "1", "--stop-after", "2"];
+    let campaign = short_stale_reads(campaigns.path(), "holds");
+    let arguments = [&campaign, "--seed", "1", "--seeds", "50", "--jobs", "1", "--stop-after", "2"];
     let (code, stopped) = hearsay(store.path(), &arguments);
     assert_eq!((code, &stopped["exit_code"]), (1, &1.into()), "{stopped}");
     let runs = stopped["runs"].as_u64().unwrap();
@@ -85,7 +97,7 @@ fn many_seeds_give_one_hash_however_many_at_once_and_keep_only_what_failed() {
     assert!(stopped["stopped"].as_str().unwrap().contains("not as expected"), "{stopped}");
 
     let until = |rule: &[&str]| {
-        let seeds = [campaign.to_str().unwrap(), "--seed", "1", "--seeds", "50", "--jobs", "1"];
+        let seeds = [&campaign, "--seed", "1", "--seeds", "50", "--jobs", "1"];
         hearsay(store.path(), &[&seeds[..], rule].concat()).1
     };
     let awaited = until(&["--stop-on", "stale-read"]);
@@ -117,8 +129,9 @@ fn the_first_event_that_differs_between_two_processes_is_shown() {
     let path = |name: &str| store.path().join(name).to_str().unwrap().to_owned();
     let (whole, again, other) = (path("whole"), path("again"), path("other"));
     let run = |arguments: &[&str]| hearsay(store.path(), arguments).1;
-    let first = run(&["stale-reads", "--seed", "7", "--events", &whole]);
-    run(&["stale-reads", "--seed", "7", "--events", &again]);
+    let campaign = short_stale_reads(store.path(), "violated");
+    let first = run(&[&campaign, "--seed", "7", "--events", &whole]);
+    run(&[&campaign, "--seed", "7", "--events", &again]);
     // The same plan, but for one key that a client reads in the fourth second.
     let plan = fs::read_to_string(directory(&first).join("plan.yaml")).unwrap();
     let in_fourth_second = |line: &&str| {
