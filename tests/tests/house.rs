@@ -272,6 +272,21 @@ fn tests_wait_for_states_not_for_time() {
     }
 }
 
+/// Looking for examples takes half a second a crate, so those that have none say so.
+#[test]
+fn every_example_in_a_docstring_is_run() {
+    for manifest in files(&top(), "Cargo.toml").into_iter().filter(|path| read(path).contains("doctest = false")) {
+        for path in files(&manifest.with_file_name("src"), ".rs") {
+            let text = read(&path);
+            let docs = text.lines().filter_map(|line| line.trim().strip_prefix("///").or(line.strip_prefix("//!")));
+            for language in docs.filter_map(|line| line.trim().strip_prefix("```")).step_by(2) {
+                let is_rust = ["", "rust", "no_run", "should_panic", "compile_fail"].contains(&language);
+                assert!(!is_rust, "{}: take `doctest = false` out of {}", relative(&path), relative(&manifest));
+            }
+        }
+    }
+}
+
 /// Where the files of tests make up one binary, cargo looks for no others.
 #[test]
 fn every_file_of_tests_is_run() {
