@@ -33,6 +33,7 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
 use self::session::{Next, Session};
+use crate::counters::counters;
 use crate::message::SyncMessage;
 use crate::ring::{RangeId, Ring};
 use crate::table::{Record, Table};
@@ -91,45 +92,33 @@ pub struct SessionReport {
     pub requested: bool,
 }
 
-/// Counters of anti-entropy in both roles.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct SyncCounters {
+counters! {
+    /// Counters of anti-entropy in both roles.
+    pub struct SyncCounters as "sync_" with marks;
     /// Sessions started as initiator.
-    pub sessions_started: u64,
+    sessions_started,
     /// Sessions carried to their end as initiator.
-    pub sessions_finished: u64,
+    sessions_finished,
     /// Sessions given up as initiator: no answer in time, or the peer went away.
-    pub sessions_abandoned: u64,
+    sessions_abandoned,
     /// Ranges found to differ as initiator.
-    pub ranges_differing: u64,
+    ranges_differing,
     /// Leaves compared to their end as initiator.
-    pub leaves_compared: u64,
+    leaves_compared,
     /// Versions sent in either role.
-    pub keys_sent: u64,
+    keys_sent,
     /// Versions received in either role.
-    pub keys_received: u64,
+    keys_received,
     /// Versions received that were newer than what was stored.
-    pub keys_applied: u64,
+    keys_applied,
     /// Messages without effect: malformed, from nodes that share nothing, or answers nobody waits for.
-    pub messages_ignored: u64,
-    /// Rare branches.
-    pub marks: CoverageCounts,
+    messages_ignored,
 }
 
 impl SyncCounters {
     /// Every counter with its name.
     pub fn by_name(&self) -> [(&'static str, u64); 9] {
-        [
-            ("sync_sessions_started", self.sessions_started),
-            ("sync_sessions_finished", self.sessions_finished),
-            ("sync_sessions_abandoned", self.sessions_abandoned),
-            ("sync_ranges_differing", self.ranges_differing),
-            ("sync_leaves_compared", self.leaves_compared),
-            ("sync_keys_sent", self.keys_sent),
-            ("sync_keys_received", self.keys_received),
-            ("sync_keys_applied", self.keys_applied),
-            ("sync_messages_ignored", self.messages_ignored),
-        ]
+        self.named()
     }
 }
 

@@ -12,13 +12,13 @@ use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use crate::dissemination::{Dissemination, DisseminationInput, DisseminationMessage, Effects, Payload, Peers};
+use crate::dissemination::{Dissemination, DisseminationInput, Effects, Payload, Peers};
 use crate::message::PeerMessage;
 use crate::metadata::{Name, Record};
 use crate::overlay_report::BROADCASTS_MAX;
 use crate::{
-    ClientError, ClientErrorKind, ClientResponse, ClusterConfig, Delivered, Lane, Link, NodeId, Now, OverlayBroadcast,
-    OverlayPeer, OverlayReport, Planted, Replica, Time, Value,
+    ClientResponse, ClusterConfig, Delivered, Lane, Link, NodeId, Now, OverlayBroadcast, OverlayPeer, OverlayReport,
+    Planted, Replica, Time, Value,
 };
 
 /// Most broadcasts in the inbox.
@@ -128,10 +128,6 @@ fn tagged(tag: u8, content: &[u8]) -> Payload {
     Payload(core::iter::once(tag).chain(content.iter().copied()).collect())
 }
 
-fn refused(message: &str) -> ClientResponse {
-    ClientResponse::Failed(ClientError { kind: ClientErrorKind::Refused, message: message.into() })
-}
-
 const SWITCHED_OFF: &str =
     "this cluster has no dissemination: add `dissemination: {protocol: plumtree}` to its settings";
 
@@ -178,19 +174,15 @@ impl Replica {
         }
     }
 
-    pub(crate) fn on_dissemination_message(&mut self, from: NodeId, message: DisseminationMessage) {
-        self.on_dissemination(DisseminationInput::Peer { from, message });
-    }
-
     pub(crate) fn dissemination_deadline(&self) -> Option<Time> {
         self.broadcast.as_ref().and_then(|host| host.layer.next_deadline())
     }
 
     pub(crate) fn publish(&mut self, payload: Value) -> ClientResponse {
-        let Some(host) = &self.broadcast else { return self.refuse_broadcast(SWITCHED_OFF) };
+        let Some(host) = &self.broadcast else { return self.counters.refusal(SWITCHED_OFF) };
         if payload.0.len() > Payload::LENGTH_MAX {
             let (length, most) = (payload.0.len(), Payload::LENGTH_MAX);
-            return self.refuse_broadcast(&format!("the payload has {length} bytes, the limit is {most}: split it"));
+            return self.counters.refusal(format!("the payload has {length} bytes, the limit is {most}: split it"));
         }
         let id = host.layer.next_id();
         self.on_dissemination(DisseminationInput::Publish(tagged(APPLICATION, &payload.0)));
@@ -199,8 +191,8 @@ impl Replica {
 
     pub(crate) fn deliveries(&mut self, after: u64, limit: u32) -> ClientResponse {
         match &self.broadcast {
-            None => self.refuse_broadcast(SWITCHED_OFF),
-            Some(_) if limit == 0 => self.refuse_broadcast("the limit is 0: ask for at least one broadcast"),
+            None => self.counters.refusal(SWITCHED_OFF),
+            Some(_) if limit == 0 => self.counters.refusal("the limit is 0: ask for at least one broadcast"),
             Some(host) => host.fetch(after, limit as usize),
         }
     }
@@ -209,7 +201,7 @@ impl Replica {
     pub(crate) fn overlay(&mut self) -> ClientResponse {
         match self.overlay_report(BROADCASTS_MAX) {
             Some(report) => ClientResponse::Overlay(report),
-            None => self.refuse_broadcast(SWITCHED_OFF),
+            None => self.counters.refusal(SWITCHED_OFF),
         }
     }
 
@@ -231,10 +223,5 @@ impl Replica {
             passive: layer.passive_view().to_vec(),
             broadcasts: broadcasts.collect(),
         })
-    }
-
-    fn refuse_broadcast(&mut self, message: &str) -> ClientResponse {
-        self.counters.requests_refused += 1;
-        refused(message)
     }
 }

@@ -227,20 +227,18 @@ impl ClusterConfig {
             check(seen.insert(*member), &|| format!("members names {member} twice: remove one"))?;
         }
         let replication = self.replication;
-        check((1..=Self::REPLICATION_MAX).contains(&replication), &|| {
-            format!("replication is {replication}: choose a number from 1 to {}", Self::REPLICATION_MAX)
-        })?;
+        let within = |name: &str, number: u16, least: u16, most: u16| {
+            let sentence = || format!("{name} is {number}: choose a number from {least} to {most}");
+            check((least..=most).contains(&number), &sentence)
+        };
+        within("replication", replication.into(), 1, Self::REPLICATION_MAX.into())?;
         check(usize::from(replication) <= members, &|| {
             format!(
                 "replication is {replication}, but the cluster has {members} members: lower replication or add members"
             )
         })?;
-        check((1..=Self::VNODES_MAX).contains(&self.vnodes), &|| {
-            format!("vnodes is {}: choose a number from 1 to {}", self.vnodes, Self::VNODES_MAX)
-        })?;
-        check(self.merkle_depth <= Self::MERKLE_DEPTH_MAX, &|| {
-            format!("merkle_depth is {}: choose a number from 0 to {}", self.merkle_depth, Self::MERKLE_DEPTH_MAX)
-        })?;
+        within("vnodes", self.vnodes, 1, Self::VNODES_MAX)?;
+        within("merkle_depth", self.merkle_depth.into(), 0, Self::MERKLE_DEPTH_MAX.into())?;
         check(matches!(self.merkle_fan_out, 2 | 4 | 8 | 16), &|| {
             format!("merkle_fan_out is {}: choose 2, 4, 8 or 16", self.merkle_fan_out)
         })?;
@@ -283,9 +281,7 @@ impl ClusterConfig {
             let percentile = self.speculative_percentile.unwrap_or_default();
             format!("speculative_percentile is {percentile}: choose a number from 50 to 99, or leave it out")
         })?;
-        check((1..=Self::PHI_THRESHOLD_MAX).contains(&self.phi_threshold), &|| {
-            format!("phi_threshold is {}: choose a number from 1 to {}", self.phi_threshold, Self::PHI_THRESHOLD_MAX)
-        })?;
+        within("phi_threshold", self.phi_threshold.into(), 1, Self::PHI_THRESHOLD_MAX.into())?;
         // A tombstone that expires while its delete is still under way would be refused by the replicas it reaches last.
         check(self.tombstone_grace_ms >= self.request_timeout_ms, &|| {
             format!(

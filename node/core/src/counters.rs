@@ -1,36 +1,42 @@
 //! Counters of everything a node does, by name. They only grow; nothing in the protocol reads them.
 
-use alloc::collections::BTreeMap;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 
-use crate::{ClientError, ClientErrorKind, CoverageCounts, CoverageProbe};
+use crate::{ClientError, ClientErrorKind, ClientResponse, CoverageCounts, CoverageProbe};
 
-/// Declares [`Counters`] once: a field, its name for the status call, and its meaning.
+/// Declares the counters of a layer once: a field, its meaning, and its name in a status, which is the field's behind a prefix.
 macro_rules! counters {
-    ($($(#[$meaning:meta])+ $name:ident,)+) => {
-        /// Every counter of a node.
+    (
+        $(#[$about:meta])+ $vis:vis struct $counters:ident as $prefix:literal $(with $marks:ident)?;
+        $($(#[$meaning:meta])+ $name:ident,)+
+    ) => {
+        $(#[$about])+
         #[derive(Clone, Debug, Default, PartialEq, Eq)]
-        pub(crate) struct Counters {
-            $($(#[$meaning])+ pub(crate) $name: u64,)+
-            /// Rare branches.
-            pub(crate) marks: CoverageCounts,
+        $vis struct $counters {
+            $($(#[$meaning])+ $vis $name: u64,)+
+            $(#[doc = "Rare branches."] $vis $marks: CoverageCounts,)?
         }
 
-        impl Counters {
-            /// Notes that a rare branch is taken.
-            pub(crate) fn mark(&mut self, mark: CoverageProbe) {
-                self.marks.hit(mark);
+        impl $counters {
+            /// Every counter with its name.
+            pub(crate) fn named(&self) -> [(&'static str, u64); [$(stringify!($name)),+].len()] {
+                [$((concat!($prefix, stringify!($name)), self.$name),)+]
             }
 
-            /// Every counter by name.
-            pub(crate) fn by_name(&self) -> BTreeMap<String, u64> {
-                BTreeMap::from([$((stringify!($name).to_string(), self.$name),)+])
+            /// Adds the counts of another node.
+            #[allow(dead_code, reason = "not every layer's are added up")]
+            $vis fn add(&mut self, other: &$counters) {
+                $(self.$name += other.$name;)+
+                $(self.$marks.add(&other.$marks);)?
             }
         }
     };
 }
+pub(crate) use counters;
 
 counters! {
+    /// Every counter of a node.
+    pub(crate) struct Counters as "" with marks;
     /// Client reads taken as coordinator.
     reads_coordinated,
     /// Client writes and deletes taken as coordinator.
@@ -142,11 +148,31 @@ counters! {
 }
 
 impl Counters {
-    /// A client's request is refused: it can never be carried out.
+    /// Notes that a rare branch is taken.
+    pub(crate) fn mark(&mut self, mark: CoverageProbe) {
+        self.marks.hit(mark);
+    }
+
+    /// Counts a request that fails, and makes its error.
+    pub(crate) fn error(&mut self, kind: ClientErrorKind, message: impl Into<String>) -> ClientError {
+        *match kind {
+            ClientErrorKind::Refused => &mut self.requests_refused,
+            ClientErrorKind::Unavailable => &mut self.requests_unavailable,
+            ClientErrorKind::Overloaded => &mut self.requests_overloaded,
+            ClientErrorKind::Timeout => &mut self.requests_timed_out,
+        } += 1;
+        ClientError { kind, message: message.into() }
+    }
+
+    /// The answer to a request that can never be carried out.
+    pub(crate) fn refusal(&mut self, message: impl Into<String>) -> ClientResponse {
+        ClientResponse::Failed(self.error(ClientErrorKind::Refused, message))
+    }
+
+    /// The error of such a request, in a rare branch.
     pub(crate) fn refuse(&mut self, probe: CoverageProbe, message: String) -> ClientError {
-        self.requests_refused += 1;
         self.mark(probe);
-        ClientError { kind: ClientErrorKind::Refused, message }
+        self.error(ClientErrorKind::Refused, message)
     }
 
     /// A peer said something impossible, which is ignored.

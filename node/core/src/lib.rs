@@ -27,6 +27,7 @@ mod counters;
 mod coverage;
 pub mod dissemination;
 mod failure_detector;
+mod hash;
 mod hints;
 mod io;
 mod joinable;

@@ -20,10 +20,10 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::anti_entropy::SessionReport;
 use crate::failure_detector::Liveness;
-use crate::joinable::{Register, Siblings};
+use crate::hash::hash_of;
 use crate::message::{PeerMessage, RingMessage};
+use crate::policy::by_policy;
 use crate::ring::topology::{MemberMap, Phase, RingMember, Topology, View, is_usable, merge_members};
 use crate::ring::{RangeId, Token, TokenRange};
 use crate::{CoverageProbe, Event, Key, Lane, Link, NodeId, NodeMap, Replica, Time, planted};
@@ -102,7 +102,7 @@ impl MembershipChange {
         self.unsure.values().flatten().chain(&self.filling).copied().collect()
     }
 
-    fn on_compared(&mut self, peer: NodeId) {
+    pub(crate) fn on_compared(&mut self, peer: NodeId) {
         self.filling.remove(&peer);
         self.unsure.retain(|_, sources| {
             sources.remove(&peer);
@@ -233,8 +233,7 @@ impl Replica {
         self.begin_comparisons();
         self.handoff.has_transferred = false;
         self.begin_handoff(self.siblings.is_some());
-        self.begin_requests_again::<Register>();
-        self.begin_requests_again::<Siblings>();
+        by_policy!(self, P => self.begin_requests_again::<P>());
     }
 
     /// Compares this node with everybody that it has to.
@@ -278,11 +277,6 @@ impl Replica {
         }
         sentence.pop();
         sentence
-    }
-
-    /// A comparison with a peer is done, from begin to end in this view.
-    pub(crate) fn on_ring_compared(&mut self, report: &SessionReport) {
-        self.membership.on_compared(report.peer);
     }
 
     /// Whether something is missing yet; tells those who wait for it when nothing is any more, and takes the next step.
@@ -464,9 +458,7 @@ impl Replica {
         let mut members = self.topology.members().clone();
         let changed = is_usable(&theirs) && merge_members(&mut members, &theirs);
         if !is_usable(&theirs) || !is_usable(&members) {
-            self.counters.messages_invalid += 1;
-            self.counters.mark(CoverageProbe::Invalid);
-            return;
+            return self.counters.note_invalid();
         }
         let view = |members: &MemberMap| -> Vec<(NodeId, Phase, Option<NodeId>)> {
             members.iter().map(|(node, member)| (*node, member.phase, member.replaces)).collect()
@@ -492,8 +484,7 @@ impl Replica {
             return;
         }
         // What it was sent before it came here it did not carry out.
-        self.send_writes_again::<Register>(from);
-        self.send_writes_again::<Siblings>(from);
+        by_policy!(self, P => self.send_writes_again::<P>(from));
         self.sync.on_link_down(self.now.time, from);
         self.on_causal_seen(from);
         if self.membership.comparing_with().contains(&from) || self.catching_up_from.contains(&from) {
@@ -504,11 +495,5 @@ impl Replica {
 
 /// Names a ring: what the configuration makes of it, and the view.
 pub(crate) fn fingerprint_of(founders: &[u8; 32], view: View) -> [u8; 32] {
-    if view == View::INITIAL {
-        return *founders;
-    }
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(founders);
-    hasher.update(&view.0.to_be_bytes());
-    *hasher.finalize().as_bytes()
+    if view == View::INITIAL { *founders } else { hash_of(&[founders, &view.0.to_be_bytes()]) }
 }

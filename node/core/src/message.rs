@@ -202,10 +202,7 @@ mod inner {
         if bytes.first() == Some(&tag) {
             return Err(de::Error::custom("a message in a view in a message in a view"));
         }
-        match postcard::take_from_bytes(&bytes) {
-            Ok((message, [])) => Ok(Box::new(message)),
-            _ => Err(de::Error::custom("not a message of this protocol")),
-        }
+        crate::codec::whole(&bytes).ok_or_else(|| de::Error::custom("not a message of this protocol"))
     }
 }
 

@@ -6,7 +6,6 @@
 
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -18,8 +17,8 @@ use crate::ring::topology::{Phase, RingMember, Topology, View};
 use crate::rng::sub_stream;
 use crate::timers::Timer;
 use crate::{
-    ClientError, ClientErrorKind, ClientResponse, Cluster, ClusterConfig, CoverageProbe, Event, KnownMember, Lane,
-    NodeId, NodeOption, Now, Planted, Replica, Time, planted, store_codec,
+    ClientResponse, Cluster, ClusterConfig, CoverageProbe, Event, KnownMember, Lane, NodeId, NodeOption, Now, Planted,
+    Replica, Time, planted, store_codec,
 };
 
 /// Between two exchanges where the configuration switches those of broadcasts off: metadata always has one.
@@ -87,6 +86,11 @@ fn state_of(phase: Phase) -> MemberState {
         Phase::Leaving | Phase::Exiting => MemberState::Leaving,
         Phase::Left => MemberState::Left,
     }
+}
+
+/// The first of these, and whether there are more.
+fn page<T>(mut all: impl Iterator<Item = T>, limit: u32) -> (Vec<T>, bool) {
+    (all.by_ref().take(limit.min(PAGE_MAX) as usize).collect(), all.next().is_some())
 }
 
 const SWITCHED_OFF: &str =
@@ -268,13 +272,13 @@ impl Replica {
 
     pub(crate) fn set_option(&mut self, name: &str, value: &str) -> ClientResponse {
         let base = match &self.metadata {
-            None => return self.refuse_metadata(SWITCHED_OFF.into()),
+            None => return self.counters.refusal(SWITCHED_OFF),
             Some(host) => host.base.clone(),
         };
         if !OptionRecord::is_foreign_name(name)
             && let Err(error) = base.with_option(name, value)
         {
-            return self.refuse_metadata(error.0);
+            return self.counters.refusal(error.0);
         }
         let host = self.metadata.as_mut().expect("it was there");
         match host.plane.set_option(name, value) {
@@ -282,36 +286,22 @@ impl Replica {
                 self.carry_out_metadata(effects, None);
                 ClientResponse::OptionSet { version: record.version }
             }
-            Err(sentence) => self.refuse_metadata(sentence.into()),
+            Err(sentence) => self.counters.refusal(sentence),
         }
     }
 
     pub(crate) fn known_members(&mut self, after: Option<NodeId>, limit: u32) -> ClientResponse {
-        let Some(host) = &self.metadata else { return self.refuse_metadata(SWITCHED_OFF.into()) };
-        let limit = limit.min(PAGE_MAX) as usize;
+        let Some(host) = &self.metadata else { return self.counters.refusal(SWITCHED_OFF) };
         let behind = host.plane.map().members().filter(|(member, _)| Some(member.node) > after);
-        let mut members: Vec<KnownMember> =
-            behind.take(limit + 1).map(|(member, down)| KnownMember { member: member.clone(), down }).collect();
-        let more = members.len() > limit;
-        members.truncate(limit);
+        let (members, more) = page(behind.map(|(member, down)| KnownMember { member: member.clone(), down }), limit);
         ClientResponse::Members { members, more }
     }
 
     pub(crate) fn known_options(&mut self, after: Option<&str>, limit: u32) -> ClientResponse {
-        let Some(host) = &self.metadata else { return self.refuse_metadata(SWITCHED_OFF.into()) };
-        let limit = limit.min(PAGE_MAX) as usize;
+        let Some(host) = &self.metadata else { return self.counters.refusal(SWITCHED_OFF) };
         let behind = host.plane.map().options().filter(|(name, _)| Some(*name) > after);
-        let mut options: Vec<NodeOption> = behind
-            .take(limit + 1)
-            .map(|(name, option)| NodeOption { name: name.into(), option: option.clone() })
-            .collect();
-        let more = options.len() > limit;
-        options.truncate(limit);
+        let (options, more) =
+            page(behind.map(|(name, it)| NodeOption { name: name.into(), option: it.clone() }), limit);
         ClientResponse::Options { options, more }
-    }
-
-    fn refuse_metadata(&mut self, message: String) -> ClientResponse {
-        self.counters.requests_refused += 1;
-        ClientResponse::Failed(ClientError { kind: ClientErrorKind::Refused, message })
     }
 }

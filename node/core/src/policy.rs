@@ -17,6 +17,20 @@ use crate::message::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
 use crate::table::{Digest, Record};
 use crate::{ClientError, ClientResponse, Key, KeyBound, KeyRange, NodeId, Planted, Replica, Value, WriteOptions};
 
+/// Evaluates an expression in which a name stands for the policy of this replica's cluster.
+macro_rules! by_policy {
+    ($node:expr, $policy:ident => $expression:expr) => {
+        if $node.siblings.is_some() {
+            type $policy = crate::joinable::Siblings;
+            $expression
+        } else {
+            type $policy = crate::joinable::Register;
+            $expression
+        }
+    };
+}
+pub(crate) use by_policy;
+
 /// A client's write; without a value a delete.
 #[derive(Clone, Debug)]
 pub(crate) struct ClientWrite {

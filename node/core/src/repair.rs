@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use crate::anti_entropy::SessionReport;
 use crate::failure_detector::Liveness;
 use crate::timers::Timer;
-use crate::{ClientError, ClientErrorKind, ClientResponse, NodeId, RepairReport, Replica, RequestId, Time};
+use crate::{ClientErrorKind, ClientResponse, NodeId, RepairReport, Replica, RequestId, Time};
 
 /// Repairs on demand at one node at once.
 const REPAIRS_MAX: usize = 8;
@@ -44,9 +44,8 @@ impl Replica {
     /// A client wants everything to be compared with every neighbour.
     pub(crate) fn begin_repair(&mut self, request_id: RequestId) {
         if self.repairs.len() >= REPAIRS_MAX {
-            self.counters.requests_overloaded += 1;
             let message = alloc::format!("{} has {REPAIRS_MAX} repairs in work: wait for one of them", self.identity);
-            let error = ClientError { kind: ClientErrorKind::Overloaded, message };
+            let error = self.counters.error(ClientErrorKind::Overloaded, message);
             return self.output.reply.push((request_id, ClientResponse::Failed(error)));
         }
         let alive = |node: &NodeId| self.detector.liveness(*node, self.now.time) == Liveness::Alive;

@@ -35,16 +35,17 @@ use crate::counters::Counters;
 use crate::dissemination::DisseminationInput;
 use crate::failure_detector::{FailureDetector, Round, Traffic};
 use crate::hints::HintedHandoff;
-use crate::joinable::{Register, Siblings};
+use crate::joinable::Register;
 use crate::membership::MembershipChange;
 use crate::message::PeerMessage;
 use crate::metadata_host::MetadataHost;
-use crate::policy::ClientWrite;
+use crate::policy::{ClientWrite, by_policy};
 use crate::repair::Repair;
 use crate::ring::Ring;
 use crate::ring::topology::{Phase, Topology, View};
 use crate::siblings::SiblingState;
 use crate::store::Store;
+use crate::sync_host::Call;
 use crate::timers::{Timer, Timers};
 use crate::{
     ClientError, ClientErrorKind, ClientRequest, ClientResponse, ClusterConfig, CoverageProbe, Event, Input, Key, Lane,
@@ -146,14 +147,7 @@ impl Replica {
             return self.output.reply.push((request_id, ClientResponse::Failed(error)));
         }
         let requester = Requester::Client(request_id);
-        let mut write = |key, value, options, context| {
-            let write = ClientWrite { key, value, options, context };
-            if is_dcc {
-                self.coordinate_write::<Siblings>(requester, write);
-            } else {
-                self.coordinate_write::<Register>(requester, write);
-            }
-        };
+        let mut write = |key, value, options, context| by_policy!(self, P => self.coordinate_write::<P>(requester, ClientWrite { key, value, options, context }));
         let response = match request {
             ClientRequest::Put { key, value, level } => return write(key, Some(value), level.into(), Vec::new()),
             ClientRequest::Delete { key, level } => return write(key, None, level.into(), Vec::new()),
@@ -166,21 +160,14 @@ impl Replica {
                                conflict: dcc";
                 ClientResponse::Failed(self.counters.refuse(CoverageProbe::ContextRefused, message.into()))
             }
-            ClientRequest::Get { key, level } if is_dcc => {
-                return self.coordinate_read::<Siblings>(requester, key, level.into());
-            }
-            ClientRequest::Get { key, level } => return self.coordinate_read::<Register>(requester, key, level.into()),
-            ClientRequest::GetWith { key, options } if is_dcc => {
-                return self.coordinate_read::<Siblings>(requester, key, options);
+            ClientRequest::Get { key, level } => {
+                return by_policy!(self, P => self.coordinate_read::<P>(requester, key, level.into()));
             }
             ClientRequest::GetWith { key, options } => {
-                return self.coordinate_read::<Register>(requester, key, options);
-            }
-            ClientRequest::Scan { range, limit, level } if is_dcc => {
-                return self.coordinate_scan::<Siblings>(requester, range, limit, level);
+                return by_policy!(self, P => self.coordinate_read::<P>(requester, key, options));
             }
             ClientRequest::Scan { range, limit, level } => {
-                return self.coordinate_scan::<Register>(requester, range, limit, level);
+                return by_policy!(self, P => self.coordinate_scan::<P>(requester, range, limit, level));
             }
             ClientRequest::Repair => return self.begin_repair(request_id),
             ClientRequest::Publish { payload } => self.publish(payload),
@@ -195,11 +182,7 @@ impl Replica {
             ClientRequest::Status => ClientResponse::Status(self.status()),
             ClientRequest::Locate { key } => ClientResponse::Replicas(self.ring.replicas(&key).to_vec()),
             ClientRequest::LocalScan { limit: 0, .. } => {
-                self.counters.requests_refused += 1;
-                ClientResponse::Failed(ClientError {
-                    kind: ClientErrorKind::Refused,
-                    message: "the limit of the scan is 0: ask for at least one entry".into(),
-                })
+                self.counters.refusal("the limit of the scan is 0: ask for at least one entry")
             }
             ClientRequest::LocalScan { after, limit } => {
                 let (entries, more) = match &self.siblings {
@@ -275,7 +258,7 @@ impl Replica {
                 self.serve_read::<Register>(from, operation, Some(owner), &key, digest_only);
             }
             PeerMessage::Merge { operation, entries } => self.serve_merge::<Register>(from, operation, entries),
-            PeerMessage::Dissemination(message) => self.on_dissemination_message(from, message),
+            PeerMessage::Dissemination(message) => self.on_dissemination(DisseminationInput::Peer { from, message }),
             PeerMessage::Metadata(message) => self.on_metadata_message(from, message),
             PeerMessage::MergeAck { operation, foreign } => self.on_merge_ack::<Register>(from, operation, &foreign),
             PeerMessage::Scan { operation, range, limit } => {
@@ -306,7 +289,6 @@ impl Replica {
     }
 
     fn on_deadline(&mut self) {
-        let is_dcc = self.siblings.is_some();
         while let Some(timer) = self.timers.take_due(self.now.time) {
             match timer {
                 Timer::Heartbeat => {
@@ -321,19 +303,16 @@ impl Replica {
                     self.timers.set(self.now.time.plus_ms(SWEEP_INTERVAL_MS), Timer::Sweep);
                 }
                 Timer::HandOff(owner) => self.on_handoff_turn(owner),
-                Timer::Unacknowledged(id) if is_dcc => self.on_unacknowledged::<Siblings>(id),
-                Timer::Unacknowledged(id) => self.on_unacknowledged::<Register>(id),
-                Timer::Retry(id) if is_dcc => self.on_retry::<Siblings>(id),
-                Timer::Retry(id) => self.on_retry::<Register>(id),
-                Timer::RequestTimeout(id) if is_dcc => self.on_request_timeout::<Siblings>(id),
-                Timer::RequestTimeout(id) => self.on_request_timeout::<Register>(id),
+                Timer::Unacknowledged(id) => by_policy!(self, P => self.on_unacknowledged::<P>(id)),
+                Timer::Retry(id) => by_policy!(self, P => self.on_retry::<P>(id)),
+                Timer::RequestTimeout(id) => by_policy!(self, P => self.on_request_timeout::<P>(id)),
                 Timer::Suspicion(peer) => self.on_suspicion(peer),
                 Timer::Repair => self.answer_repairs(),
                 Timer::Exchange => self.on_exchange_timer(),
             }
         }
         if self.sync.next_deadline().is_some_and(|at| at <= self.now.time) {
-            self.on_sync_deadline();
+            self.call_sync(Call::Deadline);
         }
         if self.dissemination_deadline().is_some_and(|at| at <= self.now.time) {
             self.on_dissemination(DisseminationInput::Deadline);

@@ -22,6 +22,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 pub use self::token_set::TokenSet;
+use crate::hash::{first_bytes, hash_of};
 use crate::{Key, NodeId};
 
 /// A place on the circle of 2^64 tokens.
@@ -31,23 +32,13 @@ pub struct Token(pub u64);
 impl Token {
     /// Where a key lies: the first 8 bytes of its blake3 hash, big endian.
     pub fn of_key(key: &Key) -> Token {
-        Token(first_8_bytes(&blake3::hash(&key.0)))
+        Token(u64::from_be_bytes(first_bytes(blake3::hash(&key.0).as_bytes())))
     }
 
     /// Where a virtual node lies.
     fn of_vnode(node: NodeId, vnode: u16) -> Token {
-        let mut hasher = blake3::Hasher::new();
-        hasher.update(b"hearsay token");
-        hasher.update(&node.0.to_be_bytes());
-        hasher.update(&vnode.to_be_bytes());
-        Token(first_8_bytes(&hasher.finalize()))
+        Token(u64::from_be_bytes(hash_of(&[b"hearsay token", &node.0.to_be_bytes(), &vnode.to_be_bytes()])))
     }
-}
-
-fn first_8_bytes(hash: &blake3::Hash) -> u64 {
-    let mut bytes = [0; 8];
-    bytes.copy_from_slice(&hash.as_bytes()[..8]);
-    u64::from_be_bytes(bytes)
 }
 
 /// Names a range by the last token in it.

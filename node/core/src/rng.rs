@@ -4,12 +4,11 @@
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
+use crate::hash::hash_of;
+
 /// The stream of `name` under `seed`.
 pub(crate) fn sub_stream(seed: &[u8; 32], name: &str) -> ChaCha8Rng {
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(seed);
-    hasher.update(name.as_bytes());
-    ChaCha8Rng::from_seed(*hasher.finalize().as_bytes())
+    ChaCha8Rng::from_seed(hash_of(&[seed, name.as_bytes()]))
 }
 
 #[cfg(test)]

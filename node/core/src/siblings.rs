@@ -24,10 +24,11 @@ use alloc::vec::Vec;
 use self::proxy_actors::ProxyActors;
 use crate::causal::{CausalMessage, CausalStore, Exchanges, Update};
 use crate::coordination::Needed;
+use crate::hash::first_bytes;
 use crate::hints::Parcel;
 use crate::joinable::Siblings;
 use crate::message::PeerMessage;
-use crate::{Key, Lane, LocalEntry, NodeId, Replica, Value, WallTime};
+use crate::{Key, Lane, LocalEntry, NodeId, Replica, Value, WallTime, WriteBatch};
 
 /// Most payload of one answer to a local scan, in bytes.
 const SCAN_BYTES: usize = 512 * 1024;
@@ -61,8 +62,7 @@ impl SiblingState {
                 return (entries, true);
             }
             let values: Vec<&[u8]> = container.values().iter().map(|(_, value)| value.0.as_slice()).collect();
-            let mut stamp = [0; 8];
-            stamp.copy_from_slice(&self.store.table_ref().digest(key)[..8]);
+            let stamp = first_bytes(&self.store.table_ref().digest(key));
             let (stamp, value) = (WallTime(u64::from_be_bytes(stamp)), Some(Value(values.join(&b'\n'))));
             entries.push(LocalEntry { key: key.clone(), stamp, value });
         }
@@ -71,8 +71,9 @@ impl SiblingState {
 }
 
 impl Replica {
-    fn sibling_state(&mut self) -> &mut SiblingState {
-        self.siblings.as_mut().expect("only called under the policy dcc")
+    /// What there is for the policy, and the batch that its changes go to.
+    fn sibling_state(&mut self) -> (&mut SiblingState, &mut WriteBatch) {
+        (self.siblings.as_mut().expect("only called under the policy dcc"), &mut self.output.durable)
     }
 
     pub(crate) fn sibling_store(&self) -> &CausalStore {
@@ -121,8 +122,8 @@ impl Replica {
 
     /// Joins an update into the store, and says whether it was news; `None`: it can't be one.
     pub(crate) fn apply_causal(&mut self, update: Update) -> Option<bool> {
-        let siblings = self.siblings.as_mut().expect("only called under the policy dcc");
-        let news = siblings.store.apply(update, &mut self.output.durable)?;
+        let (siblings, durable) = self.sibling_state();
+        let news = siblings.store.apply(update, durable)?;
         self.counters.writes_applied += u64::from(news);
         self.counters.writes_stale += u64::from(!news);
         Some(news)

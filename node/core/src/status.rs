@@ -1,6 +1,7 @@
 //! The status call: what a node says about itself. For people and for the harness; no protocol reads it.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -48,8 +49,8 @@ impl Replica {
 
     /// The node as it is now. The digest of the state is taken from the data itself, so it costs a pass over all of it.
     pub(crate) fn status(&mut self) -> StatusReport {
-        let mut counters = self.counters.by_name();
-        counters.extend(self.sync.counters().by_name().map(|(name, count)| (name.into(), count)));
+        let named = self.counters.named().into_iter().chain(self.sync.counters().named());
+        let mut counters: BTreeMap<String, u64> = named.map(|(name, count)| (name.into(), count)).collect();
         counters.extend(self.marks().hits().map(|(mark, count)| (format!("mark_{}", mark.name()), count)));
         counters.insert("requests_in_work".into(), self.coordinator.in_work() as u64);
         let (keys, state_digest, merkle_roots) = match &mut self.siblings {
@@ -69,8 +70,7 @@ impl Replica {
         };
         if let Some(host) = &self.broadcast {
             let layer = host.layer();
-            let named = |(name, count)| (format!("dissemination_{name}"), count);
-            counters.extend(layer.counters().by_name().into_iter().map(named));
+            counters.extend(layer.counters().named().map(|(name, count)| (format!("dissemination_{name}"), count)));
             counters.insert("dissemination_neighbours".into(), layer.peers().len() as u64);
             counters.insert("dissemination_passive".into(), layer.passive_view().len() as u64);
             counters.insert("dissemination_entries".into(), layer.state_size() as u64);

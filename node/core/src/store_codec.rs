@@ -15,7 +15,10 @@
 use alloc::format;
 use alloc::vec::Vec;
 
+use serde::{Serialize, de::DeserializeOwned};
+
 use crate::causal::{CausalContent, codec};
+use crate::codec::whole;
 use crate::hints::{Content, Held, Kind};
 use crate::metadata::{Name, Record};
 use crate::ring::topology::MemberMap;
@@ -59,23 +62,16 @@ pub(crate) fn caught_up_entry(ring_fingerprint: [u8; 32]) -> (Vec<u8>, Vec<u8>) 
 }
 
 pub(crate) fn ring_entry(members: &MemberMap) -> (Vec<u8>, Vec<u8>) {
-    let value = postcard::to_extend(members, alloc::vec![FORMAT]).expect("members always serialize");
-    (RING.to_vec(), value)
+    (RING.to_vec(), encode_behind(FORMAT, members))
 }
 
-fn decode_ring(bytes: &[u8]) -> Option<MemberMap> {
-    let (&format, rest) = bytes.split_first()?;
-    match postcard::take_from_bytes(rest) {
-        Ok((members, [])) if format == FORMAT => Some(members),
-        _ => None,
-    }
+/// What a value holds behind its format byte.
+fn decode_value<T: DeserializeOwned>(value: &[u8]) -> Option<T> {
+    whole(value.strip_prefix(&[FORMAT])?)
 }
 
 pub(crate) fn data_key(key: &Key) -> Vec<u8> {
-    let mut store_key = Vec::with_capacity(1 + key.0.len());
-    store_key.push(DATA);
-    store_key.extend_from_slice(&key.0);
-    store_key
+    [&[DATA], key.0.as_slice()].concat()
 }
 
 pub(crate) fn data_value(version: &Version) -> Vec<u8> {
@@ -89,11 +85,7 @@ pub(crate) fn data_value(version: &Version) -> Vec<u8> {
 }
 
 pub(crate) fn hint_key(owner: NodeId, key: &Key) -> Vec<u8> {
-    let mut store_key = Vec::with_capacity(3 + key.0.len());
-    store_key.push(HINT);
-    store_key.extend_from_slice(&owner.0.to_be_bytes());
-    store_key.extend_from_slice(&key.0);
-    store_key
+    [&[HINT][..], &owner.0.to_be_bytes(), &key.0].concat()
 }
 
 pub(crate) fn hint_value(held: &Held) -> Vec<u8> {
@@ -112,22 +104,12 @@ pub(crate) fn hint_value(held: &Held) -> Vec<u8> {
 }
 
 pub(crate) fn metadata_entry(name: &Name, record: &Record) -> (Vec<u8>, Vec<u8>) {
-    let encoded = |first: u8, rest: postcard::Result<Vec<u8>>| {
-        let mut bytes = alloc::vec![first];
-        bytes.extend(rest.expect("what this crate makes always serializes"));
-        bytes
-    };
-    (encoded(METADATA, postcard::to_allocvec(name)), encoded(FORMAT, postcard::to_allocvec(record)))
+    (encode_behind(METADATA, name), encode_behind(FORMAT, record))
 }
 
-fn decode_metadata(name: &[u8], value: &[u8]) -> Option<(Name, Record)> {
-    let (&format, record) = value.split_first()?;
-    let whole = |rest: &[u8]| rest.is_empty().then_some(());
-    let (name, rest) = postcard::take_from_bytes(name).ok()?;
-    whole(rest)?;
-    let (record, rest) = postcard::take_from_bytes(record).ok()?;
-    whole(rest)?;
-    (format == FORMAT).then_some((name, record))
+/// A byte that says what follows, and the value in postcard's encoding.
+pub(crate) fn encode_behind<T: Serialize>(first: u8, value: &T) -> Vec<u8> {
+    postcard::to_extend(value, alloc::vec![first]).expect("what this crate makes always serializes")
 }
 
 fn decode_held(bytes: &[u8]) -> Option<Held> {
@@ -141,10 +123,7 @@ fn decode_held(bytes: &[u8]) -> Option<Held> {
     let (ttl_ms, rest) = rest.split_first_chunk::<8>()?;
     let (born, ttl_ms) = (WallTime(u64::from_be_bytes(*born)), u64::from_be_bytes(*ttl_ms));
     let content = match rest.split_first() {
-        Some((&codec::FORMAT, parcel)) => match postcard::take_from_bytes(parcel) {
-            Ok((parcel, [])) => Content::Parcel(parcel),
-            _ => return None,
-        },
+        Some((&codec::FORMAT, parcel)) => Content::Parcel(whole(parcel)?),
         _ => Content::Version(decode_version(rest)?),
     };
     Some(Held { content, born, ttl_ms, kind })
@@ -209,7 +188,7 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
                 content.hints.push((NodeId(u16::from_be_bytes(*owner)), Key(key.to_vec()), held));
             }
             Some((&METADATA, name)) => {
-                content.metadata.push(decode_metadata(name, &store_value).ok_or_else(unreadable)?);
+                content.metadata.push(whole(name).zip(decode_value(&store_value)).ok_or_else(unreadable)?);
             }
             Some((&META, _)) if store_key == IDENTITY => {
                 let bytes = <[u8; 2]>::try_from(store_value.as_slice()).map_err(|_| unreadable())?;
@@ -219,7 +198,7 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
                 content.caught_up = Some(<[u8; 32]>::try_from(store_value.as_slice()).map_err(|_| unreadable())?);
             }
             Some((&META, _)) if store_key == RING => {
-                content.ring = Some(decode_ring(&store_value).ok_or_else(unreadable)?);
+                content.ring = Some(decode_value(&store_value).ok_or_else(unreadable)?);
             }
             _ if conflict == Conflict::Dcc => {
                 content.causal.take(&store_key, &store_value).ok_or_else(unreadable)?;
@@ -231,11 +210,7 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
 }
 
 fn decode_version(bytes: &[u8]) -> Option<Version> {
-    let (&format, rest) = bytes.split_first()?;
-    if format != FORMAT {
-        return None;
-    }
-    let (stamp, rest) = rest.split_first_chunk::<8>()?;
+    let (stamp, rest) = bytes.strip_prefix(&[FORMAT])?.split_first_chunk::<8>()?;
     let (tag, value) = rest.split_first()?;
     let value = match tag {
         0 if value.is_empty() => None,

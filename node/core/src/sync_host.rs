@@ -120,12 +120,11 @@ impl SyncHost for Host<'_, CausalStore> {
 }
 
 /// What anti-entropy is to do, under either policy.
-enum Call {
+pub(crate) enum Call {
     Deadline,
     LinkDown(NodeId),
     Request(NodeId),
     RequestFresh(NodeId),
-    Nothing,
 }
 
 impl Call {
@@ -135,7 +134,6 @@ impl Call {
             Call::LinkDown(peer) => sync.on_link_down(now, peer),
             Call::Request(peer) => sync.request_session(now, peer, host),
             Call::RequestFresh(peer) => sync.request_fresh_session(now, peer, host),
-            Call::Nothing => {}
         }
     }
 }
@@ -152,18 +150,13 @@ impl Replica {
         self.after_sync();
     }
 
-    pub(crate) fn on_sync_deadline(&mut self) {
-        self.call_sync(Call::Deadline);
-    }
-
     /// A link came up or went down. A node that is catching up does not wait for its next try.
     pub(crate) fn on_sync_link(&mut self, peer: NodeId, state: Link) {
-        let catching_up = self.catching_up_from.contains(&peer);
-        self.call_sync(match state {
-            Link::Down => Call::LinkDown(peer),
-            Link::Up if catching_up => Call::Request(peer),
-            Link::Up => Call::Nothing,
-        });
+        match state {
+            Link::Down => self.call_sync(Call::LinkDown(peer)),
+            Link::Up if self.catching_up_from.contains(&peer) => self.call_sync(Call::Request(peer)),
+            Link::Up => self.after_sync(),
+        }
         if let (Some(siblings), Link::Down) = (&mut self.siblings, state) {
             siblings.exchanges.abandon(peer);
         }
@@ -181,7 +174,7 @@ impl Replica {
         self.call_sync(Call::RequestFresh(peer));
     }
 
-    fn call_sync(&mut self, call: Call) {
+    pub(crate) fn call_sync(&mut self, call: Call) {
         let now = self.now.time;
         match &mut self.siblings {
             None => call.carry_out(now, &mut self.sync, &mut host!(self, &mut self.store)),
@@ -194,7 +187,7 @@ impl Replica {
         let was_ready = self.is_ready();
         for report in self.sync.take_finished() {
             self.catching_up_from.remove(&report.peer);
-            self.on_ring_compared(&report);
+            self.membership.on_compared(report.peer);
             if let Some(siblings) = self.siblings.as_mut().filter(|_| report.requested) {
                 siblings.exchanges.on_compared(report.peer);
                 self.start_exchange(report.peer);

@@ -24,6 +24,7 @@ use core::cmp::Ordering;
 use core::fmt;
 use core::ops::Bound;
 
+use crate::hash::first_bytes;
 use crate::merkle::{EMPTY, Hash, MerkleTree};
 use crate::ring::{RangeId, Token, TokenRange};
 use crate::{Key, KeyRange, Planted, Value, Version, planted};
@@ -86,9 +87,7 @@ impl Record for Version {
 pub fn record_digest<V: Record>(key: &Key, record: Option<&V>) -> Digest {
     let mut hasher = blake3::Hasher::new();
     hash_record(&mut hasher, key, record);
-    let mut digest = [0; 16];
-    digest.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
-    digest
+    first_bytes(hasher.finalize().as_bytes())
 }
 
 fn hash_record<V: Record>(hasher: &mut blake3::Hasher, key: &Key, record: Option<&V>) {

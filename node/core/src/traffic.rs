@@ -8,94 +8,67 @@ use crate::NodeId;
 use crate::causal::{CausalAnswer, CausalMessage};
 use crate::message::{PeerMessage, ReadAnswer, SyncMessage};
 
-/// What a message between nodes is for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum MessageKind {
+/// Declares [`MessageKind`] once: a meaning, the variant, and its name in counters.
+macro_rules! message_kinds {
+    ($(#[$meaning:meta] $kind:ident = $name:literal,)+) => {
+        /// What a message between nodes is for.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum MessageKind {
+            $(#[$meaning] $kind,)+
+        }
+
+        impl MessageKind {
+            /// All of them.
+            pub const ALL: [MessageKind; [$($name),+].len()] = [$(MessageKind::$kind,)+];
+
+            /// As the counters call it: `sent_NAME_messages`, `sent_NAME_bytes`.
+            pub fn name(self) -> &'static str {
+                match self { $(MessageKind::$kind => $name,)+ }
+            }
+        }
+    };
+}
+
+message_kinds! {
     /// A heartbeat.
-    Heartbeat,
+    Heartbeat = "heartbeat",
     /// A version for a replica or the node that stands in for it: writes and read repairs alike.
-    Write,
+    Write = "write",
     /// Acknowledgement of a write.
-    WriteAck,
+    WriteAck = "write_ack",
     /// Question for a version.
-    Read,
+    Read = "read",
     /// Question for the digest of a version.
-    DigestRead,
+    DigestRead = "digest_read",
     /// A whole version, or that there is none, or that the replica has not caught up.
-    ReadReply,
+    ReadReply = "read_reply",
     /// The digest of a version.
-    DigestReply,
+    DigestReply = "digest_reply",
     /// Hints and fallbacks' copies on their way to their owner, and repairs of scans.
-    Merge,
+    Merge = "merge",
     /// Acknowledgement of a merge.
-    MergeAck,
+    MergeAck = "merge_ack",
     /// A scan, or a page of its answer.
-    Scan,
+    Scan = "scan",
     /// Merkle exchange: hashes of tree nodes.
-    SyncHashes,
+    SyncHashes = "sync_hashes",
     /// Merkle exchange: what is in leaves, and what the other side sends for it.
-    SyncLeaves,
+    SyncLeaves = "sync_leaves",
     /// Merkle exchange: what the other side wanted.
-    SyncValues,
+    SyncValues = "sync_values",
     /// Exchange of bitmap version vectors.
-    Exchange,
+    Exchange = "exchange",
     /// Writes and deletes handed to a replica that coordinates them.
-    Forward,
+    Forward = "forward",
     /// Broadcasts and their overlay.
-    Dissemination,
+    Dissemination = "dissemination",
     /// Cluster metadata.
-    Metadata,
+    Metadata = "metadata",
     /// The members of the ring.
-    Ring,
+    Ring = "ring",
 }
 
 impl MessageKind {
-    /// All of them.
-    pub const ALL: [MessageKind; 18] = [
-        MessageKind::Heartbeat,
-        MessageKind::Write,
-        MessageKind::WriteAck,
-        MessageKind::Read,
-        MessageKind::DigestRead,
-        MessageKind::ReadReply,
-        MessageKind::DigestReply,
-        MessageKind::Merge,
-        MessageKind::MergeAck,
-        MessageKind::Scan,
-        MessageKind::SyncHashes,
-        MessageKind::SyncLeaves,
-        MessageKind::SyncValues,
-        MessageKind::Exchange,
-        MessageKind::Forward,
-        MessageKind::Dissemination,
-        MessageKind::Metadata,
-        MessageKind::Ring,
-    ];
-
-    /// As the counters call it: `sent_NAME_messages`, `sent_NAME_bytes`.
-    pub fn name(self) -> &'static str {
-        match self {
-            MessageKind::Heartbeat => "heartbeat",
-            MessageKind::Write => "write",
-            MessageKind::WriteAck => "write_ack",
-            MessageKind::Read => "read",
-            MessageKind::DigestRead => "digest_read",
-            MessageKind::ReadReply => "read_reply",
-            MessageKind::DigestReply => "digest_reply",
-            MessageKind::Merge => "merge",
-            MessageKind::MergeAck => "merge_ack",
-            MessageKind::Scan => "scan",
-            MessageKind::SyncHashes => "sync_hashes",
-            MessageKind::SyncLeaves => "sync_leaves",
-            MessageKind::SyncValues => "sync_values",
-            MessageKind::Exchange => "exchange",
-            MessageKind::Forward => "forward",
-            MessageKind::Dissemination => "dissemination",
-            MessageKind::Metadata => "metadata",
-            MessageKind::Ring => "ring",
-        }
-    }
-
     /// Of this message.
     pub fn of(message: &PeerMessage) -> MessageKind {
         let read = |digest_only| if digest_only { MessageKind::DigestRead } else { MessageKind::Read };

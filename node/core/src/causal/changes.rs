@@ -57,7 +57,7 @@ use super::store::CausalStore;
 use super::{ActorId, Dot, VersionVector};
 use crate::ring::topology::View;
 use crate::ring::{Ring, Token, TokenSet};
-use crate::{Key, NodeId, WriteBatch, planted};
+use crate::{Key, NodeId, WriteBatch, planted, store_codec};
 
 /// Of the members, what a store has to know.
 #[derive(Clone, Debug)]
@@ -118,7 +118,7 @@ impl CausalStore {
         let dots: Vec<Dot> = self.log.iter_after(None).filter_map(foreign).collect();
         self.forget(&dots, durable);
         if !is_out {
-            durable.deletes.extend(dropped.iter().map(codec::container_key));
+            durable.deletes.extend(dropped.iter().map(store_codec::data_key));
         }
 
         self.forget_comparisons(durable);

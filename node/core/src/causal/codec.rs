@@ -17,6 +17,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use super::{ActorId, Container, Dot, NodeClock};
+use crate::codec::whole;
 use crate::ring::TokenSet;
 use crate::{Key, NodeId, WriteBatch, store_codec};
 
@@ -69,7 +70,7 @@ impl CausalContent {
         } else if store_key == SPOKEN_FOR {
             self.spoken_for = Some(postcard::from_bytes(store_value).ok()?);
         } else if let Some(key) = store_codec::stored_key(store_key) {
-            self.containers.push((key, decode_container(store_value)?));
+            self.containers.push((key, whole(store_value.strip_prefix(&[FORMAT])?)?));
         } else {
             let (&kind, rest) = store_key.split_first()?;
             let (actor, rest) = actor(rest)?;
@@ -126,9 +127,7 @@ pub(super) fn clock_entry(actor: ActorId, clock: &NodeClock) -> Entry {
 }
 
 pub(super) fn log_key(dot: Dot) -> Vec<u8> {
-    let mut key = actor_key(LOG, dot.actor);
-    key.extend_from_slice(&dot.counter.to_be_bytes());
-    key
+    [&actor_key(LOG, dot.actor)[..], &dot.counter.to_be_bytes()].concat()
 }
 
 pub(super) fn log_entry(dot: Dot, key: &Key) -> Entry {
@@ -143,30 +142,8 @@ pub(super) fn compared_entry(actor: ActorId, mark: u64) -> Entry {
     (compared_key(actor), mark.to_be_bytes().to_vec())
 }
 
-pub(super) fn container_key(key: &Key) -> Vec<u8> {
-    store_codec::data_key(key)
-}
-
-pub(super) fn container_value(container: &Container) -> Vec<u8> {
-    postcard::to_extend(container, alloc::vec![FORMAT]).expect("a container always serializes")
-}
-
-/// The container in a stored value; `None`: it holds something else.
-pub(crate) fn decode_container(store_value: &[u8]) -> Option<Container> {
-    match store_value.split_first() {
-        Some((&FORMAT, body)) => match postcard::take_from_bytes(body) {
-            Ok((container, [])) => Some(container),
-            _ => None,
-        },
-        _ => None,
-    }
-}
-
 fn actor_key(kind: u8, actor: ActorId) -> Vec<u8> {
-    let mut key = alloc::vec![kind];
-    key.extend_from_slice(&actor.node.0.to_be_bytes());
-    key.extend_from_slice(&actor.life.to_be_bytes());
-    key
+    [&[kind][..], &actor.node.0.to_be_bytes(), &actor.life.to_be_bytes()].concat()
 }
 
 fn actor(bytes: &[u8]) -> Option<(ActorId, &[u8])> {

@@ -10,6 +10,8 @@ use alloc::vec::Vec;
 
 use super::VersionVector;
 use crate::Key;
+use crate::codec::whole;
+use crate::hash::hash_of;
 
 /// First byte of every context. Raised with every change of the layout.
 const FORMAT: u8 = 1;
@@ -66,21 +68,12 @@ impl CausalContext {
         if body.is_empty() || *sealed != seal(body, key) {
             return Err(ContextError::Foreign);
         }
-        match postcard::take_from_bytes(&body[1..]) {
-            Ok((vector, [])) => Ok(CausalContext { vector }),
-            _ => Err(ContextError::Foreign),
-        }
+        whole(&body[1..]).map(|vector| CausalContext { vector }).ok_or(ContextError::Foreign)
     }
 }
 
 fn seal(body: &[u8], key: &Key) -> [u8; SEAL] {
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(b"hearsay context");
-    hasher.update(&key.0);
-    hasher.update(body);
-    let mut seal = [0; SEAL];
-    seal.copy_from_slice(&hasher.finalize().as_bytes()[..SEAL]);
-    seal
+    hash_of(&[b"hearsay context", &key.0, body])
 }
 
 #[cfg(test)]

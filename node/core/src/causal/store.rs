@@ -19,9 +19,10 @@ use alloc::vec::Vec;
 use super::changes::Changed;
 use super::codec::{self, CausalContent};
 use super::{ActorId, Container, Dot, DotLog, NodeClock, VersionVector, Watermarks};
+use crate::counters::counters;
 use crate::ring::Ring;
 use crate::table::Table;
-use crate::{Key, NodeId, Planted, Value, WriteBatch, planted};
+use crate::{Key, NodeId, Planted, Value, WriteBatch, planted, store_codec};
 
 /// Siblings beyond which a coordinator takes no further one.
 pub const SIBLINGS_MAX: usize = 32;
@@ -50,49 +51,37 @@ pub struct CausalConfig {
     pub planted: Planted,
 }
 
-/// Counters of a causal store and its exchanges.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CausalCounters {
+counters! {
+    /// Counters of a causal store and its exchanges.
+    pub struct CausalCounters as "causal_";
     /// Writes and deletes that made a dot here.
-    pub dots_made: u64,
+    dots_made,
     /// Containers from other replicas that told something new.
-    pub updates_applied: u64,
+    updates_applied,
     /// Containers from other replicas that told nothing new.
-    pub updates_stale: u64,
+    updates_stale,
     /// Containers from other replicas that can't be, ignored.
-    pub updates_invalid: u64,
+    updates_invalid,
     /// Containers without values that were removed for good.
-    pub containers_removed: u64,
+    containers_removed,
     /// Log entries removed because all replicas of the key know the dot.
-    pub dots_pruned: u64,
+    dots_pruned,
     /// Log entries removed because the log was full.
-    pub dots_dropped: u64,
+    dots_dropped,
     /// Exchanges carried to their end.
-    pub exchanges_finished: u64,
+    exchanges_finished,
     /// Exchanges that ended in a full comparison, because the peer's log does not reach back far enough.
-    pub exchanges_compared: u64,
+    exchanges_compared,
     /// Containers sent in answers to exchanges.
-    pub updates_sent: u64,
+    updates_sent,
     /// Containers received in exchanges.
-    pub updates_received: u64,
+    updates_received,
 }
 
 impl CausalCounters {
     /// Every counter with its name.
     pub fn by_name(&self) -> [(&'static str, u64); 11] {
-        [
-            ("causal_dots_made", self.dots_made),
-            ("causal_updates_applied", self.updates_applied),
-            ("causal_updates_stale", self.updates_stale),
-            ("causal_updates_invalid", self.updates_invalid),
-            ("causal_containers_removed", self.containers_removed),
-            ("causal_dots_pruned", self.dots_pruned),
-            ("causal_dots_dropped", self.dots_dropped),
-            ("causal_exchanges_finished", self.exchanges_finished),
-            ("causal_exchanges_compared", self.exchanges_compared),
-            ("causal_updates_sent", self.updates_sent),
-            ("causal_updates_received", self.updates_received),
-        ]
+        self.named()
     }
 }
 
@@ -422,9 +411,9 @@ impl CausalStore {
         }
         if container.is_empty() {
             self.counters.containers_removed += 1;
-            durable.deletes.push(codec::container_key(key));
+            durable.deletes.push(store_codec::data_key(key));
         } else {
-            codec::put(durable, (codec::container_key(key), codec::container_value(&container)));
+            codec::put(durable, (store_codec::data_key(key), store_codec::encode_behind(codec::FORMAT, &container)));
         }
         self.place(key.clone(), container);
     }

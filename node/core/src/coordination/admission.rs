@@ -1,7 +1,6 @@
 //! The checks before anything is sent: the key, the levels, the bound on requests in work, and whether enough replicas can be reached.
 
 use alloc::format;
-use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::failure_detector::Liveness;
@@ -64,26 +63,21 @@ impl Replica {
         if self.coordinator.in_work() < self.config.requests_max as usize {
             return Ok(());
         }
-        self.counters.requests_overloaded += 1;
         self.counters.mark(CoverageProbe::Overloaded);
-        let message: String = format!(
+        let message = format!(
             "{} has {} requests in work, its requests_max: try again later or ask another node",
             self.identity, self.config.requests_max
         );
-        Err(ClientError { kind: ClientErrorKind::Overloaded, message })
+        Err(self.counters.error(ClientErrorKind::Overloaded, message))
     }
 
     /// `of` is empty, or says which replicas are too few.
     pub(crate) fn unavailable(&mut self, level: Level, of: &str, needed: usize, usable: usize) -> ClientError {
-        self.counters.requests_unavailable += 1;
-        ClientError {
-            kind: ClientErrorKind::Unavailable,
-            message: format!(
-                "level {level} needs {needed} {of}replicas, {} can reach {usable}: wait until more are back, or choose a \
-                 lower level",
-                self.identity
-            ),
-        }
+        let message = format!(
+            "level {level} needs {needed} {of}replicas, {} can reach {usable}: wait until more are back, or choose a lower level",
+            self.identity
+        );
+        self.counters.error(ClientErrorKind::Unavailable, message)
     }
 
     /// Whether a message to `node` has a chance: it is this node itself, or not held for dead.

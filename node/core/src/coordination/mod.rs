@@ -42,6 +42,7 @@ use self::digest_reads::ReadWork;
 use self::latency::Latencies;
 use self::scan::ScanWork;
 pub(crate) use self::write::{Needed, Reach, Unacknowledged, WriteWork};
+use crate::hash::hash_of;
 use crate::joinable::{Register, Siblings};
 use crate::message::OperationId;
 use crate::policy::Policy;
@@ -95,11 +96,7 @@ pub(crate) struct Requests<P: Policy> {
 
 impl<P: Policy> Requests<P> {
     fn new(label: &str, incarnation: u64) -> Requests<P> {
-        let mut hasher = blake3::Hasher::new();
-        hasher.update(label.as_bytes());
-        hasher.update(&incarnation.to_be_bytes());
-        let mut high = [0; 4];
-        high.copy_from_slice(&hasher.finalize().as_bytes()[..4]);
+        let high = hash_of(&[label.as_bytes(), &incarnation.to_be_bytes()]);
         let prefix = u64::from(u32::from_be_bytes(high)) << 32;
         Requests { operations: BTreeMap::new(), unacknowledged: BTreeMap::new(), prefix, counter: 0 }
     }
@@ -130,6 +127,7 @@ pub(crate) struct Coordinator {
     last_stamp: WallTime,
     /// Records and bytes that read repairs have sent to each replica, to this node included.
     pub(crate) repaired: NodeMap<(u64, u64)>,
+    /// The stream that orders the replicas of a read.
     read_order: ChaCha8Rng,
     /// How far its clock is behind the node's: a planted bug.
     #[cfg(feature = "planted-bugs")]
@@ -158,11 +156,6 @@ impl Coordinator {
             _ => None,
         };
         self.registers.operations.values().filter_map(sent).flatten().collect()
-    }
-
-    /// The stream that orders the replicas of a read.
-    fn read_order(&mut self) -> &mut ChaCha8Rng {
-        &mut self.read_order
     }
 
     /// Requests in work.

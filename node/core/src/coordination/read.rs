@@ -74,7 +74,7 @@ impl Replica {
             if planted!(self.planted, StandInNotRead) { Vec::new() } else { self.fallbacks(&key, &replicas) };
         let mut uncontacted: Vec<NodeId> = replicas.into_iter().filter(|node| *node != self.identity).collect();
         // A new order for each read, so that load and staleness spread.
-        uncontacted.shuffle(self.coordinator.read_order());
+        uncontacted.shuffle(&mut self.coordinator.read_order);
         let usable = usize::from(own) + uncontacted.iter().filter(|node| self.is_usable(**node)).count();
         if usable < primaries {
             self.counters.mark(CoverageProbe::ReadUnavailable);

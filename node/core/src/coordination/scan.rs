@@ -145,8 +145,7 @@ impl Replica {
             None
         };
         if let Some(sentence) = refusal {
-            self.counters.requests_refused += 1;
-            return Err(ClientError { kind: ClientErrorKind::Refused, message: sentence });
+            return Err(self.counters.error(ClientErrorKind::Refused, sentence));
         }
         let needed = self.check_level(level, false, "")?;
         self.check_in_work()?;
@@ -162,7 +161,7 @@ impl Replica {
     /// Who can be scanned, best first.
     fn scan_candidates(&mut self) -> Vec<NodeId> {
         let mut candidates = self.others_in_reach();
-        candidates.shuffle(self.coordinator.read_order());
+        candidates.shuffle(&mut self.coordinator.read_order);
         candidates.sort_by_key(|node| self.detector.liveness(*node, self.now.time));
         if self.is_ready() {
             // Its own answers cost nothing.

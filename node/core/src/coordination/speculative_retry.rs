@@ -12,7 +12,7 @@ use super::digest_reads::Answer;
 use crate::message::OperationId;
 use crate::policy::Policy;
 use crate::timers::Timer;
-use crate::{ClientError, ClientErrorKind, ClientResponse, CoverageProbe, NodeId, Replica, planted};
+use crate::{ClientErrorKind, ClientResponse, CoverageProbe, NodeId, Replica, planted};
 
 impl Replica {
     /// How long a read waits for a replica before it asks a further one.
@@ -82,12 +82,11 @@ impl Replica {
         }
         asks.into_iter().for_each(|node| self.ask_replica::<P>(id, node, false));
         if hopeful < needed {
-            self.counters.requests_unavailable += 1;
             self.counters.mark(CoverageProbe::ReadGivenUp);
             let message = format!(
                 "{needed} replicas are needed, but only {hopeful} have caught up after losing their state: wait until the others have"
             );
-            let error = ClientError { kind: ClientErrorKind::Unavailable, message };
+            let error = self.counters.error(ClientErrorKind::Unavailable, message);
             return self.finish::<P>(id, ClientResponse::Failed(error));
         }
         self.advance_read::<P>(id);

@@ -296,10 +296,9 @@ impl Replica {
         let reach = self.reach(&key);
         let spread = self.spread::<P>(requester, key.clone(), write.update, write.needed, reach, false);
         if let Err(ClientError { message, .. }) = spread {
-            self.counters.requests_timed_out += 1;
             let message =
                 format!("the members changed meanwhile (the write may still take effect), and then: {message}");
-            let error = ClientError { kind: ClientErrorKind::Timeout, message };
+            let error = self.counters.error(ClientErrorKind::Timeout, message);
             self.answer(requester, key, ClientResponse::Failed(error));
         }
     }

@@ -1,31 +1,20 @@
 //! Counters of dissemination. They only grow; nothing in the protocols reads them.
 
 use alloc::collections::BTreeMap;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 
-macro_rules! counters {
-    ($($(#[$meaning:meta])+ $name:ident,)+) => {
-        /// Every counter of the layer.
-        #[derive(Clone, Debug, Default, PartialEq, Eq)]
-        pub struct DisseminationCounters {
-            $($(#[$meaning])+ pub $name: u64,)+
-        }
+use crate::counters::counters;
 
-        impl DisseminationCounters {
-            /// Every counter by name.
-            pub fn by_name(&self) -> BTreeMap<String, u64> {
-                BTreeMap::from([$((stringify!($name).to_string(), self.$name),)+])
-            }
-
-            /// Adds those of another node.
-            pub fn add(&mut self, other: &DisseminationCounters) {
-                $(self.$name += other.$name;)+
-            }
-        }
-    };
+impl DisseminationCounters {
+    /// Every counter by name.
+    pub fn by_name(&self) -> BTreeMap<String, u64> {
+        self.named().map(|(name, count)| (name.into(), count)).into()
+    }
 }
 
 counters! {
+    /// Every counter of the layer.
+    pub struct DisseminationCounters as "";
     /// Broadcasts published here.
     published,
     /// Broadcasts delivered here, own ones included.

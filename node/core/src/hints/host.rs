@@ -5,9 +5,8 @@ use alloc::format;
 use super::handoff::{Context, HintedHandoff, Turn};
 use super::{Content, Kind, Put};
 use crate::failure_detector::Liveness;
-use crate::joinable::{Register, Siblings};
 use crate::message::OperationId;
-use crate::policy::Policy;
+use crate::policy::{Policy, by_policy};
 use crate::ring::topology::Phase;
 use crate::{Event, Key, Lane, NodeId, Replica};
 
@@ -79,17 +78,15 @@ impl Replica {
         };
         let (handoff, mut context) = self.handoff();
         match handoff.on_turn(&mut context, owner, is_dead) {
-            Turn::Away(entries, refusals) if self.is_leaving() => self.transfer_hints(owner, entries, refusals),
+            Turn::Away(entries, refusals) if self.is_leaving() => {
+                by_policy!(self, P => self.transfer_hints::<P>(owner, entries, refusals));
+            }
             Turn::Wait | Turn::Away(..) => {}
             // Perhaps it was the last thing that kept this node.
             Turn::Done => self.check_progress(),
             Turn::Send(entries) => {
                 let operation = self.coordinator.next_operation();
-                let message = if self.siblings.is_some() {
-                    Siblings::merge_message(operation, Siblings::kept_updates(self, &entries))
-                } else {
-                    Register::merge_message(operation, Register::kept_updates(self, &entries))
-                };
+                let message = by_policy!(self, P => P::merge_message(operation, P::kept_updates(self, &entries)));
                 self.send(owner, Lane::Bulk, message);
                 let (handoff, mut context) = self.handoff();
                 handoff.on_sent(&mut context, owner, operation, entries);

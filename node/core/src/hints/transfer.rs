@@ -20,7 +20,6 @@ use alloc::vec::Vec;
 
 use super::Content;
 use super::handoff::HintedHandoff;
-use crate::joinable::{Register, Siblings};
 use crate::message::OperationId;
 use crate::policy::Policy;
 use crate::ring::topology::Phase;
@@ -49,15 +48,7 @@ impl HintedHandoff {
 
 impl Replica {
     /// Sends what is kept for `owner`, which is out of reach, to members that stay. `attempt`: the others did not take it.
-    pub(super) fn transfer_hints(&mut self, owner: NodeId, entries: Vec<(Key, Content)>, attempt: usize) {
-        if self.siblings.is_some() {
-            self.transfer::<Siblings>(owner, entries, attempt);
-        } else {
-            self.transfer::<Register>(owner, entries, attempt);
-        }
-    }
-
-    fn transfer<P: Policy>(&mut self, owner: NodeId, entries: Vec<(Key, Content)>, attempt: usize) {
+    pub(super) fn transfer_hints<P: Policy>(&mut self, owner: NodeId, entries: Vec<(Key, Content)>, attempt: usize) {
         let updates = P::kept_updates(self, &entries);
         assert!(updates.len() == entries.len(), "a cluster has one conflict policy");
         for ((key, content), (_, update)) in entries.into_iter().zip(updates) {

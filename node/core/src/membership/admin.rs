@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use crate::failure_detector::Liveness;
 use crate::ring::topology::{MemberMap, Phase, RingMember};
 use crate::ring::{Token, TokenRange};
-use crate::{ClientError, ClientErrorKind, ClientResponse, MemberReport, NodeId, Replica, RequestId, RingReport};
+use crate::{ClientResponse, MemberReport, NodeId, Replica, RequestId, RingReport};
 
 impl Replica {
     /// The ring as this node sees it.
@@ -106,9 +106,7 @@ impl Replica {
         change: impl FnOnce(&mut MemberMap, NodeId),
     ) {
         if let Some(message) = refusal {
-            self.counters.requests_refused += 1;
-            let error = ClientError { kind: ClientErrorKind::Refused, message };
-            return self.output.reply.push((request_id, ClientResponse::Failed(error)));
+            return self.output.reply.push((request_id, self.counters.refusal(message)));
         }
         let mut members = self.topology.members().clone();
         change(&mut members, self.identity);

@@ -19,30 +19,22 @@ use super::exchange::{MetadataMessage, split};
 use super::map::{Merged, MetadataMap, Name, OPTIONS_MAX, Record};
 use super::members::{Member, MemberRecord, MemberState};
 use super::options::OptionRecord;
+use crate::counters::counters;
 use crate::{NodeId, Planted, Time, planted};
 
 /// How long a node remembers tokens and address of a member that left.
 pub const LEFT_KEPT_MS: u64 = 60_000;
 
-/// Declares the counters once: a field, its name for the status call, and its meaning.
-macro_rules! counters {
-    ($($(#[$meaning:meta])+ $name:ident,)+) => {
-        /// What the metadata of a node has done.
-        #[derive(Clone, Debug, Default, PartialEq, Eq)]
-        pub struct PlaneCounters {
-            $($(#[$meaning])+ pub $name: u64,)+
-        }
-
-        impl PlaneCounters {
-            /// Every counter by name.
-            pub fn by_name(&self) -> impl Iterator<Item = (&'static str, u64)> {
-                [$((stringify!($name), self.$name),)+].into_iter()
-            }
-        }
-    };
+impl PlaneCounters {
+    /// Every counter by name.
+    pub fn by_name(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        self.named().into_iter()
+    }
 }
 
 counters! {
+    /// What the metadata of a node has done.
+    pub struct PlaneCounters as "";
     /// Records that changed here, own ones included.
     records_changed,
     /// Records announced by broadcast.

@@ -58,6 +58,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::{RangeId, Ring, Token, TokenRange};
+use crate::hash::first_bytes;
 use crate::{Key, NodeId};
 
 /// Where a member is in its life; only forward.
@@ -194,7 +195,7 @@ impl View {
             hasher.update(&[member.phase as u8]);
             hasher.update(&member.replaces.map_or(0, |replaced| replaced.0).to_be_bytes());
         }
-        View(super::first_8_bytes(&hasher.finalize()).max(1))
+        View(u64::from_be_bytes(first_bytes(hasher.finalize().as_bytes())).max(1))
     }
 }
 

@@ -11,32 +11,24 @@ impl Replica {
     pub(crate) fn on_exchange_timer(&mut self) {
         self.timers.set(self.now.time.plus_ms(self.config.exchange_interval_ms), Timer::Exchange);
         let now = self.now.time;
-        let neighbours = self.topology.held().neighbours(self.identity);
-        let siblings = self.sibling_state();
-        siblings.exchanges.expire(now);
-        let last = siblings.exchanged_last;
+        let mut neighbours = self.topology.held().neighbours(self.identity);
+        neighbours.retain(|node| self.detector.liveness(*node, now) == Liveness::Alive);
+        let (SiblingState { exchanges, exchanged_last, .. }, _) = self.sibling_state();
+        exchanges.expire(now);
+        neighbours.retain(|node| !exchanges.is_running(*node) && !exchanges.awaits_comparison(*node));
         // Round robin: the neighbours behind the last one, then the others.
-        let behind =
-            neighbours.iter().filter(|node| **node > last).chain(neighbours.iter().filter(|node| **node <= last));
-        let order: alloc::vec::Vec<NodeId> = behind.copied().collect();
-        let alive = |replica: &Replica, node: NodeId| replica.detector.liveness(node, now) == Liveness::Alive;
-        let free = |replica: &Replica, node: NodeId| {
-            let exchanges = &replica.siblings.as_ref().expect("only called under the policy dcc").exchanges;
-            !exchanges.is_running(node) && !exchanges.awaits_comparison(node)
-        };
-        if let Some(peer) = order.into_iter().find(|node| alive(self, *node) && free(self, *node)) {
-            self.sibling_state().exchanged_last = peer;
+        if let Some(&peer) = neighbours.iter().find(|node| *node > exchanged_last).or(neighbours.first()) {
+            *exchanged_last = peer;
             self.start_exchange(peer);
         }
-        let SiblingState { store, .. } = &mut **self.siblings.as_mut().expect("only called under the policy dcc");
-        store.strip_step(&mut self.output.durable);
-        store.prune_step(&mut self.output.durable);
+        let (SiblingState { store, .. }, durable) = self.sibling_state();
+        store.strip_step(durable);
+        store.prune_step(durable);
     }
 
     pub(crate) fn start_exchange(&mut self, peer: NodeId) {
         let now = self.now.time;
-        let SiblingState { store, exchanges, .. } =
-            &mut **self.siblings.as_mut().expect("only called under the policy dcc");
+        let (SiblingState { store, exchanges, .. }, _) = self.sibling_state();
         if let Some(request) = exchanges.start(now, peer, store) {
             self.send_causal(peer, Lane::Bulk, CausalMessage::Exchange(request));
         }
@@ -44,9 +36,8 @@ impl Replica {
 
     pub(super) fn on_exchange(&mut self, from: NodeId, message: ExchangeMessage) {
         let now = self.now.time;
-        let SiblingState { store, exchanges, .. } =
-            &mut **self.siblings.as_mut().expect("only called under the policy dcc");
-        let Some(reaction) = exchanges.on_message(now, from, message, store, &mut self.output.durable) else {
+        let (SiblingState { store, exchanges, .. }, durable) = self.sibling_state();
+        let Some(reaction) = exchanges.on_message(now, from, message, store, durable) else {
             self.counters.messages_invalid += 1;
             self.counters.mark(CoverageProbe::ExchangeIgnored);
             return;

@@ -30,8 +30,8 @@ impl Replica {
         if let Err(error) = self.sibling_store().check_write(&key, &seen, value.as_ref()) {
             return Err(self.counters.refuse(CoverageProbe::SiblingsRefused, format!("{error}")));
         }
-        let siblings = self.siblings.as_mut().expect("only called under the policy dcc");
-        let update = siblings.store.write(&key, value, &seen, &mut self.output.durable);
+        let (siblings, durable) = self.sibling_state();
+        let update = siblings.store.write(&key, value, &seen, durable);
         self.counters.writes_applied += 1;
         self.spread::<Siblings>(requester, key, Parcel::from(update), needed, reach, true)
     }

@@ -18,6 +18,7 @@ use alloc::vec::Vec;
 
 use crate::causal::{ActorId, Dot, SIBLINGS_MAX, VersionVector};
 use crate::coordination::{Needed, Reach, Requester};
+use crate::hash::hash_of;
 use crate::hints::{Content, Kind, Put};
 use crate::joinable::Siblings;
 use crate::ring::topology::View;
@@ -44,14 +45,8 @@ impl ProxyActors {
             return Dot { counter: last.counter + 1, ..*last };
         }
         self.count += 1;
-        let mut hasher = blake3::Hasher::new();
-        hasher.update(b"hearsay guest");
-        hasher.update(&identity.0.to_be_bytes());
-        for number in [incarnation, self.count] {
-            hasher.update(&number.to_be_bytes());
-        }
-        let mut drawn = [0; 8];
-        drawn.copy_from_slice(&hasher.finalize().as_bytes()[..8]);
+        let life = [incarnation, self.count].map(u64::to_be_bytes);
+        let drawn = hash_of(&[b"hearsay guest", &identity.0.to_be_bytes(), life.as_flattened()]);
         Dot { actor: ActorId::proxy(list[0], view, u64::from_be_bytes(drawn)), counter: 1 }
     }
 
@@ -95,7 +90,7 @@ impl Replica {
             return Err(self.refuse_by_proxy(&format!("and for later it keeps {SIBLINGS_MAX} values of {most} bytes")));
         }
         let (identity, incarnation, view) = (self.identity, self.incarnation, self.topology.view());
-        let dot = self.sibling_state().proxy_actors.next(&list, identity, incarnation, view);
+        let dot = self.sibling_state().0.proxy_actors.next(&list, identity, incarnation, view);
         let former: Vec<Dot> = parcel.container.dots().chain([dot]).collect();
         parcel.container.write(&seen, dot, value);
         parcel.name(former);
@@ -108,7 +103,7 @@ impl Replica {
         if kept == 0 && !planted!(self.planted, AnyWithoutHint) {
             return Err(self.refuse_by_proxy("and there is no room for a hint"));
         }
-        self.sibling_state().proxy_actors.made(&list, dot);
+        self.sibling_state().0.proxy_actors.made(&list, dot);
         if !hints_do {
             return self.spread::<Siblings>(requester, key, parcel, needed, reach, true);
         }
@@ -118,9 +113,8 @@ impl Replica {
     }
 
     fn refuse_by_proxy(&mut self, reason: &str) -> ClientError {
-        self.counters.requests_unavailable += 1;
         self.counters.mark(CoverageProbe::WriteUnavailable);
         let message = format!("{} can reach no replica of the key, {reason}: wait until one is back", self.identity);
-        ClientError { kind: ClientErrorKind::Unavailable, message }
+        self.counters.error(ClientErrorKind::Unavailable, message)
     }
 }

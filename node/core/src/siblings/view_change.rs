@@ -47,10 +47,9 @@ impl Replica {
 
     /// The answer where nobody is found who may coordinate a write.
     pub(super) fn nobody_makes_dots(&mut self) -> ClientError {
-        self.counters.requests_unavailable += 1;
         self.counters.mark(CoverageProbe::WriteUnavailable);
         let message = format!("{} has not made sure of the range of this key yet: try again later", self.identity);
-        ClientError { kind: ClientErrorKind::Unavailable, message }
+        self.counters.error(ClientErrorKind::Unavailable, message)
     }
 
     /// The members are others: so is what the store holds, and what its clock speaks for.

@@ -2,6 +2,7 @@
 //!
 //! The node under test is n1 of a cluster in which every node holds every key.
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -607,9 +608,9 @@ fn each_request_and_message_is_counted_as_what_it_is() {
     ];
     for (input, names) in cases {
         let mut node = Single::new(config(), &[(key.clone(), version(5))]);
-        let mut expected = node.replica.counters.by_name();
+        let mut expected = BTreeMap::from(node.replica.counters.named());
         names.iter().for_each(|name| *expected.get_mut(*name).expect("a counter") += 1);
         node.input(input);
-        assert_eq!(node.replica.counters.by_name(), expected, "{names:?}");
+        assert_eq!(BTreeMap::from(node.replica.counters.named()), expected, "{names:?}");
     }
 }

@@ -23,7 +23,8 @@ impl TestCluster {
     /// The same of one of the node's own counters, without making a status.
     pub(in crate::tests) fn counter_now(&self, node: NodeId, name: &str) -> u64 {
         let replica = self.nodes[&node].replica.as_ref().expect("the node runs");
-        *replica.counters.by_name().get(name).unwrap_or_else(|| panic!("no counter {name}"))
+        let found = replica.counters.named().into_iter().find(|(other, _)| *other == name);
+        found.unwrap_or_else(|| panic!("no counter {name}")).1
     }
 
     /// Whom the only read in work at a node has sent repairs to.
