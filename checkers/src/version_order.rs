@@ -5,7 +5,7 @@
 
 use crate::explain::counted;
 use crate::key_history::{KeyHistory, by_key};
-use crate::null_reads::are_explained;
+use crate::null_reads::{are_explained, are_explained_by_moves};
 use crate::order::find_cycle;
 use crate::reason::Reason;
 use crate::search::is_linearizable;
@@ -166,7 +166,8 @@ fn judge_key(
     let is_sure = clearest.is_some()
         || is_searched
         || are_explained(&graph, promise, real_time_writes)
-        || is_linearizable(&of_key(key), &options.budget);
+        || is_linearizable(&of_key(key), &options.budget)
+        || are_explained_by_moves(&graph, promise, real_time_writes);
     let unsure = (!is_sure).then(|| {
         format!(
             "Key {}: {} of null could each be of several deletes. Nothing contradicts the model, but no order of the \

@@ -32,6 +32,12 @@ fn quickstart_is_as_expected() {
     as_expected("quickstart", 1..=soak::seeds(5));
 }
 
+/// With clocks that are off, no order of the versions by time has a delete for each read of `null` in these runs.
+#[test]
+fn reads_of_null_are_explained_where_clocks_were_off() {
+    as_expected("small-shapes", [82, 287, 444, 586, 1283]);
+}
+
 /// In this run a coordinator still holds the only replica of a key for dead when the final reads begin.
 #[test]
 fn what_a_fallback_replica_lacks_at_the_end_is_not_lost() {
