@@ -9,7 +9,7 @@ use hearsay_core::NodeId;
 use hearsay_tests::program;
 use serde_json::Value;
 
-use crate::soak;
+use crate::{soak, subjects};
 
 /// Runs the program; exit code, what it printed, what it complained.
 fn hearsay(here: &Path, arguments: &[&str]) -> (i32, String, String) {
@@ -139,4 +139,21 @@ fn on_real_processes_what_they_do_not_need_goes_too() {
     let (code, _, told) = hearsay(here.path(), &asked);
     assert_eq!(code, 64, "{told}");
     assert!(told.contains("3 of 2 runs") && told.contains("mend: give --repeats 3"), "{told}");
+}
+
+#[test]
+fn a_server_that_forgets_to_sync_is_found_by_power_cuts_and_shrunk() {
+    let place = subjects::examples();
+    let run = place.run(&["run", "unsynced.yaml", "--seed", "3"]);
+    assert_eq!(run.code, Some(0), "{}{}", run.stdout, run.stderr);
+    assert!(run.stdout.contains("linearizable  violated  violated  as expected"), "{}", run.stdout);
+    assert!(run.stdout.contains("1 node of unsynced"), "{}", run.stdout);
+    // What it left is judged again, and shown, by everything that reads runs.
+    place.run(&["check", "latest"]).expect_code(0);
+    let page = fs::read_to_string(place.latest().join("report.html")).expect("there is a page");
+    assert!(page.contains("linearizable"));
+    // No simulator knows this server: it is shrunk on real processes.
+    let shrunk = place.run(&["shrink", "latest", "--checker", "linearizable", "--budget", "10s", "--jobs", "3"]);
+    assert_eq!(shrunk.code, Some(0), "{}{}", shrunk.stdout, shrunk.stderr);
+    assert!(shrunk.stdout.contains("on real processes"), "{}", shrunk.stdout);
 }

@@ -12,11 +12,11 @@ use hearsay_tests::{Ended, Workplace, processes_naming, small_campaign, wait_for
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-const SHORT: &str = "{warmup: 1s, faults: 9s, healed: 1s, converge_within: 30s}";
+const SHORT: &str = "{warmup: 1s, faults: 11s, healed: 1s, converge_within: 30s}";
 const CALM: &str = "{warmup: 2s, converge_within: 30s}";
 const LONG: &str = "{warmup: 60s, faults: 60s, healed: 1s, converge_within: 30s}";
 const FAULTS: &str = "  between: [300ms, 500ms]\n  kinds:\n    - partition: {shapes: [isolate-one], for: 2s}\n    \
-                      - crash: {nodes: all, for: 500ms}\n    - pause: {nodes: one, for: 1s}\n    - wipe: {for: 500ms, quiet: 500ms}\n    \
+                      - crash: {nodes: all, for: 500ms}\n    - pause: {nodes: one, for: 1s}\n    - wipe: {for: 500ms, quiet: 1500ms}\n    \
                       - links: {between: all, latency: 2ms, jitter: 20ms, distribution: pareto, loss: 1%, for: 3s}";
 
 fn start(place: &Workplace, arguments: &[&str]) -> Child {

@@ -6,7 +6,7 @@ use std::path::Path;
 use hearsay_tests::{Ended, Workplace};
 
 /// A workplace with the examples in it, and a campaign for the server that syncs.
-fn examples() -> Workplace {
+pub(crate) fn examples() -> Workplace {
     let place = Workplace::new();
     let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../harness/subjects/examples");
     let files = fs::read_dir(&examples).expect("the examples can be read").flatten();
@@ -24,24 +24,7 @@ fn examples() -> Workplace {
 }
 
 #[test]
-fn a_server_that_forgets_to_sync_is_found_by_power_cuts() {
-    let place = examples();
-    let run = place.run(&["run", "unsynced.yaml", "--seed", "3"]);
-    assert_eq!(run.code, Some(0), "{}{}", run.stdout, run.stderr);
-    assert!(run.stdout.contains("linearizable  violated  violated  as expected"), "{}", run.stdout);
-    assert!(run.stdout.contains("1 node of unsynced"), "{}", run.stdout);
-    // What it left is judged again, and shown, by everything that reads runs.
-    place.run(&["check", "latest"]).expect_code(0);
-    let page = fs::read_to_string(place.latest().join("report.html")).expect("there is a page");
-    assert!(page.contains("linearizable"));
-    // No simulator knows this server: it is shrunk on real processes.
-    let shrunk = place.run(&["shrink", "latest", "--checker", "linearizable", "--budget", "10s", "--jobs", "3"]);
-    assert_eq!(shrunk.code, Some(0), "{}{}", shrunk.stdout, shrunk.stderr);
-    assert!(shrunk.stdout.contains("on real processes"), "{}", shrunk.stdout);
-}
-
-#[test]
-fn the_same_server_with_the_sync_keeps_its_promise() {
+fn a_server_that_syncs_keeps_its_promise() {
     let place = examples();
     let run = place.run(&["run", "synced.yaml", "--seed", "3"]);
     assert_eq!(run.code, Some(0), "{}{}", run.stdout, run.stderr);
