@@ -244,6 +244,19 @@ mod tests {
     }
 
     #[test]
+    fn the_sweep_gets_past_more_values_than_one_step_looks_at() {
+        let (mut store, mut durable, mut counters) = (store(), WriteBatch::default(), Counters::default());
+        for i in 0..SWEEP_KEYS {
+            store.merge(WallTime(0), key(&format!("alive {i:05}")), value(1), &mut durable, &mut counters);
+        }
+        store.merge(WallTime(0), key("dead"), tombstone(1), &mut durable, &mut counters);
+        for removed in [0, 1] {
+            store.sweep(WallTime(20 * MS), &mut durable, &mut counters);
+            assert_eq!(counters.tombstones_removed, removed);
+        }
+    }
+
+    #[test]
     fn a_put_after_a_sweep_of_the_same_output_survives_it() {
         let (mut store, mut counters) = (store(), Counters::default());
         store.merge(WallTime(0), key("k"), tombstone(1), &mut WriteBatch::default(), &mut counters);

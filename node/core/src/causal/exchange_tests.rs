@@ -192,6 +192,7 @@ fn siblings_nobody_merges_are_refused_at_the_bound() {
         assert_eq!(a.store.check_write(&key, &none, value.as_ref()), Ok(()));
         a.store.write(&key, value, &none, &mut WriteBatch::default());
     }
+    assert_eq!(a.store.log().len(), SIBLINGS_MAX, "the other replica knows none of them");
     let value = Value(vec![0]);
     assert_eq!(a.store.check_write(&key, &none, Some(&value)), Err(WriteRefused::Siblings(SIBLINGS_MAX)));
     let seen = a.store.get(&key).vector().clone();

@@ -52,6 +52,7 @@ fn what_others_say_of_a_node_is_contradicted_once() {
         assert!(raised.is_none() || effects.changed.contains(&Name::Member(NodeId(1))), "durable first");
     }
     assert_eq!(plane.counters().incarnations_raised, 3);
+    assert_eq!(plane.counters().incarnations_unknown, 1, "only the seventh was none of its own");
 }
 
 #[test]

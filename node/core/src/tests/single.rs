@@ -239,7 +239,8 @@ fn requests_in_work_are_bounded_and_end_with_their_time() {
         assert!(output.send.is_empty() && output.durable.is_empty());
     }
     let output = node.pass_ms(1_000);
-    assert_eq!(output.reply.len(), 2);
+    let [_, (_, ClientResponse::Failed(of_read))] = &output.reply[..] else { panic!("{:?}", output.reply) };
+    assert_eq!(of_read.message, "1 of 3 replicas answered the read within 1000 ms");
     assert_eq!(node.counter("requests_timed_out"), 2);
     assert_eq!(node.replica.timers.len(), 2, "the heartbeat and the sweep");
     assert_eq!(answer(&node.put(Level::One)), Some(Ok(0)));

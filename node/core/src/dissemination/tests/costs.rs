@@ -32,6 +32,7 @@ fn what_is_published_goes_down_the_tree_and_is_counted_as_sent() {
     };
     expected.add(&before);
     assert_eq!(node.layer.counters(), expected);
+    assert_eq!(expected.by_name()["payloads_sent"], expected.payloads_sent);
 }
 
 #[test]
