@@ -98,6 +98,8 @@ mod tests {
                 assert!(sentence.contains(name) && sentence.contains("allowed"), "{sentence}");
             }
         }
+        let none = config().with_option("read_repair", "none").expect("it can be switched off");
+        assert_eq!(none.with_option("read_repair", "blocking").map(|it| it.read_repair), Ok(ReadRepair::Blocking));
         let set_and_unset = [("speculative_delay_ms", "5"), ("speculative_delay_ms", "")];
         assert_eq!(config().with_options(set_and_unset.into_iter()), (config(), vec![]));
         assert!(config().with_option("request_timeout_ms", "0").is_err());

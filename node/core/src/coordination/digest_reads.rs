@@ -288,6 +288,26 @@ mod tests {
     }
 
     #[test]
+    fn a_fallback_replica_counts_toward_the_level_and_never_as_a_primary() {
+        let with_fallback = || {
+            let mut work = ReadWork { primaries: 2, fallbacks: NodeMap::from_iter([(B, NodeId(4))]), ..work() };
+            work.answers.insert(C, Answer::DigestAsked);
+            work
+        };
+        assert_eq!(with_fallback().options().primaries, Some(Level::of(2)));
+        let agreed = Step::Agreed(Some(version(5)));
+        check(&mut with_fallback(), vec![(A, full(5), Step::Wait), (B, digest(5), Step::Wait), (C, digest(5), agreed)]);
+        // Where they differ, it takes the values of two primaries.
+        let ask = Step::AskFull(vec![B, C]);
+        let rows =
+            vec![(A, full(5), Step::Wait), (B, digest(5), Step::Wait), (C, digest(6), ask), (B, full(5), Step::Wait)];
+        let mut work = with_fallback();
+        check(&mut work, rows);
+        assert!(work.note(C, full(6)));
+        assert!(matches!(work.step(&key()), Step::Merged(Difference { joined, .. }) if joined == Some(version(6))));
+    }
+
+    #[test]
     fn a_mismatch_asks_for_versions_and_names_the_stale() {
         let merged = Step::Merged(Difference {
             joined: Some(version(6)),

@@ -249,3 +249,26 @@ fn a_crash_at_any_output_of_the_replay_loses_no_hint() {
         }
     }
 }
+
+#[test]
+fn a_container_is_kept_beyond_the_grace_of_tombstones() {
+    let mut cluster = without(ClusterConfig { tombstone_grace_ms: 2_000, ..hinting(3) }, &[C]);
+    assert!(is_written(write(&mut cluster, A, "k", Some("kept"), &[], Level::Quorum)));
+    cluster.run_ms(10_000);
+    cluster.start(C);
+    cluster.run_until("it is handed over", 10_000, |cluster| cluster.pending() == 0);
+    assert_eq!(values_at(&cluster, C, "k"), values(&["kept"]));
+}
+
+#[test]
+fn a_proxy_actor_keeps_so_many_bytes_under_a_key_and_no_more() {
+    let mut cluster = TestCluster::ready(hinting(4), 1);
+    let (replicas, outsider) = sides(&cluster);
+    replicas.iter().for_each(|node| cluster.crash(*node));
+    cluster.run_ms(4_000);
+    // Each of four members has a quarter of 256 KiB.
+    let half = "x".repeat(32 << 10);
+    let mut put = |value: &str| write(&mut cluster, outsider, "k", Some(value), &[], Level::Any);
+    assert!(is_written(put(&half)) && is_written(put(&half)));
+    assert!(is_unavailable(put("x")));
+}

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use super::cluster::{TestCluster, config};
 use crate::dissemination::{BroadcastKind, DisseminationConfig, ExchangeConfig, MembershipKind};
-use crate::metadata::{MemberRecord, Name, Record};
+use crate::metadata::{MemberRecord, MemberState, Name, Record};
 use crate::*;
 
 const A: NodeId = NodeId(1);
@@ -378,5 +378,24 @@ mod planted {
         options_not_durable: OptionsNotDurable by options_survive_a_restart_of_all,
         split_drops_tail: SplitDropsTail by an_option_gets_everywhere_without_broadcasts,
         options_share_a_version: OptionsShareAVersion by an_option_gets_everywhere,
+    }
+}
+
+#[test]
+fn all_hear_that_a_member_has_left_or_was_removed() {
+    let (leaves, dies) = (NodeId(4), NodeId(5));
+    let mut cluster = cluster(Planted::NONE);
+    cluster.call(leaves, ClientRequest::Leave);
+    cluster.run_until("it has left", 60_000, |cluster| cluster.has_left(leaves));
+    cluster.run_ms(3_000);
+    cluster.crash(dies);
+    cluster.run_ms(6_000);
+    assert!(matches!(cluster.call(A, ClientRequest::Remove { node: dies }), Some(ClientResponse::Ring(_))));
+    cluster.run_ms(10_000);
+    for node in [A, B, C] {
+        let states: Vec<MemberState> = members(&mut cluster, node).iter().map(|known| known.member.state).collect();
+        let (stays, left) = (MemberState::Normal, MemberState::Left);
+        assert_eq!(states, [stays, stays, stays, left, left], "{node}");
+        assert_eq!(cluster.counter(node, "dissemination_neighbours"), 2, "{node} tells news to those that are left");
     }
 }

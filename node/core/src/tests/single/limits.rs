@@ -159,3 +159,29 @@ fn members_and_options_come_in_pages_that_say_whether_there_are_more() {
         );
     }
 }
+
+#[test]
+fn a_forwarded_write_asks_for_one_replica_at_least_and_for_all_at_most() {
+    for (needed, primaries, is_possible) in [(0, 0, false), (1, 0, true), (3, 3, true), (4, 0, false), (1, 4, false)] {
+        let mut node = Single::new(ClusterConfig { conflict: Conflict::Dcc, ..config() }, &[]);
+        let value = Some(bytes(1));
+        let forward = CausalMessage::Forward { operation: ID, key: key("k"), value, seen: None, needed, primaries };
+        assert_eq!(is_invalid(&mut node, A, PeerMessage::Causal(forward)), !is_possible, "{needed}, {primaries}");
+    }
+}
+
+#[test]
+fn a_store_is_read_with_the_longest_key_and_refused_with_what_no_release_wrote() {
+    let opens = |key: Vec<u8>, value: Vec<u8>| {
+        store_codec::decode(RecoveredState { entries: vec![(key, value)] }, Conflict::Lww).is_ok()
+    };
+    let content = crate::hints::Content::Version(version(1));
+    let held = crate::hints::Held { content, born: WallTime(1), ttl_ms: 1, kind: crate::hints::Kind::Hint };
+    for beyond in [0, 1] {
+        let long = Key(bytes(Key::LENGTH_MAX + beyond).0);
+        assert_eq!(opens(store_codec::data_key(&long), store_codec::data_value(&version(1))), beyond == 0);
+        assert_eq!(opens(store_codec::hint_key(A, &long), store_codec::hint_value(&held)), beyond == 0);
+        let tombstone = store_codec::data_value(&Version { value: None, ..version(1) });
+        assert_eq!(opens(store_codec::data_key(&key("k")), [tombstone, bytes(beyond).0].concat()), beyond == 0);
+    }
+}
