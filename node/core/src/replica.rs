@@ -147,7 +147,10 @@ impl Replica {
             return self.output.reply.push((request_id, ClientResponse::Failed(error)));
         }
         let requester = Requester::Client(request_id);
-        let mut write = |key, value, options, context| by_policy!(self, P => self.coordinate_write::<P>(requester, ClientWrite { key, value, options, context }));
+        let mut write = |key, value, options, context| {
+            let write = ClientWrite { key, value, options, context };
+            by_policy!(self, P => self.coordinate_write::<P>(requester, write))
+        };
         let response = match request {
             ClientRequest::Put { key, value, level } => return write(key, Some(value), level.into(), Vec::new()),
             ClientRequest::Delete { key, level } => return write(key, None, level.into(), Vec::new()),
