@@ -35,7 +35,7 @@ runs:
       run: |
         cd "$GITHUB_ACTION_PATH/../../.."
         # The wrapper is for debug builds, and an action may be unpacked without the right to execute it.
-        RUSTC_WORKSPACE_WRAPPER= cargo build --release --locked --target-dir "$RUNNER_TEMP/hearsay-target"
+        RUSTC_WRAPPER= cargo build --release --locked --target-dir "$RUNNER_TEMP/hearsay-target"
         install -D "$RUNNER_TEMP/hearsay-target/release/hearsay" ~/.hearsay/bin/hearsay
     - name: Put it on the PATH
       shell: bash
