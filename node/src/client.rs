@@ -11,6 +11,7 @@ use std::time::Duration;
 use hearsay_core::codec::{self, FRAME_LENGTH_MAX};
 use hearsay_core::{ClientRequest, ClientResponse, Key, NodeId, Value};
 use quinn::{ReadError, ReadToEndError, SendStream, WriteError};
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
 use crate::certificates::Identity;
@@ -142,6 +143,8 @@ pub struct ClientConnection {
 struct Shared {
     connection: quinn::Connection,
     go_away: Arc<GoAway>,
+    /// Room for requests in flight.
+    room: Semaphore,
 }
 
 impl Drop for Shared {
@@ -195,7 +198,8 @@ impl ClientConnection {
     fn new(node: NodeId, connection: quinn::Connection) -> ClientConnection {
         let go_away = Arc::default();
         tokio::spawn(GoAway::receive(Arc::clone(&go_away), connection.clone()));
-        ClientConnection { node, connection: Arc::new(Shared { connection, go_away }) }
+        let room = Semaphore::new(settings::CLIENT_REQUESTS_MAX as usize);
+        ClientConnection { node, connection: Arc::new(Shared { connection, go_away, room }) }
     }
 
     /// The node, proven by its certificate.
@@ -218,7 +222,8 @@ impl ClientConnection {
         self.connection.connection.close_reason().map_or_else(|| error.to_string(), |reason| reason.to_string())
     }
 
-    /// Asks, and waits for the answer for at most `timeout` in all.
+    /// Asks, and waits for the answer for at most `timeout` in all. With 256 requests in flight on the connection, it waits
+    /// for one of them to end before it is sent.
     ///
     /// # Errors
     /// See [`RequestError`]. An answer that says [`ClientResponse::Failed`] is no error here.
@@ -238,6 +243,7 @@ impl ClientConnection {
     }
 
     async fn exchange(&self, frame: &[u8], sent: &AtomicBool) -> Result<Vec<u8>, RequestError> {
+        let _room = self.connection.room.acquire().await.expect("nobody closes the semaphore");
         let Some(_in_flight) = InFlight::begin(&self.connection) else {
             return Err(RequestError::NotSent(format!("{}: the node stops", self.node)));
         };

@@ -27,6 +27,32 @@ async fn any_node_coordinates_at_quorum() {
     }
 }
 
+/// A client that used up all of its streams would wait for a delayed acknowledgement after each round of answers.
+#[tokio::test]
+async fn a_client_keeps_half_of_its_streams_free_and_further_requests_wait_for_their_turn() {
+    let mut cluster = Cluster::new(1, "{ replication: 1 }");
+    let (_endpoint, connections) = cluster.serve().await;
+    let write = |number: usize, timeout| {
+        let connection = connections[0].clone();
+        tokio::spawn(async move { connection.request(&put(&format!("k{number}"), "v", Level::One), timeout).await })
+    };
+    cluster.signal(1, Signal::SIGSTOP);
+    let mut patient: Vec<_> = (0..255).map(|number| write(number, TIMEOUT)).collect();
+    let short = Duration::from_millis(100);
+    let last = write(255, short).await.unwrap();
+    assert!(matches!(last, Err(RequestError::Unknown(_))), "the 256th is sent: {last:?}");
+    patient.extend((256..400).map(|number| write(number, TIMEOUT)));
+    let beyond = write(400, short).await.unwrap();
+    assert!(matches!(beyond, Err(RequestError::NotSent(_))), "{beyond:?}");
+
+    cluster.signal(1, Signal::SIGCONT);
+    for answer in patient {
+        let answer = answer.await.unwrap();
+        assert!(matches!(answer, Ok(ClientResponse::Written { .. })), "{answer:?}");
+    }
+    assert_eq!(get(&connections[0], "k400", Level::One).await, None);
+}
+
 #[tokio::test]
 async fn the_command_line_speaks_with_a_cluster() {
     let mut cluster = Cluster::new(3, "{}");

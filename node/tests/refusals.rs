@@ -294,16 +294,16 @@ async fn a_client_may_have_so_many_requests_in_flight_and_no_more() {
     let scene = Scene::new().await;
     let connection = scene.raw_client().await;
     let mut open = Vec::new();
-    for _ in 0..128 {
+    for _ in 0..512 {
         let (mut send, receive) = connection.open_bi().await.unwrap();
         send.write_all(&[codec::FRAME_VERSION]).await.unwrap();
         open.push((send, receive));
     }
     let began = Instant::now();
     let another = tokio::time::timeout(Duration::from_millis(300), connection.open_bi()).await;
-    assert!(another.is_err(), "stream 129 after {:?}", began.elapsed());
+    assert!(another.is_err(), "stream 513 after {:?}", began.elapsed());
     // Slow clients do not keep their streams for ever, and keep nobody else from being served.
-    scene.counted("transport_requests_abandoned", 128).await;
+    scene.counted("transport_requests_abandoned", 512).await;
 }
 
 #[tokio::test]

@@ -26,8 +26,12 @@ pub(crate) const STREAM_TIMEOUT: Duration = Duration::from_millis(limits::HELLO_
 /// How long a process may take to answer whose identity another one claims.
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(limits::ANSWERS_WITHIN_MS);
 
-/// Streams a client may have open: its requests in flight on one connection.
-pub(crate) const CLIENT_STREAMS_MAX: u32 = 128;
+/// Requests that our client has in flight on one connection; further ones wait for their turn.
+pub(crate) const CLIENT_REQUESTS_MAX: u32 = 256;
+/// Streams a client may have open. A stream counts until its answer is acknowledged, and a client that has none left sends nothing
+/// that would carry the acknowledgement: it would wait for QUIC's delay of 25 ms after each round of answers. So there is room for
+/// a round of requests beside the round that was just answered.
+pub(crate) const CLIENT_STREAMS_MAX: u32 = 2 * CLIENT_REQUESTS_MAX;
 /// Bytes of datagrams that wait on either side of a connection: some hundred heartbeats.
 const DATAGRAM_BYTES_MAX: usize = 16 << 10;
 
