@@ -18,6 +18,16 @@ use rustls::server::WebPkiClientVerifier;
 const PROTOCOL: &[u8] = b"hearsay-echo/1";
 /// Longest echoed message, bytes.
 const MESSAGE_LENGTH_MAX: usize = 1 << 20;
+/// Streams that quinn by itself lets a client have open.
+pub(super) const STREAMS_DEFAULT: u32 = 100;
+
+/// Streams that the echo allows so that it holds back none of so many requests. Not more than quinn's own where those are enough:
+/// with more it is a tenth slower, which would flatter the node.
+pub(super) fn streams_for(in_flight: usize) -> u32 {
+    // Far more than a node's client has in flight.
+    let in_flight = in_flight.min(1_024) as u32;
+    if in_flight < STREAMS_DEFAULT { STREAMS_DEFAULT } else { 2 * in_flight }
+}
 
 fn roots(authority_pem: &str) -> Result<RootCertStore> {
     let mut roots = RootCertStore::empty();
@@ -35,7 +45,7 @@ fn chain(identity: &Identity) -> Result<(Vec<CertificateDer<'static>>, PrivateKe
 ///
 /// # Errors
 /// What rustls, quinn or the socket say.
-pub(super) async fn serve(authority_pem: &str, identity: &Identity) -> Result<()> {
+pub(super) async fn serve(authority_pem: &str, identity: &Identity, streams: u32) -> Result<()> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let verifier =
         WebPkiClientVerifier::builder_with_provider(Arc::new(roots(authority_pem)?), provider.clone()).build()?;
@@ -45,7 +55,10 @@ pub(super) async fn serve(authority_pem: &str, identity: &Identity) -> Result<()
         .with_client_cert_verifier(verifier)
         .with_single_cert(certificates, key)?;
     tls.alpn_protocols = vec![PROTOCOL.to_vec()];
-    let config = quinn::ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from(tls)?));
+    let mut config = quinn::ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from(tls)?));
+    let mut transport = quinn::TransportConfig::default();
+    transport.max_concurrent_bidi_streams(streams.into());
+    config.transport_config(Arc::new(transport));
     let endpoint = quinn::Endpoint::server(config, SocketAddr::from(([127, 0, 0, 1], 0)))?;
     println!("{}", endpoint.local_addr()?.port());
     while let Some(incoming) = endpoint.accept().await {

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail};
 use hearsay_core::{ClientRequest, ClientResponse, Key, Level, NodeId, Value};
 use hearsay_node::client::ClientConnection;
 
-use super::echo::EchoClient;
+use super::echo::{EchoClient, streams_for};
 use super::local_cluster::LocalCluster;
 use super::measure::{Load, load, median};
 use super::{Figure, Options};
@@ -52,16 +52,17 @@ async fn get(connection: &ClientConnection, number: u64, level: Level) -> Result
 pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
     let mut cluster = LocalCluster::start(1, 1).await?;
     let connection = cluster.connect(NodeId(1)).await?;
-    let (port, server_name) = cluster.start_echo().await?;
-    let echo = EchoClient::connect(port, &server_name, cluster.authority_pem(), cluster.client_identity()).await?;
     let connection = Arc::new(connection);
     for number in 0..KEYS {
         put(&connection, number, Level::One).await.context("filling the store")?;
     }
     let message = [7_u8; MESSAGE_LENGTH];
-    let (node, echo_server) = (cluster.process(1), cluster.process(2));
+    let node = cluster.process(1);
     let mut figures = Vec::new();
-    for &in_flight in &options.in_flight {
+    for (echoes, &in_flight) in (1..).zip(&options.in_flight) {
+        let (port, server_name) = cluster.start_echo(streams_for(in_flight)).await?;
+        let echo = EchoClient::connect(port, &server_name, cluster.authority_pem(), cluster.client_identity()).await?;
+        let echo_server = cluster.process(1 + echoes);
         let mut rounds: Vec<[Load; 3]> = Vec::new();
         for _ in 0..options.rounds {
             rounds.push([
@@ -82,7 +83,7 @@ pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
             let rate = median(rounds.iter().map(|round| round[which].rate()).collect());
             let reference = median(rounds.iter().map(|round| round[0].rate()).collect());
             // The goal for writes is set where group commit can work.
-            let goal = (which == 1 || in_flight == 64).then(|| format!("ratio >= {goal}"));
+            let goal = (which == 1 || in_flight >= 64).then(|| format!("ratio >= {goal}"));
             figures.push(Figure {
                 what: format!("{name}, N=1, {in_flight} in flight"),
                 measured: format!(

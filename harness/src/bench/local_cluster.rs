@@ -25,6 +25,9 @@ const CLUSTER: &str = "bench";
 pub struct EchoServerArgs {
     /// Folder with `ca.pem`, `echo.pem` and `echo.key`.
     certificates: PathBuf,
+    /// Streams that a client may have open.
+    #[arg(default_value_t = super::echo::STREAMS_DEFAULT)]
+    streams: u32,
 }
 
 /// Serves the echo until the process is ended.
@@ -36,7 +39,7 @@ pub fn serve_echo(arguments: &EchoServerArgs) -> Result<()> {
     let authority = std::fs::read_to_string(folder.join("ca.pem")).context("ca.pem")?;
     let identity = Identity::read(&folder.join("echo.pem"), &folder.join("echo.key"))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(super::echo::serve(&authority, &identity))
+    runtime.block_on(super::echo::serve(&authority, &identity, arguments.streams))
 }
 
 /// A process that ends with its owner.
@@ -163,7 +166,7 @@ impl LocalCluster {
     ///
     /// # Errors
     /// The process does not start.
-    pub(super) async fn start_echo(&mut self) -> Result<(u16, String)> {
+    pub(super) async fn start_echo(&mut self, streams: u32) -> Result<(u16, String)> {
         // A server needs a node's certificate; no node of the cluster has this number.
         let node = NodeId(u16::MAX);
         let identity = self.authority.node(node)?;
@@ -171,6 +174,7 @@ impl LocalCluster {
         let mut child = Command::new(std::env::current_exe()?)
             .arg("bench-echo-server")
             .arg(self.folder.path())
+            .arg(streams.to_string())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .spawn()?;
@@ -181,7 +185,7 @@ impl LocalCluster {
         Ok((line.trim().parse().context("the echo's port")?, format!("{node}.{CLUSTER}.node.hearsay")))
     }
 
-    /// Process number of a node, from 1 on; the echo comes after the nodes.
+    /// Process number of a node, from 1 on; echoes come after the nodes.
     pub(super) fn process(&self, number: usize) -> u32 {
         self.processes[number - 1].0.id()
     }

@@ -68,7 +68,7 @@ pub struct BenchArgs {
     #[arg(long, default_value_t = 3)]
     rounds: usize,
     /// Requests in flight of the key-value and quorum benchmarks.
-    #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 64])]
+    #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 64, 256])]
     in_flight: Vec<usize>,
     /// Print JSON lines, each as it is measured, instead of a table.
     #[arg(long)]
