@@ -118,6 +118,8 @@ fn stored_runs_are_listed_named_and_pruned() {
     let pruned = runs(&["--keep", "1", "--keep-failures"]);
     assert_eq!((count(&pruned, "runs"), count(&pruned, "removed")), (2, 3), "{pruned}");
     assert!(place.path().join("store/small/notes-1").exists(), "what is no run stays");
+    place.run(&["runs", "--store", "elsewhere"]).expect_code(64).expect_words("elsewhere can't be read");
+    place.run(&["runs", "--store", "store"]).expect_code(0).expect_words("2 runs");
     place.run(&["runs"]).expect_code(0).expect_words("2 runs").expect_words("VIOLATION");
     runs(&["--keep", "0"]);
     assert!(!place.path().join("store/latest").is_symlink(), "it would point nowhere");

@@ -3,12 +3,31 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use clap::Args;
+
 use crate::store::plain_or_packed;
 
 /// Names that a message lists.
 const NAMED_MAX: usize = 5;
 /// What the message ends in where nothing fits.
 const EXPECTED: &str = "expected a history, such as a run's history.jsonl or Jepsen's history.edn";
+
+/// Which store is meant.
+#[derive(Clone, Debug, Args)]
+pub(super) struct StoreArgs {
+    /// Where runs are kept
+    #[arg(value_name = "STORE", default_value = "store")]
+    place: PathBuf,
+    /// The same, in the words of `run`
+    #[arg(long, value_name = "DIR", conflicts_with = "place")]
+    store: Option<PathBuf>,
+}
+
+impl StoreArgs {
+    pub(super) fn path(&self) -> &Path {
+        self.store.as_deref().unwrap_or(&self.place)
+    }
+}
 
 /// The run that is called so: `latest` is that of the store here, unless there is such a file.
 pub(super) fn named(text: &str) -> Result<PathBuf, std::convert::Infallible> {

@@ -14,14 +14,14 @@ use crate::exit::Outcome;
 use crate::report::RunReport;
 use crate::store::{RunDirectory, load_json};
 
+use super::directory::StoreArgs;
 use super::{failed, misused, print, print_json};
 
 /// Which runs, and what becomes of them.
 #[derive(Clone, Debug, Args)]
 pub(super) struct RunsArgs {
-    /// Where runs are kept
-    #[arg(value_name = "STORE", default_value = "store")]
-    store: PathBuf,
+    #[command(flatten)]
+    store: StoreArgs,
     /// Only those of this campaign
     #[arg(long, value_name = "NAME")]
     campaign: Option<String>,
@@ -90,9 +90,9 @@ struct Runs {
 
 /// Lists the runs, the newest first, and removes what is not to be kept.
 pub(super) fn run(args: &RunsArgs) -> ExitCode {
-    let found = match stored(&args.store) {
+    let found = match stored(args.store.path()) {
         Ok(found) => found,
-        Err(error) => return misused(&format!("{} can't be read: {error}", args.store.display())),
+        Err(error) => return misused(&format!("{} can't be read: {error}", args.store.path().display())),
     };
     let is_meant = |run: &Stored| {
         args.campaign.as_ref().is_none_or(|name| *name == run.campaign) && (!args.failures || run.is_failure())
@@ -112,9 +112,12 @@ pub(super) fn run(args: &RunsArgs) -> ExitCode {
         removed.push(run);
     }
     if !removed.is_empty()
-        && let Err(error) = mend_latest(&args.store)
+        && let Err(error) = mend_latest(args.store.path())
     {
-        return failed(&format!("{} can't point at the newest run: {error}", args.store.join("latest").display()));
+        return failed(&format!(
+            "{} can't point at the newest run: {error}",
+            args.store.path().join("latest").display()
+        ));
     }
     let all = Runs { runs, removed };
     if args.json {

@@ -21,14 +21,14 @@ use tokio::net::TcpListener;
 
 use crate::store::{open_lines, plain_or_packed};
 
+use super::directory::StoreArgs;
 use super::{announce, failed, misused, runs_page};
 
 /// What to serve, and where.
 #[derive(Clone, Debug, Args)]
 pub(super) struct ServeArgs {
-    /// Where runs are kept
-    #[arg(value_name = "STORE", default_value = "store")]
-    store: PathBuf,
+    #[command(flatten)]
+    store: StoreArgs,
     /// Port on 127.0.0.1; 0: any that is free
     #[arg(long, value_name = "PORT", default_value_t = 7300)]
     port: u16,
@@ -36,9 +36,9 @@ pub(super) struct ServeArgs {
 
 /// Serves until it is interrupted.
 pub(super) fn run(args: &ServeArgs) -> ExitCode {
-    let store = match args.store.canonicalize() {
+    let store = match args.store.path().canonicalize() {
         Ok(store) => Arc::new(store),
-        Err(error) => return misused(&format!("{} can't be read: {error}", args.store.display())),
+        Err(error) => return misused(&format!("{} can't be read: {error}", args.store.path().display())),
     };
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
@@ -52,7 +52,7 @@ pub(super) fn run(args: &ServeArgs) -> ExitCode {
             }
         };
         let Ok(address) = listener.local_addr() else { return failed(&"the port has no address") };
-        announce(&format!("http://{address}/ shows {}; Ctrl-C ends it\n", args.store.display()));
+        announce(&format!("http://{address}/ shows {}; Ctrl-C ends it\n", args.store.path().display()));
         tokio::select! {
             () = serve(&listener, address, &store) => ExitCode::SUCCESS,
             _ = tokio::signal::ctrl_c() => ExitCode::SUCCESS,
