@@ -38,6 +38,8 @@ pub(crate) mod model_tests;
 #[cfg(test)]
 mod reference_tests;
 mod store;
+#[cfg(test)]
+mod store_tests;
 mod vector;
 mod watermarks;
 

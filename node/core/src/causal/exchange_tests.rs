@@ -206,3 +206,84 @@ fn siblings_nobody_merges_are_refused_at_the_bound() {
 /// What paging finds.
 #[cfg(feature = "planted-bugs")]
 pub(crate) const PLANTED: crate::Bug = crate::Bug::ExchangeClaimsFirstPage;
+
+/// A's question, and B's answer, which A has not seen yet.
+fn asked(a: &mut Node, b: &mut Node) -> ExchangeMessage {
+    let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
+    let reaction = b.exchanges.on_message(Time(0), A, request, &mut b.store, &mut WriteBatch::default());
+    reaction.and_then(|reaction| reaction.send).expect("an answer")
+}
+
+fn takes(a: &mut Node, answer: &ExchangeMessage) -> Option<Reaction> {
+    a.exchanges.on_message(Time(0), B, answer.clone(), &mut a.store, &mut WriteBatch::default())
+}
+
+#[test]
+fn the_answer_to_an_exchange_that_was_given_up_is_not_taken_for_that_of_the_next() {
+    let ways: [fn(&mut Exchanges); 3] = [
+        |exchanges| exchanges.abandon(B),
+        |exchanges| exchanges.expire(Time(0).plus_ms(ANSWER_TIMEOUT_MS)),
+        Exchanges::on_ring,
+    ];
+    for (give_up, are_compared) in ways.into_iter().flat_map(|way| [(way, false), (way, true)]) {
+        let (mut a, mut b) =
+            if are_compared { compared(Planted::NONE) } else { (node(A, Planted::NONE), node(B, Planted::NONE)) };
+        let late = asked(&mut a, &mut b);
+        assert!(a.exchanges.is_running(B));
+        assert_eq!(a.exchanges.next_deadline(), Some(Time(0).plus_ms(ANSWER_TIMEOUT_MS)));
+        give_up(&mut a.exchanges);
+        assert_eq!(a.exchanges.next_deadline(), None);
+        let awaited = asked(&mut a, &mut b);
+        assert!(takes(&mut a, &late).is_none() && takes(&mut a, &awaited).is_some());
+    }
+}
+
+#[test]
+fn a_page_is_of_the_life_that_began_the_answer_and_goes_beyond_the_page_before() {
+    let (mut a, mut b) = compared(Planted::NONE);
+    (0..5_000).for_each(|number| write(&mut b, number));
+    let first = asked(&mut a, &mut b);
+    let ExchangeMessage::Page { resume: first_end, .. } = first else { panic!("no page") };
+    let request = takes(&mut a, &first).and_then(|reaction| reaction.send).expect("there is more");
+    let reaction = b.exchanges.on_message(Time(0), A, request, &mut b.store, &mut WriteBatch::default());
+    let second = reaction.and_then(|reaction| reaction.send).expect("an answer");
+    for is_of_another_life in [false, true] {
+        let mut forged = second.clone();
+        let ExchangeMessage::Page { actor, resume, .. } = &mut forged else { panic!("no page") };
+        if is_of_another_life {
+            actor.life += 1
+        } else {
+            *resume = first_end
+        }
+        assert_eq!(takes(&mut a, &forged), None);
+    }
+    assert!(takes(&mut a, &second).is_some());
+}
+
+#[test]
+fn a_page_ends_by_its_dots_or_by_its_bytes() {
+    for (length, written, in_page) in [(1, 2_100, 2_048), (32_758, 10, 8)] {
+        let (mut a, mut b) = compared(Planted::NONE);
+        for number in 0..written {
+            let (key, value) = (Key(format!("{number:010}").into_bytes()), Some(Value(vec![7; length])));
+            b.store.write(&key, value, &VersionVector::default(), &mut WriteBatch::default());
+        }
+        let page = asked(&mut a, &mut b);
+        assert!(matches!(&page, ExchangeMessage::Page { updates, resume: Some(_), .. } if updates.len() == in_page));
+        let request = takes(&mut a, &page).and_then(|reaction| reaction.send).expect("there is more");
+        turn(&mut a, &mut b, request);
+        assert_eq!(b.store.counters().updates_sent, written);
+        assert_eq!((a.store.counters().exchanges_compared, a.store.counters().exchanges_finished), (1, 1));
+    }
+}
+
+/// What its former life or another node wrote, the peer may have heard of only in part.
+#[test]
+fn an_exchange_vouches_for_the_peers_own_dots_and_those_of_its_proxies() {
+    let (mut a, mut b) = compared(Planted::NONE);
+    let view = crate::ring::topology::View::INITIAL;
+    let actors = [ActorId::proxy(B, view, 1), ActorId::proxy(A, view, 1), ActorId::of_store(B, 1)];
+    actors.iter().for_each(|actor| b.store.claim(*actor, 4, &mut WriteBatch::default()));
+    exchange(&mut a, &mut b);
+    assert_eq!(actors.map(|actor| a.store.clock().base(actor)), [4, 0, 0]);
+}

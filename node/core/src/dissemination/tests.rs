@@ -14,6 +14,7 @@ use crate::{Link, NodeId, Planted, Time};
 mod costs;
 mod neighbours;
 mod rumors;
+mod trees;
 mod views;
 
 /// A node and its clock.

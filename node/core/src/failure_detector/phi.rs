@@ -116,6 +116,8 @@ mod tests {
         assert!((8_500..9_300).contains(&borne(500, 8)), "{}", borne(500, 8));
         assert!((2_200..2_400).contains(&borne(250, 4)), "{}", borne(250, 4));
         assert_eq!(borne(250, 1), 575);
+        let (slowed, now) = after([[250; WINDOW], [500; WINDOW]].concat());
+        assert_eq!(slowed.borne_ms(8, INTERVAL_MS, now), borne(500, 8), "the former pace is forgotten");
         assert_eq!(borne(20, 1), 2 * INTERVAL_MS, "never less than two intervals");
         let (none, now) = after([]);
         assert_eq!(none.borne_ms(8, INTERVAL_MS, now), 4_606, "a new peer is borne like a regular one");

@@ -203,3 +203,40 @@ fn a_record_that_moves_frees_its_bytes_and_never_replaces_a_newer_one() {
     let kind = queues.remove(heir, &key(1), &newer, &mut durable).map(|held| held.kind);
     assert_eq!(kind, Some(Kind::Fallback), "a quorum has counted on it");
 }
+
+#[test]
+fn the_sweep_gets_past_many_that_stay_and_on_to_the_next_owner() {
+    let (mut queues, mut counters) = (queues(1 << 20), Counters::default());
+    let durable = &mut WriteBatch::default();
+    let mut keep = |owner, key: u16, ms| {
+        let (key, content) = (Key(key.to_be_bytes().into()), Content::Version(version(ms, 1)));
+        queues.put(NodeId(owner), &key, content, Kind::Fallback, wall(600), durable, &mut counters)
+    };
+    (1..=600).for_each(|key| assert_eq!(keep(2, key, 600), Put::Kept));
+    keep(3, 0, 1);
+    let swept = [(); 2].map(|()| queues.sweep(wall(1_500), durable, &mut counters));
+    assert_eq!((swept, records(&queues)), ([0, 1], 600));
+    let late = Content::Version(version(1, 1));
+    assert_eq!(queues.put(OWNER, &key(1), late, Kind::Hint, wall(1_500), durable, &mut counters), Put::Expired);
+    assert_eq!(counters.hints_expired, 2);
+}
+
+#[test]
+fn what_is_kept_again_in_the_output_that_removed_it_stays_on_the_disk() {
+    let (mut queues, content) = (queues(1_000), Content::Version(version(1, 3)));
+    let mut durable = WriteBatch::default();
+    durable.deletes = [1, 2, 3].map(|n| store_codec::hint_key(OWNER, &key(n))).into();
+    queues.put(OWNER, &key(1), content.clone(), Kind::Hint, wall(1), &mut durable, &mut Counters::default());
+    queues.insist(vec![(vec![OWNER], key(2), content)], wall(1), &mut durable);
+    assert_eq!(durable.deletes, [store_codec::hint_key(OWNER, &key(3))]);
+}
+
+#[test]
+fn an_older_fallback_copy_makes_the_newer_hint_worth_more_and_a_queue_may_be_full_to_the_byte() {
+    let mut sized = queues(1_000);
+    put(&mut sized, 1, &version(2, 3), Kind::Hint, 2);
+    let mut queues = queues(sized.pending().map(|(_, _, bytes)| bytes).sum());
+    assert_eq!(put(&mut queues, 1, &version(2, 3), Kind::Hint, 2).0, Put::Kept);
+    assert_eq!(put(&mut queues, 1, &version(1, 3), Kind::Fallback, 2).0, Put::Kept);
+    assert_eq!(queues.newest(&key(1), wall(1_001)), Some(&version(2, 3)));
+}

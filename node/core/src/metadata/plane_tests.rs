@@ -148,3 +148,43 @@ fn exchanges_are_begun_with_one_of_the_peers_every_interval() {
     let at = plane.next_deadline();
     assert_eq!(plane.on_deadline(&[], at), (PlaneEffects::default(), None));
 }
+
+#[test]
+fn the_counters_tell_what_was_changed_announced_refused_and_exchanged() {
+    let misnamed = (Name::Member(NodeId(2)), record(3, 0, NORMAL, None).1);
+    let (mut plane, _) = start(vec![misnamed.clone(), record(4, 1, NORMAL, None), record(5, 1, NORMAL, None)]);
+    plane.mark_down(&[NodeId(2), NodeId(3)]);
+    plane.on_message(MetadataMessage::Records { records: vec![misnamed], wanted: vec![] }, Time(0));
+    plane.on_message(MetadataMessage::Buckets { hashes: vec![0; super::map::BUCKETS] }, Time(0));
+    plane.on_deadline(&[NodeId(2)], plane.next_deadline());
+    let counted = plane.counters();
+    assert_eq!([counted.records_changed, counted.records_announced, counted.records_refused], [3, 2, 2]);
+    assert_eq!([counted.exchanges_differed, counted.exchanges_begun], [1, 1]);
+    assert_eq!((plane.map().len(), plane.map().is_empty()), (5, false));
+}
+
+#[test]
+fn a_node_states_what_the_configuration_does_not_say_of_it_and_remembers_whom_it_replaces() {
+    let own = Member { state: MemberState::Leaving, ..Member::configured(NodeId(1), 8) };
+    let (members, rng) = ([Member::configured(NodeId(1), 8)], sub_stream(&[1; 32], "metadata"));
+    let (_, effects) = Plane::start(own, members.into_iter(), vec![], 2_000, rng, Planted::NONE, Time(0));
+    assert_eq!(announced(&effects), [record(1, 0, MemberState::Leaving, None)]);
+
+    let member = Member { replaces: Some(NodeId(9)), incarnation: 1, ..Member::configured(NodeId(1), 8) };
+    let (plane, _) = start(vec![(Name::Member(NodeId(1)), Record::Member(MemberRecord::Known { member, down: None }))]);
+    assert_eq!((plane.own().replaces, plane.own().state.name()), (Some(NodeId(9)), "normal"));
+}
+
+#[test]
+fn records_are_split_into_as_few_lists_as_fit() {
+    let third = super::exchange::BYTES_MAX / 3;
+    let lists = super::exchange::split(vec![third; 7], |bytes| *bytes);
+    assert_eq!(lists.iter().map(Vec::len).collect::<Vec<_>>(), [3, 3, 1]);
+
+    let option = |number: usize| {
+        let option = OptionRecord { version: 1, origin: NodeId(1), value: "v".repeat(100) };
+        (Name::Option(alloc::format!("schema.t{number}")), Record::Option(option))
+    };
+    let (plane, _) = start(vec![]);
+    assert_eq!(plane.map().messages((0..100).map(option).collect(), vec![]).len(), 1);
+}

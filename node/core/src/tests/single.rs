@@ -16,9 +16,14 @@ use crate::message::{OperationId, PeerMessage, ReadAnswer, ScanAnswer, SyncMessa
 use crate::table::version_digest;
 use crate::*;
 
+mod boot;
+mod leaving;
 mod limits;
+mod metadata;
+mod probes;
 mod ring;
 mod scans;
+mod siblings;
 
 const MS: u64 = 1_000_000;
 const WALL: u64 = 1_700_000_000_000_000_000;
@@ -29,14 +34,34 @@ struct Single {
     replica: Replica,
     ms: u64,
     requests: u64,
+    /// Members that send no heartbeats.
+    silent: Vec<NodeId>,
 }
 
 fn config() -> ClusterConfig {
     ClusterConfig { members: vec![NodeId(1), A, B], merkle_interval_ms: 0, ..ClusterConfig::default() }
 }
 
+fn of_members(members: u16, replication: u8) -> ClusterConfig {
+    ClusterConfig { members: (1..=members).map(NodeId).collect(), replication, ..config() }
+}
+
 impl Single {
-    /// n1 with what it stored before, having caught up, linked to both others.
+    fn of(replica: Replica) -> Single {
+        Single { replica, ms: 0, requests: 0, silent: Vec::new() }
+    }
+
+    fn others(&self) -> Vec<NodeId> {
+        self.replica.config.members[1..].to_vec()
+    }
+
+    /// A key that just these nodes hold.
+    fn key_of(&self, holders: &[NodeId]) -> Key {
+        let is_theirs = |key: &Key| holders.iter().all(|node| self.replica.ring.is_replica(*node, key));
+        (0..10_000).map(|number| key(&format!("k{number}"))).find(is_theirs).expect("they share a range")
+    }
+
+    /// n1 with what it stored before, having caught up, linked to all others.
     fn new(config: ClusterConfig, stored: &[(Key, Version)]) -> Single {
         let mut entries: Vec<_> = stored
             .iter()
@@ -44,7 +69,7 @@ impl Single {
             .collect();
         entries.push(store_codec::caught_up_entry(crate::cluster::ring_fingerprint(&config)));
         let mut single = Single::boot(config, entries);
-        for peer in [A, B] {
+        for peer in single.others() {
             single.input(Input::Link { peer, state: Link::Up });
         }
         single
@@ -54,7 +79,7 @@ impl Single {
         let now = Now { time: Time(0), wall: WallTime(WALL) };
         let recovered = RecoveredState { entries };
         let (replica, _) = Replica::boot(config, NodeId(1), 77, recovered, [3; 32], now).expect("boot");
-        Single { replica, ms: 0, requests: 0 }
+        Single::of(replica)
     }
 
     fn input(&mut self, input: Input) -> Output {
@@ -96,16 +121,19 @@ impl Single {
     fn pass_ms(&mut self, ms: u64) -> Output {
         let until = self.ms + ms;
         let mut all = Output::default();
+        let speaking: Vec<NodeId> = self.others().into_iter().filter(|peer| !self.silent.contains(peer)).collect();
         while self.ms < until {
             self.ms += 1;
-            for peer in [A, B] {
-                self.peer(peer, PeerMessage::Heartbeat);
+            for peer in &speaking {
+                self.peer(*peer, PeerMessage::Heartbeat);
             }
             if self.replica.next_deadline().is_some_and(|at| at.0 <= self.ms * MS) {
                 let output = self.input(Input::Deadline);
                 all.durable.puts.extend(output.durable.puts);
                 all.send.extend(output.send.into_iter().filter(|send| send.message != PeerMessage::Heartbeat));
                 all.reply.extend(output.reply);
+                all.durable.deletes.extend(output.durable.deletes);
+                all.events.extend(output.events);
             }
         }
         all
@@ -113,6 +141,14 @@ impl Single {
 
     fn counter(&mut self, name: &str) -> u64 {
         self.replica.status().counters[name]
+    }
+
+    fn counters<const N: usize>(&mut self, names: [&str; N]) -> [u64; N] {
+        names.map(|name| self.counter(name))
+    }
+
+    fn marks<const N: usize>(&self, probes: [CoverageProbe; N]) -> [u64; N] {
+        probes.map(|probe| self.replica.marks().count(probe))
     }
 }
 
@@ -147,6 +183,10 @@ fn sends(output: &Output) -> Vec<String> {
         PeerMessage::Ring(_) => "ring",
     };
     output.send.iter().map(|send| format!("{} {}", send.to, name(&send.message))).collect()
+}
+
+fn does_nothing(output: &Output) -> bool {
+    output.send.is_empty() && output.reply.is_empty() && output.durable.is_empty()
 }
 
 fn operation(output: &Output) -> OperationId {
@@ -190,7 +230,7 @@ fn an_acknowledgement_to_a_former_self_counts_for_nothing() {
     let id = operation(&former.put(Level::All));
     let now = Now { time: Time(0), wall: WallTime(WALL) };
     let (replica, _) = Replica::boot(config(), NodeId(1), 78, RecoveredState::default(), [3; 32], now).expect("boot");
-    let mut node = Single { replica, ms: 0, requests: 0 };
+    let mut node = Single::of(replica);
     node.put(Level::All);
     assert_eq!(answer(&node.ack(A, id)), None);
     assert_eq!(answer(&node.ack(B, id)), None);

@@ -66,6 +66,7 @@ fn a_session_ends_with_the_link_or_the_life_of_its_peer() {
             room.act(N1, |now, sync, _| sync.on_link_down(now, N2));
         }
         assert_eq!(room.counters(N1).sessions_abandoned, 1);
+        assert_eq!(room.counters(N1).marks.count(CoverageProbe::SessionPeerDead), u64::from(dies));
         // The late answer does nothing.
         room.settle();
         assert_eq!(room.counters(N1).messages_ignored, 1);

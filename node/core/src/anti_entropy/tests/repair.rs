@@ -201,3 +201,23 @@ fn a_wanted_key_that_is_gone_is_passed_over() {
     assert_eq!(room.finished(N1).len(), 1);
     assert!(room.table(N2).is_empty());
 }
+
+#[test]
+fn only_two_versions_of_one_stamp_are_a_tie() {
+    for (stamps, ties) in [([1, 2], 0), ([2, 1], 0), ([2, 2], 1)] {
+        let mut room = Room::new(2, 2, 4);
+        room.put(N1, &number_key(1), version(stamps[0], Some(b"a")));
+        room.put(N2, &number_key(1), version(stamps[1], Some(b"b")));
+        let report = room.run_session(N1, N2);
+        assert_eq!((room.counters(N2).marks.count(CoverageProbe::SyncTie), report.ranges_differing), (ties, 1));
+    }
+}
+
+#[test]
+fn many_small_values_go_in_several_messages_and_one_differing_range_is_counted_once() {
+    let mut room = Room::new(2, 2, 0);
+    (0..10_000).for_each(|number| room.put(N1, &number_key(number), version(1, Some(b""))));
+    let report = room.run_session(N1, N2);
+    assert_eq!((report.ranges_differing, room.table(N2).len()), (report.ranges_compared, 10_000));
+    assert_eq!(room.counters(N2).marks.count(CoverageProbe::SyncInvalid), 0);
+}

@@ -165,7 +165,7 @@ fn a_session_keeps_to_its_bytes_a_second_and_still_ends() {
     };
     assert_eq!(run(0), Time(0));
     let paced = run(100_000);
-    assert!((10_000..40_000).contains(&paced.since_ms(Time(0))), "{paced:?}");
+    assert!((16_000..24_000).contains(&paced.since_ms(Time(0))), "{paced:?}");
 }
 
 #[test]

@@ -76,3 +76,29 @@ fn the_oldest_rumor_gives_way_to_the_thousand_and_twenty_fifth() {
     };
     assert!(rumors.iter().map(|(_, rumor)| rumor.id.sequence).eq(0..1_024));
 }
+
+#[test]
+fn what_is_published_or_learned_by_an_exchange_is_told_in_the_next_round_and_not_before() {
+    let learned = DisseminationMessage::Exchange(ExchangeMessage::Messages { messages: vec![(1, broadcast(0))] });
+    let published = DisseminationInput::Publish(broadcast(0).payload);
+    for input in [published, DisseminationInput::Peer { from: NodeId(2), message: learned }] {
+        let mut node = node_of(Direction::Push, Interest::Blind, LossBy::Counter);
+        node.wait_ms(10 * ROUND_MS);
+        node.input(input);
+        let round = node.layer.next_deadline().expect("a round");
+        assert!(round > node.now && round <= node.now.plus_ms(ROUND_MS), "{round:?}");
+        node.input(DisseminationInput::Deadline);
+        assert_eq!(node.layer.counters().payloads_sent, 0);
+        node.wait_ms(ROUND_MS);
+        assert_eq!(node.layer.counters().payloads_sent, 1);
+    }
+}
+
+#[test]
+fn a_rumor_that_has_ended_makes_room() {
+    let mut node = node_of(Direction::Push, Interest::Blind, LossBy::Counter);
+    tell(&mut node, 0, false);
+    node.wait_ms(5 * ROUND_MS);
+    (1..=1_025).for_each(|sequence| tell(&mut node, sequence, false));
+    assert_eq!(node.layer.counters().rumors_removed, 2);
+}

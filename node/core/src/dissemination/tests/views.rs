@@ -192,3 +192,69 @@ fn a_full_view_counts_whom_it_refuses_and_whom_it_puts_out() {
     let counters = node.layer.counters();
     assert_eq!((counters.neighbors_refused, counters.evictions, counters.joins_received), (1, 1, 1));
 }
+
+#[test]
+fn who_has_nobody_asks_one_peer_urgently_and_the_others_politely() {
+    let mut node = node_with(2, |_| {});
+    node.views(2, ShuffleReply { nodes: ids(20..30) });
+    node.loses(2);
+    let asked = sent(&mut node);
+    let count = |priority| asked.iter().filter(|(_, message)| *message == Neighbor { priority }).count();
+    assert_eq!([count(Priority::High), count(Priority::Low)], [1, 4]);
+}
+
+#[test]
+fn a_newcomer_is_remembered_at_one_step_of_its_walk() {
+    for ttl in [2, 3, 4] {
+        let mut node = node_with(4, |_| {});
+        node.views(2, ForwardJoin { node: NodeId(40), ttl });
+        assert_eq!(is_passive(&node, 40), ttl == 3);
+    }
+}
+
+#[test]
+fn a_neighbour_that_accepts_once_more_stays_one() {
+    let mut node = node_with(3, |_| {});
+    node.views(2, ACCEPTED);
+    assert_eq!((sent(&mut node), node.layer.peers().contains(NodeId(2))), (vec![], true));
+}
+
+#[test]
+fn who_does_not_answer_makes_way_for_the_next_at_once() {
+    let mut node = node_with(6, |config| config.replenish_interval_ms = 5_000);
+    node.views(2, ShuffleReply { nodes: ids(20..30) });
+    node.loses(3);
+    node.take_sent();
+    assert_eq!(next_request(&mut node, Priority::Low).0, 1_000);
+}
+
+#[test]
+fn who_is_put_out_with_alternatives_does_not_wait_before_it_looks_further() {
+    let mut node = node_with(6, |_| {});
+    node.views(2, ShuffleReply { nodes: ids(20..30) });
+    node.views(6, Disconnect { alternatives: ids([40]) });
+    node.take_sent();
+    node.views(40, REFUSED);
+    assert!(matches!(sent(&mut node)[..], [(20..30, Neighbor { .. })]));
+}
+
+#[test]
+fn views_may_be_as_large_as_their_limits() {
+    for (active_max, passive_max, is_good) in [(64, 64, true), (65, 99, false), (5, 1_000, true), (5, 1_001, false)] {
+        let hyparview = HyParViewConfig { active_max, passive_max, ..HyParViewConfig::default() };
+        assert_eq!(DisseminationConfig { hyparview, ..overlay() }.validate().is_ok(), is_good);
+    }
+}
+
+#[test]
+fn a_lost_peer_is_probed_again_and_again_and_a_contact_that_is_a_neighbour_never() {
+    let mut node = node_with(6, |config| config.contacts = ids([2]));
+    node.loses(3);
+    node.views(7, Neighbor { priority: Priority::High });
+    node.wait_ms(300_000);
+    assert!(node.layer.counters().probes_sent >= 3);
+
+    let mut node = node_with(6, |config| config.contacts = ids([1, 2]));
+    node.wait_ms(300_000);
+    assert_eq!(node.layer.counters().probes_sent, 0);
+}

@@ -222,3 +222,32 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn who_enters_has_not_served_its_keys_and_the_others_have() {
+    let entering = topology(&[(6, Phase::Entering, None)]);
+    for key in keys().filter(|key| entering.natural().is_replica(NodeId(6), key)) {
+        for node in entering.natural().replicas(&key) {
+            assert_eq!(entering.has_served(*node, Token::of_key(&key)), *node != NodeId(6));
+        }
+    }
+    assert_eq!(entering.held_ranges(NodeId(6)), entering.held().owned_ranges(NodeId(6)));
+}
+
+#[test]
+fn nobody_waits_for_itself_or_for_the_dead_that_are_being_replaced() {
+    for phase in [Phase::Leaving, Phase::Exiting] {
+        let awaited = topology(&[(1, phase, None), (6, Phase::Joining, Some(2))]).awaited(NodeId(1));
+        assert!(!awaited.is_empty() && !awaited.contains(&NodeId(1)) && !awaited.contains(&NodeId(2)), "{awaited:?}");
+    }
+}
+
+#[test]
+fn those_that_left_do_not_count_towards_the_most_members() {
+    for (phase, usable) in [(Phase::Left, true), (Phase::Normal, false)] {
+        let mut members: MemberMap =
+            (1..=MEMBERS_MAX as u16).map(|node| (NodeId(node), RingMember::founder())).collect();
+        members.insert(NodeId(20_000), member(phase, None));
+        assert_eq!(is_usable(&members), usable);
+    }
+}

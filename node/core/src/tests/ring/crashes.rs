@@ -98,3 +98,16 @@ fn a_crash_behind_any_output_of_two_changes_at_once_loses_nothing() {
     enumerate(&[Join(5), Leave(2)], &[5, 2, 1]);
     enumerate(&[Join(5), Replace(3, 6)], &[5, 6, 1]);
 }
+
+#[test]
+fn a_replacement_waits_for_the_crash_of_whom_it_replaces_and_puts_it_out_as_it_enters() {
+    let (old, new) = (NodeId(4), NodeId(5));
+    let mut cluster = TestCluster::ready(config(4, 3), 1);
+    cluster.add(new, Some(old));
+    cluster.start(new);
+    cluster.run_ms(10_000);
+    assert_eq!(cluster.topology(new).phase(new), Some(Phase::Joining));
+    cluster.crash(old);
+    cluster.run_until("it enters", 30_000, |cluster| cluster.topology(new).phase(new) > Some(Phase::Joining));
+    assert_eq!(cluster.topology(new).phase(old), Some(Phase::Left));
+}

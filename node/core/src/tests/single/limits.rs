@@ -185,3 +185,12 @@ fn a_store_is_read_with_the_longest_key_and_refused_with_what_no_release_wrote()
         assert_eq!(opens(store_codec::data_key(&key("k")), [tombstone, bytes(beyond).0].concat()), beyond == 0);
     }
 }
+
+#[test]
+fn a_frame_may_be_as_long_as_its_limit_and_only_a_heartbeat_may_be_lost() {
+    for beyond in [0, 1] {
+        let frame = vec![0; codec::FRAME_LENGTH_MAX + beyond];
+        assert_eq!(matches!(codec::decode::<PeerMessage>(&frame), Err(codec::CodecError::TooLong(_))), beyond == 1);
+    }
+    assert!(PeerMessage::Heartbeat.may_be_lost() && !PeerMessage::WriteAck { operation: ID }.may_be_lost());
+}

@@ -1,0 +1,206 @@
+//! Coverage probes and counters are what a campaign proves its faults with: each counts its own branch, and no other.
+
+use CoverageProbe::*;
+
+use super::*;
+
+/// Answers every read in `output`, and those that follow from it, with this version; the output that asks for no more.
+fn answer_reads(node: &mut Single, mut output: Output, version: &Version) -> Output {
+    let mut asked = Vec::new();
+    loop {
+        asked.extend(output.send.iter().filter(|send| matches!(send.message, PeerMessage::Read { .. })).cloned());
+        let Some(Send { to, message: PeerMessage::Read { operation, key, digest_only }, .. }) = asked.pop() else {
+            return output;
+        };
+        let answer = match digest_only {
+            true => ReadAnswer::Digest(version_digest(&key, Some(version))),
+            false => ReadAnswer::Full(Some(version.clone())),
+        };
+        output = node.reply(to, operation, answer);
+    }
+}
+
+#[test]
+fn writes_say_whether_they_skip_the_dead_come_from_outside_or_outrun_the_clock() {
+    let probes = [WriteSkipsDead, WriteFromOutside, StampRaised];
+    let mut node = Single::new(config(), &[]);
+    node.put(Level::One);
+    assert_eq!(node.marks(probes), [0, 0, 0]);
+    node.input(Input::Link { peer: A, state: Link::Down });
+    node.put(Level::One);
+    assert_eq!(node.marks(probes), [1, 0, 1], "the second write of one nanosecond");
+    assert_eq!(node.counters(["peers_up", "peers_down", "mark_write_skips_dead"]), [2, 1, 1]);
+
+    let mut node = Single::new(ClusterConfig { replication: 1, ..config() }, &[]);
+    let key = node.key_of(&[A]);
+    node.client(ClientRequest::Delete { key: key.clone(), level: Level::One });
+    node.client(ClientRequest::Get { key, level: Level::One });
+    assert_eq!(node.marks([WriteFromOutside, OwnCopyLeftOut]), [1, 0]);
+}
+
+#[test]
+fn a_version_that_is_not_taken_is_the_same_one_an_older_one_or_loses_a_tie() {
+    let tied = Version { value: Some(Value(b"a".to_vec())), ..version(5) };
+    for (sent, expected) in [(version(5), [1, 0, 0]), (version(4), [0, 1, 0]), (tied, [0, 1, 1])] {
+        let mut node = Single::new(config(), &[(key("k"), version(5))]);
+        node.peer(A, PeerMessage::Write { operation: OperationId(9), key: key("k"), version: sent });
+        assert_eq!(node.marks([VersionAgain, VersionOlder, StampTie]), expected);
+    }
+}
+
+#[test]
+fn a_read_leaves_its_own_copy_out_only_before_the_node_has_caught_up() {
+    for (mut node, left_out) in [(Single::new(config(), &[]), 0), (Single::boot(config(), Vec::new()), 1)] {
+        node.get(Level::One);
+        assert_eq!(node.marks([OwnCopyLeftOut]), [left_out]);
+    }
+}
+
+#[test]
+fn a_read_times_out_waiting_for_answers_or_for_its_repair() {
+    let mut node = Single::new(config(), &[]);
+    node.get(Level::All);
+    node.pass_ms(250);
+    assert_eq!(node.marks([ReadAskedAgain]), [1]);
+    node.pass_ms(750);
+    assert_eq!(node.marks([ReadTimedOut, RepairTimedOut]), [1, 0]);
+    assert!(node.counter("heartbeats_sent") >= 8, "four a second to each");
+
+    let mut node = Single::new(config(), &[(key("k"), version(5))]);
+    let output = node.get(Level::Quorum);
+    let behind = output.send[0].to;
+    answer_reads(&mut node, output, &version(4));
+    let bytes = node.counter("read_repair_bytes");
+    assert_eq!(node.counter(&format!("read_repairs_to_{behind}")), 1);
+    assert!(bytes > 0 && node.counter(&format!("read_repair_bytes_to_{behind}")) == bytes);
+    node.pass_ms(1_000);
+    assert_eq!(node.marks([ReadTimedOut, RepairTimedOut, VersionElsewhere]), [0, 1, 0]);
+}
+
+#[test]
+fn a_write_that_times_out_says_how_far_it_came_and_that_it_may_yet_happen() {
+    for (primaries, replicas) in [(None, ""), (Some(Level::Quorum), ", 2 of them replicas of the key themselves,")] {
+        let mut node = Single::new(config(), &[]);
+        let options = WriteOptions { level: Level::All, primaries, durable: None };
+        node.client(ClientRequest::PutWith { key: key("k"), value: None, options });
+        let [(_, ClientResponse::Failed(error))] = &node.pass_ms(1_000).reply[..] else { panic!("it does not end") };
+        assert!(error.message.starts_with(&format!("1 of 3 replicas{replicas} acknowledged the write")), "{error:?}");
+        assert!(!error.kind.is_definite() && ClientErrorKind::Unavailable.is_definite());
+    }
+}
+
+#[test]
+fn a_write_at_any_that_nobody_acknowledges_is_written_by_its_hint() {
+    let mut node = Single::new(ClusterConfig { replication: 1, hints: Hints::Coordinator, ..config() }, &[]);
+    let key = node.key_of(&[A]);
+    node.client(ClientRequest::Delete { key, level: Level::Any });
+    assert_eq!((answer(&node.pass_ms(1_000)), node.counter("writes_hinted_only")), (Some(Ok(0)), 1));
+}
+
+#[test]
+fn of_more_answered_writes_than_can_be_waited_for_hints_are_kept_at_once() {
+    let mut node = Single::new(ClusterConfig { requests_max: 1, hints: Hints::Coordinator, ..config() }, &[]);
+    for hints in [0, 0, 0, 0, 2] {
+        node.put(Level::One);
+        assert_eq!(node.counter("hints_stored"), hints);
+    }
+}
+
+#[test]
+fn a_coordinator_that_is_a_fallback_itself_reads_and_repairs_what_it_keeps() {
+    let mut node = Single::new(ClusterConfig { sloppy: true, hints: Hints::Coordinator, ..of_members(4, 3) }, &[]);
+    let key = node.key_of(&[A, B, NodeId(4)]);
+    node.input(Input::Link { peer: NodeId(4), state: Link::Down });
+    let output = node.client(ClientRequest::Get { key, level: Level::All });
+    assert_eq!(answer(&answer_reads(&mut node, output, &version(5))), Some(Ok(5)));
+    assert_eq!(node.counters(["stand_in_reads", "stand_in_writes"]), [1, 1]);
+}
+
+#[test]
+fn each_further_replica_is_asked_after_the_speculative_delay() {
+    let mut node = Single::new(ClusterConfig { speculative_delay_ms: Some(10), ..of_members(5, 5) }, &[]);
+    node.get(Level::Count(2));
+    assert_eq!([9, 1, 9, 1].map(|ms| node.pass_ms(ms).send.len()), [0, 1, 0, 1]);
+}
+
+#[test]
+fn the_speculative_delay_follows_how_long_reads_took() {
+    let mut node = Single::new(ClusterConfig { speculative_percentile: Some(99), ..config() }, &[]);
+    for _ in 0..200 {
+        let output = node.get(Level::Quorum);
+        node.pass_ms(30);
+        node.reply(output.send[0].to, operation(&output), ReadAnswer::Digest(version_digest(&key("k"), None)));
+    }
+    node.get(Level::Quorum);
+    assert_eq!([25, 50].map(|ms| node.pass_ms(ms).send.len()), [0, 1]);
+}
+
+#[test]
+fn a_local_scan_ends_at_its_limit_or_is_cut_at_half_a_megabyte() {
+    // With its key and what surrounds it, each entry takes 128 bytes.
+    for (conflict, length) in [(Conflict::Lww, 106), (Conflict::Dcc, 105)] {
+        let mut node = Single::new(ClusterConfig { conflict, ..of_members(1, 1) }, &[]);
+        let key = |number: u32| key(&format!("{number:06}"));
+        for number in 0..4_100 {
+            node.client(ClientRequest::Put { key: key(number), value: Value(vec![7; length]), level: Level::One });
+        }
+        for (after, limit, expected) in
+            [(None, 7, (7, true, 0)), (Some(key(4_000)), 500, (99, false, 0)), (None, 5_000, (4_096, true, 1))]
+        {
+            let ClientResponse::Entries { entries, more } = node.ask(ClientRequest::LocalScan { after, limit }) else {
+                panic!("no entries");
+            };
+            assert_eq!((entries.len(), more, node.marks([ScanCut])[0]), expected, "{conflict:?}");
+        }
+    }
+}
+
+#[test]
+fn phi_bears_a_silence_by_the_pace_of_heartbeats_and_of_nothing_else() {
+    let other = PeerMessage::WriteAck { operation: OperationId(9) };
+    for (detection, message, borne_ms) in [
+        (Detection::Timeout, PeerMessage::Heartbeat, 1_500..1_800),
+        (Detection::Phi, other, 4_600..4_900),
+        (Detection::Phi, PeerMessage::Heartbeat, 8_500..9_600),
+    ] {
+        let mut node = Single::new(ClusterConfig { detection, ..config() }, &[]);
+        node.silent.push(A);
+        for _ in 0..70 {
+            node.pass_ms(500);
+            node.peer(A, message.clone());
+        }
+        let ms = (1..20_000).find(|_| node.pass_ms(1).events.contains(&Event::PeerDown(A)));
+        assert!(ms.is_some_and(|ms| borne_ms.contains(&ms)), "{detection:?}, {message:?}: {ms:?}");
+        let status = node.replica.status().peers;
+        assert_eq!(status[0], PeerStatus { peer: A, linked: true, alive: false });
+    }
+}
+
+#[test]
+fn in_a_large_cluster_a_link_that_carries_nothing_but_heartbeats_is_given_up() {
+    for (is_used, given_up) in [(true, 0), (false, 1)] {
+        let mut node = Single::boot(of_members(60, 1), Vec::new());
+        node.silent = node.others()[1..].to_vec();
+        node.input(Input::Link { peer: A, state: Link::Up });
+        let key = node.key_of(&[A]);
+        for _ in 0..12 {
+            if is_used {
+                node.client(ClientRequest::Delete { key: key.clone(), level: Level::One });
+            }
+            node.pass_ms(1_000);
+        }
+        assert_eq!((node.counter("links_given_up"), node.marks([PeerRevived])), (given_up, [0]));
+    }
+}
+
+#[test]
+fn a_fallback_copy_that_is_dropped_unsent_is_worth_a_warning() {
+    let config =
+        ClusterConfig { sloppy: true, hints: Hints::Coordinator, tombstone_grace_ms: 5_000, ..of_members(3, 1) };
+    let mut node = Single::new(config, &[]);
+    node.input(Input::Link { peer: B, state: Link::Down });
+    let key = node.key_of(&[B]);
+    node.peer(A, PeerMessage::StandInWrite { operation: OperationId(9), owner: B, key, version: version(1) });
+    let is_warning = |event: &&Event| matches!(event, Event::Warning(sentence) if sentence.starts_with("1 writes"));
+    assert_eq!(node.pass_ms(7_000).events.iter().filter(is_warning).count(), 1);
+}
