@@ -38,6 +38,7 @@ pub mod message;
 pub mod metadata;
 mod metadata_host;
 mod overlay_report;
+mod paging;
 mod planted;
 mod policy;
 mod repair;

@@ -187,16 +187,7 @@ impl Replica {
             ClientRequest::LocalScan { limit: 0, .. } => {
                 self.counters.refusal("the limit of the scan is 0: ask for at least one entry")
             }
-            ClientRequest::LocalScan { after, limit } => {
-                let (entries, more) = match &self.siblings {
-                    Some(siblings) => siblings.scan(after.as_ref(), limit as usize),
-                    None => self.store.scan(after.as_ref(), limit as usize),
-                };
-                if more && entries.len() < limit as usize {
-                    self.counters.mark(CoverageProbe::ScanCut);
-                }
-                ClientResponse::Entries { entries, more }
-            }
+            ClientRequest::LocalScan { after, limit } => self.local_scan(after.as_ref(), limit as usize),
         };
         self.output.reply.push((request_id, response));
     }

@@ -6,10 +6,14 @@ use alloc::vec::Vec;
 use crate::coordination::scan::ROWS_MAX;
 use crate::hints::{Kind, Put};
 use crate::message::{OperationId, ReadAnswer, ScanAnswer};
+use crate::paging::first_page;
 use crate::policy::Policy;
 use crate::replica::is_valid;
 use crate::table::Record;
-use crate::{CoverageProbe, Key, KeyRange, Lane, NodeId, Replica, planted};
+use crate::{ClientResponse, CoverageProbe, Key, KeyRange, Lane, LocalEntry, NodeId, Replica, planted};
+
+/// Most bytes of keys and values in one answer to a local scan.
+const LOCAL_SCAN_BYTES: usize = 512 * 1024;
 
 impl Replica {
     /// A coordinator wants an update to be joined, or to be kept for `owner`.
@@ -117,18 +121,25 @@ impl Replica {
             return ScanAnswer::CatchingUp;
         }
         self.counters.replica_scans += 1;
-        let (mut entries, mut bytes, mut more) = (Vec::new(), 0, false);
         // What is held for others, or for later, is no answer.
         let is_own = |key: &Key| !self.topology.is_changing() || self.ring.is_replica(self.identity, key);
-        for (key, record) in P::entries(self, range).filter(|(key, _)| is_own(key)) {
-            bytes += key.0.len() + record.payload_bytes() + 16;
-            if entries.len() == limit.min(ROWS_MAX) as usize || (bytes > P::PAGE_BYTES && !entries.is_empty()) {
-                more = true;
-                break;
-            }
-            entries.push((key.clone(), record));
-        }
+        let own = P::entries(self, range).filter(|(key, _)| is_own(key)).map(|(key, record)| (key.clone(), record));
+        let bounds = (limit.min(ROWS_MAX) as usize, P::PAGE_BYTES);
+        let (entries, more) = first_page(own, bounds, |(key, record)| key.0.len() + record.payload_bytes() + 16);
         ScanAnswer::Page { entries, more }
+    }
+
+    /// What this node stores behind a key, for a client that looks at this node alone.
+    pub(crate) fn local_scan(&mut self, after: Option<&Key>, limit: usize) -> ClientResponse {
+        let bytes = |entry: &LocalEntry| entry.key.0.len() + entry.value.as_ref().map_or(0, |value| value.0.len()) + 16;
+        let (entries, more) = match &self.siblings {
+            Some(siblings) => first_page(siblings.scan(after), (limit, LOCAL_SCAN_BYTES), bytes),
+            None => first_page(self.store.scan(after), (limit, LOCAL_SCAN_BYTES), bytes),
+        };
+        if more && entries.len() < limit {
+            self.counters.mark(CoverageProbe::ScanCut);
+        }
+        ClientResponse::Entries { entries, more }
     }
 
     /// Whether a coordinator's message has nothing to look for here: the key is none, or another's. It is counted then.

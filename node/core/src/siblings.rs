@@ -30,9 +30,6 @@ use crate::joinable::Siblings;
 use crate::message::PeerMessage;
 use crate::{Key, Lane, LocalEntry, NodeId, Replica, Value, WallTime, WriteBatch};
 
-/// Most payload of one answer to a local scan, in bytes.
-const SCAN_BYTES: usize = 512 * 1024;
-
 /// What a replica has for the policy `dcc`.
 #[derive(Debug)]
 pub(crate) struct SiblingState {
@@ -53,20 +50,13 @@ impl SiblingState {
         }
     }
 
-    /// Entries in key order behind `after`, bounded; see [`LocalEntry`].
-    pub(crate) fn scan(&self, after: Option<&Key>, limit: usize) -> (Vec<LocalEntry>, bool) {
-        let (mut entries, mut bytes) = (Vec::new(), 0);
-        for (key, container) in self.store.table_ref().scan(after) {
-            bytes += key.0.len() + container.payload_bytes() + container.values().len() + 16;
-            if entries.len() == limit || (bytes > SCAN_BYTES && !entries.is_empty()) {
-                return (entries, true);
-            }
+    /// Entries in key order behind `after`; see [`LocalEntry`].
+    pub(crate) fn scan(&self, after: Option<&Key>) -> impl Iterator<Item = LocalEntry> {
+        self.store.table_ref().scan(after).map(|(key, container)| {
             let values: Vec<&[u8]> = container.values().iter().map(|(_, value)| value.0.as_slice()).collect();
-            let stamp = first_bytes(&self.store.table_ref().digest(key));
-            let (stamp, value) = (WallTime(u64::from_be_bytes(stamp)), Some(Value(values.join(&b'\n'))));
-            entries.push(LocalEntry { key: key.clone(), stamp, value });
-        }
-        (entries, false)
+            let stamp = WallTime(u64::from_be_bytes(first_bytes(&self.store.table_ref().digest(key))));
+            LocalEntry { key: key.clone(), stamp, value: Some(Value(values.join(&b'\n'))) }
+        })
     }
 }
 

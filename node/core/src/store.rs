@@ -13,12 +13,10 @@ use alloc::vec::Vec;
 use crate::counters::Counters;
 use crate::ring::{Token, TokenRange};
 use crate::table::{Table, keeps};
-use crate::{CoverageProbe, Key, LocalEntry, Value, Version, WallTime, WriteBatch, planted, store_codec};
+use crate::{CoverageProbe, Key, LocalEntry, Version, WallTime, WriteBatch, planted, store_codec};
 
 /// Keys looked at in one step of the sweep.
 const SWEEP_KEYS: usize = 512;
-/// Most payload of one answer to a local scan, in bytes.
-const SCAN_BYTES: usize = 512 * 1024;
 
 /// The store of one replica.
 #[derive(Debug)]
@@ -155,19 +153,14 @@ impl Store {
         }
     }
 
-    /// Entries in key order behind `after`: at most `limit`, at most [`SCAN_BYTES`] of keys and values (but at least one
-    /// entry), and whether there are more.
-    pub(crate) fn scan(&self, after: Option<&Key>, limit: usize) -> (Vec<LocalEntry>, bool) {
-        let mut entries = Vec::new();
-        let mut bytes = 0;
-        for (key, version) in self.table.scan(after) {
-            bytes += key.0.len() + version.value.as_ref().map_or(0, |Value(value)| value.len()) + 16;
-            if entries.len() == limit || (bytes > SCAN_BYTES && !entries.is_empty()) {
-                return (entries, true);
-            }
-            entries.push(LocalEntry { key: key.clone(), stamp: version.stamp, value: version.value.clone() });
-        }
-        (entries, false)
+    /// Entries in key order behind `after`.
+    pub(crate) fn scan(&self, after: Option<&Key>) -> impl Iterator<Item = LocalEntry> {
+        let entry = |(key, version): (&Key, &Version)| LocalEntry {
+            key: key.clone(),
+            stamp: version.stamp,
+            value: version.value.clone(),
+        };
+        self.table.scan(after).map(entry)
     }
 }
 
@@ -177,8 +170,8 @@ mod tests {
     use alloc::vec;
 
     use super::*;
-    use crate::NodeId;
     use crate::ring::Ring;
+    use crate::{NodeId, Value};
 
     const GRACE_MS: u64 = 10;
     const MS: u64 = 1_000_000;
@@ -268,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scan_goes_on_where_it_stopped_and_is_bounded_in_entries_and_bytes() {
+    fn a_scan_goes_on_where_it_stopped() {
         let (mut store, mut durable, mut counters) = (store(), WriteBatch::default(), Counters::default());
         for i in 0..40 {
             let version = Version { stamp: WallTime(i), value: Some(Value(vec![0; Value::LENGTH_MAX])) };
@@ -277,7 +270,7 @@ mod tests {
         let mut seen = Vec::new();
         let mut after: Option<Key> = None;
         loop {
-            let (entries, more) = store.scan(after.as_ref(), 5);
+            let (entries, more) = crate::paging::first_page(store.scan(after.as_ref()), (5, usize::MAX), |_| 0);
             assert!(entries.len() <= 5);
             seen.extend(entries.iter().map(|entry| entry.stamp.0));
             after = entries.last().map(|entry| entry.key.clone());
@@ -286,6 +279,5 @@ mod tests {
             }
         }
         assert_eq!(seen, (0..40).collect::<Vec<u64>>());
-        assert_eq!(store.scan(None, 1_000).0.len(), SCAN_BYTES / (Value::LENGTH_MAX + 18));
     }
 }

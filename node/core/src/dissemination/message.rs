@@ -226,18 +226,5 @@ impl DisseminationMessage {
 
 /// Splits broadcasts into lists whose payloads stay below `BATCH_BYTES_MAX`.
 pub(super) fn batches(messages: Vec<(u16, Message)>) -> Vec<Vec<(u16, Message)>> {
-    let (mut all, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
-    for (round, message) in messages {
-        let length = message.payload.0.len() + 32;
-        if !batch.is_empty() && bytes + length > BATCH_BYTES_MAX {
-            all.push(core::mem::take(&mut batch));
-            bytes = 0;
-        }
-        bytes += length;
-        batch.push((round, message));
-    }
-    if !batch.is_empty() {
-        all.push(batch);
-    }
-    all
+    crate::paging::split(messages, BATCH_BYTES_MAX, |(_, message)| message.payload.0.len() + 32)
 }

@@ -17,6 +17,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::map::{BUCKETS, Merged, MetadataMap, Name, Record};
+use crate::paging::split;
 use crate::planted;
 
 /// Most bytes of records or names in one message; a record alone is always shorter.
@@ -174,7 +175,7 @@ impl MetadataMap {
     pub(super) fn messages(&self, records: Vec<(Name, Record)>, wanted: Vec<Name>) -> Vec<MetadataMessage> {
         let mut messages = Vec::new();
         let mut last = Vec::new();
-        for records in split(records, |(name, record)| name.bytes() + record.bytes()) {
+        for records in split(records, BYTES_MAX, |(name, record)| name.bytes() + record.bytes()) {
             if !last.is_empty() {
                 messages.push(MetadataMessage::Records { records: core::mem::take(&mut last), wanted: Vec::new() });
             }
@@ -183,27 +184,9 @@ impl MetadataMap {
         if !last.is_empty() && !planted!(self.planted(), SplitDropsTail) {
             messages.push(MetadataMessage::Records { records: last, wanted: Vec::new() });
         }
-        for wanted in split(wanted, Name::bytes) {
+        for wanted in split(wanted, BYTES_MAX, Name::bytes) {
             messages.push(MetadataMessage::Records { records: Vec::new(), wanted });
         }
         messages
     }
-}
-
-/// Lists of at most [`BYTES_MAX`] bytes each.
-pub(super) fn split<T>(items: Vec<T>, bytes_of: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
-    let (mut lists, mut list, mut bytes) = (Vec::new(), Vec::new(), 0);
-    for item in items {
-        let cost = bytes_of(&item);
-        if bytes + cost > BYTES_MAX && !list.is_empty() {
-            lists.push(core::mem::take(&mut list));
-            bytes = 0;
-        }
-        bytes += cost;
-        list.push(item);
-    }
-    if !list.is_empty() {
-        lists.push(list);
-    }
-    lists
 }

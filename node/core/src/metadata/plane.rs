@@ -15,11 +15,12 @@ use alloc::vec::Vec;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
-use super::exchange::{MetadataMessage, split};
+use super::exchange::{BYTES_MAX, MetadataMessage};
 use super::map::{Merged, MetadataMap, Name, OPTIONS_MAX, Record};
 use super::members::{Member, MemberRecord, MemberState};
 use super::options::OptionRecord;
 use crate::counters::counters;
+use crate::paging::split;
 use crate::{NodeId, Planted, Time, planted};
 
 /// How long a node remembers tokens and address of a member that left.
@@ -317,7 +318,7 @@ impl Plane {
         self.counters.records_announced += records.len() as u64;
         let known: Vec<(Name, Record)> = core::mem::take(&mut effects.announce).into_iter().flatten().collect();
         let all = known.into_iter().chain(records).collect();
-        effects.announce = split(all, |(name, record): &(Name, Record)| name.bytes() + record.bytes());
+        effects.announce = split(all, BYTES_MAX, |(name, record)| name.bytes() + record.bytes());
     }
 
     fn state_own(&mut self, effects: &mut PlaneEffects) {

@@ -177,10 +177,6 @@ fn a_node_states_what_the_configuration_does_not_say_of_it_and_remembers_whom_it
 
 #[test]
 fn records_are_split_into_as_few_lists_as_fit() {
-    let third = super::exchange::BYTES_MAX / 3;
-    let lists = super::exchange::split(vec![third; 7], |bytes| *bytes);
-    assert_eq!(lists.iter().map(Vec::len).collect::<Vec<_>>(), [3, 3, 1]);
-
     let option = |number: usize| {
         let option = OptionRecord { version: 1, origin: NodeId(1), value: "v".repeat(100) };
         (Name::Option(alloc::format!("schema.t{number}")), Record::Option(option))

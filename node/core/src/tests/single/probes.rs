@@ -138,11 +138,11 @@ fn the_speculative_delay_follows_how_long_reads_took() {
 #[test]
 fn a_local_scan_ends_at_its_limit_or_is_cut_at_half_a_megabyte() {
     // With its key and what surrounds it, each entry takes 128 bytes.
-    for (conflict, length) in [(Conflict::Lww, 106), (Conflict::Dcc, 105)] {
+    for conflict in [Conflict::Lww, Conflict::Dcc] {
         let mut node = Single::new(ClusterConfig { conflict, ..of_members(1, 1) }, &[]);
         let key = |number: u32| key(&format!("{number:06}"));
         for number in 0..4_100 {
-            node.client(ClientRequest::Put { key: key(number), value: Value(vec![7; length]), level: Level::One });
+            node.client(ClientRequest::Put { key: key(number), value: Value(vec![7; 106]), level: Level::One });
         }
         for (after, limit, expected) in
             [(None, 7, (7, true, 0)), (Some(key(4_000)), 500, (99, false, 0)), (None, 5_000, (4_096, true, 1))]

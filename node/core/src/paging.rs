@@ -1,0 +1,52 @@
+//! Lists that have to fit a message. An item that is too large by itself goes alone, so that whoever asks gets on.
+
+use alloc::vec::Vec;
+
+/// The first items, at most `limit` and `bytes_max`, and whether there are more.
+pub(crate) fn first_page<T>(
+    items: impl Iterator<Item = T>,
+    (limit, bytes_max): (usize, usize),
+    bytes_of: impl Fn(&T) -> usize,
+) -> (Vec<T>, bool) {
+    let (mut page, mut bytes) = (Vec::new(), 0);
+    for item in items {
+        bytes += bytes_of(&item);
+        if page.len() == limit || (bytes > bytes_max && !page.is_empty()) {
+            return (page, true);
+        }
+        page.push(item);
+    }
+    (page, false)
+}
+
+/// All items, in lists of at most `bytes_max`.
+pub(crate) fn split<T>(items: Vec<T>, bytes_max: usize, bytes_of: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
+    let (mut lists, mut bytes) = (Vec::<Vec<T>>::new(), 0);
+    for item in items {
+        let cost = bytes_of(&item);
+        bytes += cost;
+        match lists.last_mut() {
+            Some(list) if bytes <= bytes_max => list.push(item),
+            _ => {
+                lists.push([item].into());
+                bytes = cost;
+            }
+        }
+    }
+    lists
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use super::*;
+
+    #[test]
+    fn lists_are_filled_to_the_byte_and_what_is_too_large_goes_alone() {
+        assert_eq!(split(vec![9, 2, 3, 1, 9], 5, |bytes| *bytes), [&[9][..], &[2, 3], &[1], &[9]]);
+        let page = |items: &[usize], limit| first_page(items.iter().copied(), (limit, 5), |bytes| *bytes);
+        assert_eq!([page(&[9, 1], 7), page(&[2, 3, 1], 7)], [(vec![9], true), (vec![2, 3], true)]);
+        assert_eq!([page(&[1, 1], 1), page(&[1, 1], 2)], [(vec![1], true), (vec![1, 1], false)]);
+    }
+}
