@@ -224,8 +224,8 @@ fn the_sweep_gets_past_many_that_stay_and_on_to_the_next_owner() {
 #[test]
 fn what_is_kept_again_in_the_output_that_removed_it_stays_on_the_disk() {
     let (mut queues, content) = (queues(1_000), Content::Version(version(1, 3)));
-    let mut durable = WriteBatch::default();
-    durable.deletes = [1, 2, 3].map(|n| store_codec::hint_key(OWNER, &key(n))).into();
+    let deletes = [1, 2, 3].map(|n| store_codec::hint_key(OWNER, &key(n))).into();
+    let mut durable = WriteBatch { puts: Vec::new(), deletes };
     queues.put(OWNER, &key(1), content.clone(), Kind::Hint, wall(1), &mut durable, &mut Counters::default());
     queues.insist(vec![(vec![OWNER], key(2), content)], wall(1), &mut durable);
     assert_eq!(durable.deletes, [store_codec::hint_key(OWNER, &key(3))]);
