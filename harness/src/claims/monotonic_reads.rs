@@ -144,7 +144,8 @@ mod tests {
         assert!(section.agrees(), "{section}");
         let mut swapped = VARIANTS;
         swapped[0].change = VARIANTS[2].change;
-        let section = super::section(&options, &swapped).expect("it runs");
-        assert!(!section.agrees(), "{section}");
+        // A seed in which reads without repair go backward is enough for that.
+        let section = super::section(&Options::of_tests(1), &swapped).expect("it runs");
+        assert_eq!(section.figures[0].met, Some(false), "{section}");
     }
 }

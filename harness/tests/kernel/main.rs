@@ -44,13 +44,17 @@ fn outside() -> ExitCode {
     let is_root = nix::unistd::Uid::effective().is_root();
     let ordinary = is_root.then(|| AsOrdinaryUser::start(&words));
     let who = if is_root { "root" } else { "an ordinary user" };
-    // Both halves mostly wait.
-    let mut half = Command::new("/proc/self/exe");
-    let half = half.arg("mode:inside").args(&words).stdout(Stdio::piped()).spawn().expect("starting the test program");
+    // All parts mostly wait.
+    let parts = ["mode:firewalls", "mode:faults"].map(|mode| {
+        let mut part = Command::new("/proc/self/exe");
+        part.arg(mode).args(&words).stdout(Stdio::piped()).spawn().expect("starting the test program")
+    });
     println!("\nkernel tests as {who}, outside of a sandbox");
     let mut good = run_cases(&lifetime::cases(), &words, &Context { network: None, sandbox: None });
     println!("\nkernel tests as {who}, inside of a sandbox");
-    good &= passes(half);
+    for part in parts {
+        good &= passes(part);
+    }
     good &= ordinary.is_none_or(AsOrdinaryUser::passes);
     if good { ExitCode::SUCCESS } else { ExitCode::from(101) }
 }
@@ -59,14 +63,17 @@ fn inside(sandbox: &Sandbox) -> ExitCode {
     let words = words();
     let (mode, rest) = words.split_first().map_or(("", &[][..]), |(mode, rest)| (mode.as_str(), rest));
     match mode {
-        "mode:inside" => {
+        "mode:firewalls" | "mode:faults" => {
             let nodes: Vec<NodeId> = (1..=NODES).map(NodeId).collect();
             let network = match Network::create(sandbox, &nodes) {
                 Ok(network) => network,
                 Err(error) => return fail(&error),
             };
             let context = Context { network: Some(Arc::new(network)), sandbox: Some(sandbox) };
-            let cases = [network::cases(), firewall::cases(), faults::cases(), links::cases(), disks::cases()].concat();
+            let cases = match mode {
+                "mode:firewalls" => [network::cases(), firewall::cases()].concat(),
+                _ => [faults::cases(), links::cases(), disks::cases()].concat(),
+            };
             if run_cases(&cases, rest, &context) { ExitCode::SUCCESS } else { ExitCode::from(101) }
         }
         "mode:victim" => lifetime::victim(sandbox, rest),
