@@ -14,11 +14,13 @@ whole = 0
 if os.path.exists(path):
     with open(path, "rb") as lines:
         for line in lines:
-            if line.endswith(b"\n"):
-                key, value = json.loads(line)
-                values[key] = value
-                whole += len(line)
-    os.truncate(path, whole)  # What was torn was never acknowledged.
+            # A power cut may cut the last line short, or leave zeros where a sector did not reach the disk.
+            if not line.endswith(b"\n") or b"\0" in line:
+                break
+            key, value = json.loads(line)
+            values[key] = value
+            whole += len(line)
+    os.truncate(path, whole)  # From there on nothing was synced.
 log = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
 
 
