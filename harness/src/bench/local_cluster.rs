@@ -169,8 +169,10 @@ impl LocalCluster {
     pub(super) async fn start_echo(&mut self, streams: u32) -> Result<(u16, String)> {
         // A server needs a node's certificate; no node of the cluster has this number.
         let node = NodeId(u16::MAX);
-        let identity = self.authority.node(node)?;
-        identity.write(self.folder.path(), "echo")?;
+        // All echoes share it.
+        if !self.folder.path().join("echo.pem").exists() {
+            self.authority.node(node)?.write(self.folder.path(), "echo")?;
+        }
         let mut child = Command::new(std::env::current_exe()?)
             .arg("bench-echo-server")
             .arg(self.folder.path())
