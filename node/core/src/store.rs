@@ -98,7 +98,7 @@ impl Store {
     ) -> bool {
         let token = Token::of_key(&key);
         let stored = self.table.get_at(token, &key);
-        assert!(stored.is_some() || self.table.owns(&key), "a version for a key of a foreign range");
+        assert!(stored.is_some() || self.table.range_of(token).is_some(), "a version for a key of a foreign range");
         if stored.is_none() && version.is_expired(wall, self.grace_ns) {
             counters.tombstones_refused += 1;
             counters.mark(CoverageProbe::TombstoneRefused);

@@ -16,11 +16,9 @@
 #[cfg(test)]
 mod tests;
 
-use alloc::borrow::Borrow;
+use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use core::cmp::Ordering;
 use core::fmt;
 use core::ops::Bound;
 
@@ -119,64 +117,16 @@ pub(crate) fn keeps(planted: Planted, stored: &Version, version: &Version) -> bo
 }
 
 /// A key at its place in the table.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     token: u64,
     key: Key,
 }
 
-/// A place by reference, so that looking up needs no copy of the key.
-trait AsPlace {
-    fn place(&self) -> (u64, &[u8]);
-}
-
-impl AsPlace for Place {
-    fn place(&self) -> (u64, &[u8]) {
-        (self.token, &self.key.0)
-    }
-}
-
-impl AsPlace for (u64, &[u8]) {
-    fn place(&self) -> (u64, &[u8]) {
-        *self
-    }
-}
-
-impl<'a> Borrow<dyn AsPlace + 'a> for Place {
-    fn borrow(&self) -> &(dyn AsPlace + 'a) {
-        self
-    }
-}
-
-impl PartialEq for dyn AsPlace + '_ {
-    fn eq(&self, other: &Self) -> bool {
-        self.place() == other.place()
-    }
-}
-
-impl Eq for dyn AsPlace + '_ {}
-
-impl PartialOrd for dyn AsPlace + '_ {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for dyn AsPlace + '_ {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.place().cmp(&other.place())
-    }
-}
-
-impl PartialOrd for Place {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Place {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.place().cmp(&other.place())
+impl Place {
+    /// To look up. The copy of the key costs less than a search for the first key of its token.
+    fn of(token: Token, key: &Key) -> Place {
+        Place { token: token.0, key: key.clone() }
     }
 }
 
@@ -212,8 +162,8 @@ pub const KEY_GROUPS: usize = 128;
 #[derive(Clone, Debug)]
 pub struct Table<V = Version> {
     data: BTreeMap<Place, Stored<V>>,
-    /// The same keys in the order of their bytes.
-    keys: BTreeSet<Key>,
+    /// The same keys in the order of their bytes, with their tokens.
+    keys: BTreeMap<Key, Token>,
     /// Owned ranges by their end.
     ranges: BTreeMap<u64, OwnedRange>,
     depth: u8,
@@ -228,7 +178,7 @@ impl<V: Record> Table<V> {
     pub fn new(owned: &[TokenRange], depth: u8) -> Table<V> {
         let range = |&tokens: &TokenRange| (tokens.until, OwnedRange { tokens, tree: MerkleTree::new(depth) });
         let ranges = owned.iter().map(range).collect();
-        Table { data: BTreeMap::new(), keys: BTreeSet::new(), ranges, depth, planted: Planted::NONE }
+        Table { data: BTreeMap::new(), keys: BTreeMap::new(), ranges, depth, planted: Planted::NONE }
     }
 
     /// The same with a planted bug.
@@ -254,7 +204,7 @@ impl<V: Record> Table<V> {
             };
             let tree = &mut self.ranges.get_mut(&range.until).expect("the range was found just now").tree;
             tree.change(leaf_at(range, self.depth, token), None, Some(&stored.digest));
-            self.keys.insert(place.key.clone());
+            self.keys.insert(place.key.clone(), token);
             self.data.insert(place, stored);
         }
         forgotten
@@ -297,7 +247,7 @@ impl<V: Record> Table<V> {
         let before = match self.data.entry(Place { token: token.0, key }) {
             Entry::Occupied(mut place) => Some(place.insert(stored).digest),
             Entry::Vacant(place) => {
-                self.keys.insert(place.key().key.clone());
+                self.keys.insert(place.key().key.clone(), token);
                 place.insert(stored);
                 None
             }
@@ -308,7 +258,7 @@ impl<V: Record> Table<V> {
     /// Forgets a key and gives back what was stored. Only for expired tombstones: anything else comes back by repair.
     pub fn remove(&mut self, key: &Key) -> Option<V> {
         let token = Token::of_key(key);
-        let stored = self.data.remove(&(token.0, key.0.as_slice()) as &dyn AsPlace)?;
+        let stored = self.data.remove(&Place::of(token, key))?;
         self.keys.remove(key);
         let (tree, leaf) = leaf_of_owned(&mut self.ranges, self.depth, token);
         tree.change(leaf, Some(&stored.digest), None);
@@ -329,7 +279,7 @@ impl<V: Record> Table<V> {
     pub fn scan<'a>(&'a self, after: Option<&Key>) -> impl Iterator<Item = (&'a Key, &'a V)> + use<'a, V> {
         let begin = after.map_or(Bound::Unbounded, Bound::Excluded);
         let keys = self.keys.range::<Key, _>((begin, Bound::Unbounded));
-        keys.map(|key| (key, self.get(key).expect("both orders hold the same keys")))
+        keys.map(|(key, token)| (key, self.get_at(*token, key).expect("both orders hold the same keys")))
     }
 
     /// Keys of a range in the order of their bytes, with their versions.
@@ -340,7 +290,7 @@ impl<V: Record> Table<V> {
         let turned = range.to.as_ref().is_some_and(|to| *to <= range.from);
         let keys = (!turned).then(|| self.keys.range::<Key, _>((from, to)));
         let keys = keys.into_iter().flatten();
-        keys.map(|key| (key, self.get(key).expect("both orders hold the same keys")))
+        keys.map(|(key, token)| (key, self.get_at(*token, key).expect("both orders hold the same keys")))
     }
 
     /// Digest of everything held, straight from keys and versions: no tree and no stored digest has a part in it.
@@ -475,22 +425,20 @@ impl<V: Record> Table<V> {
         let bounds = (begin < end).then(|| (begin as u64, (end - 1) as u64));
         let items = bounds.map(|(first, last)| {
             let begin = match after {
-                Some((token, key)) => (token, key.0.as_slice()),
-                None => (first, [].as_slice()),
+                Some((token, key)) => Bound::Excluded(Place::of(Token(token), key)),
+                None => Bound::Included(Place { token: first, key: Key(Vec::new()) }),
             };
-            let begin: Bound<&dyn AsPlace> =
-                if after.is_some() { Bound::Excluded(&begin) } else { Bound::Included(&begin) };
-            let items = self.data.range::<dyn AsPlace, _>((begin, Bound::Unbounded));
+            let items = self.data.range((begin, Bound::Unbounded));
             items.take_while(move |(place, _)| place.token <= last)
         });
         items.into_iter().flatten()
     }
 
     fn stored(&self, token: Token, key: &Key) -> Option<&Stored<V>> {
-        self.data.get(&(token.0, key.0.as_slice()) as &dyn AsPlace)
+        self.data.get(&Place::of(token, key))
     }
 
-    fn range_of(&self, token: Token) -> Option<TokenRange> {
+    pub(crate) fn range_of(&self, token: Token) -> Option<TokenRange> {
         // The first end at or behind the token; behind the last end the circle closes.
         let next = self.ranges.range(token.0..).next().or_else(|| self.ranges.iter().next())?;
         let range = next.1.tokens;
@@ -524,7 +472,7 @@ impl Table {
             }
             Entry::Vacant(place) => {
                 let digest = stored_digest(planted, &place.key().key, Some(&version));
-                self.keys.insert(place.key().key.clone());
+                self.keys.insert(place.key().key.clone(), token);
                 place.insert(Stored { version, digest });
                 (None, digest)
             }

@@ -1,5 +1,6 @@
 //! The table against a plain map, and its trees against tables with the same content and another history.
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::vec;
 
