@@ -8,6 +8,7 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cell::LazyCell;
 
 use crate::joinable::Joinable;
 use crate::message::ReadAnswer;
@@ -183,10 +184,10 @@ impl<V: Joinable> ReadWork<V> {
     }
 
     fn all_agree(&self, key: &Key, value: &V) -> bool {
-        let digest = value.digest(key, self.planted);
+        let digest = LazyCell::new(|| value.digest(key, self.planted));
         self.answers.values().all(|answer| match answer {
             Answer::Given(ReadAnswer::Full(other)) => !other.differs(value),
-            Answer::Given(ReadAnswer::Digest(other)) => *other == digest,
+            Answer::Given(ReadAnswer::Digest(other)) => *other == *digest,
             Answer::DigestAsked | Answer::FullAsked | Answer::Given(ReadAnswer::CatchingUp) => true,
         })
     }

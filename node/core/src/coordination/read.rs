@@ -27,7 +27,7 @@ use alloc::vec::Vec;
 use rand::seq::SliceRandom;
 
 use super::digest_reads::{Answer, ReadWork, Step};
-use super::{Admitted, Conditions, Requester, Work};
+use super::{Admitted, Conditions, Operation, Requester, Work};
 use crate::failure_detector::Liveness;
 use crate::message::{OperationId, ReadAnswer};
 use crate::policy::Policy;
@@ -143,10 +143,11 @@ impl Replica {
     /// A replica answered a read.
     pub(crate) fn on_read_reply<P: Policy>(&mut self, from: NodeId, id: OperationId, answer: ReadAnswer<P>) {
         let catching_up = answer == ReadAnswer::CatchingUp;
-        let Some(key) = self.coordinator.read_in_work::<P>(id).map(|(key, _)| key.clone()) else {
+        let Some(Operation { key, work: Work::Read(_), .. }) = P::requests(&self.coordinator).operations.get(&id)
+        else {
             return self.counters.note_late(CoverageProbe::ReplyLate);
         };
-        if matches!(&answer, ReadAnswer::Full(value) if !value.is_possible(self, &key)) {
+        if matches!(&answer, ReadAnswer::Full(value) if !value.is_possible(self, key)) {
             return self.counters.note_invalid();
         }
         let (_, read) = self.coordinator.read_in_work::<P>(id).expect("looked up above");
@@ -187,11 +188,11 @@ impl Replica {
 
     pub(super) fn answer_read<P: Policy>(&mut self, id: OperationId, value: P) {
         let operation = P::requests_mut(&mut self.coordinator).operations.get(&id).expect("only for reads in work");
-        let key = operation.key.clone();
+        let response = value.response(&operation.key);
         if matches!(&operation.work, Work::Read(read) if read.repair.is_none() && read.answers.len() > 1) {
             let begun = Time(operation.deadline.0.saturating_sub(self.config.request_timeout_ms * 1_000_000));
             self.coordinator.latencies.note(begun, self.now.time);
         }
-        self.finish::<P>(id, value.response(&key));
+        self.finish::<P>(id, response);
     }
 }
