@@ -27,6 +27,7 @@ mod session;
 #[cfg(test)]
 mod tests;
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use rand::Rng;
@@ -135,7 +136,7 @@ pub struct AntiEntropy {
     interval_ms: u64,
     /// The peer that the schedule chose last.
     scheduled_last: Option<NodeId>,
-    rng: ChaCha8Rng,
+    rng: Box<ChaCha8Rng>,
     /// The next question's number: this process in the upper half, a count in the lower.
     question_next: u64,
     finished: Vec<SessionReport>,
@@ -171,7 +172,7 @@ impl AntiEntropy {
             scheduled_at: None,
             interval_ms,
             scheduled_last: None,
-            rng,
+            rng: Box::new(rng),
             question_next: process << 32,
             finished: Vec::new(),
             counters: SyncCounters::default(),

@@ -1,8 +1,10 @@
 //! Counts of rare branches: which of them were ever taken. Tests and campaigns that never get to a branch say nothing about
 //! it; a mark makes that visible.
 //!
-//! A mark is a count in a fixed array: no memory is asked for, nothing in the protocol reads it, and two replicas share
+//! A mark is a count in a fixed array: counting asks for no memory, nothing in the protocol reads it, and two replicas share
 //! nothing. A branch that every run takes needs no mark.
+
+use alloc::boxed::Box;
 
 /// What it takes to get to a branch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -219,13 +221,13 @@ coverage_probes! {
     TwoChanges = "two_changes", Faults;
 }
 
-/// How often each branch was taken.
+/// How often each branch was taken. Boxed: what every input touches of a node stays close together.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CoverageCounts([u64; CoverageProbe::ALL.len()]);
+pub struct CoverageCounts(Box<[u64; CoverageProbe::ALL.len()]>);
 
 impl Default for CoverageCounts {
     fn default() -> CoverageCounts {
-        CoverageCounts([0; CoverageProbe::ALL.len()])
+        CoverageCounts(Box::new([0; CoverageProbe::ALL.len()]))
     }
 }
 
@@ -242,7 +244,7 @@ impl CoverageCounts {
 
     /// Adds what another replica, or another process of the same, has counted.
     pub fn add(&mut self, other: &CoverageCounts) {
-        for (mine, theirs) in self.0.iter_mut().zip(other.0) {
+        for (mine, theirs) in self.0.iter_mut().zip(other.0.iter()) {
             *mine += theirs;
         }
     }

@@ -34,6 +34,7 @@
 
 mod phi;
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
@@ -109,8 +110,8 @@ struct Peer {
     used: Time,
     /// In a large cluster: when it was last sent a heartbeat.
     beaten: Option<Time>,
-    /// When its heartbeats came; stays empty with a fixed time-out.
-    arrivals: Arrivals,
+    /// When its heartbeats came; `None` with a fixed time-out.
+    arrivals: Option<Box<Arrivals>>,
 }
 
 /// The failure detector of one node.
@@ -218,7 +219,7 @@ impl FailureDetector {
         let Some(state) = self.peers.get_mut(&peer) else { return };
         state.heard = now;
         if traffic == Traffic::Heartbeat && self.phi_threshold.is_some() {
-            state.arrivals.on_heartbeat(now, self.interval_ms);
+            state.arrivals.get_or_insert_default().on_heartbeat(now, self.interval_ms);
         }
         if traffic == Traffic::Use {
             state.used = now;
@@ -229,7 +230,7 @@ impl FailureDetector {
         if state.linked && !state.alive {
             state.alive = true;
             if self.phi_threshold.is_some() {
-                state.arrivals.on_return(now);
+                state.arrivals.get_or_insert_default().on_return(now);
             }
             counters.mark(CoverageProbe::PeerRevived);
             tell(peer, state, true, counters, events);
@@ -288,7 +289,7 @@ impl FailureDetector {
                 state.used = now;
                 state.failed = None;
                 if phi {
-                    state.arrivals.begin_anew(now);
+                    state.arrivals.get_or_insert_default().begin_anew(now);
                 }
             }
             Link::Down => {
@@ -322,7 +323,7 @@ impl FailureDetector {
             if own_pause && peer.alive {
                 peer.heard = now;
                 if self.phi_threshold.is_some() {
-                    peer.arrivals.begin_anew(now);
+                    peer.arrivals.get_or_insert_default().begin_anew(now);
                 }
             }
             if own_pause && peer.tried.is_some() {
@@ -337,7 +338,7 @@ impl FailureDetector {
                     peer.used = now;
                 }
                 let borne_ms = match self.phi_threshold {
-                    Some(threshold) => peer.arrivals.borne_ms(threshold, self.interval_ms, now),
+                    Some(threshold) => peer.arrivals.get_or_insert_default().borne_ms(threshold, self.interval_ms, now),
                     None => self.timeout_ms,
                 };
                 if peer.alive && now.since_ms(peer.heard) > borne_ms {

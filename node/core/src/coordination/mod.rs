@@ -31,6 +31,7 @@ mod scan_repair;
 mod speculative_retry;
 mod write;
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
@@ -128,7 +129,7 @@ pub(crate) struct Coordinator {
     /// Records and bytes that read repairs have sent to each replica, to this node included.
     pub(crate) repaired: NodeMap<(u64, u64)>,
     /// The stream that orders the replicas of a read.
-    read_order: ChaCha8Rng,
+    read_order: Box<ChaCha8Rng>,
     /// How far its clock is behind the node's: a planted bug.
     #[cfg(feature = "planted-bugs")]
     pub(crate) clock_behind_ns: u64,
@@ -142,7 +143,7 @@ impl Coordinator {
             latencies: Latencies::default(),
             last_stamp: WallTime(0),
             repaired: NodeMap::new(),
-            read_order,
+            read_order: Box::new(read_order),
             #[cfg(feature = "planted-bugs")]
             clock_behind_ns: 0,
         }
