@@ -251,3 +251,30 @@ fn those_that_left_do_not_count_towards_the_most_members() {
         assert_eq!(is_usable(&members), usable);
     }
 }
+
+#[test]
+fn a_range_was_missed_if_it_was_being_given_up_and_all_its_other_holders_were_exchanged() {
+    let key = Key(b"k".to_vec());
+    let with = |changes: &[(NodeId, Phase)]| {
+        let mut members: MemberMap = founders().into_iter().map(|node| (node, RingMember::founder())).collect();
+        members.extend(changes.iter().map(|&(node, phase)| (node, member(phase, None))));
+        Topology::new(members, &founders(), 1, 2)
+    };
+    let holders = |changes: &[(NodeId, Phase)]| with(changes).natural().replicas(&key).to_vec();
+    let [owner, sleeper] = holders(&[])[..] else { panic!("two replicas") };
+    let newcomers = || (FOUNDERS + 1..).map(NodeId);
+    let mut before = newcomers().filter(|node| holders(&[(*node, Phase::Normal)])[0] == *node);
+    let [first, second] = [(); 2].map(|()| before.next().expect("some token"));
+    let is_behind = |node: &NodeId| holders(&[(owner, Phase::Left), (*node, Phase::Normal)]) == [sleeper, *node];
+    let behind = newcomers().find(is_behind).expect("some token");
+    // The holders of the key without the sleeper, if it has missed its range.
+    let missed = |then: Phase, newcomer: (NodeId, Phase)| {
+        let now = with(&[(owner, Phase::Left), (first, Phase::Left), newcomer]);
+        let ring = now.missed_since(&with(&[(first, then)]), sleeper)?;
+        Some(ring.replicas(&key).to_vec()).filter(|holders| !holders.contains(&sleeper))
+    };
+    assert_eq!(missed(Phase::Entering, (second, Phase::Normal)), Some(vec![second]));
+    assert_eq!(missed(Phase::Joining, (second, Phase::Normal)), None, "it still served the range");
+    assert_eq!(missed(Phase::Entering, (second, Phase::Entering)), None, "who enters will compare itself with it");
+    assert_eq!(missed(Phase::Entering, (behind, Phase::Normal)), None, "nobody came before it");
+}

@@ -55,6 +55,21 @@ fn a_hint_is_given_up_when_another_member_has_it_and_the_others_have_their_time(
 }
 
 #[test]
+fn a_member_that_is_not_watched_is_offered_its_hint_once_before_another_is() {
+    let config = ClusterConfig { vnodes: 1, heartbeat_timeout_ms: 60_000, ..of_members(60, 1) };
+    let mut node = Single::new(ClusterConfig { hints: Hints::Coordinator, ..config }, &[]);
+    node.silent = node.others();
+    node.input(Input::Link { peer: B, state: Link::Down });
+    node.client(ClientRequest::Delete { key: node.key_of(&[B]), level: Level::Any });
+    // Long enough for its failure to be forgiven.
+    node.ms = 2_500;
+    node.client(ClientRequest::Leave);
+    let mut sent = sends(&node.pass_ms(5_000));
+    sent.retain(|send| send.ends_with("in another view"));
+    assert!(sent.len() >= 2 && sent[0].starts_with("n3 ") && !sent[1].starts_with("n3 "), "{sent:?}");
+}
+
+#[test]
 fn it_waits_for_a_member_that_enters_and_for_those_that_take_over() {
     let mut node = Single::new(of_members(3, 1), &[]);
     let all_settle = |node: &mut Single| {

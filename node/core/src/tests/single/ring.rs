@@ -60,6 +60,8 @@ fn a_write_to_a_range_that_was_just_gained_is_stored_and_not_acknowledged() {
         assert_eq!((output.durable.puts.len(), sends(&output)), (1, vec![]));
     }
     assert_eq!(node.counter("ring_writes_unsure"), 2);
+    let output = node.client(ClientRequest::Delete { key: gained, level: Level::One });
+    assert_eq!((output.durable.puts.len(), answer(&output)), (1, None), "nor does a coordinator count that copy");
 }
 
 #[test]

@@ -95,6 +95,12 @@ fn writes_at_any_for_dead_replicas_go_on_with_one_proxy_actor() {
     }
     let dots: Vec<Dot> = node.replica.handoff.queues.joined(&key).expect("it is kept").container.dots().collect();
     assert!(matches!(dots[..], [first, second] if first.actor == second.actor), "{dots:?}");
+
+    // Replicas take the dots of a former view for complete.
+    hear_of(&mut node, NEW, Phase::Left, b"");
+    node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::Any });
+    let (kept, view) = (node.replica.handoff.queues.joined(&key).expect("it is kept"), node.replica.topology.view());
+    assert_eq!(kept.container.dots().filter(|dot| !dot.actor.is_proxy_of_the_past(view)).count(), 1, "{kept:?}");
 }
 
 #[test]
