@@ -82,15 +82,12 @@ impl<'a, P: Primitives> ClusterProbe<'a, P> {
 
     /// What each of these nodes says about itself.
     pub async fn statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
-        Self::each(nodes, |node| self.status(node)).await
+        Self::each(nodes, async |node| status_of(node, self.primitives.ask(node, ClientRequest::Status).await?)).await
     }
 
-    async fn status(&self, node: NodeId) -> Result<StatusReport, String> {
-        match self.primitives.ask(node, ClientRequest::Status).await? {
-            ClientResponse::Status(report) if report.node == node => Ok(report),
-            ClientResponse::Status(report) => Err(format!("{} answered in its place", report.node)),
-            other => Err(no_answer(other)),
-        }
+    /// The same, perhaps without what they store and count.
+    pub(super) async fn brief_statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
+        Self::each(nodes, async |node| status_of(node, self.primitives.brief_status(node).await?)).await
     }
 
     /// What each of these nodes says of its ring.
@@ -172,7 +169,7 @@ impl<'a, P: Primitives> ClusterProbe<'a, P> {
             return self.look_from_outside(required, &active).await;
         }
         let present = self.nodes.difference(&active.absent).copied();
-        let mut missing = missing(required, &active, &self.neighbourhood, &self.statuses(present).await);
+        let mut missing = missing(required, &active, &self.neighbourhood, &self.brief_statuses(present).await);
         let rings = self.rings(to_ask(required, &active, &self.nodes)).await;
         let mut running = to_have_ended(required);
         running.retain(|node| self.primitives.runs(*node));
@@ -209,6 +206,14 @@ impl<'a, P: Primitives> ClusterProbe<'a, P> {
         let required =
             Requirements { ready: all.clone(), linked: all.clone(), reached: all, settled, ..Requirements::default() };
         self.prove(&required, within).await
+    }
+}
+
+fn status_of(node: NodeId, response: ClientResponse) -> Result<StatusReport, String> {
+    match response {
+        ClientResponse::Status(report) if report.node == node => Ok(report),
+        ClientResponse::Status(report) => Err(format!("{} answered in its place", report.node)),
+        other => Err(no_answer(other)),
     }
 }
 

@@ -205,7 +205,7 @@ impl<'a, E: Environment> Nemesis<'a, E> {
             return Ok(());
         }
         if fault.restarts() {
-            let statuses = self.probe.statuses(ActiveFaults::of([fault]).absent).await;
+            let statuses = self.probe.brief_statuses(ActiveFaults::of([fault]).absent).await;
             let known = statuses.into_iter().filter_map(|(node, status)| Some((node, status.ok()?.incarnation)));
             self.former.insert(index, known.collect());
         }

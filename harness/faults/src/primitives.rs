@@ -117,6 +117,11 @@ pub trait Primitives: Sized {
     /// Asks a node over a path that no fault touches; an error is why there is no answer, as a sentence.
     async fn ask(&self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, String>;
 
+    /// Asks a node for its status, of which only its incarnation, readiness and peers are wanted: the rest may be left out.
+    async fn brief_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+        self.ask(node, ClientRequest::Status).await
+    }
+
     /// Asks a node anything along the path of the clients; an error is why there is no answer.
     async fn reach(&self, node: NodeId) -> Result<(), String>;
 

@@ -22,12 +22,14 @@ use super::wire::{Pair, pair_code};
 pub(super) struct BadLinks {
     /// By [`pair_code`].
     pairs: BTreeMap<u32, BadLink>,
-    tallies: BTreeMap<String, (Tally, LinkConditions)>,
+    /// Each fault with what it did; `None`: it is over.
+    faults: Vec<Option<(String, Tally, LinkConditions)>>,
 }
 
 #[derive(Debug)]
 struct BadLink {
-    fault: String,
+    /// The place of its fault.
+    fault: usize,
     line: Line<Noise>,
 }
 
@@ -45,7 +47,8 @@ pub(super) struct Held {
 impl BadLinks {
     /// Makes these pairs bad. They were good before: plans are checked for that.
     pub(super) fn impair(&mut self, seed: u64, fault: &str, pairs: &[Pair], conditions: LinkConditions) {
-        self.tallies.insert(fault.to_owned(), (Tally::default(), conditions));
+        let place = self.faults.len();
+        self.faults.push(Some((fault.to_owned(), Tally::default(), conditions)));
         let named = |end| match end {
             Endpoint::Clients => 0,
             Endpoint::Node(node) => u64::from(node.0),
@@ -53,7 +56,7 @@ impl BadLinks {
         let fault_name = fault.bytes().fold(0_u64, |name, byte| name.wrapping_mul(257).wrapping_add(u64::from(byte)));
         for &(from, to) in pairs {
             let random = Noise::new(seed, "bad link", &[fault_name, named(from), named(to)]);
-            let link = BadLink { fault: fault.to_owned(), line: Line::new(conditions, random) };
+            let link = BadLink { fault: place, line: Line::new(conditions, random) };
             let former = self.pairs.insert(pair_code(&(from, to)), link);
             assert!(former.is_none(), "{from} to {to} is bad by two faults");
         }
@@ -61,8 +64,11 @@ impl BadLinks {
 
     /// Makes the pairs of a fault good again. What they did, and what they were to do.
     pub(super) fn restore(&mut self, fault: &str) -> (Tally, LinkConditions) {
-        self.pairs.retain(|_, link| link.fault != fault);
-        self.tallies.remove(fault).expect("it was impaired before")
+        let place = self.faults.iter().rposition(|known| known.as_ref().is_some_and(|(name, ..)| name == fault));
+        let place = place.expect("it was impaired before");
+        self.pairs.retain(|_, link| link.fault != place);
+        let (_, tally, conditions) = self.faults[place].take().expect("just found");
+        (tally, conditions)
     }
 
     /// A paused node goes on: when what waited for it arrives, by where it comes from. Other links let it have all at once.
@@ -94,31 +100,32 @@ impl BadLinks {
 
     /// What happens to a packet outside of the streams. `None`: the link is good.
     pub(super) fn packet(&mut self, pair: &Pair, now: u64, bytes: u32) -> Option<Held> {
-        if self.pairs.is_empty() {
-            return None;
-        }
-        let link = self.pairs.get_mut(&pair_code(pair))?;
-        let (tally, _) = self.tallies.get_mut(&link.fault).expect("every bad link belongs to a fault in force");
+        let (link, tally) = self.link(pair)?;
         let (delay, duplicated) = link.once(tally, now, bytes);
         let twice = if duplicated { link.once(tally, now, bytes).0 } else { None };
         Some(Held { delay, twice, line_until: link.line.busy_until_ns() })
     }
 
-    /// What happens to a frame on a stream: it arrives in any case. `round_trip`: of the pair. `None`: the link is good.
+    /// What happens to a frame on a stream: it arrives in any case. `round_trip`: of good links. `None`: the link is good.
     pub(super) fn frame(&mut self, pair: &Pair, now: u64, bytes: u32, round_trip: u64) -> Option<Held> {
-        if self.pairs.is_empty() {
-            return None;
-        }
-        let link = self.pairs.get_mut(&pair_code(pair))?;
-        let (tally, _) = self.tallies.get_mut(&link.fault).expect("every bad link belongs to a fault in force");
-        let mut waited = 0;
+        let (mut waited, mut line_until) = (0, 0);
         for doublings in 0..=RETRY_DOUBLINGS_MAX {
-            if let (Some(delay), _) = link.once(tally, now, bytes) {
-                return Some(Held { delay: Some(waited + delay), twice: None, line_until: link.line.busy_until_ns() });
+            let (link, tally) = self.link(pair)?;
+            let (delay, _) = link.once(tally, now, bytes);
+            line_until = link.line.busy_until_ns();
+            if let Some(delay) = delay {
+                waited += delay;
+                break;
             }
-            waited += (PROBE_TIMEOUT + round_trip) << doublings;
+            waited += (PROBE_TIMEOUT + round_trip + self.usual(pair) + self.usual(&(pair.1, pair.0))) << doublings;
         }
-        Some(Held { delay: Some(waited), twice: None, line_until: link.line.busy_until_ns() })
+        Some(Held { delay: Some(waited), twice: None, line_until })
+    }
+
+    fn link(&mut self, pair: &Pair) -> Option<(&mut BadLink, &mut Tally)> {
+        let link = self.pairs.get_mut(&pair_code(pair))?;
+        let (_, tally, _) = self.faults[link.fault].as_mut().expect("every bad link belongs to a fault in force");
+        Some((link, tally))
     }
 }
 

@@ -97,13 +97,16 @@ struct Waiting {
     left: u32,
 }
 
-/// What waits to be sent, per lane.
+/// What waits to be sent, per lane. Mostly nothing does, and then it takes no room in its connection.
 #[derive(Debug, Default)]
-pub(super) struct LaneQueues {
-    lanes: [VecDeque<Waiting>; 3],
-    bytes: [usize; 3],
-    /// So many at the front of each lane were on their way already, and went back. They do not count for the limits.
-    returned: [usize; 3],
+pub(super) struct LaneQueues(Option<Box<[LaneQueue; 3]>>);
+
+#[derive(Debug, Default)]
+struct LaneQueue {
+    frames: VecDeque<Waiting>,
+    bytes: usize,
+    /// So many at its front were on their way already, and went back. They do not count for the limits.
+    returned: usize,
 }
 
 /// A frame taken out of its queue.
@@ -119,72 +122,84 @@ pub(super) struct Queued {
 }
 
 impl LaneQueues {
+    fn lane(&mut self, lane: Lane) -> &mut LaneQueue {
+        &mut self.0.get_or_insert_default()[lane_index(lane)]
+    }
+
+    fn lanes(&self) -> &[LaneQueue] {
+        self.0.as_deref().map_or(&[], |lanes| lanes)
+    }
+
     /// Queues a frame of `bytes`; false when the lane is full.
     pub(super) fn push(&mut self, lane: Lane, frame: Frame, bytes: u32) -> bool {
-        let at = lane_index(lane);
-        if !has_room(lane, self.lanes[at].len() - self.returned[at], self.bytes[at], bytes as usize) {
+        let queue = self.lane(lane);
+        if !has_room(lane, queue.frames.len() - queue.returned, queue.bytes, bytes as usize) {
             return false;
         }
-        self.bytes[at] += bytes as usize;
-        self.lanes[at].push_back(Waiting { frame, bytes, left: bytes });
+        queue.bytes += bytes as usize;
+        queue.frames.push_back(Waiting { frame, bytes, left: bytes });
         true
     }
 
     /// What waits, lane by lane.
     pub(super) fn frames(&self) -> impl Iterator<Item = &Frame> {
-        self.lanes.iter().flatten().map(|waiting| &waiting.frame)
+        self.lanes().iter().flat_map(|queue| &queue.frames).map(|waiting| &waiting.frame)
     }
 
     /// Puts back what was just taken.
     pub(super) fn put_back(&mut self, queued: Queued) {
-        let at = lane_index(queued.lane);
-        if queued.returned {
-            self.returned[at] += 1;
+        let Queued { lane, frame, bytes, left, returned } = queued;
+        let queue = self.lane(lane);
+        if returned {
+            queue.returned += 1;
         } else {
-            self.bytes[at] += queued.bytes as usize;
+            queue.bytes += bytes as usize;
         }
-        let Queued { frame, bytes, left, .. } = queued;
-        self.lanes[at].push_front(Waiting { frame, bytes, left });
+        queue.frames.push_front(Waiting { frame, bytes, left });
     }
 
     /// Takes in what was on its way and did not arrive, behind those of its lane that came back before. There are at most as
     /// many as were on their way.
     pub(super) fn give_back(&mut self, lane: Lane, frame: Frame, bytes: u32) {
-        let at = lane_index(lane);
-        self.lanes[at].insert(self.returned[at], Waiting { frame, bytes, left: bytes });
-        self.returned[at] += 1;
+        let queue = self.lane(lane);
+        queue.frames.insert(queue.returned, Waiting { frame, bytes, left: bytes });
+        queue.returned += 1;
     }
 
     /// Whether frames of this lane came back.
     pub(super) fn has_returned(&self, lane: Lane) -> bool {
-        self.returned[lane_index(lane)] > 0
+        self.lanes().get(lane_index(lane)).is_some_and(|queue| queue.returned > 0)
     }
 
     /// Whether frames of any lane came back.
     pub(super) fn any_returned(&self) -> bool {
-        self.returned.iter().any(|&count| count > 0)
+        self.lanes().iter().any(|queue| queue.returned > 0)
     }
 
     /// The first frame of the lane with the highest priority that has one.
     pub(super) fn pop(&mut self) -> Option<Queued> {
-        let lane = LANES.into_iter().find(|&lane| !self.lanes[lane_index(lane)].is_empty())?;
-        let at = lane_index(lane);
-        let Waiting { frame, bytes, left } = self.lanes[at].pop_front()?;
-        let returned = self.returned[at] > 0;
+        let lanes = self.0.as_mut()?;
+        let lane = LANES.into_iter().find(|&lane| !lanes[lane_index(lane)].frames.is_empty())?;
+        let queue = &mut lanes[lane_index(lane)];
+        let Waiting { frame, bytes, left } = queue.frames.pop_front()?;
+        let returned = queue.returned > 0;
         if returned {
-            self.returned[at] -= 1;
+            queue.returned -= 1;
         } else {
-            self.bytes[at] -= bytes as usize;
+            queue.bytes -= bytes as usize;
+        }
+        if self.is_empty() {
+            self.0 = None;
         }
         Some(Queued { lane, frame, bytes, left, returned })
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.lanes.iter().all(VecDeque::is_empty)
+        self.len() == 0
     }
 
     pub(super) fn len(&self) -> usize {
-        self.lanes.iter().map(VecDeque::len).sum()
+        self.lanes().iter().map(|queue| queue.frames.len()).sum()
     }
 }
 

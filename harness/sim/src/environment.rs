@@ -41,6 +41,8 @@ const SAMPLE_INTERVAL: u64 = SECOND;
 const SAMPLE_INTERVAL_PER_NODE: u64 = MILLISECOND;
 /// Longest wait for an answer along the clients' path.
 const REACHED_WITHIN: Duration = Duration::from_secs(1);
+/// What an operation takes in the history, about: growing it step by step would touch twice the memory.
+const LINE_BYTES_PER_OPERATION: usize = 256;
 /// Slots from here on belong to the harness, which asks nodes along the clients' path.
 const PROBE_SLOTS: u32 = u32::MAX - u16::MAX as u32;
 /// Clients number their calls from 1, and a trace knows a call by its number alone.
@@ -362,6 +364,7 @@ impl Environment for Simulation<'_> {
         let mut state = self.state.borrow_mut();
         let now = state.world.now();
         state.recording = Recording::starting_at(now);
+        state.recording.lines.reserve(LINE_BYTES_PER_OPERATION * self.plan.operations.len());
         state.world.hash.trace(|trace| trace.load_starts(now));
         Ok(())
     }

@@ -90,11 +90,15 @@ impl<E> EventQueue<E> {
         self.heap.peek().map(|Reverse(next)| (next >> 64) as u64)
     }
 
+    /// The next event, and two of which one comes behind it unless another is planned before.
+    pub(super) fn upcoming(&self) -> impl Iterator<Item = &E> {
+        self.heap.iter().take(3).filter_map(|Reverse(entry)| self.events[place_of(*entry) as usize].as_ref())
+    }
+
     /// Takes the next event: its sequence number and itself.
     pub(super) fn pop(&mut self) -> Option<(u64, E)> {
         let Reverse(next) = self.heap.pop()?;
-        let (time, order) = ((next >> 64) as u64, next as u64);
-        let place = (order & ((1 << PLACE_BITS) - 1)) as u32;
+        let (time, order, place) = ((next >> 64) as u64, next as u64, place_of(next));
         assert!(time >= self.now, "time runs forward");
         self.now = time;
         self.turn_wheel();
@@ -108,6 +112,10 @@ impl<E> EventQueue<E> {
         assert!(self.next_time().is_none_or(|next| next >= time), "an event is due first");
         self.now = self.now.max(time);
     }
+}
+
+fn place_of(entry: u128) -> u32 {
+    entry as u32 & ((1 << PLACE_BITS) - 1)
 }
 
 /// Turns a queue of nothing but events over: the next is taken and another planned, so that `pending` wait all the time. What

@@ -56,7 +56,7 @@ impl World {
     /// Looks whether a process that leaves is done.
     pub(super) fn leaving(&mut self, id: NodeId, starts: u64) {
         let now = self.now();
-        let node = &mut self.nodes[place(id)];
+        let node = &mut *self.nodes[place(id)];
         let Some(leaving) = node.leaving.as_mut().filter(|_| node.starts == starts) else { return };
         let synced = node.unreleased.is_empty() && node.disk.is_durable(node.disk.last());
         if leaving.gone_at.is_none() && (node.asking.is_empty() || leaving.until <= now) {

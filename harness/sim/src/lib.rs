@@ -31,6 +31,7 @@ mod leave;
 mod links;
 mod node;
 mod noise;
+mod prefetch;
 mod primitives;
 mod processes;
 mod recording;

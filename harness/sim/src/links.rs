@@ -11,6 +11,7 @@ use hearsay_core::{Input, Lane, Link, NodeId, Time};
 use super::connection::{Connection, ConnectionId, Direction, End, Frame, LaneQueues, Packet, Party, Queued, Side};
 use super::node::Outgoing;
 use super::noise::Noise;
+use super::prefetch::CacheAligned;
 use super::settings::{HANDSHAKE_RETRY, IDLE_TIMEOUT, MILLISECOND, PROBE_TIMEOUT, RETRY_DOUBLINGS_MAX};
 use super::trace::DropReason;
 use super::wire::pair_of;
@@ -24,7 +25,7 @@ const PROBE_BYTES: u32 = 4;
 /// All connections. A place is used again, a [`ConnectionId`] never.
 #[derive(Debug)]
 pub(super) struct Connections {
-    places: Vec<Option<Connection>>,
+    places: Vec<CacheAligned<Option<Connection>>>,
     free: Vec<u32>,
     made: u32,
     /// Those that each node is at an end of, by its place.
@@ -39,6 +40,11 @@ impl Connections {
 
     pub(super) fn get_mut(&mut self, id: ConnectionId) -> Option<&mut Connection> {
         self.places[id.place as usize].as_mut().filter(|connection| connection.id == id)
+    }
+
+    /// The place of a connection, which may be another's by now.
+    pub(super) fn at(&self, id: ConnectionId) -> &CacheAligned<Option<Connection>> {
+        &self.places[id.place as usize]
     }
 
     /// The connections that a node is at an end of, by place.
@@ -57,7 +63,7 @@ impl Connections {
     fn add(&mut self, make: impl FnOnce(ConnectionId) -> Connection) -> ConnectionId {
         self.made = self.made.checked_add(1).expect("a run makes less than four thousand million connections");
         let place = self.free.pop().unwrap_or_else(|| {
-            self.places.push(None);
+            self.places.push(CacheAligned::new(None));
             u32::try_from(self.places.len() - 1).expect("fewer places than connections")
         });
         let id = ConnectionId { place, generation: self.made };
@@ -65,7 +71,7 @@ impl Connections {
         for node in Connections::nodes(connection.parties) {
             self.of_nodes[super::world::place(node)].insert(id);
         }
-        self.places[place as usize] = Some(connection);
+        *self.places[place as usize] = Some(connection);
         id
     }
 

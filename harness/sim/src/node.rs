@@ -92,10 +92,12 @@ impl DriverCounters {
     }
 }
 
-/// A node of the world.
+/// A node of the world. What decides whether it takes a packet stands first, in one cache line.
 #[derive(Debug)]
+#[repr(C)]
 pub(super) struct Node {
     pub(super) process: Process,
+    pub(super) unreleased: VecDeque<(Ticket, Effects)>,
     /// How often it was started.
     pub(super) starts: u64,
     /// Inputs handled, over all processes.
@@ -104,7 +106,6 @@ pub(super) struct Node {
     pub(super) incarnation: u64,
     pub(super) disk: Disk,
     pub(super) disk_noise: Noise,
-    pub(super) unreleased: VecDeque<(Ticket, Effects)>,
     pub(super) asking: BTreeMap<RequestId, (ConnectionId, u64)>,
     pub(super) last_request: u64,
     /// Its links to them, by the rules of the real node.

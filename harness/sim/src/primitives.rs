@@ -67,6 +67,10 @@ impl Primitives for Simulation<'_> {
         }
     }
 
+    async fn brief_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+        self.world(|world| Ok(ClientResponse::Status(world.running(node)?.brief_status())))
+    }
+
     async fn reach(&self, node: NodeId) -> Result<(), String> {
         self.reach_node(node).await
     }

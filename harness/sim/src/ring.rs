@@ -6,6 +6,7 @@ use hearsay_core::{NodeId, Replica};
 use super::links::Connections;
 use super::node::Node;
 use super::noise::Noise;
+use super::prefetch::CacheAligned;
 use super::world::{World, place};
 
 impl World {
@@ -13,7 +14,7 @@ impl World {
     pub(super) fn with_spares(mut self, spares: u16) -> World {
         for _ in 0..spares {
             let id = u64::try_from(self.nodes.len()).expect("few nodes") + 1;
-            self.nodes.push(Node::new(self.settings.clock, Noise::new(self.seed, "disk", &[id])));
+            self.nodes.push(CacheAligned::new(Node::new(self.settings.clock, Noise::new(self.seed, "disk", &[id]))));
         }
         self.connections = Connections::new(self.nodes.len());
         self

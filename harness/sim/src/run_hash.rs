@@ -203,15 +203,11 @@ impl RunHash {
         u32::try_from(self.buffer.len() - before + 5).expect("frames stay below their limit")
     }
 
-    fn tag(&mut self, tag: u8, numbers: &[u64]) {
+    /// Numbers go in whole: hashing their zeros costs less than leaving them out.
+    #[inline]
+    fn tag<const N: usize>(&mut self, tag: u8, numbers: &[u64; N]) {
         self.buffer.push(tag);
-        for &(mut number) in numbers {
-            while number >= 0x80 {
-                self.buffer.push(number as u8 | 0x80);
-                number >>= 7;
-            }
-            self.buffer.push(number as u8);
-        }
+        self.buffer.extend_from_slice(numbers.map(u64::to_le_bytes).as_flattened());
     }
 
     fn bytes(&mut self, bytes: &[u8]) {

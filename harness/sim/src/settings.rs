@@ -66,7 +66,9 @@ impl ClockSettings {
     /// Both clocks of the node at a virtual time. Its monotonic clock is true.
     pub(super) fn now(&self, time: u64) -> Now {
         let since = i128::from(time.saturating_sub(self.since_ns));
-        let drifted = since * i128::from(self.drift_ns_per_s) / i128::from(SECOND);
+        // Dividing numbers of this size is slow, and most clocks do not drift.
+        let drifted =
+            if self.drift_ns_per_s == 0 { 0 } else { since * i128::from(self.drift_ns_per_s) / i128::from(SECOND) };
         let wall = i128::from(ClockSettings::EPOCH_NS) + i128::from(time) + i128::from(self.offset_ns) + drifted;
         Now { time: Time(time), wall: WallTime(u64::try_from(wall.max(0)).unwrap_or(u64::MAX)) }
     }

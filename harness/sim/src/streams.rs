@@ -1,12 +1,17 @@
 //! Named streams of random numbers. One purpose and object, one stream: one more draw for one of them shifts no other, so
 //! a plan with a fault taken out still finds the same latencies on links that the fault never touched.
 
+use std::sync::LazyLock;
+
+use blake3::hazmat::{ContextKey, HasherExt, hash_derive_key_context};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
 /// The seed of the stream for `purpose`, of the object that the numbers name.
 pub(super) fn sub_seed(seed: u64, purpose: &str, object: &[u64]) -> [u8; 32] {
-    let mut hasher = blake3::Hasher::new_derive_key("hearsay 2026-11 simulator stream");
+    static CONTEXT: LazyLock<ContextKey> =
+        LazyLock::new(|| hash_derive_key_context("hearsay 2026-11 simulator stream"));
+    let mut hasher = blake3::Hasher::new_from_context_key(&CONTEXT);
     hasher.update(&seed.to_le_bytes());
     hasher.update(&[u8::try_from(purpose.len()).expect("purposes are short constants")]);
     hasher.update(purpose.as_bytes());

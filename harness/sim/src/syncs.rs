@@ -67,7 +67,7 @@ impl World {
         self.hash.trace(|trace| trace.synced(now, id, durable));
         self.begin_sync(id);
         loop {
-            let node = &mut self.nodes[place(id)];
+            let node = &mut *self.nodes[place(id)];
             let Some((_, mut effects)) = node.unreleased.pop_front_if(|(ticket, _)| node.disk.is_durable(*ticket))
             else {
                 return;

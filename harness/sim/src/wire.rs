@@ -23,6 +23,7 @@ use hearsay_plan::Endpoint;
 use super::bad_links::BadLinks;
 use super::connection::{Connection, ConnectionId, Frame, Packet, Party, Queued, Side};
 use super::node::Node;
+use super::prefetch::CacheAligned;
 use super::settings::{LinkSettings, PROBE_TIMEOUT, RETRY_DOUBLINGS_MAX, SECOND};
 use super::trace::DropReason;
 use super::world::{ConnectionEvent, Event, World, place};
@@ -82,7 +83,7 @@ impl Wire {
         *self.dropped.entry(pair).or_default() += 1;
     }
 
-    fn route(&self, nodes: &[Node], connection: &Connection, from: Side) -> Route {
+    fn route(&self, nodes: &[CacheAligned<Node>], connection: &Connection, from: Side) -> Route {
         let (source, destination) = (connection.party(from), connection.party(from.other()));
         if !self.blocked.is_empty() {
             let pair = (source.endpoint(), destination.endpoint());
@@ -117,8 +118,12 @@ impl Wire {
 
     /// There and back, about.
     pub(super) fn round_trip(&self, pair: Pair) -> u64 {
-        let (there, back) = (self.bad.usual(&pair), self.bad.usual(&(pair.1, pair.0)));
-        2 * self.link.latency_ns + self.link.jitter_ns + there + back
+        self.good_round_trip() + self.bad.usual(&pair) + self.bad.usual(&(pair.1, pair.0))
+    }
+
+    /// The same where neither way is bad.
+    fn good_round_trip(&self) -> u64 {
+        2 * self.link.latency_ns + self.link.jitter_ns
     }
 }
 
@@ -269,7 +274,7 @@ impl World {
             let part = queued.left.min(PART_BYTES);
             direction.busy_until = now + self.wire.transmission(part);
             let mut arrives = direction.busy_until + self.wire.latency(direction.noise.at(now));
-            if let Some(held) = self.wire.bad.frame(&pair, now, part, self.wire.round_trip(pair)) {
+            if let Some(held) = self.wire.bad.frame(&pair, now, part, self.wire.good_round_trip()) {
                 // Frames wait for the line in their lanes, where control goes first.
                 direction.busy_until = direction.busy_until.max(held.line_until);
                 arrives += held.delay.expect("a stream sends again what was lost");

@@ -13,6 +13,7 @@ use super::event_queue::EventQueue;
 use super::links::Connections;
 use super::node::{Effects, Node, Outgoing, Process};
 use super::noise::Noise;
+use super::prefetch::CacheAligned;
 use super::run_hash::{RunHash, Watch};
 use super::settings::{Settings, UNRELEASED_MAX};
 use super::trace::{DropReason, MessageRef};
@@ -37,7 +38,7 @@ pub(super) enum ConnectionEvent {
 }
 
 impl ConnectionEvent {
-    fn place(&self) -> (ConnectionId, Side) {
+    pub(super) fn place(&self) -> (ConnectionId, Side) {
         match *self {
             ConnectionEvent::Packet { connection, to, .. } => (connection, to),
             ConnectionEvent::Dial { connection, .. }
@@ -140,7 +141,7 @@ pub(super) struct World {
     /// How nodes that are no members at the start come into the cluster.
     pub(super) joining: BTreeMap<NodeId, Joining>,
     pub(super) queue: EventQueue<Event>,
-    pub(super) nodes: Vec<Node>,
+    pub(super) nodes: Vec<CacheAligned<Node>>,
     pub(super) connections: Connections,
     /// Connections begun so far, by pair.
     pub(super) dialled: BTreeMap<(Party, NodeId), u64>,
@@ -200,7 +201,7 @@ impl World {
             planted: Planted::NONE,
             joining: BTreeMap::new(),
             queue: EventQueue::new(),
-            nodes: members.iter().map(node).collect(),
+            nodes: members.iter().map(node).map(CacheAligned::new).collect(),
             connections: Connections::new(members.len()),
             dialled: BTreeMap::new(),
             wire: Wire::new(settings.link),
@@ -257,6 +258,7 @@ impl World {
         let Some((sequence, event)) = self.queue.pop() else { return Step::Nothing };
         self.sequence = sequence;
         self.events += 1;
+        self.prefetch();
         match event {
             Event::At(event) => {
                 if let Some(event) = self.cross(event) {
@@ -375,12 +377,8 @@ impl World {
     /// # Errors
     /// It gives no answer, as a sentence.
     pub(super) fn ask(&mut self, id: NodeId, request: ClientRequest) -> Result<ClientResponse, String> {
+        self.running(id)?;
         let node = &mut self.nodes[place(id)];
-        match node.process {
-            Process::Running => {}
-            Process::Down | Process::Starting => return Err("it does not run".to_owned()),
-            Process::Paused => return Err("it is paused".to_owned()),
-        }
         node.last_request += 1;
         let request_id = RequestId(node.last_request);
         let mut output = self.handle(id, Input::Client { request_id, request }, 0);
@@ -399,13 +397,26 @@ impl World {
         }
     }
 
+    /// The replica of a node that can be asked.
+    ///
+    /// # Errors
+    /// Why it can't, as a sentence.
+    pub(super) fn running(&self, id: NodeId) -> Result<&Replica, String> {
+        let node = &self.nodes[place(id)];
+        match node.process {
+            Process::Running => Ok(node.replica.as_ref().expect("a process has a replica")),
+            Process::Down | Process::Starting => Err("it does not run".to_owned()),
+            Process::Paused => Err("it is paused".to_owned()),
+        }
+    }
+
     /// What the driver counts joins the replica's own counters in every status report.
     fn add_driver_counters(&self, id: NodeId, response: &mut ClientResponse) {
         let ClientResponse::Status(report) = response else { return };
         let node = &self.nodes[place(id)];
-        report.counters.extend(node.counters.by_name().map(|(name, count)| (name.to_owned(), count)));
-        report.counters.extend(node.sent.by_name());
-        report.counters.extend(node.replica.iter().flat_map(hearsay_core::Replica::stored_counters));
+        let stored = node.replica.iter().flat_map(Replica::stored_counters);
+        let own = node.counters.by_name().map(|(name, count)| (name.to_owned(), count));
+        report.counters.extend(stored.chain(node.sent.by_name()).chain(own));
     }
 
     pub(super) fn take(&mut self, id: NodeId, output: Output) {

@@ -95,18 +95,27 @@ impl Replica {
             counters.insert(format!("read_repair_bytes_to_{replica}"), *bytes);
         }
         counters.extend([("hints_pending".into(), records), ("hints_pending_bytes".into(), bytes)]);
+        let overlay = self.overlay_report(1).filter(|report| !report.is_full).map(Box::new);
+        StatusReport { keys: keys as u64, state_digest, merkle_roots, counters, overlay, ..self.brief_status() }
+    }
+
+    /// The status without what is stored and counted, and without the overlay: those fields are empty.
+    pub fn brief_status(&self) -> StatusReport {
+        let (node, incarnation, wall, ready) = (self.identity, self.incarnation, self.now.wall, self.is_ready());
+        let (catching_up_from, peers) = (self.catching_up_from.iter().copied().collect(), self.detector.statuses());
+        let (keys, state_digest, merkle_roots, counters, overlay) = Default::default();
         StatusReport {
-            node: self.identity,
-            incarnation: self.incarnation,
-            wall: self.now.wall,
-            ready: self.is_ready(),
-            catching_up_from: self.catching_up_from.iter().copied().collect(),
-            peers: self.detector.statuses(),
-            keys: keys as u64,
+            node,
+            incarnation,
+            wall,
+            ready,
+            catching_up_from,
+            peers,
+            keys,
             state_digest,
             merkle_roots,
             counters,
-            overlay: self.overlay_report(1).filter(|report| !report.is_full).map(Box::new),
+            overlay,
         }
     }
 }
