@@ -160,6 +160,15 @@ fn a_benchmark_prints_each_figure_and_says_what_it_measures() {
 }
 
 #[test]
+fn reads_and_writes_are_measured_beside_an_echo_for_each_number_in_flight() {
+    let flags = ["bench", "key-value", "--in-flight", "1,128", "--time", "50ms", "--rounds", "1", "--json"];
+    let ended = Workplace::new().run(&flags);
+    let figures = ended.stdout.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON lines"));
+    let measured = figures.filter(|figure| figure["ratio"].as_f64().is_some_and(|ratio| ratio > 0.0));
+    assert_eq!(measured.count(), 4, "{ended:?}");
+}
+
+#[test]
 fn limits_on_counters_are_judged_in_both_worlds_and_again_later() {
     let place = Workplace::new();
     let run = |limits: &str, world: &[&str]| {

@@ -100,6 +100,15 @@ fn a_client_can_be_a_shell_script() {
 }
 
 #[test]
+fn the_example_server_starts_on_a_log_with_the_zeros_of_a_torn_power_cut() {
+    let place = examples();
+    let server = fs::read_to_string(place.path().join("node.py")).expect("it was written");
+    let torn = r#"import sys; open(sys.argv[2] + "/log", "ab").write(b'["k", \0\0\0\0]\n')"#;
+    place.file("node.py", &format!("{torn}\n{server}"));
+    place.run(&["subject", "check", "python.yaml"]).expect_code(0);
+}
+
+#[test]
 fn a_node_is_asked_to_end_by_the_signal_that_it_understands() {
     let place = examples();
     let server = fs::read_to_string(place.path().join("node.py")).expect("it was written");
