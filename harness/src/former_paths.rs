@@ -4,11 +4,13 @@
 #[deprecated(note = "use `hearsay::engine`, `hearsay::faults` and `hearsay::sandbox`")]
 pub mod run {
     pub use crate::engine::*;
+    pub use crate::faults::clock_readings as clocks;
     pub use crate::sandbox::{cluster, observer};
 
-    /// Looks at wall clocks.
-    pub mod clocks {
-        pub use crate::faults::{Reading, Readings, still_off};
+    /// Clients.
+    pub mod client {
+        pub use crate::engine::client::*;
+        pub use crate::sandbox::Connections;
     }
 
     /// Evidence in words.
@@ -54,9 +56,40 @@ pub mod run {
 
     /// Changes of the ring.
     pub mod ring {
+        use std::collections::BTreeMap;
+
+        use hearsay_core::NodeId;
+        use hearsay_core::ring::topology::Phase;
+
         pub use crate::engine::non_members::{NonMembers as Outside, all_nodes, left_before};
         pub use crate::engine::settled::*;
         pub use crate::faults::Rings;
+        use crate::faults::{Evidence, Fault, RingChange};
+
+        /// [`crate::faults::phases_after`], of a fault that changes the ring.
+        pub fn phases_after(fault: &Fault) -> BTreeMap<NodeId, Phase> {
+            fault.ring_change().map(crate::faults::phases_after).unwrap_or_default()
+        }
+
+        /// The member that a fault tells to leave for good.
+        pub fn told_to_leave(fault: &Fault) -> Option<NodeId> {
+            fault.ring_change().filter(|change| change.comes().is_none()).and_then(RingChange::goes)
+        }
+
+        /// [`RingChange::note_phases`], of a fault that changes the ring.
+        pub fn note_phases(evidence: &mut Evidence, fault: &Fault, rings: &Rings) -> bool {
+            fault.ring_change().is_some_and(|change| change.note_phases(evidence, rings))
+        }
+    }
+
+    /// Why a run ends.
+    pub mod stop {
+        pub use crate::sandbox::stop::*;
+
+        /// Whether there is a reason to stop before the plan is done with.
+        pub fn ended_early(stop: &tokio::sync::watch::Receiver<Option<Stop>>) -> bool {
+            stop.borrow().as_ref().is_some_and(|reason| *reason != Stop::LoadEnded)
+        }
     }
 
     /// The order of faults, and what they break.
@@ -103,6 +136,11 @@ pub(crate) mod faults {
     /// What a fault brings as its proof.
     pub mod evidence {
         pub use hearsay_faults::{Evidence, Step};
+    }
+
+    /// What makes and heals faults.
+    pub mod injector {
+        pub use hearsay_faults::{HarnessError as FaultError, Injector};
     }
 
     /// Blocked pairs of addresses.

@@ -32,6 +32,8 @@ pub mod faults {
 
     #[doc(hidden)]
     pub use crate::former_paths::faults::*;
+    /// Of addresses, as in earlier releases; a pair of nodes is a [`hearsay_faults::Pair`].
+    pub use crate::sandbox::firewall::AddressPair as Pair;
 }
 
 /// What a run ended with: as data ([`RunReport`](report::RunReport), the content of `verdict.json`) and for people.

@@ -96,7 +96,7 @@ fn names_of_then_are_still_there() {
     use hearsay::faults::{FaultError, Firewall, FirewallKind};
     use hearsay::links::{BadLinks, LinkError};
     use hearsay::run::execute::{Ran, execute};
-    use hearsay::sim::{Hindrance, Parcel, Settings, Tape, simulate};
+    use hearsay::sim::{Hindrance, Parcel, Settings, Tape, Watch, simulate_with};
     use hearsay::{faults, run};
 
     fn is_named<T: ?Sized>() {}
@@ -110,8 +110,28 @@ fn names_of_then_are_still_there() {
     );
     is_named::<(run::cluster::Cluster, run::observer::Observer, hearsay::campaign::LinkRanges)>();
     let _ = (execute, hearsay::input::read_text, run::evidence_text::bit_text, run::timeline::proof_of_healing);
+    is_named::<(run::client::Connections, run::stop::Stop, hearsay::disk::SyncTimes, faults::injector::FaultError)>();
+    let _ =
+        (run::stop::ended_early, run::clocks::show_the_skew, run::clocks::FOLLOWED_WITHIN, hearsay::disk::Disk::heal);
+    let _: faults::Pair = (std::net::Ipv4Addr::LOCALHOST, std::net::Ipv4Addr::LOCALHOST);
     let campaign = hearsay::campaign::load("quickstart").expect("it ships with the program");
     let plan = hearsay::plan::make_plan(&campaign, 5);
-    let report = simulate(&plan, Settings::default()).report(&plan, String::new(), String::new());
-    assert_eq!(report.exit_code, 0);
+    assert!(plan.faults.iter().any(|planned| planned.fault.is_beside()));
+    let watch = Watch { tape: Some(Tape::of(["k0".to_owned()])), events: None };
+    let simulated = simulate_with(&plan, Settings::default(), watch);
+    assert_eq!(simulated.report(&plan, String::new(), String::new()).exit_code, 0);
+    assert!(simulated.tape.is_some());
+}
+
+#[expect(deprecated, reason = "they are the old names")]
+#[test]
+fn changes_of_the_ring_are_asked_about_as_then() {
+    use hearsay::faults::kinds::{Join, Replace, Retire};
+    use hearsay::run::ring::{phases_after, told_to_leave};
+    use hearsay_core::NodeId;
+
+    let (node, by) = (NodeId(1), NodeId(2));
+    let faults: [hearsay::plan::Fault; 3] = [Join { node }.into(), Retire { node }.into(), Replace { node, by }.into()];
+    let asked = faults.map(|fault| (phases_after(&fault).len(), told_to_leave(&fault)));
+    assert_eq!(asked, [(1, None), (1, Some(node)), (2, None)]);
 }

@@ -67,7 +67,7 @@ impl Neighbourhood {
 }
 
 /// Nodes that gave no answer along the clients' path.
-pub fn unreached(answers: &BTreeMap<NodeId, Result<(), String>>) -> Vec<String> {
+pub fn unreached<T>(answers: &BTreeMap<NodeId, Result<T, String>>) -> Vec<String> {
     let silent = answers.iter().filter_map(|(node, answer)| Some((node, answer.as_ref().err()?)));
     silent.map(|(node, reason)| format!("clients do not reach {node} ({reason})")).collect()
 }
@@ -244,10 +244,7 @@ mod tests {
     fn who_gives_no_answer_is_not_reached() {
         let mut answers = healthy();
         answers.insert(n(3), Err("timed out".to_owned()));
-        assert_eq!(
-            unreached(&answers.into_iter().map(|(node, answer)| (node, answer.map(drop))).collect()),
-            ["clients do not reach n3 (timed out)"]
-        );
+        assert_eq!(unreached(&answers), ["clients do not reach n3 (timed out)"]);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! fault `clock`. Pure, for both worlds: who asks gives what was said and how long the asking took.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use hearsay_core::NodeId;
 
@@ -10,6 +11,9 @@ use super::{CLOCK_SKEW_MIN_NS, ClockSkew, Evidence};
 /// A clock is as it should be when it is proven to be off by less, nanoseconds; one that a fault has put off shows what was
 /// planned as well as that.
 const TOLERANCE_NS: u64 = CLOCK_SKEW_MIN_NS.unsigned_abs();
+
+/// How long a node may take to follow a correction of its clock.
+pub const FOLLOWED_WITHIN: Duration = Duration::from_secs(3);
 
 /// A look at a wall clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +43,7 @@ impl Reading {
 }
 
 /// Whether the clocks show what was planned, `elapsed_ns` after the start of the fault, against what they showed `before`.
-pub(super) fn show_the_skew(clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, now: &Readings) -> bool {
+pub fn show_the_skew(clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, now: &Readings) -> bool {
     clocks.iter().all(|clock| {
         let (Some(Ok(before)), Some(Ok(now))) = (before.get(&clock.node), now.get(&clock.node)) else { return false };
         let (moved_ns, uncertainty_ns) = now.since(*before);
@@ -57,13 +61,7 @@ fn all_are_off(clocks: &[ClockSkew], before: &Readings, now: &Readings) -> bool 
 }
 
 /// Notes what the clocks showed once the fault was made.
-pub(super) fn note_made(
-    evidence: &mut Evidence,
-    clocks: &[ClockSkew],
-    elapsed_ns: u64,
-    before: &Readings,
-    now: &Readings,
-) {
+pub fn note_made(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, now: &Readings) {
     let shown = show_the_skew(clocks, elapsed_ns, before, now);
     note(evidence, clocks, elapsed_ns, before, now);
     if !shown {
@@ -72,13 +70,7 @@ pub(super) fn note_made(
 }
 
 /// Notes what the clocks showed right before the fault was healed: that decides whether it bit.
-pub(super) fn note_end(
-    evidence: &mut Evidence,
-    clocks: &[ClockSkew],
-    elapsed_ns: u64,
-    before: &Readings,
-    end: &Readings,
-) {
+pub fn note_end(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, end: &Readings) {
     note(evidence, clocks, elapsed_ns, before, end);
     evidence.bit = Some(show_the_skew(clocks, elapsed_ns, before, end) && all_are_off(clocks, before, end));
 }

@@ -224,6 +224,12 @@ impl FaultKind {
     pub fn is_background(&self) -> bool {
         self.variants.iter().any(Variant::is_background)
     }
+
+    /// The name of earlier releases.
+    #[deprecated(note = "use `is_background`")]
+    pub fn is_beside(&self) -> bool {
+        self.is_background()
+    }
 }
 
 /// Reads a kind with what all kinds have in common.

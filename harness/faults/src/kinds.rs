@@ -257,6 +257,12 @@ impl Fault {
         self.ring_change().is_some()
     }
 
+    /// The name of earlier releases.
+    #[deprecated(note = "use `is_background`")]
+    pub fn is_beside(&self) -> bool {
+        self.is_background()
+    }
+
     /// Whether the two are of the same kind.
     pub fn same_kind(&self, other: &Fault) -> bool {
         self.kind() == other.kind()

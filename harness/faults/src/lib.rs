@@ -12,7 +12,7 @@
 
 mod active;
 mod aim;
-mod clock_readings;
+pub mod clock_readings;
 mod clock_skew;
 mod evidence;
 mod injector;

@@ -16,7 +16,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// The connections of one client.
 #[derive(Debug)]
-pub(super) struct Connections {
+pub struct Connections {
     endpoint: Arc<ClientEndpoint>,
     addresses: Arc<BTreeMap<NodeId, SocketAddr>>,
     open: BTreeMap<NodeId, ClientConnection>,
@@ -24,7 +24,7 @@ pub(super) struct Connections {
 
 impl Connections {
     /// None yet. `endpoint` may be shared with other clients, connections are not.
-    pub(super) fn new(endpoint: Arc<ClientEndpoint>, addresses: Arc<BTreeMap<NodeId, SocketAddr>>) -> Connections {
+    pub fn new(endpoint: Arc<ClientEndpoint>, addresses: Arc<BTreeMap<NodeId, SocketAddr>>) -> Connections {
         Connections { endpoint, addresses, open: BTreeMap::new() }
     }
 
@@ -32,7 +32,7 @@ impl Connections {
     ///
     /// # Errors
     /// Whether the request certainly never left, or nobody knows.
-    pub(super) async fn call(
+    pub async fn call(
         &mut self,
         node: NodeId,
         request: &ClientRequest,

@@ -8,7 +8,7 @@ use crate::recorder::RecorderError;
 
 /// Why to stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Stop {
+pub enum Stop {
     /// The plan is done with.
     LoadEnded,
     /// Ctrl-C or SIGTERM.
@@ -21,7 +21,7 @@ pub(super) enum Stop {
 
 /// Tells everybody to stop; the first reason stays. The end of the load gives way to any other: the wait for convergence and the final
 /// reads are still to come.
-pub(super) fn stop_for(sender: &watch::Sender<Option<Stop>>, reason: Stop) {
+pub fn stop_for(sender: &watch::Sender<Option<Stop>>, reason: Stop) {
     sender.send_if_modified(|known| {
         let first = matches!(known, None | Some(Stop::LoadEnded));
         if first {
@@ -32,7 +32,7 @@ pub(super) fn stop_for(sender: &watch::Sender<Option<Stop>>, reason: Stop) {
 }
 
 /// Waits for a reason to stop before the plan is done with.
-pub(super) async fn until_ended_early(stop: &mut watch::Receiver<Option<Stop>>) {
+pub async fn until_ended_early(stop: &mut watch::Receiver<Option<Stop>>) {
     let early = |reason: &Option<Stop>| reason.as_ref().is_some_and(|reason| *reason != Stop::LoadEnded);
     if stop.wait_for(early).await.is_err() {
         // The sender lives as long as the run; without it nobody can stop anything any more.
@@ -42,7 +42,7 @@ pub(super) async fn until_ended_early(stop: &mut watch::Receiver<Option<Stop>>) 
 
 /// Hears of reasons to stop that come from outside the plan.
 #[derive(Debug)]
-pub(super) struct Watch {
+pub struct Watch {
     interrupt: Signal,
     terminate: Signal,
     died: mpsc::Receiver<NodeDied>,
@@ -53,12 +53,12 @@ impl Watch {
     ///
     /// # Errors
     /// The system lets nobody handle signals.
-    pub(super) fn new(died: mpsc::Receiver<NodeDied>) -> std::io::Result<Watch> {
+    pub fn new(died: mpsc::Receiver<NodeDied>) -> std::io::Result<Watch> {
         Ok(Watch { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())?, died })
     }
 
     /// The first reason from outside; for ever none if there is none. `failed` tells of a recorder that stopped.
-    pub(super) async fn first_reason(&mut self, failed: impl Future<Output = RecorderError>) -> Stop {
+    pub async fn first_reason(&mut self, failed: impl Future<Output = RecorderError>) -> Stop {
         let death = async {
             match self.died.recv().await {
                 Some(died) => died,
@@ -74,7 +74,7 @@ impl Watch {
     }
 
     /// A node that ended by itself and that nobody was told of yet.
-    pub(super) fn next_death(&mut self) -> Option<NodeDied> {
+    pub fn next_death(&mut self) -> Option<NodeDied> {
         self.died.try_recv().ok()
     }
 }

@@ -18,7 +18,7 @@ const BUFFER_BYTES: usize = 32 << 10;
 #[derive(Debug, Default)]
 pub struct Watch {
     /// Notes what happens to a few keys.
-    pub trace: Option<Trace>,
+    pub tape: Option<Trace>,
     /// Sends off every event.
     pub events: Option<Events>,
 }
@@ -37,7 +37,7 @@ pub(super) struct RunHash {
 impl RunHash {
     pub(super) fn new(watch: Watch) -> RunHash {
         let buffer = Vec::with_capacity(2 * BUFFER_BYTES);
-        let (trace, events) = (watch.trace.map(Box::new), watch.events.map(Box::new));
+        let (trace, events) = (watch.tape.map(Box::new), watch.events.map(Box::new));
         RunHash { hasher: blake3::Hasher::new(), buffer, trace, events, at: (0, 0) }
     }
 

@@ -29,8 +29,8 @@ pub struct Simulated {
     pub ran: RunOutcome,
     /// What is judged; `None`: nothing was started. An error is a history that is none.
     pub case: Option<Result<Case, String>>,
-    /// Of a run that was asked for one.
-    pub trace: Option<Trace>,
+    /// The trace, of a run that was asked for one.
+    pub tape: Option<Trace>,
     history: Vec<u8>,
     faults: Vec<u8>,
     metrics: Vec<u8>,
@@ -85,7 +85,7 @@ pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated
             return Simulated {
                 ran,
                 case: None,
-                trace: None,
+                tape: None,
                 history: Vec::new(),
                 faults: Vec::new(),
                 metrics: Vec::new(),
@@ -125,7 +125,7 @@ fn gather(state: State, mut ran: RunOutcome) -> Simulated {
     let (events, virtual_ns) = (world.events(), world.now());
     let logs = logs(&world.log, world.log_left_out);
     ran.marks = by_name(&world.marks());
-    let trace = world.hash.take_trace();
+    let tape = world.hash.take_trace();
     let run_hash = world.hash.finish();
     ran.simulation = Some(Summary { run_hash, events, virtual_ns });
     // Without a load there is nothing to judge.
@@ -144,7 +144,7 @@ fn gather(state: State, mut ran: RunOutcome) -> Simulated {
         }
         Err(error) => Err(error.to_string()),
     });
-    Simulated { ran, case, trace, history: recording.lines, faults: fault_lines, metrics, logs, observed }
+    Simulated { ran, case, tape, history: recording.lines, faults: fault_lines, metrics, logs, observed }
 }
 
 /// What each node said, in the words of the real node's log.

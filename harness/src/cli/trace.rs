@@ -121,7 +121,7 @@ fn trace(args: &TraceArgs) -> Result<String, Stopped> {
     }
     let timeout = u64::try_from(Load::of(plan).timeout().as_nanos()).unwrap_or(u64::MAX);
     let focus = find_focus(&around, (args.at, args.window), case, &report, timeout).map_err(wrong)?;
-    let watch = Watch { trace: Some(Trace::of(focus.keys.iter().cloned())), ..Watch::default() };
+    let watch = Watch { tape: Some(Trace::of(focus.keys.iter().cloned())), ..Watch::default() };
     let traced = simulate_with(plan, Settings::default(), watch);
     if traced.run_hash() != simulated.run_hash() {
         return Err(Stopped::Failed(format!(
@@ -131,7 +131,7 @@ fn trace(args: &TraceArgs) -> Result<String, Stopped> {
             traced.run_hash()
         )));
     }
-    let trace = traced.trace.expect("it was asked for");
+    let trace = traced.tape.expect("it was asked for");
     let mut chart = tell(&trace, &focus, &case.history, &report.faults);
     lines.append(&mut chart.title);
     chart.title = lines;

@@ -19,7 +19,7 @@ fn n(number: u16) -> NodeId {
 }
 
 fn tape_of(focus: &Focus) -> Watch {
-    Watch { trace: Some(Trace::of(focus.keys.iter().cloned())), ..Watch::default() }
+    Watch { tape: Some(Trace::of(focus.keys.iter().cloned())), ..Watch::default() }
 }
 
 fn version(value: &str) -> Version {
@@ -132,7 +132,7 @@ fn a_violation_of_a_simulated_run_is_shown_from_write_to_stale_read() {
 
     let traced = simulate_with(&plan, Settings::default(), tape_of(&focus));
     assert_eq!(plain.run_hash(), traced.run_hash(), "a trace must not change the run");
-    let chart = tell(&traced.trace.unwrap(), &focus, &case.history, &report.faults);
+    let chart = tell(&traced.tape.unwrap(), &focus, &case.history, &report.faults);
     for operation in case.history.operations.iter().filter(|operation| focus.operations.contains(&operation.index)) {
         let at = |time: u64| chart.rows.iter().find(|row| row.time == time && matches!(row.shape, Shape::Arrow { .. }));
         let asked = at(operation.invoked).unwrap_or_else(|| panic!("no request of {operation:?}"));

@@ -8,7 +8,7 @@ use hearsay_core::NodeId;
 use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 
-use super::super::clock_readings::{note_end, note_made, show_the_skew};
+use super::super::clock_readings::{FOLLOWED_WITHIN, note_end, note_made, show_the_skew};
 use super::super::kind::{
     AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, WEIGHT, draw_nodes, milliseconds, read_sizes, size_code,
 };
@@ -18,8 +18,6 @@ use super::super::{
 };
 use crate::reading::{Fields, KeyDoc, Mistake, Node, Reader, Value};
 
-/// How long a node may take to follow a correction of its clock.
-const FOLLOWED_WITHIN: Duration = Duration::from_secs(3);
 /// Between two looks at the clocks.
 const LOOK: Duration = Duration::from_millis(100);
 

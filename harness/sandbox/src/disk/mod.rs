@@ -30,5 +30,7 @@ mod volume;
 #[cfg(test)]
 mod tests;
 
+#[expect(deprecated, reason = "it is the old name")]
+pub use crate::former_names::SyncTimes;
 pub use handle::{Cut, Disk, DiskError, DiskKind, unavailable};
 pub use volume::Loss;

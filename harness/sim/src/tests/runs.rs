@@ -178,7 +178,7 @@ fn several_proofs_ask_one_node_at_a_time() {
 
 #[test]
 fn a_trace_takes_no_question_of_a_proof_for_a_request_of_a_client() {
-    let watch = Watch { trace: Some(Trace::of(["k0".to_owned()])), ..Watch::default() };
-    let trace = simulate_with(&overlapping_proofs(1), Settings::default(), watch).trace.unwrap();
+    let watch = Watch { tape: Some(Trace::of(["k0".to_owned()])), ..Watch::default() };
+    let trace = simulate_with(&overlapping_proofs(1), Settings::default(), watch).tape.unwrap();
     assert_eq!(trace.notes().iter().filter(|note| note.what == What::Leaves(MessageRef::Request(1))).count(), 1);
 }
