@@ -1,9 +1,9 @@
 //! Swarm testing (Groce and others, *Swarm testing*, 2012): per seed a random part of a campaign, since what a fault or an
 //! option hides another run without it shows. Pure: campaign + seed -> plan, which says what was drawn.
 //!
-//! Drawn are which faults there are, the weights of the mix unless the campaign keeps them, and what the campaign's `swarm`
-//! section gives bounds for. Phases, levels and expectations stay, but that a violation that all of the campaign was to bring
-//! about is not expected of a part of it. Each draw has a stream of its own.
+//! Drawn are which faults there are and the weights of the mix, unless the campaign keeps them, and what the campaign's `swarm`
+//! section gives bounds for. Phases, levels and expectations stay, but that what all of the campaign was to bring about (a violation,
+//! the least of a limit) is not expected of a part of it. Each draw has a stream of its own.
 
 use std::collections::BTreeSet;
 
@@ -98,7 +98,12 @@ fn draw(campaign: &Campaign, seed: u64) -> Campaign {
     if !swarm.keeps_mix {
         draw_mix(mix, kind, seed);
     }
-    drawn.faults = campaign.faults.as_ref().map(|schedule| draw_kinds(schedule, seed));
+    if !swarm.keeps_faults {
+        drawn.faults = campaign.faults.as_ref().map(|schedule| draw_kinds(schedule, seed));
+    }
+    if drawn.faults != campaign.faults {
+        drawn.limits.values_mut().for_each(|(least, _)| *least = 0);
+    }
     if drawn.by_promise {
         drawn.expect = expected(&drawn.cluster, &drawn.workload, drawn.faults.as_ref(), &drawn.phases);
     }
@@ -291,6 +296,26 @@ mod tests {
         assert!(levels.len() > 25, "{} of 30 pairs of levels in 200 seeds", levels.len());
         // Nothing, what is left when the only copy may be lost, and each of the others.
         assert!(expected.len() >= 5, "{expected:?}");
+    }
+
+    #[test]
+    fn the_least_of_a_limit_is_expected_only_where_no_fault_was_left_out() {
+        let limits = |faults: &str| {
+            let campaign = campaign(&format!("swarm: {{faults: {faults}}}\nlimits: {{hints_stored: [3, 9]}}"));
+            let plans = (1..=9).map(|seed| make_swarm_plan(&campaign, seed));
+            plans.map(|plan| plan.limits["hints_stored"]).collect::<BTreeSet<_>>()
+        };
+        assert_eq!(limits("as-given"), [(3, 9)].into());
+        assert!(limits("drawn").contains(&(0, 9)));
+    }
+
+    #[test]
+    fn where_the_ring_changes_a_swarm_may_keep_the_faults_and_draws_no_cluster() {
+        let text = hearsay_workloads::campaign("departures").unwrap();
+        let departures = parse("departures.yaml", text).unwrap();
+        assert!((1..=9).all(|seed| make_swarm_plan(&departures, seed).faults == make_plan(&departures, seed).faults));
+        let refused = parse("departures.yaml", &text.replace("{faults: as-given}", "{nodes: [7, 9]}")).unwrap_err();
+        assert!(refused.to_string().contains("a swarm can't draw `nodes`"), "{refused}");
     }
 
     #[test]

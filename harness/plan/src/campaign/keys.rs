@@ -303,6 +303,7 @@ pub(super) const SWARM_KEYS: &[KeyDoc] = &[
     ("rate", "operations per second of all clients together, such as [100, 800]"),
     ("key_life", "after which fresh keys take the place of all, such as [2s, 8s]"),
     ("mix", "drawn, or as-given where the expectations rest on its weights [drawn]"),
+    ("faults", "drawn, or as-given where expectations or limits rest on every kind of them [drawn]"),
     ("read_level", "a list of levels of reads; those that ask for more replicas than there are are left out"),
     ("write_level", "a list of levels of writes, in the same way"),
     ("hints", "a list of none, coordinator"),

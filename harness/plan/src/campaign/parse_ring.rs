@@ -4,7 +4,7 @@ use hearsay_core::ClusterConfig;
 
 use super::types::FaultSchedule;
 use hearsay_faults::Variant;
-use hearsay_faults::reading::{Mistake, Node, Reader};
+use hearsay_faults::reading::{Mistake, Node, Reader, Value};
 
 /// Most nodes that wait to become members.
 pub(super) const SPARES_MAX: u64 = 16;
@@ -45,8 +45,10 @@ pub(super) fn check_ring(
         let mend = format!("raise cluster.nodes to {}, or lower `at_least` of retire", replication + retired);
         reader.note(Mistake::new(node.place, what).mend(mend));
     }
-    if let Some(swarm) = swarm {
-        let mistake = Mistake::new(swarm.place, "there is no swarm of a campaign in which the ring changes");
-        reader.note(mistake.mend("remove the section swarm; --swarm draws faults and mix without it"));
+    if let Some(Node { value: Value::Map(bounds), .. }) = swarm
+        && let Some((key, _)) = bounds.iter().find(|(key, _)| !["faults", "mix"].contains(&key.name.as_str()))
+    {
+        let what = format!("a swarm can't draw `{}` of a campaign in which the ring changes", key.name);
+        reader.note(Mistake::new(key.place, what).mend("keep only `faults` and `mix` under `swarm`"));
     }
 }

@@ -52,7 +52,8 @@ pub(super) fn read_swarm(
         clients: range(&fields, "clients", 10_000, reader),
         rate_per_s: range(&fields, "rate", 1_000_000, reader),
         key_life: fields.get("key_life").and_then(|node| reader.span(node, "key_life", 100..=DURATION_MAX_MS)),
-        keeps_mix: fields.get("mix").and_then(|node| keeps_mix(node, reader)).unwrap_or_default(),
+        keeps_mix: is_as_given(&fields, "mix", reader).unwrap_or_default(),
+        keeps_faults: is_as_given(&fields, "faults", reader).unwrap_or_default(),
         read_levels: levels(&fields, "read_level", reader),
         write_levels: levels(&fields, "write_level", reader),
         hints: list(&fields, "hints", "none, coordinator", reader, |node, reader| {
@@ -126,8 +127,8 @@ fn levels(fields: &Fields<'_>, key: &'static str, reader: &mut Reader) -> Vec<Le
     })
 }
 
-fn keeps_mix(node: &Node, reader: &mut Reader) -> Option<bool> {
-    reader.word(node, "mix", "drawn, as-given", |word| match word {
+fn is_as_given(fields: &Fields<'_>, key: &str, reader: &mut Reader) -> Option<bool> {
+    reader.word(fields.get(key)?, key, "drawn, as-given", |word| match word {
         "drawn" => Some(false),
         "as-given" => Some(true),
         _ => None,

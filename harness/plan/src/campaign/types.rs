@@ -107,6 +107,8 @@ pub struct Swarm {
     pub key_life: Option<Span>,
     /// The weights of the mix stay: the expectations rest on them.
     pub keeps_mix: bool,
+    /// No kind of fault is left out: expectations or limits rest on them.
+    pub keeps_faults: bool,
     /// Levels of reads; empty: as the campaign has it.
     pub read_levels: Vec<Level>,
     /// Levels of writes; empty: as the campaign has it.
