@@ -17,5 +17,5 @@ workload:
 phases: {warmup: 4s}
 
 limits:
-  # 18 to 30 of each node.
-  dissemination_passive: [1800, 3000]
+  # 15 to 30 of each node: about 22, and 12 or fewer where one of the two is missing.
+  dissemination_passive: [1500, 3000]
