@@ -31,7 +31,7 @@ impl<T> CacheAligned<T> {
 
     /// Prefetches its first bytes, or all.
     fn prefetch(&self, bytes: usize) {
-        (0..bytes.min(size_of::<T>())).step_by(LINE).for_each(|offset| prefetch_index(&self.start, offset));
+        (0..bytes.min(size_of::<T>())).step_by(LINE).for_each(|offset| prefetch_index(self.start.as_slice(), offset));
     }
 }
 
