@@ -15,7 +15,7 @@
 //! ```
 //!
 //! `store` binds them together, `exchange` brings two stores up to date with each other, `changes` keeps all of it true when the ring
-//! changes.
+//! changes, `range_clocks` lets deletes be forgotten where the clock can't go on.
 //!
 //! Invariant that all of it serves: *a node's clock holds a dot only if the node has accounted for it*: the dot's key is not its
 //! own, or its container holds the dot's value, or that value is known to be overwritten.
@@ -35,6 +35,7 @@ pub(crate) mod exchange_tests;
 mod message;
 #[cfg(test)]
 pub(crate) mod model_tests;
+mod range_clocks;
 #[cfg(test)]
 mod reference_tests;
 mod store;
@@ -52,6 +53,7 @@ pub use context::{CausalContext, ContextError};
 pub use dot_log::DotLog;
 pub use exchange::{ANSWER_TIMEOUT_MS, CLOCK_WORDS_MAX, ExchangeMessage, ExchangeOutcome, Exchanges, Reaction};
 pub use message::{CausalAnswer, CausalMessage};
+pub use range_clocks::RangeClocks;
 pub use store::{CausalConfig, CausalCounters, CausalStore, SIBLINGS_MAX, Update, WriteRefused};
 pub use vector::VersionVector;
 pub use watermarks::Watermarks;

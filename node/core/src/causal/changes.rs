@@ -30,7 +30,8 @@
 //! members change keeps it for *somebody* who holds its key from then on (a write that its coordinator can't store any more is kept the same
 //! way). Every member says, in this view, when nothing older is left of the node's keys. Only comparisons after the last such word count:
 //! they bring what was handed to other holders, and tell whether what came late was deleted. A member that is away is waited for, until
-//! it is removed; meanwhile others make the dots of ranges that were gained. Who has heard them all asks no more after a restart.
+//! it is removed, for it may keep the only copy of an acknowledged write; the status names it (`causal_awaits_n3`). Meanwhile others make
+//! the dots of ranges that were gained, and deletes are forgotten by `range_clocks`. Who has heard them all asks no more after a restart.
 //!
 //! Who holds none of this node's ranges makes no dot for them in this view. Once settled, whatever a vector or a neighbour's clock names
 //! of such an actor is claimed. So what is left of nodes that are out for good is stripped, and their deletes take no room, as everybody's.
@@ -41,8 +42,6 @@
 //! and the comparisons of this view are on the disk.
 //!
 //! Left out:
-//! - While a member is waited for, deletes keep their containers; the status names it (`causal_awaits_n3`). It may keep the only copy of
-//!   an acknowledged write, which a clock that had gone on without it would take for deleted.
 //! - What a member keeps while it is away and *all* holders of the key are exchanged may have been deleted at the former ones.
 //! - Once the ring has changed anybody may have made dots of a key, so vectors are filled with every actor of the clock, not with the
 //!   key's replicas alone: some bytes more for each node.
@@ -54,7 +53,7 @@ use alloc::vec::Vec;
 
 use super::codec;
 use super::store::CausalStore;
-use super::{ActorId, Dot, VersionVector};
+use super::{ActorId, Dot, RangeClocks, VersionVector};
 use crate::ring::topology::View;
 use crate::ring::{Ring, Token, TokenSet};
 use crate::{Key, NodeId, WriteBatch, planted, store_codec};
@@ -99,15 +98,14 @@ impl CausalStore {
     pub fn move_to(&mut self, ring: Arc<Ring>, members: Members, is_out: bool, durable: &mut WriteBatch) {
         let owned = ring.owned_token_ranges(self.actor.node);
         let held: TokenSet = owned.iter().copied().collect();
-        let former = self.changed.take().and_then(|changed| changed.spoken_for);
-        let former = former.unwrap_or_else(|| self.table.ranges().collect());
-        let spoken_for = former.intersection(&held);
+        let spoken_for = self.spoken_for().intersection(&held);
         // A clock without a dot says nothing wrong about anything.
         let speaks_for_all = spoken_for == held || self.clock.actors().next().is_none();
         let spoken_for = (!speaks_for_all && !planted!(self.planted, ClockKeptForGained)).then_some(spoken_for);
         codec::put_spoken_for(durable, spoken_for.as_ref());
 
         let mut dropped = self.table.hold(&owned);
+        self.adopt(&RangeClocks::default(), durable);
         let bare: Vec<Key> = self.bare.keys().filter(|key| !self.owns(key)).cloned().collect();
         dropped.extend(bare);
         for key in &dropped {
@@ -134,6 +132,12 @@ impl CausalStore {
     pub fn speaks_for(&self, key: &Key) -> bool {
         let spoken_for = self.changed.as_ref().and_then(|changed| changed.spoken_for.as_ref());
         spoken_for.is_none_or(|tokens| tokens.contains(Token::of_key(key)))
+    }
+
+    /// The tokens that it does so about.
+    pub(super) fn spoken_for(&self) -> TokenSet {
+        let some = self.changed.as_ref().and_then(|changed| changed.spoken_for.clone());
+        some.unwrap_or_else(|| self.table.ranges().collect())
     }
 
     /// Whether it does so about every key held.

@@ -123,3 +123,41 @@ fn a_proxy_actor_is_of_the_past_in_every_view_but_its_own() {
     assert_eq!([own, next].map(|view| proxy.is_proxy_of_the_past(view)), [false, true]);
     assert!(!ActorId::of_store(A, 9).is_proxy_of_the_past(next));
 }
+
+#[test]
+fn a_node_vouches_for_what_it_shares_and_its_clock_speaks_for() {
+    let (own, gained, mut disk) = (key_of([A, B]), key_of([B, C]), Disk::new());
+    let mut a = open(A, &mut disk);
+    let mut durable = WriteBatch::default();
+    a.write(&own, None, &VersionVector::default(), &mut durable);
+    save(&mut disk, durable);
+    let covers = |a: &CausalStore, peer, key| a.vouch(peer).of(key).is_some_and(|vector| vector.get(a.actor()) == 1);
+    assert_eq!([B, C].map(|peer| covers(&a, peer, &own)), [true, false]);
+    for a in without_c(a, &mut disk) {
+        assert_eq!([&own, &gained].map(|key| covers(&a, B, key)), [true, false]);
+    }
+}
+
+#[test]
+fn what_was_vouched_for_is_passed_on_and_goes_with_the_range() {
+    let (own, durable) = (key_of([A, B]), &mut WriteBatch::default());
+    let (mut a, mut b) = (open(A, &mut Disk::new()), open(B, &mut Disk::new()));
+    b.write(&own, None, &VersionVector::default(), durable);
+    a.adopt(&b.vouch(A), durable);
+    assert_eq!(a.vouch(B), b.vouch(A));
+    assert_eq!(a.get(&own).vector().get(b.actor()), 1);
+    let members = Members { ever: [A, B, C].into(), keepers: BTreeSet::new(), view: View(1) };
+    for holders in [[B, C], [A, B]] {
+        a.move_to(ring(&holders), members.clone(), false, durable);
+    }
+    assert!(a.get(&own).is_empty(), "it has dropped the values that this spoke of");
+}
+
+#[test]
+fn what_is_vouched_for_fits_into_a_frame_however_many_actors_there_are() {
+    let mut a = open(A, &mut Disk::new());
+    (0..16_000).for_each(|life| a.clock.raise(ActorId { node: B, life: u64::MAX - life }, u64::MAX));
+    let vouched = a.vouch(B);
+    let bytes = crate::codec::encode(&vouched).len();
+    assert!((16_000 * 20..16_384 * 23).contains(&bytes), "{bytes} bytes");
+}

@@ -5,6 +5,7 @@
 //! | `m` `life` | the life of this node's actor, 8 bytes big endian |
 //! | `m` `log_mark` | drops of the dot log so far, 8 bytes big endian |
 //! | `m` `spoken_for` | what the clock speaks for, postcard; absent while that is all that is held |
+//! | `m` `range_clocks` | postcard; absent until some are adopted |
 //! | `c` actor | the clock's entry of this actor, postcard; the log's dots of it belong to it as well |
 //! | `l` actor, counter (8 bytes big endian) | the key that the dot belongs to |
 //! | `x` actor | mark of that neighbour's log when everything was last compared with it, 8 bytes big endian |
@@ -16,7 +17,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use super::{ActorId, Container, Dot, NodeClock};
+use super::{ActorId, Container, Dot, NodeClock, RangeClocks};
 use crate::codec::whole;
 use crate::ring::TokenSet;
 use crate::{Key, NodeId, WriteBatch, store_codec};
@@ -26,6 +27,7 @@ pub(crate) const FORMAT: u8 = 2;
 const LIFE: &[u8] = b"mlife";
 const LOG_MARK: &[u8] = b"mlog_mark";
 const SPOKEN_FOR: &[u8] = b"mspoken_for";
+const RANGE_CLOCKS: &[u8] = b"mrange_clocks";
 const CLOCK: u8 = b'c';
 const LOG: u8 = b'l';
 const COMPARED: u8 = b'x';
@@ -43,6 +45,8 @@ pub struct CausalContent {
     pub spoken_for: Option<TokenSet>,
     /// The clock without the dots of the log.
     pub clock: NodeClock,
+    /// What is accounted for beyond the clock.
+    pub range_clocks: RangeClocks,
     /// The dot log.
     pub log: BTreeMap<Dot, Key>,
     /// Marks of neighbours' logs.
@@ -69,6 +73,8 @@ impl CausalContent {
             self.log_mark = number(store_value)?;
         } else if store_key == SPOKEN_FOR {
             self.spoken_for = Some(postcard::from_bytes(store_value).ok()?);
+        } else if store_key == RANGE_CLOCKS {
+            self.range_clocks = whole(store_value)?;
         } else if let Some(key) = store_codec::stored_key(store_key) {
             self.containers.push((key, whole(store_value.strip_prefix(&[FORMAT])?)?));
         } else {
@@ -119,6 +125,10 @@ pub(super) fn put_spoken_for(durable: &mut WriteBatch, tokens: Option<&TokenSet>
             durable.deletes.push(SPOKEN_FOR.to_vec());
         }
     }
+}
+
+pub(super) fn range_clocks_entry(clocks: &RangeClocks) -> Entry {
+    (RANGE_CLOCKS.to_vec(), postcard::to_allocvec(clocks).expect("clocks always serialize"))
 }
 
 pub(super) fn clock_entry(actor: ActorId, clock: &NodeClock) -> Entry {

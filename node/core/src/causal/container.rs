@@ -96,14 +96,22 @@ impl Container {
 
     /// Leaves out of the vector what the bases of the node's clock cover.
     pub fn strip(&mut self, clock: &NodeClock) {
-        self.vector.retain(|actor, counter| counter > clock.base(actor));
+        self.strip_by(|actor| clock.base(actor));
+    }
+
+    pub(super) fn strip_by(&mut self, base: impl Fn(ActorId) -> u64) {
+        self.vector.retain(|actor, counter| counter > base(actor));
     }
 
     /// Puts back into the vector what the clock covers by its bases: of the key's replicas, for nobody else made a dot of this key.
     pub fn fill(&mut self, clock: &NodeClock, replicas: &[NodeId]) {
-        for actor in clock.actors().filter(|actor| replicas.contains(&actor.node)) {
-            self.vector.raise(actor, clock.base(actor));
-        }
+        self.fill_by(clock.actors().map(|actor| (actor, clock.base(actor))), replicas);
+    }
+
+    pub(super) fn fill_by(&mut self, bases: impl Iterator<Item = (ActorId, u64)>, replicas: &[NodeId]) {
+        bases
+            .filter(|(actor, _)| replicas.contains(&actor.node))
+            .for_each(|(actor, base)| self.vector.raise(actor, base));
     }
 
     fn insert(&mut self, dot: Dot, value: Value) {

@@ -9,6 +9,8 @@
 //!         (see `siblings::proxy_actors`), and for no other entry of B's clock: B knows every key that these dots concern; of other
 //!         nodes' dots it knows only those of its own keys
 //! B -> A  or, when B's log does not reach back to what A lacks: compare everything with me first
+//! A -> B  behind either end, if deletes wait for A's clock in vain: what do you vouch for? (see `range_clocks`)
+//! B -> A  this, once you have compared everything with me
 //! ```
 //!
 //! The responder keeps nothing. What B's log can't tell A (A is new to B, or B's log was full) is left to a full comparison by Merkle
@@ -24,7 +26,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::store::{CausalStore, Update};
-use super::{ActorId, Container, Dot, NodeClock, VersionVector};
+use super::{ActorId, Container, Dot, NodeClock, RangeClocks, VersionVector};
 use crate::{Key, NodeId, NodeMap, Time, WriteBatch, planted};
 
 /// Words of bitmaps in a clock on the wire; a clock with more claims less there.
@@ -49,7 +51,8 @@ pub enum ExchangeMessage {
         actor: ActorId,
         /// What the asker accounts for.
         clock: NodeClock,
-        /// The responder's actor, and its log's mark, when everything was last compared with it.
+        /// The responder's actor, and its log's mark, when everything was last compared with it. The asker's own actor asks for
+        /// [`ExchangeMessage::Vouch`]; a node that does not know that message answers [`ExchangeMessage::CompareFirst`].
         compared: Option<(ActorId, u64)>,
         /// Go on behind this dot.
         after: Option<Dot>,
@@ -78,6 +81,17 @@ pub enum ExchangeMessage {
         /// The mark of its log.
         mark: u64,
     },
+    /// The same, and what holds for the asker after that comparison.
+    Vouch {
+        /// The question answered.
+        question: u64,
+        /// Who answers.
+        actor: ActorId,
+        /// The mark of its log.
+        mark: u64,
+        /// What it accounts for of the shared tokens.
+        clocks: RangeClocks,
+    },
 }
 
 /// What became of an exchange.
@@ -99,7 +113,7 @@ pub struct Reaction {
 }
 
 /// An exchange that this node asked for.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Running {
     question: u64,
     deadline: Time,
@@ -113,10 +127,12 @@ struct Running {
 #[derive(Debug)]
 pub struct Exchanges {
     running: NodeMap<Running>,
-    /// Peers to be compared with, and then what their log's mark was before.
-    to_compare: NodeMap<(ActorId, u64)>,
+    /// Peers that are asked to vouch at the end of their next exchange.
+    pub(crate) to_ask: Vec<NodeId>,
+    /// Peers to be compared with, and then what their log's mark was before, and what they vouched for.
+    to_compare: NodeMap<((ActorId, u64), RangeClocks)>,
     /// Compared, but not yet confirmed by an answer of the same life.
-    unconfirmed: NodeMap<(ActorId, u64)>,
+    unconfirmed: NodeMap<((ActorId, u64), RangeClocks)>,
     question_next: u64,
 }
 
@@ -127,6 +143,7 @@ impl Exchanges {
         let process = process.as_bytes().iter().take(4).fold(0, |number, &byte| number << 8 | u64::from(byte));
         Exchanges {
             running: NodeMap::new(),
+            to_ask: Vec::new(),
             to_compare: NodeMap::new(),
             unconfirmed: NodeMap::new(),
             question_next: process << 32,
@@ -147,9 +164,8 @@ impl Exchanges {
         }
         let of_peer = |(actor, mark): (&ActorId, &u64)| (actor.node == peer).then_some((*actor, *mark));
         let stored = store.compared.iter().find_map(of_peer);
-        let compared = self.unconfirmed.get(&peer).copied().or(stored);
-        let running = Running { question: 0, deadline: now, compared, after: None, claim: None };
-        Some(self.ask(now, peer, running, store))
+        let compared = self.unconfirmed.get(&peer).map(|(compared, _)| *compared).or(stored);
+        Some(self.ask(now, peer, Running { compared, ..Running::default() }, store))
     }
 
     /// Peers with an exchange running.
@@ -199,17 +215,30 @@ impl Exchanges {
                 if actor.node != from || !store.hear(actor, &clock) {
                     return None;
                 }
-                let send = Some(store.answer(question, from, &clock, compared, after));
+                let answer = if compared.is_some_and(|(of, _)| of == actor) {
+                    ExchangeMessage::Vouch {
+                        question,
+                        actor: store.actor,
+                        mark: store.log.mark(),
+                        clocks: store.vouch(from),
+                    }
+                } else {
+                    store.answer(question, from, &clock, compared, after)
+                };
                 store.prune_step(durable);
-                Some(Reaction { send, outcome: None })
+                Some(Reaction { send: Some(answer), outcome: None })
             }
             ExchangeMessage::CompareFirst { question, actor, mark } => {
+                let clocks = RangeClocks::default();
+                self.on_message(now, from, ExchangeMessage::Vouch { question, actor, mark, clocks }, store, durable)
+            }
+            ExchangeMessage::Vouch { question, actor, mark, clocks } => {
                 self.running.get(&from).filter(|running| running.question == question && actor.node == from)?;
-                self.running.remove(&from);
-                self.unconfirmed.remove(&from);
-                self.to_compare.insert(from, (actor, mark));
+                let running = self.running.remove(&from)?;
+                self.confirm(actor, &running, store, durable);
+                self.to_compare.insert(from, ((actor, mark), clocks));
                 store.counters.exchanges_compared += 1;
-                Some(Reaction { send: None, outcome: Some(ExchangeOutcome::Compare) })
+                Some(self.end(now, from, ExchangeOutcome::Compare, store))
             }
             ExchangeMessage::Page { question, actor, clock, updates, stripped, resume } => {
                 let mut running = {
@@ -224,11 +253,7 @@ impl Exchanges {
                 if !store.hear(actor, &clock) {
                     return None;
                 }
-                // The same life as before the comparison: so it was this store that everything was compared with.
-                if let Some((of, mark)) = self.unconfirmed.remove(&from)
-                    && running.compared == Some((of, mark))
-                    && of == actor
-                {
+                if let Some(mark) = self.confirm(actor, &running, store, durable) {
                     store.note_compared(actor, mark, durable);
                 }
                 let own = |of: &ActorId| *of == actor || (of.node == from && of.is_proxy());
@@ -250,9 +275,31 @@ impl Exchanges {
                 store.strip_step(durable);
                 store.prune_step(durable);
                 store.counters.exchanges_finished += 1;
-                Some(Reaction { send: None, outcome: Some(ExchangeOutcome::Finished) })
+                Some(self.end(now, from, ExchangeOutcome::Finished, store))
             }
         }
+    }
+
+    /// An answer of the same life as before a comparison shows that it was this store that everything was compared with. Its mark then.
+    fn confirm(
+        &mut self,
+        by: ActorId,
+        asked: &Running,
+        store: &mut CausalStore,
+        durable: &mut WriteBatch,
+    ) -> Option<u64> {
+        let ((of, mark), vouched) = self.unconfirmed.remove(&by.node)?;
+        (asked.compared == Some((of, mark)) && of == by).then(|| store.adopt(&vouched, durable)).map(|()| mark)
+    }
+
+    fn end(&mut self, now: Time, peer: NodeId, outcome: ExchangeOutcome, store: &CausalStore) -> Reaction {
+        if !self.to_ask.contains(&peer) {
+            return Reaction { send: None, outcome: Some(outcome) };
+        }
+        self.to_ask.retain(|other| *other != peer);
+        self.to_compare.remove(&peer);
+        let running = Running { compared: Some((store.actor, 0)), ..Running::default() };
+        Reaction { send: Some(self.ask(now, peer, running, store)), outcome: None }
     }
 
     fn ask(&mut self, now: Time, peer: NodeId, mut running: Running, store: &CausalStore) -> ExchangeMessage {

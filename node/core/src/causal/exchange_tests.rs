@@ -287,3 +287,25 @@ fn an_exchange_vouches_for_the_peers_own_dots_and_those_of_its_proxies() {
     exchange(&mut a, &mut b);
     assert_eq!(actors.map(|actor| a.store.clock().base(actor)), [4, 0, 0]);
 }
+
+#[test]
+fn what_a_peer_vouches_for_holds_once_that_very_store_was_compared_with() {
+    for loses_its_disk in [false, true] {
+        let (mut a, mut b) = compared(Planted::NONE);
+        a.exchanges.to_ask.push(B);
+        let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
+        let request = turn(&mut a, &mut b, request).1.send.expect("a further question");
+        write(&mut b, 1);
+        let (answer, reaction) = turn(&mut a, &mut b, request);
+        assert!(matches!(answer, ExchangeMessage::Vouch { .. }), "{answer:?}");
+        assert_eq!(reaction.outcome, Some(ExchangeOutcome::Compare));
+        a.exchanges.on_compared(B);
+        assert_eq!(a.store.range_clocks, RangeClocks::default());
+        if loses_its_disk {
+            b.store.actor.life += 1;
+        }
+        let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
+        turn(&mut a, &mut b, request);
+        assert_eq!(a.store.range_clocks == RangeClocks::default(), loses_its_disk);
+    }
+}

@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 
 use super::changes::Changed;
 use super::codec::{self, CausalContent};
-use super::{ActorId, Container, Dot, DotLog, NodeClock, VersionVector, Watermarks};
+use super::{ActorId, Container, Dot, DotLog, NodeClock, RangeClocks, VersionVector, Watermarks};
 use crate::counters::counters;
 use crate::ring::Ring;
 use crate::table::Table;
@@ -27,7 +27,7 @@ use crate::{Key, NodeId, Planted, Value, WriteBatch, planted, store_codec};
 /// Siblings beyond which a coordinator takes no further one.
 pub const SIBLINGS_MAX: usize = 32;
 /// Keys looked at in one step of stripping, and dots in one step of pruning.
-const STEP: usize = 1_024;
+pub(super) const STEP: usize = 1_024;
 
 /// A container on its way to another replica, filled, and dots that it accounts for without holding their values.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -103,6 +103,9 @@ pub struct CausalStore {
     pub(super) changed: Option<Changed>,
     pub(super) planted: Planted,
     pub(super) clock: NodeClock,
+    pub(super) range_clocks: RangeClocks,
+    /// What deletes waited for when [`CausalStore::is_behind`] last looked.
+    pub(super) awaited: VersionVector,
     pub(super) log: DotLog,
     log_max: usize,
     pub(super) watermarks: Watermarks,
@@ -139,6 +142,8 @@ impl CausalStore {
             actor,
             planted,
             clock: content.whole_clock(),
+            range_clocks: content.range_clocks,
+            awaited: VersionVector::default(),
             log: DotLog::after_mark(content.log_mark),
             log_max: log_max.max(1),
             watermarks: Watermarks::default(),
@@ -208,6 +213,9 @@ impl CausalStore {
         let mut container = self.stored(key).cloned().unwrap_or_default();
         if !planted!(self.planted, StripWithoutFill) && self.speaks_for(key) {
             container.fill(&self.clock, self.authors(key));
+        }
+        if let Some(vector) = self.range_clocks.of(key) {
+            container.fill_by(vector.iter(), self.authors(key));
         }
         container
     }
@@ -400,6 +408,9 @@ impl CausalStore {
     fn put(&mut self, key: &Key, mut container: Container, durable: &mut WriteBatch) {
         if self.speaks_for(key) {
             container.strip(&self.clock);
+        }
+        if let Some(vector) = self.range_clocks.of(key) {
+            container.strip_by(|actor| vector.get(actor));
         }
         if planted!(self.planted, EmptyContainerRemovedEarly) && container.values().is_empty() {
             container = Container::default();

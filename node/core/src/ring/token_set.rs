@@ -20,6 +20,11 @@ impl TokenSet {
         behind > 0 && token.0 <= self.0[behind - 1].1
     }
 
+    /// The tokens at which the set begins, and those behind its ends.
+    pub(crate) fn edges(&self) -> impl Iterator<Item = u64> {
+        self.0.iter().flat_map(|(first, last)| [*first, last.wrapping_add(1)])
+    }
+
     /// What is in both.
     pub fn intersection(&self, other: &TokenSet) -> TokenSet {
         let (mut mine, mut theirs) = (self.0.iter().peekable(), other.0.iter().peekable());

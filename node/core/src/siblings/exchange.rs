@@ -13,11 +13,16 @@ impl Replica {
         let now = self.now.time;
         let mut neighbours = self.topology.held().neighbours(self.identity);
         neighbours.retain(|node| self.detector.liveness(*node, now) == Liveness::Alive);
-        let (SiblingState { exchanges, exchanged_last, .. }, _) = self.sibling_state();
+        let (SiblingState { store, exchanges, exchanged_last, .. }, _) = self.sibling_state();
         exchanges.expire(now);
-        neighbours.retain(|node| !exchanges.is_running(*node) && !exchanges.awaits_comparison(*node));
         // Round robin: the neighbours behind the last one, then the others.
-        if let Some(&peer) = neighbours.iter().find(|node| *node > exchanged_last).or(neighbours.first()) {
+        let is_free = |node: &&NodeId| !exchanges.is_running(**node) && !exchanges.awaits_comparison(**node);
+        let mut free = neighbours.iter().filter(is_free);
+        if let Some(&peer) = free.clone().find(|node| *node > exchanged_last).or(free.next()) {
+            // What a whole round has not brought, no further one will.
+            if peer <= *exchanged_last && store.is_behind() {
+                exchanges.to_ask = neighbours;
+            }
             *exchanged_last = peer;
             self.start_exchange(peer);
         }

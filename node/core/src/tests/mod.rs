@@ -3,6 +3,7 @@
 mod broadcast;
 mod cluster;
 mod dcc;
+mod dcc_absent;
 mod dcc_hints;
 mod dcc_nemesis;
 mod dcc_ring;
