@@ -41,6 +41,11 @@ pub struct HistoryBuilder {
 }
 
 impl HistoryBuilder {
+    /// An empty one with room for so many operations.
+    pub fn with_capacity(operations: usize) -> HistoryBuilder {
+        HistoryBuilder { operations: Vec::with_capacity(operations), ..HistoryBuilder::default() }
+    }
+
     /// Adds the next event.
     ///
     /// # Errors

@@ -139,18 +139,8 @@ pub(crate) fn malformed(line: u64, error: &serde_json::Error) -> ReadError {
     ReadError::Malformed { line, column: error.column(), problem }
 }
 
-fn write_number(line: &mut Vec<u8>, mut number: u64) {
-    let mut digits = [0; 20];
-    let mut start = digits.len();
-    loop {
-        start -= 1;
-        digits[start] = b'0' + (number % 10) as u8;
-        number /= 10;
-        if number == 0 {
-            break;
-        }
-    }
-    line.extend_from_slice(&digits[start..]);
+fn write_number(line: &mut Vec<u8>, number: u64) {
+    line.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
 }
 
 fn write_string(line: &mut Vec<u8>, text: &str) {

@@ -90,6 +90,11 @@ impl<'a, P: Primitives> ClusterProbe<'a, P> {
         Self::each(nodes, async |node| status_of(node, self.primitives.brief_status(node).await?)).await
     }
 
+    /// The same, perhaps without the roots of their Merkle trees.
+    pub(super) async fn sampled_statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
+        Self::each(nodes, async |node| status_of(node, self.primitives.sampled_status(node).await?)).await
+    }
+
     /// What each of these nodes says of its ring.
     pub async fn rings(&self, nodes: impl IntoIterator<Item = NodeId>) -> Rings {
         let ring = async |node| match self.primitives.ask(node, ClientRequest::Ring).await? {

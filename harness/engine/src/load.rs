@@ -74,8 +74,9 @@ impl Load {
 /// The operations of each client.
 pub fn operations_by_client(plan: &Plan) -> BTreeMap<u32, VecDeque<PlannedOperation>> {
     let mut by_client: BTreeMap<u32, VecDeque<_>> = BTreeMap::new();
+    let each = plan.operations.len() / plan.workload.load().clients.max(1) as usize * 9 / 8;
     for operation in &plan.operations {
-        by_client.entry(operation.client).or_default().push_back(operation.clone());
+        by_client.entry(operation.client).or_insert_with(|| VecDeque::with_capacity(each)).push_back(operation.clone());
     }
     by_client
 }

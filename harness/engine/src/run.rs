@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures::future::{Either, join3, select};
 use hearsay_checkers::{FinalNode, FinalState, Phase};
-use hearsay_core::ClientRequest;
+use hearsay_core::{ClientRequest, NodeId};
 
 use super::cluster_probe::ClusterProbe;
 use super::convergence::{differing, final_entries, keeps, kept};
@@ -26,6 +26,8 @@ use hearsay_plan::Plan;
 
 /// Longest wait, when all faults are healed, for the whole cluster.
 const WHOLE_WITHIN: Duration = Duration::from_secs(30);
+/// Nodes that are sampled at once. The statuses of thousands would not fit into the processor's cache together.
+const SAMPLED_AT_ONCE: usize = 256;
 const MILLISECOND: u64 = 1_000_000;
 
 /// Carries out a plan. Failures are among the problems of what it brought.
@@ -137,14 +139,16 @@ impl<E: Environment> Run<'_, E> {
             return std::future::pending().await;
         }
         loop {
-            let statuses = self.probe.statuses(self.probe.present()).await;
-            let time = self.now();
-            let kept = statuses
-                .iter()
-                .try_for_each(|(node, status)| self.environment.keep_sample(&Sample::of(time, *node, status)));
-            if let Err(error) = kept {
-                self.unsampled.replace(Some(error));
-                return std::future::pending().await;
+            let mut time = None;
+            for nodes in self.probe.present().chunks(SAMPLED_AT_ONCE) {
+                let statuses = self.probe.sampled_statuses(nodes.iter().copied()).await;
+                let time = *time.get_or_insert(self.now());
+                let keep =
+                    |(node, status): (&NodeId, _)| self.environment.keep_sample(&Sample::of(time, *node, status));
+                if let Err(error) = statuses.iter().try_for_each(keep) {
+                    self.unsampled.replace(Some(error));
+                    return std::future::pending().await;
+                }
             }
             self.environment.primitives().sleep(self.environment.sample_interval()).await;
         }

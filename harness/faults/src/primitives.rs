@@ -122,6 +122,11 @@ pub trait Primitives: Sized {
         self.ask(node, ClientRequest::Status).await
     }
 
+    /// Asks a node for its status, of which the roots of its Merkle trees may be left out.
+    async fn sampled_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+        self.ask(node, ClientRequest::Status).await
+    }
+
     /// Asks a node anything along the path of the clients; an error is why there is no answer.
     async fn reach(&self, node: NodeId) -> Result<(), String>;
 

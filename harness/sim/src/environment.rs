@@ -41,8 +41,6 @@ const SAMPLE_INTERVAL: u64 = SECOND;
 const SAMPLE_INTERVAL_PER_NODE: u64 = MILLISECOND;
 /// Longest wait for an answer along the clients' path.
 const REACHED_WITHIN: Duration = Duration::from_secs(1);
-/// What an operation takes in the history, about: growing it step by step would touch twice the memory.
-const LINE_BYTES_PER_OPERATION: usize = 256;
 /// Slots from here on belong to the harness, which asks nodes along the clients' path.
 const PROBE_SLOTS: u32 = u32::MAX - u16::MAX as u32;
 /// Clients number their calls from 1, and a trace knows a call by its number alone.
@@ -122,13 +120,7 @@ impl State {
     }
 
     fn look_at_conditions(&mut self) {
-        let held: Vec<u64> = self
-            .conditions
-            .iter()
-            .filter(|(_, (condition, _))| self.holds(*condition))
-            .map(|(wait, _)| *wait)
-            .collect();
-        for wait in held {
+        while let Some((&wait, _)) = self.conditions.iter().find(|(_, (condition, _))| self.holds(*condition)) {
             self.conditions.remove(&wait).into_iter().for_each(|(_, waker)| waker.wake());
         }
     }
@@ -173,7 +165,7 @@ impl<'a> Simulation<'a> {
         let timeout_ms = u64::try_from(load.timeout().as_millis()).unwrap_or(u64::MAX);
         let state = State {
             world,
-            recording: Recording::starting_at(0),
+            recording: Recording::starting_at(0, 0),
             clients: Clients::new(timeout_ms),
             fault_lines: Vec::new(),
             metrics: Vec::new(),
@@ -363,8 +355,8 @@ impl Environment for Simulation<'_> {
     fn begin_load(&self) -> Done<()> {
         let mut state = self.state.borrow_mut();
         let now = state.world.now();
-        state.recording = Recording::starting_at(now);
-        state.recording.lines.reserve(LINE_BYTES_PER_OPERATION * self.plan.operations.len());
+        // The final reads come on top.
+        state.recording = Recording::starting_at(now, self.plan.operations.len() * 9 / 8);
         state.world.hash.trace(|trace| trace.load_starts(now));
         Ok(())
     }

@@ -1,12 +1,12 @@
 //! Events by (time, sequence): of two at one time, the one that was planned first comes first.
 //!
-//! Most of what waits are timers far ahead, and most of what happens is near. So only near events are in a heap; the others lie unsorted
-//! in the slots of a timing wheel (Varghese and Lauck, 1987) until their slot is next.
+//! Most of what waits are timers far ahead, and most of what happens is near. So only what is planned shortly before its time is in a
+//! heap; the others lie in the slots of a timing wheel (Varghese and Lauck, 1987), each of which is sorted when it is next.
 //!
 //! The heap holds places in a table, not the events, so that moving within it stays cheap; time, sequence and place are one number, so
 //! that comparing does, too.
 //!
-//! Invariant: the first event of the heap is the first of all.
+//! Invariant: the first of all events is the first of the heap or of the sorted slot.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
@@ -17,6 +17,11 @@ const PLACE_BITS: u32 = 28;
 const SLOT_BITS: u32 = 22;
 /// Most slots, about a minute. The few events beyond wait in the heap.
 const SLOTS_MAX: u64 = 1 << 14;
+/// Room for so many events at most is used for another slot.
+const REUSED_EVENTS_MAX: usize = 64;
+
+/// Events behind their time and sequence, as the heap has them.
+type Slot<E> = Vec<([u64; 2], E)>;
 
 /// What is to come.
 #[derive(Debug)]
@@ -25,8 +30,11 @@ pub(super) struct EventQueue<E> {
     heap: BinaryHeap<Reverse<u128>>,
     events: Vec<Option<E>>,
     free: Vec<u32>,
-    /// Events with their time and sequence, by slot.
-    wheel: VecDeque<Vec<(u64, u64, E)>>,
+    /// What is left of the slot before the wheel's first one, the first event last.
+    sorted: Slot<E>,
+    wheel: VecDeque<Slot<E>>,
+    /// Slots that were emptied, for their memory.
+    emptied: Vec<Slot<E>>,
     /// The number of its first slot.
     first_slot: u64,
     planned: u64,
@@ -35,8 +43,8 @@ pub(super) struct EventQueue<E> {
 
 impl<E> EventQueue<E> {
     pub(super) fn new() -> EventQueue<E> {
-        let (heap, wheel) = (BinaryHeap::new(), VecDeque::new());
-        EventQueue { heap, events: Vec::new(), free: Vec::new(), wheel, first_slot: 0, planned: 0, now: 0 }
+        let (heap, events, free, sorted, wheel, emptied) = Default::default();
+        EventQueue { heap, events, free, sorted, wheel, emptied, first_slot: 0, planned: 0, now: 0 }
     }
 
     /// The time of the last event taken, or that was waited for.
@@ -46,65 +54,86 @@ impl<E> EventQueue<E> {
 
     /// Plans an event at `time`, or now if that is past.
     pub(super) fn push(&mut self, time: u64, event: E) {
-        let (time, sequence) = (time.max(self.now), self.planned);
+        assert!(self.planned >> (64 - PLACE_BITS) == 0, "more events than a run can have");
+        let (time, order) = (time.max(self.now), self.planned << PLACE_BITS);
         self.planned += 1;
-        if self.wheel.is_empty() {
+        if self.wheel.is_empty() && self.sorted.is_empty() {
             self.first_slot = (self.now >> SLOT_BITS) + 1;
         }
-        match (time >> SLOT_BITS).checked_sub(self.first_slot) {
-            Some(slot @ ..SLOTS_MAX) => {
-                if self.wheel.len() <= slot as usize {
-                    self.wheel.resize_with(slot as usize + 1, Vec::new);
-                }
-                self.wheel[slot as usize].push((time, sequence, event));
-                self.turn_wheel();
+        if let Some(slot @ ..SLOTS_MAX) = (time >> SLOT_BITS).checked_sub(self.first_slot) {
+            if self.wheel.len() <= slot as usize {
+                self.wheel.resize_with(slot as usize + 1, Vec::new);
             }
-            _ => self.push_to_heap(time, sequence, event),
+            let slot = &mut self.wheel[slot as usize];
+            if slot.capacity() == 0 {
+                *slot = self.emptied.pop().unwrap_or_default();
+            }
+            slot.push(([time, order], event));
+            return self.turn_wheel();
         }
-    }
-
-    fn push_to_heap(&mut self, time: u64, sequence: u64, event: E) {
         let place = self.free.pop().unwrap_or_else(|| {
+            assert!(self.events.len() >> PLACE_BITS == 0, "more events wait than memory holds");
             self.events.push(None);
-            u32::try_from(self.events.len() - 1).expect("memory ends before four thousand million events wait")
+            self.events.len() as u32 - 1
         });
         self.events[place as usize] = Some(event);
-        assert!(place >> PLACE_BITS == 0 && sequence >> (64 - PLACE_BITS) == 0, "more events than a run can have");
-        self.heap.push(Reverse(u128::from(time) << 64 | u128::from(sequence << PLACE_BITS | u64::from(place))));
+        self.heap.push(Reverse(key([time, order | u64::from(place)])));
     }
 
-    /// Empties slots into the heap until its first event is before all that are left.
+    /// Sorts the next slot that holds anything, unless the heap has something before it.
+    #[inline]
     fn turn_wheel(&mut self) {
-        while self.next_time().is_none_or(|next| next >> SLOT_BITS >= self.first_slot)
-            && let Some(slot) = self.wheel.pop_front()
+        while self.sorted.is_empty()
+            && self.next_time().is_none_or(|next| next >> SLOT_BITS >= self.first_slot)
+            && let Some(mut slot) = self.wheel.pop_front()
         {
             self.first_slot += 1;
-            for (time, sequence, event) in slot {
-                self.push_to_heap(time, sequence, event);
+            slot.sort_unstable_by_key(|(at, _)| Reverse(key(*at)));
+            let emptied = std::mem::replace(&mut self.sorted, slot);
+            // Large ones would end up in every slot.
+            if (1..=REUSED_EVENTS_MAX).contains(&emptied.capacity()) {
+                self.emptied.push(emptied);
             }
         }
+    }
+
+    /// The keys of the first events of the sorted slot and of the heap; the greatest of all where there is none.
+    fn firsts(&self) -> [u128; 2] {
+        [self.sorted.last().map_or(u128::MAX, |(at, _)| key(*at)), self.heap.peek().map_or(u128::MAX, |first| first.0)]
     }
 
     /// The time of the next event.
     pub(super) fn next_time(&self) -> Option<u64> {
-        self.heap.peek().map(|Reverse(next)| (next >> 64) as u64)
+        let [sorted, heap] = self.firsts();
+        (sorted != heap).then_some((sorted.min(heap) >> 64) as u64)
     }
 
-    /// The next event, and two of which one comes behind it unless another is planned before.
-    pub(super) fn upcoming(&self) -> impl Iterator<Item = &E> {
-        self.heap.iter().take(3).filter_map(|Reverse(entry)| self.events[place_of(*entry) as usize].as_ref())
+    /// The next event, and some of which one comes behind it unless another is planned before.
+    pub(super) fn upcoming(&self) -> [Option<&E>; 4] {
+        let sorted = |behind| self.sorted.iter().nth_back(behind).map(|(_, event)| event);
+        let heap = |at| self.events[place_of(self.heap.as_slice().get::<usize>(at)?.0) as usize].as_ref();
+        match self.firsts() {
+            [first, of_heap] if first < of_heap => [sorted(0), sorted(1), sorted(2), heap(0)],
+            _ => [heap(0), heap(1), heap(2), sorted(0)],
+        }
     }
 
     /// Takes the next event: its sequence number and itself.
+    #[inline]
     pub(super) fn pop(&mut self) -> Option<(u64, E)> {
-        let Reverse(next) = self.heap.pop()?;
-        let (time, order, place) = ((next >> 64) as u64, next as u64, place_of(next));
-        assert!(time >= self.now, "time runs forward");
-        self.now = time;
+        let [sorted, heap] = self.firsts();
+        let event = if sorted < heap {
+            self.sorted.pop()?.1
+        } else {
+            let place = place_of(self.heap.pop()?.0);
+            self.free.push(place);
+            self.events[place as usize].take().expect("a place in the heap holds an event")
+        };
+        let next = sorted.min(heap);
+        assert!((next >> 64) as u64 >= self.now, "time runs forward");
+        self.now = (next >> 64) as u64;
         self.turn_wheel();
-        self.free.push(place);
-        let event = self.events[place as usize].take().expect("a place in the heap holds an event");
-        Some((order >> PLACE_BITS, event))
+        Some((next as u64 >> PLACE_BITS, event))
     }
 
     /// Lets time pass until `time`; no event may be due before.
@@ -112,6 +141,10 @@ impl<E> EventQueue<E> {
         assert!(self.next_time().is_none_or(|next| next >= time), "an event is due first");
         self.now = self.now.max(time);
     }
+}
+
+fn key([time, order]: [u64; 2]) -> u128 {
+    u128::from(time) << 64 | u128::from(order)
 }
 
 fn place_of(entry: u128) -> u32 {

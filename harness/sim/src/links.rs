@@ -35,7 +35,13 @@ pub(super) struct Connections {
 impl Connections {
     /// None yet, between so many nodes and their clients.
     pub(super) fn new(nodes: usize) -> Connections {
-        Connections { places: Vec::new(), free: Vec::new(), made: 0, of_nodes: vec![BTreeSet::new(); nodes] }
+        // Room that is never touched costs nothing, and growing would copy all of them.
+        Connections {
+            places: Vec::with_capacity(32 * nodes),
+            free: Vec::new(),
+            made: 0,
+            of_nodes: vec![BTreeSet::new(); nodes],
+        }
     }
 
     pub(super) fn get_mut(&mut self, id: ConnectionId) -> Option<&mut Connection> {

@@ -92,7 +92,7 @@ impl DriverCounters {
     }
 }
 
-/// A node of the world. What decides whether it takes a packet stands first, in one cache line.
+/// A node of the world. What decides whether it takes a packet stands first, in one cache line; then what every input touches.
 #[derive(Debug)]
 #[repr(C)]
 pub(super) struct Node {
@@ -102,20 +102,24 @@ pub(super) struct Node {
     pub(super) starts: u64,
     /// Inputs handled, over all processes.
     pub(super) handled: u64,
+    /// The earliest deadline event that is planned.
+    pub(super) deadline: Option<u64>,
+    pub(super) clock: ClockSettings,
+    /// Its links to them, by the rules of the real node.
+    pub(super) peers: Links<ConnectionId>,
+    /// Of a process that was asked to end.
+    pub(super) leaving: Option<Leaving>,
+    pub(super) disk: Disk,
+    pub(super) counters: DriverCounters,
     pub(super) replica: Option<Replica>,
     pub(super) incarnation: u64,
-    pub(super) disk: Disk,
     pub(super) disk_noise: Noise,
     pub(super) asking: BTreeMap<RequestId, (ConnectionId, u64)>,
     pub(super) last_request: u64,
-    /// Its links to them, by the rules of the real node.
-    pub(super) peers: Links<ConnectionId>,
     /// What waits for a link.
     pub(super) unlinked: BTreeMap<NodeId, LaneQueues>,
     /// Happened while it was paused or waited for its disk.
     pub(super) waiting: VecDeque<ConnectionEvent>,
-    /// The earliest deadline event that is planned.
-    pub(super) deadline: Option<u64>,
     /// A sync has ended while it was paused.
     pub(super) synced_unseen: bool,
     /// What syncs of its disk meet.
@@ -126,12 +130,8 @@ pub(super) struct Node {
     pub(super) sync_began: u64,
     /// Syncs since that was changed last.
     pub(super) syncs: Syncs,
-    pub(super) clock: ClockSettings,
-    /// Of a process that was asked to end.
-    pub(super) leaving: Option<Leaving>,
     /// How the last process that was asked to ended.
     pub(super) left: Option<Left>,
-    pub(super) counters: DriverCounters,
     /// Messages handed to the links, by kind.
     pub(super) sent: SentTraffic,
 }

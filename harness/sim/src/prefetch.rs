@@ -8,12 +8,15 @@ use std::ops::{Deref, DerefMut};
 use prefetch_index::prefetch_index;
 
 use super::connection::{Packet, Party};
+use super::node::Node;
 use super::world::{ConnectionEvent, Event, World, place};
 
 /// Up to so many nodes stay in the processor's caches by themselves.
 const CACHED_NODES_MAX: usize = 64;
 /// Bytes of a cache line.
 const LINE: usize = 64;
+/// What heartbeats touch of a node, about: it stands first in it and in its replica.
+const HEARTBEAT_BYTES: usize = std::mem::offset_of!(Node, replica) + 8 * LINE;
 
 /// A value that begins with a cache line, and can be prefetched.
 #[derive(Debug)]
@@ -55,15 +58,14 @@ impl World {
         if self.nodes.len() <= CACHED_NODES_MAX {
             return;
         }
-        let mut upcoming = self.queue.upcoming();
-        match upcoming.next() {
-            Some(Event::Deadline { node, .. } | Event::Synced { node, .. }) => {
-                self.nodes[place(*node)].prefetch(usize::MAX);
-            }
+        let [next, behind @ ..] = self.queue.upcoming();
+        match next {
+            Some(Event::Deadline { node, .. }) => self.nodes[place(*node)].prefetch(HEARTBEAT_BYTES),
+            Some(Event::Synced { node, .. }) => self.nodes[place(*node)].prefetch(usize::MAX),
             Some(Event::At(event)) => self.prefetch_ends(event),
             _ => {}
         }
-        for event in upcoming {
+        for event in behind.into_iter().flatten() {
             if let Event::At(event) = event {
                 self.connections.at(event.place().0).prefetch(usize::MAX);
             }
@@ -74,9 +76,12 @@ impl World {
     fn prefetch_ends(&self, event: &ConnectionEvent) {
         let (id, side) = event.place();
         let Some(connection) = &**self.connections.at(id) else { return };
-        let is_input =
-            matches!(event, ConnectionEvent::Packet { packet: Packet::Frame(..) | Packet::Datagram(..), .. });
-        for (side, bytes) in [(side, if is_input { usize::MAX } else { LINE }), (side.other(), LINE)] {
+        let bytes = match event {
+            ConnectionEvent::Packet { packet: Packet::Frame(..), .. } => usize::MAX,
+            ConnectionEvent::Packet { packet: Packet::Datagram(..), .. } => HEARTBEAT_BYTES,
+            _ => LINE,
+        };
+        for (side, bytes) in [(side, bytes), (side.other(), LINE)] {
             if let Party::Node(node) = connection.party(side) {
                 self.nodes[place(node)].prefetch(bytes);
             }

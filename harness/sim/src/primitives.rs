@@ -71,6 +71,14 @@ impl Primitives for Simulation<'_> {
         self.world(|world| Ok(ClientResponse::Status(world.running(node)?.brief_status())))
     }
 
+    async fn sampled_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+        self.world(|world| {
+            let mut response = ClientResponse::Status(world.running(node)?.sampled_status());
+            world.add_driver_counters(node, &mut response);
+            Ok(response)
+        })
+    }
+
     async fn reach(&self, node: NodeId) -> Result<(), String> {
         self.reach_node(node).await
     }

@@ -55,7 +55,7 @@ impl World {
         node.process = Process::Running;
         node.incarnation = incarnation;
         node.replica = Some(replica);
-        self.take(id, output);
+        self.take(id, output.into());
     }
 
     /// Ends a process at once; what was lost. `None`: there was none.

@@ -4,6 +4,9 @@ use hearsay_checkers::{Event as HistoryEvent, EventType, HistoryBuilder, History
 
 use super::world::World;
 
+/// What an operation takes in the history, about: growing it step by step would touch twice the memory.
+const LINE_BYTES_PER_OPERATION: usize = 256;
+
 /// The history while it is made, and the run's clock: zero at the start of the load.
 #[derive(Debug)]
 pub(super) struct Recording {
@@ -16,10 +19,11 @@ pub(super) struct Recording {
 }
 
 impl Recording {
-    /// Nothing is recorded yet; the run begins at that time of the world.
-    pub(super) fn starting_at(start: u64) -> Recording {
-        let history = Ok(HistoryBuilder::default());
-        Recording { start, events: 0, history, lines: Vec::new(), acknowledged_writes: 0 }
+    /// Nothing is recorded yet; the run begins at that time of the world, and has about so many operations.
+    pub(super) fn starting_at(start: u64, operations: usize) -> Recording {
+        let history = Ok(HistoryBuilder::with_capacity(operations));
+        let lines = Vec::with_capacity(LINE_BYTES_PER_OPERATION * operations);
+        Recording { start, events: 0, history, lines, acknowledged_writes: 0 }
     }
 
     /// Writes and deletes acknowledged so far.

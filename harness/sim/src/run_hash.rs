@@ -6,13 +6,14 @@
 use hearsay_core::message::PeerMessage;
 use hearsay_core::{ClientRequest, ClientResponse, Event, Input, Lane, Link, NodeId, RequestId, WriteBatch};
 use serde::Serialize;
+use twox_hash::XxHash3_128;
 
 use super::disk::Ticket;
 use super::events::{self as words, Events};
 use super::trace::Trace;
 
 /// Encodings gather up to this before they are hashed: many small updates cost more than one large.
-const BUFFER_BYTES: usize = 32 << 10;
+const BUFFER_BYTES: usize = 8 << 10;
 
 /// Who looks on while a run goes on. The run is the same with and without.
 #[derive(Debug, Default)]
@@ -24,9 +25,8 @@ pub struct Watch {
 }
 
 /// The hash while it rolls.
-#[derive(Debug)]
 pub(super) struct RunHash {
-    hasher: blake3::Hasher,
+    hasher: XxHash3_128,
     buffer: Vec<u8>,
     trace: Option<Box<Trace>>,
     events: Option<Box<Events>>,
@@ -34,11 +34,17 @@ pub(super) struct RunHash {
     at: (u64, u64),
 }
 
+impl std::fmt::Debug for RunHash {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RunHash").field("at", &self.at).finish_non_exhaustive()
+    }
+}
+
 impl RunHash {
     pub(super) fn new(watch: Watch) -> RunHash {
         let buffer = Vec::with_capacity(2 * BUFFER_BYTES);
         let (trace, events) = (watch.tape.map(Box::new), watch.events.map(Box::new));
-        RunHash { hasher: blake3::Hasher::new(), buffer, trace, events, at: (0, 0) }
+        RunHash { hasher: XxHash3_128::new(), buffer, trace, events, at: (0, 0) }
     }
 
     /// Does something with the trace, if there is one.
@@ -101,10 +107,8 @@ impl RunHash {
     }
 
     fn flush(&mut self) {
-        // BLAKE3 hashes chunks side by side only from a boundary of its tree on.
-        let whole = self.buffer.len() / BUFFER_BYTES * BUFFER_BYTES;
-        self.hasher.update(&self.buffer[..whole]);
-        self.buffer.drain(..whole);
+        self.hasher.write(&self.buffer);
+        self.buffer.clear();
         if let Some(events) = &mut self.events {
             events.moved_to(self.buffer.len());
         }
@@ -192,8 +196,9 @@ impl RunHash {
         if let Some(events) = self.events.take() {
             events.finish(&self.buffer);
         }
-        self.hasher.update(&self.buffer);
-        self.hasher.finalize().to_hex().to_string()
+        self.hasher.write(&self.buffer);
+        // Nobody forges a run, so 128 quick bits do; the 64 digits are what reports have room for.
+        blake3::hash(&self.hasher.finish_128().to_le_bytes()).to_hex().to_string()
     }
 
     fn encode<T: Serialize>(&mut self, value: &T) -> u32 {

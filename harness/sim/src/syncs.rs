@@ -73,6 +73,7 @@ impl World {
                 return;
             };
             self.carry_out(id, &mut effects);
+            self.spare = effects;
         }
     }
 }

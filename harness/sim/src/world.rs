@@ -152,7 +152,9 @@ pub(super) struct World {
     messages: u64,
     client_events: VecDeque<ClientEvent>,
     /// Empty; its memory is used again by every output that waits for nothing.
-    spare: Effects,
+    pub(super) spare: Effects,
+    /// Empty; lent to the node that takes an input.
+    output: Option<Box<Output>>,
     pub(super) log: Vec<LogLine>,
     pub(super) log_left_out: u64,
     died: Option<(NodeId, String)>,
@@ -211,6 +213,7 @@ impl World {
             messages: 0,
             client_events: VecDeque::new(),
             spare: Effects::default(),
+            output: None,
             log: Vec::new(),
             log_left_out: 0,
             died: None,
@@ -329,20 +332,19 @@ impl World {
         self.end_if_left(id);
     }
 
-    fn handle(&mut self, id: NodeId, input: Input, number: u64) -> Output {
+    fn handle(&mut self, id: NodeId, input: Input, number: u64) -> Box<Output> {
         let now = self.now();
         self.hash.input((now, self.sequence), id, &input, number);
         let node = &mut self.nodes[place(id)];
         node.handled += 1;
         let clocks = node.clock.now(now);
         let replica = node.replica.as_mut().expect("only a process takes inputs");
-        match guarded(|| replica.handle(clocks, input)) {
-            Ok(output) => output,
-            Err(message) => {
-                self.dies(id, message);
-                Output::default()
-            }
+        let mut output = self.output.take().unwrap_or_default();
+        if let Err(message) = guarded(|| replica.handle_into(clocks, input, &mut output)) {
+            // What the replica was about to do stays with it: its own output is here instead, and empty.
+            self.dies(id, message);
         }
+        output
     }
 
     /// A replica broke an invariant of its own: its process ends, and with it soon the run.
@@ -411,7 +413,7 @@ impl World {
     }
 
     /// What the driver counts joins the replica's own counters in every status report.
-    fn add_driver_counters(&self, id: NodeId, response: &mut ClientResponse) {
+    pub(super) fn add_driver_counters(&self, id: NodeId, response: &mut ClientResponse) {
         let ClientResponse::Status(report) = response else { return };
         let node = &self.nodes[place(id)];
         let stored = node.replica.iter().flat_map(Replica::stored_counters);
@@ -419,10 +421,11 @@ impl World {
         report.counters.extend(stored.chain(node.sent.by_name()).chain(own));
     }
 
-    pub(super) fn take(&mut self, id: NodeId, output: Output) {
+    pub(super) fn take(&mut self, id: NodeId, mut output: Box<Output>) {
+        let Output { durable, send, reply, hang_up, addresses, events } = &mut *output;
         // Links lead everywhere here: nobody needs to be told where another is.
-        let Output { durable, send, reply, hang_up, addresses: _, events } = output;
-        for event in events {
+        addresses.clear();
+        for event in events.drain(..) {
             self.hash.event(&event);
             if self.log.len() < LOG_LINES_MAX {
                 self.log.push(LogLine { time: self.queue.now(), node: id, event });
@@ -431,25 +434,25 @@ impl World {
             }
         }
         // Nothing has been sent on these for long, so nothing that waits for the disk is for them.
-        for peer in hang_up {
+        for peer in hang_up.drain(..) {
             self.hash.hang_up(peer);
             self.hang_up(id, peer);
         }
         let node = &mut self.nodes[place(id)];
         if !durable.is_empty() {
-            self.hash.durable(&durable, node.disk.last() + 1);
-            node.disk.gather(durable);
+            self.hash.durable(durable, node.disk.last() + 1);
+            node.disk.gather(std::mem::take(durable));
             self.begin_sync(id);
         }
         if !send.is_empty() || !reply.is_empty() {
             let mut effects = std::mem::take(&mut self.spare);
-            for Send { to, lane, message } in send {
+            for Send { to, lane, message } in send.drain(..) {
                 self.messages += 1;
                 let number = self.messages;
                 let bytes = self.hash.send(to, lane, number, &message);
                 effects.send.push(Outgoing { to, lane, number, bytes, message: Box::new(message) });
             }
-            for (request_id, response) in reply {
+            for (request_id, response) in reply.drain(..) {
                 let bytes = self.hash.reply(request_id.0, &response);
                 effects.reply.push((request_id, Box::new(response), bytes));
             }
@@ -464,6 +467,7 @@ impl World {
                 node.counters.backpressure += u64::from(node.unreleased.len() == UNRELEASED_MAX);
             }
         }
+        self.output = Some(output);
         self.plan_deadline(id);
     }
 

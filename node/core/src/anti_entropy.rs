@@ -298,6 +298,9 @@ impl AntiEntropy {
 
     /// When to call [`AntiEntropy::on_deadline`] at the latest.
     pub fn next_deadline(&self) -> Option<Time> {
+        if self.sessions.is_empty() && self.requested.is_empty() {
+            return self.scheduled_at;
+        }
         let answers = self.sessions.values().map(|session| session.deadline);
         // A request waits for a session's end, not for a time, if its peer is busy or all sessions are.
         let free = self.sessions.len() < SESSIONS_MAX;

@@ -132,9 +132,10 @@ impl Replica {
         self.catching_up_from.is_empty() && self.is_sure_of(key)
     }
 
-    /// Whether it is an owner of the key, so that coordinators may ask it.
-    pub(crate) fn serves(&self, key: &Key) -> bool {
-        self.store.owns(key) && (!self.topology.is_changing() || self.ring.is_replica(self.identity, key))
+    /// Whether it is an owner of the token, so that coordinators may ask it.
+    pub(crate) fn serves(&self, token: Token) -> bool {
+        let is_replica = || self.ring.replicas_at(token).contains(&self.identity);
+        self.store.table_ref().range_of(token).is_some() && (!self.topology.is_changing() || is_replica())
     }
 
     /// Whether a write of the key that was taken is to be acknowledged.

@@ -14,6 +14,7 @@ use crate::coordination::{Coordinator, Needed, Reach, Requester, Requests};
 use crate::hints::Content;
 use crate::joinable::Joinable;
 use crate::message::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
+use crate::ring::Token;
 use crate::table::{Digest, Record};
 use crate::{ClientError, ClientResponse, Key, KeyBound, KeyRange, NodeId, Planted, Replica, Value, WriteOptions};
 
@@ -74,9 +75,9 @@ pub(crate) trait Policy: Joinable + From<Self::Record> {
     /// What this node stores in a range, in key order.
     fn entries<'a>(node: &'a Replica, range: &'a KeyRange) -> impl Iterator<Item = (&'a Key, Self::Record)>;
     /// What this node stores, as one of the key's replicas.
-    fn stored(node: &Replica, key: &Key) -> Self;
+    fn stored(node: &Replica, token: Token, key: &Key) -> Self;
     /// [`Joinable::digest`] of that.
-    fn stored_digest(node: &Replica, key: &Key) -> Digest;
+    fn stored_digest(node: &Replica, token: Token, key: &Key) -> Digest;
     /// What this node keeps in place of the key's replicas.
     fn kept(node: &Replica, key: &Key) -> Self;
     /// Whether a replica that works as this one does may know this.

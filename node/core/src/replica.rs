@@ -66,46 +66,59 @@ pub struct Joining {
 
 /// A node of the cluster as a state machine.
 #[derive(Debug)]
+#[repr(C)] // What every input touches stands first: among thousands of simulated nodes the rest is seldom fetched.
 pub struct Replica {
     pub(crate) config: Arc<ClusterConfig>,
     pub(crate) identity: NodeId,
     pub(crate) planted: Planted,
+    /// The clocks of the input being handled.
+    pub(crate) now: Now,
+    /// The output being made.
+    pub(crate) output: Box<Output>,
+    /// The members, and all rings that are made of them; `ring` is the one of those who serve.
+    pub(crate) topology: Topology,
+    pub(crate) detector: FailureDetector,
+    pub(crate) timers: Timers,
+    /// What there is under the policy `dcc`, in place of `store` and `coordinator`.
+    pub(crate) siblings: Option<Box<SiblingState>>,
+    /// Broadcasts, if the cluster has them.
+    pub(crate) broadcast: Option<Box<BroadcastHost>>,
+    /// Cluster metadata, if the cluster has it.
+    pub(crate) metadata: Option<Box<MetadataHost>>,
+    pub(crate) sync: AntiEntropy,
     pub(crate) incarnation: u64,
     pub(crate) ring: Arc<Ring>,
     /// Names the ring; see [`Cluster`].
     pub(crate) ring_fingerprint: [u8; 32],
     /// The same of the configuration alone.
     pub(crate) initial_fingerprint: [u8; 32],
-    /// The members, and all rings that are made of them; `ring` is the one of those who serve.
-    pub(crate) topology: Topology,
     pub(crate) membership: MembershipChange,
     pub(crate) store: Store,
-    pub(crate) detector: FailureDetector,
     pub(crate) coordinator: Coordinator,
-    pub(crate) sync: AntiEntropy,
-    /// What there is under the policy `dcc`, in place of `store` and `coordinator`.
-    pub(crate) siblings: Option<Box<SiblingState>>,
     /// Repairs on demand.
     pub(crate) repairs: Vec<Repair>,
     /// What is kept for others.
     pub(crate) handoff: HintedHandoff,
-    pub(crate) timers: Timers,
     pub(crate) counters: Counters,
     /// Neighbours that this node has not compared itself with yet; empty when it is ready.
     pub(crate) catching_up_from: BTreeSet<NodeId>,
-    /// Broadcasts, if the cluster has them.
-    pub(crate) broadcast: Option<Box<BroadcastHost>>,
-    /// Cluster metadata, if the cluster has it.
-    pub(crate) metadata: Option<Box<MetadataHost>>,
-    /// The clocks of the input being handled.
-    pub(crate) now: Now,
-    /// The output being made.
-    pub(crate) output: Output,
 }
 
 impl Replica {
     /// Takes one input; the caller carries out the output.
     pub fn handle(&mut self, now: Now, input: Input) -> Output {
+        self.take_input(now, input);
+        core::mem::take(&mut self.output)
+    }
+
+    /// The same into an empty output of the caller, who drains it and so uses its memory for every input.
+    pub fn handle_into(&mut self, now: Now, input: Input, output: &mut Box<Output>) {
+        core::mem::swap(&mut self.output, output);
+        self.take_input(now, input);
+        core::mem::swap(&mut self.output, output);
+    }
+
+    fn take_input(&mut self, now: Now, input: Input) {
         self.now = now;
         match input {
             Input::Peer { from, message } => self.on_peer(from, message),
@@ -116,7 +129,6 @@ impl Replica {
         self.publish_ring();
         self.publish_failures();
         self.seal_output();
-        core::mem::take(&mut self.output)
     }
 
     /// The bug planted in it.
@@ -126,8 +138,8 @@ impl Replica {
 
     /// When to call `handle` with [`Input::Deadline`] at the latest.
     pub fn next_deadline(&self) -> Option<Time> {
-        let sync = self.sync.next_deadline();
-        [self.timers.next(), sync, self.dissemination_deadline(), self.metadata_deadline()].into_iter().flatten().min()
+        let layers = Time::earlier(self.dissemination_deadline(), self.metadata_deadline());
+        Time::earlier(Time::earlier(self.timers.next(), self.sync.next_deadline()), layers)
     }
 
     /// Whether this node answers replica reads.

@@ -9,6 +9,7 @@ use crate::message::{OperationId, ReadAnswer, ScanAnswer};
 use crate::paging::first_page;
 use crate::policy::Policy;
 use crate::replica::is_valid;
+use crate::ring::Token;
 use crate::table::Record;
 use crate::{ClientResponse, CoverageProbe, Key, KeyRange, Lane, LocalEntry, NodeId, Replica, planted};
 
@@ -65,7 +66,8 @@ impl Replica {
             let kept = P::kept(self, key);
             if digest_only { ReadAnswer::Digest(kept.digest(key, self.planted)) } else { ReadAnswer::Full(kept) }
         } else {
-            let is_served = self.serves(key);
+            let token = Token::of_key(key);
+            let is_served = self.serves(token);
             if self.is_out_of_place(key, is_served) {
                 return;
             }
@@ -75,10 +77,10 @@ impl Replica {
                 ReadAnswer::CatchingUp
             } else if digest_only {
                 self.counters.replica_digest_reads += 1;
-                ReadAnswer::Digest(P::stored_digest(self, key))
+                ReadAnswer::Digest(P::stored_digest(self, token, key))
             } else {
                 self.counters.replica_reads += 1;
-                ReadAnswer::Full(P::stored(self, key))
+                ReadAnswer::Full(P::stored(self, token, key))
             }
         };
         self.send(from, Lane::Data, P::reply_message(id, answer));

@@ -49,23 +49,26 @@ impl Replica {
 
     /// The node as it is now. The digest of the state is taken from the data itself, so it costs a pass over all of it.
     pub(crate) fn status(&mut self) -> StatusReport {
+        let of_siblings = self.siblings.as_mut().map(|siblings| siblings.store.table().merkle_roots());
+        let merkle_roots = of_siblings.unwrap_or_else(|| self.store.table().merkle_roots());
+        StatusReport { merkle_roots, ..self.sampled_status() }
+    }
+
+    /// The status without the roots of the Merkle trees, which are hashed only when somebody asks for them.
+    pub fn sampled_status(&self) -> StatusReport {
         let named = self.counters.named().into_iter().chain(self.sync.counters().named());
         let mut counters: BTreeMap<String, u64> = named.map(|(name, count)| (name.into(), count)).collect();
         counters.extend(self.marks().hits().map(|(mark, count)| (format!("mark_{}", mark.name()), count)));
         counters.insert("requests_in_work".into(), self.coordinator.in_work() as u64);
-        let (keys, state_digest, merkle_roots) = match &mut self.siblings {
-            None => {
-                let table = self.store.table();
-                (table.len(), table.state_digest(), table.merkle_roots())
-            }
+        let (keys, state_digest) = match &self.siblings {
+            None => (self.store.table_ref().len(), self.store.table_ref().state_digest()),
             Some(siblings) => {
                 counters.extend(siblings.store.counters().by_name().map(|(name, count)| (name.into(), count)));
                 counters.insert("causal_dots_logged".into(), siblings.store.log().len() as u64);
                 counters.insert("causal_bare_containers".into(), siblings.store.bare_len() as u64);
                 counters.insert("causal_clock_words".into(), siblings.store.clock().words() as u64);
                 counters.extend(siblings.store.keepers().iter().map(|member| (format!("causal_awaits_{member}"), 1)));
-                let table = siblings.store.table();
-                (table.len(), table.state_digest(), table.merkle_roots())
+                (siblings.store.table_ref().len(), siblings.store.table_ref().state_digest())
             }
         };
         if let Some(host) = &self.broadcast {
@@ -96,7 +99,7 @@ impl Replica {
         }
         counters.extend([("hints_pending".into(), records), ("hints_pending_bytes".into(), bytes)]);
         let overlay = self.overlay_report(1).filter(|report| !report.is_full).map(Box::new);
-        StatusReport { keys: keys as u64, state_digest, merkle_roots, counters, overlay, ..self.brief_status() }
+        StatusReport { keys: keys as u64, state_digest, counters, overlay, ..self.brief_status() }
     }
 
     /// The status without what is stored and counted, and without the overlay: those fields are empty.

@@ -78,10 +78,6 @@ impl Store {
         self.table.get(key)
     }
 
-    pub(crate) fn digest(&self, key: &Key) -> [u8; 16] {
-        self.table.digest(key)
-    }
-
     #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
         self.table.len()

@@ -232,7 +232,11 @@ impl<V: Record> Table<V> {
 
     /// [`record_digest`] of what is stored under a key.
     pub fn digest(&self, key: &Key) -> Digest {
-        self.stored(Token::of_key(key), key).map_or_else(|| record_digest::<V>(key, None), |stored| stored.digest)
+        self.digest_at(Token::of_key(key), key)
+    }
+
+    pub(crate) fn digest_at(&self, token: Token, key: &Key) -> Digest {
+        self.stored(token, key).map_or_else(|| record_digest::<V>(key, None), |stored| stored.digest)
     }
 
     /// Stores a record in place of what is there.

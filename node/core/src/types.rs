@@ -30,6 +30,10 @@ impl Time {
     pub fn plus_ms(self, milliseconds: u64) -> Time {
         Time(self.0.saturating_add(milliseconds.saturating_mul(1_000_000)))
     }
+    /// The earlier of two deadlines. Drivers ask after every input, and this costs a fraction of an iterator's `min`.
+    pub(crate) fn earlier(a: Option<Time>, b: Option<Time>) -> Option<Time> {
+        a.zip(b).map(|(a, b)| a.min(b)).or(a).or(b)
+    }
     /// Whole milliseconds since `earlier`, 0 when `earlier` is later.
     pub fn since_ms(self, earlier: Time) -> u64 {
         self.0.saturating_sub(earlier.0) / 1_000_000

@@ -196,7 +196,7 @@ impl ClientProcess {
             key,
             value,
             items,
-            node: Some(operation.node.to_string()),
+            node: Some(["n", itoa::Buffer::new().format(operation.node.0)].concat()),
             error: None,
         };
         self.open = Some(invocation.clone());
@@ -268,12 +268,13 @@ impl ClientProcess {
 
     /// What a read of a register returned: of siblings the one that was drawn last stands for all, and the event says so.
     fn register(&self, values: &[Value]) -> (EventType, Option<u64>, Option<String>) {
-        match values.iter().map(|value| self.number(value)).collect::<Result<Vec<u64>, String>>() {
-            Ok(numbers) if numbers.len() > 1 => {
-                let note = Some(format!("{} siblings: {numbers:?}", numbers.len()));
-                (EventType::Ok, numbers.into_iter().max(), note)
+        let numbers = || values.iter().map(|value| self.number(value));
+        match numbers().try_fold(None, |last, number| number.map(|number| last.max(Some(number)))) {
+            Ok(last) if values.len() > 1 => {
+                let numbers: Vec<u64> = numbers().flatten().collect();
+                (EventType::Ok, last, Some(format!("{} siblings: {numbers:?}", numbers.len())))
             }
-            Ok(numbers) => (EventType::Ok, numbers.first().copied(), None),
+            Ok(only) => (EventType::Ok, only, None),
             Err(corrupt) => (EventType::Ok, Some(FOREIGN_VALUE), Some(corrupt)),
         }
     }

@@ -33,8 +33,10 @@ pub fn encode_value_of(number: u64, bytes: usize) -> Value {
 pub fn decode_value(value: &Value) -> Result<u64, String> {
     let digits = value.0.split(|byte| *byte == SEPARATOR).next().unwrap_or_default();
     let number = std::str::from_utf8(digits).ok().and_then(|text| text.parse::<u64>().ok());
+    let repeats = value.0.get(digits.len() + 1..).is_none_or(|rest| value.0.starts_with(rest));
+    let is_made_of = |number: u64| repeats && itoa::Buffer::new().format(number).as_bytes() == digits;
     match number {
-        Some(number) if number != FOREIGN_VALUE && encode_value_of(number, value.0.len()) == *value => Ok(number),
+        Some(number) if number != FOREIGN_VALUE && is_made_of(number) => Ok(number),
         _ => Err(foreign(value)),
     }
 }

@@ -4,6 +4,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use crate::failure_detector::Liveness;
+use crate::ring::Token;
 use crate::{ClientError, ClientErrorKind, CoverageProbe, Key, Level, NodeId, Replica};
 
 /// What a request asks for, before anything is known about the key.
@@ -19,6 +20,7 @@ pub(crate) struct Conditions {
 
 /// A request that passed the checks all requests share.
 pub(crate) struct Admitted {
+    pub(crate) token: Token,
     pub(crate) replicas: Vec<NodeId>,
     /// Replicas or their fallbacks; one for `any`.
     pub(crate) needed: usize,
@@ -34,13 +36,14 @@ impl Replica {
             let message = format!("the key has {length} bytes: choose one of 1 to {} bytes", Key::LENGTH_MAX);
             return Err(self.counters.refuse(CoverageProbe::SizeRefused, message));
         }
-        let replicas = self.ring.replicas(key).to_vec();
+        let token = Token::of_key(key);
+        let replicas = self.ring.replicas_at(token).to_vec();
         let Conditions { level, primaries, durable, is_write } = conditions;
         let needed = self.check_level(level, is_write, "")?;
         let durable = durable.map_or(Ok(0), |level| self.check_level(level, false, "durable "))?;
         let primaries = primaries.map_or(Ok(0), |level| self.check_level(level, false, "primary "))?;
         self.check_in_work()?;
-        Ok(Admitted { replicas, needed: needed.max(durable).max(primaries), primaries })
+        Ok(Admitted { token, replicas, needed: needed.max(durable).max(primaries), primaries })
     }
 
     /// The replicas that a level needs, if it can ever be met.

@@ -138,18 +138,18 @@ impl<V: Joinable> ReadWork<V> {
     pub(super) fn step(&mut self, key: &Key) -> Step<V> {
         let fulls = self.fulls().count();
         let is_digest = |answer: &Answer<V>| matches!(answer, Answer::Given(ReadAnswer::Digest(_)));
-        let digests: Vec<NodeId> = self.nodes_that(is_digest).collect();
+        let digests = self.nodes_that(is_digest).count();
         let twice = usize::from(planted!(self.planted, SpeculativeCountsTwice) && self.retried && fulls > 0);
         let is_full = |answer: &Answer<V>| matches!(answer, Answer::Given(ReadAnswer::Full(_)));
         if !self.merging {
             let told = |answer: &Answer<V>| is_full(answer) || is_digest(answer);
-            if fulls + digests.len() + twice < self.needed || self.primaries_that(told) < self.primaries {
+            if fulls + digests + twice < self.needed || self.primaries_that(told) < self.primaries {
                 return Step::Wait;
             }
             let Some(first) = self.first_full() else {
                 // The replica asked for the value is silent or has not caught up.
                 let asked = self.answers.values().any(|answer| *answer == Answer::FullAsked);
-                return if asked { Step::Wait } else { self.ask_full(digests.into_iter().take(1).collect()) };
+                return if asked { Step::Wait } else { self.ask_full(self.nodes_that(is_digest).take(1).collect()) };
             };
             if self.all_agree(key, first) || planted!(self.planted, DigestMismatchIgnored) {
                 return Step::Agreed(first.clone());
@@ -157,7 +157,7 @@ impl<V: Joinable> ReadWork<V> {
             self.merging = true;
         }
         if fulls + twice < self.needed || self.primaries_that(is_full) < self.primaries {
-            return if digests.is_empty() { Step::Wait } else { self.ask_full(digests) };
+            return if digests == 0 { Step::Wait } else { self.ask_full(self.nodes_that(is_digest).collect()) };
         }
         Step::Merged(difference(self.fulls(), self.planted))
     }

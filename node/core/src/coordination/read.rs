@@ -62,7 +62,7 @@ impl Replica {
         options: ReadOptions,
         admitted: Admitted,
     ) -> Result<(), ClientError> {
-        let Admitted { replicas, needed, mut primaries } = admitted;
+        let Admitted { token, replicas, needed, mut primaries } = admitted;
         if planted!(self.planted, ReadPrimariesIgnored) {
             primaries = 0;
         }
@@ -98,7 +98,7 @@ impl Replica {
         };
         if own {
             self.counters.replica_reads += 1;
-            work.answers.insert(self.identity, Answer::Given(ReadAnswer::Full(P::stored(self, &key))));
+            work.answers.insert(self.identity, Answer::Given(ReadAnswer::Full(P::stored(self, token, &key))));
         }
         let mut asks = Vec::new();
         while work.answers.len() < needed {
@@ -189,7 +189,8 @@ impl Replica {
     pub(super) fn answer_read<P: Policy>(&mut self, id: OperationId, value: P) {
         let operation = P::requests_mut(&mut self.coordinator).operations.get(&id).expect("only for reads in work");
         let response = value.response(&operation.key);
-        if matches!(&operation.work, Work::Read(read) if read.repair.is_none() && read.answers.len() > 1) {
+        let is_timed = self.config.speculative_percentile.is_some();
+        if matches!(&operation.work, Work::Read(read) if is_timed && read.repair.is_none() && read.answers.len() > 1) {
             let begun = Time(operation.deadline.0.saturating_sub(self.config.request_timeout_ms * 1_000_000));
             self.coordinator.latencies.note(begun, self.now.time);
         }

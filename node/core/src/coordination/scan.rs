@@ -288,7 +288,8 @@ impl Replica {
             scan.is_starting = true;
             let (level, needed) = (scan.level, scan.pages.needed());
             self.counters.scan_reads += 1;
-            let admitted = Admitted { replicas: self.ring.replicas(&key).to_vec(), needed, primaries: 0 };
+            let token = self.ring.token(&key);
+            let admitted = Admitted { token, replicas: self.ring.replicas_at(token).to_vec(), needed, primaries: 0 };
             let options = ReadOptions { level, primaries: None };
             if let Err(error) = self.begin_read::<P>(Requester::Scan(id), key, options, admitted) {
                 return self.finish::<P>(id, ClientResponse::Failed(error));

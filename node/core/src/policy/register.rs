@@ -9,6 +9,7 @@ use crate::hints::Content;
 use crate::joinable::Register;
 use crate::message::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
 use crate::replica::is_valid;
+use crate::ring::Token;
 use crate::table::Digest;
 use crate::{
     ClientError, ClientResponse, CoverageProbe, Key, KeyBound, KeyRange, NodeId, Planted, Replica, Row, Version,
@@ -64,12 +65,12 @@ impl Policy for Register {
         node.store.table_ref().scan_range(range).map(|(key, version)| (key, version.clone()))
     }
 
-    fn stored(node: &Replica, key: &Key) -> Register {
-        node.store.get(key).cloned()
+    fn stored(node: &Replica, token: Token, key: &Key) -> Register {
+        node.store.table_ref().get_at(token, key).cloned()
     }
 
-    fn stored_digest(node: &Replica, key: &Key) -> Digest {
-        node.store.digest(key)
+    fn stored_digest(node: &Replica, token: Token, key: &Key) -> Digest {
+        node.store.table_ref().digest_at(token, key)
     }
 
     fn kept(node: &Replica, key: &Key) -> Register {

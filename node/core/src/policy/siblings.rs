@@ -17,6 +17,7 @@ use crate::coordination::{Coordinator, Needed, Reach, Requester, Requests};
 use crate::hints::{Content, Parcel};
 use crate::joinable::{Joinable, Siblings};
 use crate::message::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
+use crate::ring::Token;
 use crate::table::{Digest, Record};
 use crate::{
     ClientError, ClientResponse, CoverageProbe, Key, KeyBound, KeyRange, NodeId, Planted, Replica, SiblingRow,
@@ -78,12 +79,12 @@ impl Policy for Siblings {
         store.table_ref().scan_range(range).map(|(key, _)| (key, store.get(key)))
     }
 
-    fn stored(node: &Replica, key: &Key) -> Siblings {
+    fn stored(node: &Replica, _: Token, key: &Key) -> Siblings {
         node.sibling_store().get(key)
     }
 
-    fn stored_digest(node: &Replica, key: &Key) -> Digest {
-        node.sibling_store().table_ref().digest(key)
+    fn stored_digest(node: &Replica, token: Token, key: &Key) -> Digest {
+        node.sibling_store().table_ref().digest_at(token, key)
     }
 
     fn kept(node: &Replica, key: &Key) -> Siblings {

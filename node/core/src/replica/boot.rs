@@ -196,7 +196,7 @@ impl Replica {
             timers: Timers::default(),
             counters,
             now,
-            output,
+            output: output.into(),
             config,
         };
         #[cfg(feature = "planted-bugs")]
@@ -253,7 +253,7 @@ impl Replica {
         }
         replica.seal_output();
         let output = core::mem::take(&mut replica.output);
-        Ok((replica, output))
+        Ok((replica, *output))
     }
 }
 

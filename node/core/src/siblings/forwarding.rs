@@ -11,6 +11,7 @@ use crate::hints::Parcel;
 use crate::joinable::Siblings;
 use crate::message::OperationId;
 use crate::replica::is_valid;
+use crate::ring::Token;
 use crate::{
     ClientError, ClientResponse, CoverageProbe, Key, Lane, Level, NodeId, Replica, Value, WallTime, WriteOptions,
 };
@@ -70,7 +71,7 @@ impl Replica {
         if !is_valid(&key, None) || !fits || !can_be_met {
             return self.counters.note_invalid();
         }
-        if !self.serves(&key) {
+        if !self.serves(Token::of_key(&key)) {
             return self.counters.note_not_owned();
         }
         if let Err(error) = self.begin_forwarded(Requester::Peer(from, operation), key, value, seen, needed) {
