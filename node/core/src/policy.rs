@@ -10,13 +10,13 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt::Debug;
 
-use crate::coordination::{Coordinator, Needed, Reach, Requester, Requests};
+use crate::coordination::{AdmittedWrite, Begun, Coordinator, Requests};
 use crate::hints::Content;
 use crate::joinable::Joinable;
 use crate::message::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
 use crate::ring::Token;
 use crate::table::{Digest, Record};
-use crate::{ClientError, ClientResponse, Key, KeyBound, KeyRange, NodeId, Planted, Replica, Value, WriteOptions};
+use crate::{ClientResponse, Key, KeyBound, KeyRange, NodeId, Planted, Replica, Value, WriteOptions};
 
 /// Evaluates an expression in which a name stands for the policy of this replica's cluster.
 macro_rules! by_policy {
@@ -42,6 +42,23 @@ pub(crate) struct ClientWrite {
     pub(crate) context: Vec<u8>,
 }
 
+/// What coordinators and replicas say to each other, each question before its answer.
+pub(crate) enum Data<P: Policy> {
+    /// Asks a replica, or whoever keeps data for this owner; `true`: for the digest alone.
+    Read(Option<NodeId>, Key, bool),
+    ReadReply(ReadAnswer<P>),
+    /// Has an update joined, or kept for this owner.
+    Write(Option<NodeId>, Key, P::Update),
+    WriteAck,
+    /// Has many updates joined at once: what was kept for the receiver, or what a scan found it to lack.
+    Merge(Vec<(Key, P::Update)>),
+    /// With the places of those that the receiver does not hold.
+    MergeAck(Vec<u32>),
+    /// Asks for a page of at most so many rows.
+    Scan(KeyRange, u32),
+    ScanReply(KeyBound, ScanAnswer<P::Record>),
+}
+
 /// A conflict policy, named by what a replica knows of a key.
 pub(crate) trait Policy: Joinable + From<Self::Record> {
     /// What a page of a scan has under a key.
@@ -57,13 +74,7 @@ pub(crate) trait Policy: Joinable + From<Self::Record> {
     ///
     /// # Errors
     /// Nothing was applied or sent.
-    fn write(
-        node: &mut Replica,
-        requester: Requester,
-        write: ClientWrite,
-        needed: Needed,
-        reach: Reach,
-    ) -> Result<(), ClientError>;
+    fn write(node: &mut Replica, write: AdmittedWrite, value: Option<Value>, context: &[u8]) -> Begun;
     /// What a client hears of its write.
     fn written(update: &Self::Update) -> ClientResponse;
     /// What a client hears of its read.
@@ -93,22 +104,8 @@ pub(crate) trait Policy: Joinable + From<Self::Record> {
     /// What was kept for an owner, as it is handed over.
     fn kept_updates(node: &Replica, entries: &[(Key, Content)]) -> Vec<(Key, Self::Update)>;
 
-    /// Asks a replica, or whoever keeps its data for `owner`.
-    fn read_message(id: OperationId, owner: Option<NodeId>, key: Key, digest_only: bool) -> PeerMessage;
-    /// The answer to it.
-    fn reply_message(id: OperationId, answer: ReadAnswer<Self>) -> PeerMessage;
-    /// Has an update joined, or kept for `owner`.
-    fn write_message(id: OperationId, owner: Option<NodeId>, key: Key, update: Self::Update) -> PeerMessage;
-    /// The answer to it.
-    fn ack_message(id: OperationId) -> PeerMessage;
-    /// Has many updates joined at once: what was kept for the receiver, or what a scan found it to lack.
-    fn merge_message(id: OperationId, entries: Vec<(Key, Self::Update)>) -> PeerMessage;
-    /// The answer to it, with the places of those that the receiver does not hold.
-    fn merge_ack_message(id: OperationId, foreign: Vec<u32>) -> PeerMessage;
-    /// Asks for a page of a scan.
-    fn scan_message(id: OperationId, range: KeyRange, limit: u32) -> PeerMessage;
-    /// The answer to it.
-    fn page_message(id: OperationId, from: KeyBound, answer: ScanAnswer<Self::Record>) -> PeerMessage;
+    /// A message of an operation as it is on the wire, where each policy has its own.
+    fn message(operation: OperationId, message: Data<Self>) -> PeerMessage;
 
     /// The requests of this policy in work.
     fn requests(coordinator: &Coordinator) -> &Requests<Self>;

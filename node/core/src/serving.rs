@@ -7,7 +7,7 @@ use crate::coordination::scan::ROWS_MAX;
 use crate::hints::{Kind, Put};
 use crate::message::{OperationId, ReadAnswer, ScanAnswer};
 use crate::paging::first_page;
-use crate::policy::Policy;
+use crate::policy::{Data, Policy};
 use crate::replica::is_valid;
 use crate::ring::Token;
 use crate::table::Record;
@@ -45,7 +45,7 @@ impl Replica {
             self.acknowledges(&key)
         };
         if is_safe {
-            self.send(from, Lane::Data, P::ack_message(id));
+            self.send_data::<P>(from, id, Data::WriteAck);
         }
     }
 
@@ -83,7 +83,7 @@ impl Replica {
                 ReadAnswer::Full(P::stored(self, token, key))
             }
         };
-        self.send(from, Lane::Data, P::reply_message(id, answer));
+        self.send_data::<P>(from, id, Data::ReadReply(answer));
     }
 
     /// A peer hands over what it kept for this node, or repairs it after a scan.
@@ -102,7 +102,7 @@ impl Replica {
             foreign.push(u32::try_from(place).expect("a frame holds fewer entries"));
         }
         if is_safe {
-            self.send(from, Lane::Data, P::merge_ack_message(id, foreign));
+            self.send_data::<P>(from, id, Data::MergeAck(foreign));
         }
     }
 
@@ -112,7 +112,7 @@ impl Replica {
             return self.counters.note_invalid();
         }
         let answer = self.page::<P>(range, limit);
-        self.send(from, Lane::Data, P::page_message(id, range.from.clone(), answer));
+        self.send_data::<P>(from, id, Data::ScanReply(range.from.clone(), answer));
     }
 
     /// What this node stores in a range.
@@ -142,6 +142,11 @@ impl Replica {
             self.counters.mark(CoverageProbe::ScanCut);
         }
         ClientResponse::Entries { entries, more }
+    }
+
+    /// Sends a message of the data plane on its lane.
+    pub(crate) fn send_data<P: Policy>(&mut self, to: NodeId, id: OperationId, message: Data<P>) {
+        self.send(to, Lane::Data, P::message(id, message));
     }
 
     /// Whether a coordinator's message has nothing to look for here: the key is none, or another's. It is counted then.

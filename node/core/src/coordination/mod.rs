@@ -42,7 +42,7 @@ pub(crate) use self::admission::{Admitted, Conditions};
 use self::digest_reads::ReadWork;
 use self::latency::Latencies;
 use self::scan::ScanWork;
-pub(crate) use self::write::{Needed, Reach, Unacknowledged, WriteWork};
+pub(crate) use self::write::{AdmittedWrite, Needed, Unacknowledged, WriteWork};
 use crate::hash::hash_of;
 use crate::joinable::{Register, Siblings};
 use crate::message::OperationId;
@@ -52,6 +52,9 @@ use crate::{
     ClientError, ClientErrorKind, ClientResponse, CoverageProbe, Key, NodeId, NodeMap, Replica, RequestId, Time,
     WallTime, planted,
 };
+
+/// A request is in work, or nothing of it was sent or applied.
+pub(crate) type Begun = Result<(), ClientError>;
 
 /// Who waits for an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -27,13 +27,11 @@ use alloc::vec::Vec;
 use rand::seq::SliceRandom;
 
 use super::digest_reads::{Answer, ReadWork, Step};
-use super::{Admitted, Conditions, Operation, Requester, Work};
+use super::{Admitted, Begun, Conditions, Operation, Requester, Work};
 use crate::failure_detector::Liveness;
 use crate::message::{OperationId, ReadAnswer};
-use crate::policy::Policy;
-use crate::{
-    ClientError, ClientResponse, CoverageProbe, Key, Lane, NodeId, NodeMap, ReadOptions, Replica, Time, planted,
-};
+use crate::policy::{Data, Policy};
+use crate::{ClientResponse, CoverageProbe, Key, NodeId, NodeMap, ReadOptions, Replica, Time, planted};
 
 impl Replica {
     /// A client wants what is stored under `key`.
@@ -61,7 +59,7 @@ impl Replica {
         key: Key,
         options: ReadOptions,
         admitted: Admitted,
-    ) -> Result<(), ClientError> {
+    ) -> Begun {
         let Admitted { token, replicas, needed, mut primaries } = admitted;
         if planted!(self.planted, ReadPrimariesIgnored) {
             primaries = 0;
@@ -137,7 +135,7 @@ impl Replica {
             read.answers.insert(node, Answer::Given(ReadAnswer::Full(kept)));
             return;
         }
-        self.send(node, Lane::Data, P::read_message(id, Some(owner).filter(|owner| *owner != node), key, digest_only));
+        self.send_data::<P>(node, id, Data::Read(Some(owner).filter(|owner| *owner != node), key, digest_only));
     }
 
     /// A replica answered a read.

@@ -28,12 +28,12 @@ use rand::seq::SliceRandom;
 
 use super::scan_pages::ScanPages;
 use super::scan_repair::{Lacking, ScanRepair};
-use super::{Admitted, Requester, Work};
+use super::{Admitted, Begun, Requester, Work};
 use crate::message::{OperationId, ScanAnswer};
-use crate::policy::Policy;
+use crate::policy::{Data, Policy};
 use crate::{
-    ClientError, ClientErrorKind, ClientResponse, CoverageProbe, Key, KeyBound, KeyRange, Lane, Level, NodeId,
-    ReadOptions, Replica,
+    ClientError, ClientErrorKind, ClientResponse, CoverageProbe, Key, KeyBound, KeyRange, Level, NodeId, ReadOptions,
+    Replica,
 };
 
 /// Most rows of a page, and most entries that a replica is asked for at a time.
@@ -85,26 +85,14 @@ impl<P: Policy> ScanWork<P> {
 
 impl Replica {
     /// A client wants the rows of a range.
-    pub(crate) fn coordinate_scan<P: Policy>(
-        &mut self,
-        requester: Requester,
-        range: KeyRange,
-        limit: u32,
-        level: Level,
-    ) {
+    pub(crate) fn coordinate_scan<P: Policy>(&mut self, client: Requester, range: KeyRange, limit: u32, level: Level) {
         self.counters.scans_coordinated += 1;
-        if let Err(error) = self.begin_scan::<P>(requester, range, limit, level) {
-            self.answer(requester, Key(Vec::new()), ClientResponse::Failed(error));
+        if let Err(error) = self.begin_scan::<P>(client, range, limit, level) {
+            self.answer(client, Key(Vec::new()), ClientResponse::Failed(error));
         }
     }
 
-    fn begin_scan<P: Policy>(
-        &mut self,
-        requester: Requester,
-        range: KeyRange,
-        limit: u32,
-        level: Level,
-    ) -> Result<(), ClientError> {
+    fn begin_scan<P: Policy>(&mut self, requester: Requester, range: KeyRange, limit: u32, level: Level) -> Begun {
         let needed = self.admit_scan(&range, limit, level)?;
         let (lists, candidates) = (self.preference_lists(), self.scan_candidates());
         let mut pages = ScanPages::<P>::new(range, needed, lists, self.planted);
@@ -181,7 +169,7 @@ impl Replica {
             if node == self.identity {
                 own = Some((range.from.clone(), self.page::<P>(&range, ROWS_MAX)));
             } else {
-                self.send(node, Lane::Data, P::scan_message(id, range, ROWS_MAX));
+                self.send_data::<P>(node, id, Data::Scan(range, ROWS_MAX));
             }
         }
         if let Some((from, answer)) = own {

@@ -7,8 +7,8 @@ use alloc::vec::Vec;
 
 use super::scan::entry_bytes;
 use crate::message::OperationId;
-use crate::policy::Policy;
-use crate::{CoverageProbe, Key, Lane, NodeId, NodeMap, ReadRepair, Replica};
+use crate::policy::{Data, Policy};
+use crate::{CoverageProbe, Key, NodeId, NodeMap, ReadRepair, Replica};
 
 /// A key on which replicas differ.
 #[derive(Debug)]
@@ -66,7 +66,7 @@ impl Replica {
             }
         }
         for (node, entries) in &repair.sent {
-            self.send(*node, Lane::Data, P::merge_message(id, entries.clone()));
+            self.send_data::<P>(*node, id, Data::Merge(entries.clone()));
         }
         if repair.missing.is_empty() || self.config.read_repair == ReadRepair::Async {
             return self.answer_scan::<P>(id);
@@ -80,7 +80,7 @@ impl Replica {
         let repair = self.coordinator.scan_in_work::<P>(id).and_then(|scan| scan.repair.as_ref());
         for (node, entries) in repair.map(|repair| repair.sent.clone()).unwrap_or_default() {
             if self.is_usable(node) {
-                self.send(node, Lane::Data, P::merge_message(id, entries));
+                self.send_data::<P>(node, id, Data::Merge(entries));
             }
         }
     }

@@ -19,14 +19,14 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::fallback::Fallback;
-use super::{Conditions, Operation, Requester, Work};
+use super::{Begun, Conditions, Operation, Requester, Work};
 use crate::hints::{Kind, Put};
 use crate::message::OperationId;
-use crate::policy::{ClientWrite, Policy};
+use crate::policy::{ClientWrite, Data, Policy};
 use crate::timers::Timer;
 use crate::{
-    ClientError, ClientErrorKind, ClientResponse, CoverageProbe, Hints, Key, Lane, Level, NodeId, NodeMap, Replica,
-    Time, Value, Version, WriteOptions, planted,
+    ClientError, ClientErrorKind, ClientResponse, CoverageProbe, Hints, Key, Level, NodeId, NodeMap, Replica, Time,
+    Value, Version, WriteOptions, planted,
 };
 
 /// Writes that were answered and miss acknowledgements, as a multiple of `requests_max`; beyond it they are hinted at once.
@@ -68,6 +68,14 @@ impl Reach {
         let is_served = |dead: &NodeId| self.fallbacks.iter().any(|fallback| fallback.owner == *dead);
         self.dead.iter().copied().filter(|dead| !is_served(dead)).collect()
     }
+}
+
+/// A write that has passed the checks.
+pub(crate) struct AdmittedWrite {
+    pub(crate) requester: Requester,
+    pub(crate) key: Key,
+    pub(crate) needed: Needed,
+    pub(crate) reach: Reach,
 }
 
 /// A write in work.
@@ -154,7 +162,7 @@ impl Replica {
         }
     }
 
-    fn begin_write<P: Policy>(&mut self, requester: Requester, write: ClientWrite) -> Result<(), ClientError> {
+    fn begin_write<P: Policy>(&mut self, requester: Requester, write: ClientWrite) -> Begun {
         let length = write.value.as_ref().map_or(0, |value| value.0.len());
         if length > Value::LENGTH_MAX {
             let message = format!("the value has {length} bytes: choose one of at most {} bytes", Value::LENGTH_MAX);
@@ -173,7 +181,7 @@ impl Replica {
             needed.all = needed.all.saturating_sub(reach.unserved().len()).max(1);
         }
         self.check_reach(&reach, write.options, needed)?;
-        P::write(self, requester, write, needed, reach)
+        P::write(self, AdmittedWrite { requester, key: write.key, needed, reach }, write.value, &write.context)
     }
 
     /// Who can be reached for a write.
@@ -187,12 +195,7 @@ impl Replica {
     }
 
     /// Whether enough nodes can be reached for a write.
-    pub(crate) fn check_reach(
-        &mut self,
-        reach: &Reach,
-        options: WriteOptions,
-        needed: Needed,
-    ) -> Result<(), ClientError> {
+    pub(crate) fn check_reach(&mut self, reach: &Reach, options: WriteOptions, needed: Needed) -> Begun {
         let hints_do = needed.any && self.config.hints == Hints::Coordinator;
         let error = if reach.usable.len() < needed.primaries {
             let level = options.primaries.unwrap_or(options.level);
@@ -211,15 +214,8 @@ impl Replica {
     ///
     /// # Errors
     /// Nobody can be reached, and there was no room for a hint: nothing was stored or sent.
-    pub(crate) fn spread<P: Policy>(
-        &mut self,
-        requester: Requester,
-        key: Key,
-        update: P::Update,
-        needed: Needed,
-        reach: Reach,
-        is_stored: bool,
-    ) -> Result<(), ClientError> {
+    pub(crate) fn spread<P: Policy>(&mut self, write: AdmittedWrite, update: P::Update, is_stored: bool) -> Begun {
+        let AdmittedWrite { requester, key, needed, reach } = write;
         // Hints lie in the same output as everything else of the write: durable before its answer.
         let hinted = self.hint::<P>(reach.unserved(), &key, &update);
         let is_hinted = hinted > 0 || planted!(self.planted, AnyWithoutHint);
@@ -283,19 +279,18 @@ impl Replica {
     pub(super) fn send_update<P: Policy>(
         &mut self,
         id: OperationId,
-        node: NodeId,
+        to: NodeId,
         owner: NodeId,
         key: Key,
         update: P::Update,
     ) {
-        self.send(node, Lane::Data, P::write_message(id, Some(owner).filter(|owner| *owner != node), key, update));
+        self.send_data::<P>(to, id, Data::Write(Some(owner).filter(|owner| *owner != to), key, update));
     }
 
     /// The members changed: the same value goes to other replicas. Some of the former ones may have it, so no refusal is definite.
     pub(super) fn write_in_new_view<P: Policy>(&mut self, requester: Requester, key: Key, write: WriteWork<P>) {
-        let reach = self.reach(&key);
-        let spread = self.spread::<P>(requester, key.clone(), write.update, write.needed, reach, false);
-        if let Err(ClientError { message, .. }) = spread {
+        let again = AdmittedWrite { requester, key: key.clone(), needed: write.needed, reach: self.reach(&key) };
+        if let Err(ClientError { message, .. }) = self.spread::<P>(again, write.update, false) {
             let message =
                 format!("the members changed meanwhile (the write may still take effect), and then: {message}");
             let error = self.counters.error(ClientErrorKind::Timeout, message);

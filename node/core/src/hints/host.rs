@@ -6,7 +6,7 @@ use super::handoff::{Context, HintedHandoff, Turn};
 use super::{Content, Kind, Put};
 use crate::failure_detector::Liveness;
 use crate::message::OperationId;
-use crate::policy::{Policy, by_policy};
+use crate::policy::{Data, Policy, by_policy};
 use crate::ring::topology::Phase;
 use crate::{Event, Key, Lane, NodeId, Replica};
 
@@ -86,7 +86,8 @@ impl Replica {
             Turn::Done => self.check_progress(),
             Turn::Send(entries) => {
                 let operation = self.coordinator.next_operation();
-                let message = by_policy!(self, P => P::merge_message(operation, P::kept_updates(self, &entries)));
+                let message =
+                    by_policy!(self, P => P::message(operation, Data::Merge(P::kept_updates(self, &entries))));
                 self.send(owner, Lane::Bulk, message);
                 let (handoff, mut context) = self.handoff();
                 handoff.on_sent(&mut context, owner, operation, entries);

@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 use super::Content;
 use super::handoff::HintedHandoff;
 use crate::message::OperationId;
-use crate::policy::Policy;
+use crate::policy::{Data, Policy};
 use crate::ring::topology::Phase;
 use crate::{Key, Lane, NodeId, Replica};
 
@@ -54,7 +54,7 @@ impl Replica {
         for ((key, content), (_, update)) in entries.into_iter().zip(updates) {
             let Some(to) = self.other_keeper(owner, &key, attempt) else { continue };
             let operation = self.coordinator.next_operation();
-            self.send(to, Lane::Bulk, P::write_message(operation, Some(owner), key.clone(), update));
+            self.send(to, Lane::Bulk, P::message(operation, Data::Write(Some(owner), key.clone(), update)));
             self.handoff.transfers.insert(operation, Transfer { owner, to, key, content });
         }
     }

@@ -3,18 +3,15 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use super::{ClientWrite, Policy};
-use crate::coordination::{Coordinator, Needed, Reach, Requester, Requests};
+use super::{Data, Policy};
+use crate::coordination::{AdmittedWrite, Begun, Coordinator, Requests};
 use crate::hints::Content;
 use crate::joinable::Register;
-use crate::message::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
+use crate::message::{OperationId, PeerMessage};
 use crate::replica::is_valid;
 use crate::ring::Token;
 use crate::table::Digest;
-use crate::{
-    ClientError, ClientResponse, CoverageProbe, Key, KeyBound, KeyRange, NodeId, Planted, Replica, Row, Version,
-    planted,
-};
+use crate::{ClientResponse, CoverageProbe, Key, KeyBound, KeyRange, Planted, Replica, Row, Value, Version, planted};
 
 impl Policy for Register {
     type Update = Version;
@@ -22,26 +19,19 @@ impl Policy for Register {
     const PAGES_TELL_ALL: bool = true;
     const PAGE_BYTES: usize = 512 << 10;
 
-    fn write(
-        node: &mut Replica,
-        requester: Requester,
-        write: ClientWrite,
-        needed: Needed,
-        reach: Reach,
-    ) -> Result<(), ClientError> {
-        let ClientWrite { key, value, .. } = write;
+    fn write(node: &mut Replica, write: AdmittedWrite, value: Option<Value>, _: &[u8]) -> Begun {
         let mut wall = node.now.wall;
         if planted!(node.planted, TieBrokenByArrival) {
             wall.0 -= wall.0 % 1_000_000;
         }
         let mut stamp = node.coordinator.next_stamp(wall);
         if planted!(node.planted, DeleteKeepsStamp) && value.is_none() {
-            stamp = node.store.get(&key).map_or(stamp, |stored| stored.stamp);
+            stamp = node.store.get(&write.key).map_or(stamp, |stored| stored.stamp);
         }
         if stamp > node.now.wall {
             node.counters.mark(CoverageProbe::StampRaised);
         }
-        node.spread::<Register>(requester, key, Version { stamp, value }, needed, reach, false)
+        node.spread::<Register>(write, Version { stamp, value }, false)
     }
 
     fn written(update: &Version) -> ClientResponse {
@@ -106,42 +96,21 @@ impl Policy for Register {
         entries.iter().filter_map(|(key, content)| Some((key.clone(), content.version()?.clone()))).collect()
     }
 
-    fn read_message(operation: OperationId, owner: Option<NodeId>, key: Key, digest_only: bool) -> PeerMessage {
-        match owner {
-            None => PeerMessage::Read { operation, key, digest_only },
-            Some(owner) => PeerMessage::StandInRead { operation, owner, key, digest_only },
+    fn message(operation: OperationId, message: Data<Register>) -> PeerMessage {
+        match message {
+            Data::Read(None, key, digest_only) => PeerMessage::Read { operation, key, digest_only },
+            Data::Read(Some(owner), key, digest_only) => {
+                PeerMessage::StandInRead { operation, owner, key, digest_only }
+            }
+            Data::ReadReply(answer) => PeerMessage::ReadReply { operation, answer },
+            Data::Write(None, key, version) => PeerMessage::Write { operation, key, version },
+            Data::Write(Some(owner), key, version) => PeerMessage::StandInWrite { operation, owner, key, version },
+            Data::WriteAck => PeerMessage::WriteAck { operation },
+            Data::Merge(entries) => PeerMessage::Merge { operation, entries },
+            Data::MergeAck(foreign) => PeerMessage::MergeAck { operation, foreign },
+            Data::Scan(range, limit) => PeerMessage::Scan { operation, range, limit },
+            Data::ScanReply(from, answer) => PeerMessage::ScanReply { operation, from, answer },
         }
-    }
-
-    fn reply_message(operation: OperationId, answer: ReadAnswer) -> PeerMessage {
-        PeerMessage::ReadReply { operation, answer }
-    }
-
-    fn write_message(operation: OperationId, owner: Option<NodeId>, key: Key, version: Version) -> PeerMessage {
-        match owner {
-            None => PeerMessage::Write { operation, key, version },
-            Some(owner) => PeerMessage::StandInWrite { operation, owner, key, version },
-        }
-    }
-
-    fn ack_message(operation: OperationId) -> PeerMessage {
-        PeerMessage::WriteAck { operation }
-    }
-
-    fn merge_message(operation: OperationId, entries: Vec<(Key, Version)>) -> PeerMessage {
-        PeerMessage::Merge { operation, entries }
-    }
-
-    fn merge_ack_message(operation: OperationId, foreign: Vec<u32>) -> PeerMessage {
-        PeerMessage::MergeAck { operation, foreign }
-    }
-
-    fn scan_message(operation: OperationId, range: KeyRange, limit: u32) -> PeerMessage {
-        PeerMessage::Scan { operation, range, limit }
-    }
-
-    fn page_message(operation: OperationId, from: KeyBound, answer: ScanAnswer) -> PeerMessage {
-        PeerMessage::ScanReply { operation, from, answer }
     }
 
     fn requests(coordinator: &Coordinator) -> &Requests<Register> {

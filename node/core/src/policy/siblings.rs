@@ -11,17 +11,16 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 
-use super::{ClientWrite, Policy};
+use super::{Data, Policy};
 use crate::causal::{CausalContext, CausalMessage, Container, VersionVector};
-use crate::coordination::{Coordinator, Needed, Reach, Requester, Requests};
+use crate::coordination::{AdmittedWrite, Begun, Coordinator, Requests};
 use crate::hints::{Content, Parcel};
 use crate::joinable::{Joinable, Siblings};
-use crate::message::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
+use crate::message::{OperationId, PeerMessage};
 use crate::ring::Token;
 use crate::table::{Digest, Record};
 use crate::{
-    ClientError, ClientResponse, CoverageProbe, Key, KeyBound, KeyRange, NodeId, Planted, Replica, SiblingRow,
-    WallTime, planted,
+    ClientResponse, CoverageProbe, Key, KeyBound, KeyRange, Planted, Replica, SiblingRow, Value, WallTime, planted,
 };
 
 /// Bytes of a message that hands over, beyond which nothing is added to what was kept.
@@ -34,26 +33,19 @@ impl Policy for Siblings {
     const PAGES_TELL_ALL: bool = false;
     const PAGE_BYTES: usize = 256 << 10;
 
-    fn write(
-        node: &mut Replica,
-        requester: Requester,
-        write: ClientWrite,
-        needed: Needed,
-        reach: Reach,
-    ) -> Result<(), ClientError> {
-        let ClientWrite { key, value, context, .. } = write;
-        let seen = match CausalContext::decode(&context, &key) {
+    fn write(node: &mut Replica, write: AdmittedWrite, value: Option<Value>, context: &[u8]) -> Begun {
+        let seen = match CausalContext::decode(context, &write.key) {
             // A plain delete removes what its coordinator knows; any other write without a context has seen nothing.
             Ok(_) if context.is_empty() && value.is_none() => None,
             Ok(context) => Some(context.vector),
             Err(error) => return Err(node.counters.refuse(CoverageProbe::ContextRefused, format!("{error}"))),
         };
-        if reach.usable.is_empty() {
-            node.write_by_proxy(requester, key, value, seen, needed, reach)
-        } else if node.makes_dots(&key) {
-            node.write_here(requester, key, value, seen, needed, reach)
+        if write.reach.usable.is_empty() {
+            node.write_by_proxy(write, value, seen)
+        } else if node.makes_dots(&write.key) {
+            node.write_here(write, value, seen)
         } else {
-            node.forward_write(requester, key, value, seen, needed, reach)
+            node.forward_write(write, value, seen)
         }
     }
 
@@ -129,44 +121,24 @@ impl Policy for Siblings {
         entries.iter().filter_map(update).collect()
     }
 
-    fn read_message(operation: OperationId, owner: Option<NodeId>, key: Key, digest_only: bool) -> PeerMessage {
-        PeerMessage::Causal(match owner {
-            None => CausalMessage::Read { operation, key, digest_only },
-            Some(owner) => CausalMessage::StandInRead { operation, owner, key, digest_only },
+    fn message(operation: OperationId, message: Data<Siblings>) -> PeerMessage {
+        let update = |(key, parcel): (Key, Parcel)| parcel.into_update(key);
+        PeerMessage::Causal(match message {
+            Data::Read(None, key, digest_only) => CausalMessage::Read { operation, key, digest_only },
+            Data::Read(Some(owner), key, digest_only) => {
+                CausalMessage::StandInRead { operation, owner, key, digest_only }
+            }
+            Data::ReadReply(answer) => CausalMessage::ReadReply { operation, answer },
+            Data::Write(None, key, parcel) => CausalMessage::Write { operation, update: update((key, parcel)) },
+            Data::Write(Some(owner), key, parcel) => {
+                CausalMessage::StandInWrite { operation, owner, update: update((key, parcel)) }
+            }
+            Data::WriteAck => CausalMessage::WriteAck { operation },
+            Data::Merge(all) => CausalMessage::HandOver { operation, updates: all.into_iter().map(update).collect() },
+            Data::MergeAck(foreign) => CausalMessage::HandedOver { operation, foreign },
+            Data::Scan(range, limit) => CausalMessage::Scan { operation, range, limit },
+            Data::ScanReply(from, answer) => CausalMessage::ScanReply { operation, from, answer },
         })
-    }
-
-    fn reply_message(operation: OperationId, answer: ReadAnswer<Siblings>) -> PeerMessage {
-        PeerMessage::Causal(CausalMessage::ReadReply { operation, answer })
-    }
-
-    fn write_message(operation: OperationId, owner: Option<NodeId>, key: Key, update: Parcel) -> PeerMessage {
-        let update = update.into_update(key);
-        PeerMessage::Causal(match owner {
-            None => CausalMessage::Write { operation, update },
-            Some(owner) => CausalMessage::StandInWrite { operation, owner, update },
-        })
-    }
-
-    fn ack_message(operation: OperationId) -> PeerMessage {
-        PeerMessage::Causal(CausalMessage::WriteAck { operation })
-    }
-
-    fn merge_message(operation: OperationId, entries: Vec<(Key, Parcel)>) -> PeerMessage {
-        let updates = entries.into_iter().map(|(key, parcel)| parcel.into_update(key)).collect();
-        PeerMessage::Causal(CausalMessage::HandOver { operation, updates })
-    }
-
-    fn merge_ack_message(operation: OperationId, foreign: Vec<u32>) -> PeerMessage {
-        PeerMessage::Causal(CausalMessage::HandedOver { operation, foreign })
-    }
-
-    fn scan_message(operation: OperationId, range: KeyRange, limit: u32) -> PeerMessage {
-        PeerMessage::Causal(CausalMessage::Scan { operation, range, limit })
-    }
-
-    fn page_message(operation: OperationId, from: KeyBound, answer: ScanAnswer<Container>) -> PeerMessage {
-        PeerMessage::Causal(CausalMessage::ScanReply { operation, from, answer })
     }
 
     fn requests(coordinator: &Coordinator) -> &Requests<Siblings> {

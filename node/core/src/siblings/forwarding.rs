@@ -6,7 +6,7 @@
 use alloc::format;
 
 use crate::causal::{CausalMessage, VersionVector};
-use crate::coordination::{Needed, Reach, Requester, Work};
+use crate::coordination::{AdmittedWrite, Begun, Needed, Requester, Work};
 use crate::hints::Parcel;
 use crate::joinable::Siblings;
 use crate::message::OperationId;
@@ -16,37 +16,25 @@ use crate::{
     ClientError, ClientResponse, CoverageProbe, Key, Lane, Level, NodeId, Replica, Value, WallTime, WriteOptions,
 };
 
+/// What the client of a write has seen; `None`: all that the node has which makes the dot.
+pub(super) type Seen = Option<VersionVector>;
+
 impl Replica {
     /// Coordinates a write of a key of which this node is a replica. Whatever is refused here was not applied.
-    pub(crate) fn write_here(
-        &mut self,
-        requester: Requester,
-        key: Key,
-        value: Option<Value>,
-        seen: Option<VersionVector>,
-        needed: Needed,
-        reach: Reach,
-    ) -> Result<(), ClientError> {
-        let seen = seen.unwrap_or_else(|| self.sibling_store().get(&key).vector().clone());
-        if let Err(error) = self.sibling_store().check_write(&key, &seen, value.as_ref()) {
+    pub(crate) fn write_here(&mut self, write: AdmittedWrite, value: Option<Value>, seen: Seen) -> Begun {
+        let seen = seen.unwrap_or_else(|| self.sibling_store().get(&write.key).vector().clone());
+        if let Err(error) = self.sibling_store().check_write(&write.key, &seen, value.as_ref()) {
             return Err(self.counters.refuse(CoverageProbe::SiblingsRefused, format!("{error}")));
         }
         let (siblings, durable) = self.sibling_state();
-        let update = siblings.store.write(&key, value, &seen, durable);
+        let update = siblings.store.write(&write.key, value, &seen, durable);
         self.counters.writes_applied += 1;
-        self.spread::<Siblings>(requester, key, Parcel::from(update), needed, reach, true)
+        self.spread::<Siblings>(write, Parcel::from(update), true)
     }
 
     /// Has a replica of the key carry the write out.
-    pub(crate) fn forward_write(
-        &mut self,
-        requester: Requester,
-        key: Key,
-        value: Option<Value>,
-        seen: Option<VersionVector>,
-        needed: Needed,
-        reach: Reach,
-    ) -> Result<(), ClientError> {
+    pub(crate) fn forward_write(&mut self, write: AdmittedWrite, value: Option<Value>, seen: Seen) -> Begun {
+        let AdmittedWrite { requester, key, needed, reach } = write;
         self.counters.mark(CoverageProbe::WriteFromOutside);
         let Some(to) = self.best_coordinator(&key, reach.usable) else { return Err(self.nobody_makes_dots()) };
         let operation = self.put_in_work::<Siblings>(requester, key.clone(), Work::Forwarded(to));
@@ -63,7 +51,7 @@ impl Replica {
         operation: OperationId,
         key: Key,
         value: Option<Value>,
-        seen: Option<VersionVector>,
+        seen: Seen,
         needed: Needed,
     ) {
         let fits = value.as_ref().is_none_or(|value| value.0.len() <= Value::LENGTH_MAX);
@@ -74,27 +62,20 @@ impl Replica {
         if !self.serves(Token::of_key(&key)) {
             return self.counters.note_not_owned();
         }
-        if let Err(error) = self.begin_forwarded(Requester::Peer(from, operation), key, value, seen, needed) {
+        let write = AdmittedWrite { requester: Requester::Peer(from, operation), reach: self.reach(&key), key, needed };
+        if let Err(error) = self.begin_forwarded(write, value, seen) {
             self.answer_forwarded(from, operation, ClientResponse::Failed(error));
         }
     }
 
-    fn begin_forwarded(
-        &mut self,
-        requester: Requester,
-        key: Key,
-        value: Option<Value>,
-        seen: Option<VersionVector>,
-        needed: Needed,
-    ) -> Result<(), ClientError> {
-        if !self.makes_dots(&key) {
+    fn begin_forwarded(&mut self, write: AdmittedWrite, value: Option<Value>, seen: Seen) -> Begun {
+        if !self.makes_dots(&write.key) {
             return Err(self.nobody_makes_dots());
         }
         self.check_in_work()?;
-        let reach = self.reach(&key);
-        let primaries = Some(Level::of(needed.primaries));
-        self.check_reach(&reach, WriteOptions { level: Level::of(needed.all), primaries, durable: None }, needed)?;
-        self.write_here(requester, key, value, seen, needed, reach)
+        let (level, primaries) = (Level::of(write.needed.all), Some(Level::of(write.needed.primaries)));
+        self.check_reach(&write.reach, WriteOptions { level, primaries, durable: None }, write.needed)?;
+        self.write_here(write, value, seen)
     }
 
     /// Tells whoever forwarded a write what became of it.

@@ -16,14 +16,15 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 
-use crate::causal::{ActorId, Dot, SIBLINGS_MAX, VersionVector};
-use crate::coordination::{Needed, Reach, Requester};
+use super::forwarding::Seen;
+use crate::causal::{ActorId, Dot, SIBLINGS_MAX};
+use crate::coordination::{AdmittedWrite, Begun};
 use crate::hash::hash_of;
 use crate::hints::{Content, Kind, Put};
 use crate::joinable::Siblings;
 use crate::ring::topology::View;
 use crate::{
-    ClientError, ClientErrorKind, ClientResponse, CoverageProbe, Hints, Key, NodeId, Replica, Value, WallTime, planted,
+    ClientError, ClientErrorKind, ClientResponse, CoverageProbe, Hints, NodeId, Replica, Value, WallTime, planted,
 };
 
 /// Bytes of values that all proxy actors together may add to a key: a container has to fit into a message.
@@ -67,19 +68,11 @@ impl ProxyActors {
 
 impl Replica {
     /// A write that no replica of the key can take now. It is refused unless it can be kept here.
-    pub(crate) fn write_by_proxy(
-        &mut self,
-        requester: Requester,
-        key: Key,
-        value: Option<Value>,
-        seen: Option<VersionVector>,
-        needed: Needed,
-        reach: Reach,
-    ) -> Result<(), ClientError> {
+    pub(crate) fn write_by_proxy(&mut self, write: AdmittedWrite, value: Option<Value>, seen: Seen) -> Begun {
         // Level `any`: that it is kept here is enough.
-        let hints_do = needed.any && self.config.hints == Hints::Coordinator;
-        let list = self.ring.replicas(&key).to_vec();
-        let mut parcel = self.handoff.queues.joined(&key).unwrap_or_default();
+        let hints_do = write.needed.any && self.config.hints == Hints::Coordinator;
+        let list = self.ring.replicas(&write.key).to_vec();
+        let mut parcel = self.handoff.queues.joined(&write.key).unwrap_or_default();
         // A plain delete removes what its coordinator knows.
         let seen = seen.unwrap_or_else(|| parcel.container.vector().clone());
         let unseen = || parcel.container.values().iter().filter(|(dot, _)| !seen.contains(*dot));
@@ -98,17 +91,17 @@ impl Replica {
         let kind = if hints_do { Kind::Hint } else { Kind::Fallback };
         let mut kept = 0;
         for owner in &list {
-            kept += usize::from(self.keep(*owner, &key, Content::Parcel(parcel.clone()), kind) == Put::Kept);
+            kept += usize::from(self.keep(*owner, &write.key, Content::Parcel(parcel.clone()), kind) == Put::Kept);
         }
         if kept == 0 && !planted!(self.planted, AnyWithoutHint) {
             return Err(self.refuse_by_proxy("and there is no room for a hint"));
         }
         self.sibling_state().0.proxy_actors.made(&list, dot);
         if !hints_do {
-            return self.spread::<Siblings>(requester, key, parcel, needed, reach, true);
+            return self.spread::<Siblings>(write, parcel, true);
         }
         self.counters.writes_hinted_only += 1;
-        self.answer(requester, key, ClientResponse::Written { stamp: WallTime(0) });
+        self.answer(write.requester, write.key, ClientResponse::Written { stamp: WallTime(0) });
         Ok(())
     }
 
