@@ -35,6 +35,7 @@ use rand_chacha::ChaCha8Rng;
 
 use self::session::{Next, Session};
 use crate::counters::counters;
+use crate::hash::first_number;
 use crate::message::SyncMessage;
 use crate::ring::{RangeId, Ring};
 use crate::table::{Record, Table};
@@ -160,29 +161,22 @@ impl AntiEntropy {
         rng: ChaCha8Rng,
         now: Time,
     ) -> AntiEntropy {
-        let ranges = |peer| ring.shared_ranges(identity, peer).into_iter().map(RangeId).collect();
-        let shared: NodeMap<Vec<RangeId>> =
-            ring.neighbours(identity).into_iter().map(|peer| (peer, ranges(peer))).collect();
-        let process = blake3::hash(&incarnation.to_be_bytes());
-        let process = process.as_bytes().iter().take(4).fold(0, |number, &byte| number << 8 | u64::from(byte));
         let mut anti_entropy = AntiEntropy {
-            shared,
+            shared: NodeMap::new(),
             sessions: NodeMap::new(),
             requested: NodeMap::new(),
             scheduled_at: None,
             interval_ms,
             scheduled_last: None,
             rng: Box::new(rng),
-            question_next: process << 32,
+            question_next: first_number(&[], incarnation),
             finished: Vec::new(),
             counters: SyncCounters::default(),
             levels: pages::LEVELS_PER_QUESTION,
             bytes_per_s: 0,
             paced_until: now,
         };
-        if interval_ms > 0 && !anti_entropy.shared.is_empty() {
-            anti_entropy.scheduled_at = Some(anti_entropy.draw_next_schedule(now));
-        }
+        anti_entropy.on_ring(now, ring, identity);
         anti_entropy
     }
 
@@ -241,19 +235,12 @@ impl AntiEntropy {
 
     /// Takes a message of a peer.
     pub fn on_sync<H: SyncHost>(&mut self, now: Time, from: NodeId, message: SyncMessage<H::Stored>, host: &mut H) {
-        let Some(ranges) = self.shared.get(&from) else {
-            self.counters.messages_ignored += 1;
-            self.counters.marks.hit(CoverageProbe::SyncInvalid);
-            return;
-        };
+        let Some(ranges) = self.shared.get(&from) else { return self.ignore(CoverageProbe::SyncInvalid) };
         match message {
             SyncMessage::Nodes { .. } | SyncMessage::Leaves { .. } | SyncMessage::Values { .. } => {
                 match responder::answer(message, ranges, host, &mut self.counters) {
                     Some(answer) => host.send(from, answer),
-                    None => {
-                        self.counters.messages_ignored += 1;
-                        self.counters.marks.hit(CoverageProbe::SyncInvalid);
-                    }
+                    None => self.ignore(CoverageProbe::SyncInvalid),
                 }
             }
             SyncMessage::NodesDiffer { .. } | SyncMessage::LeavesReply { .. } | SyncMessage::ValuesAck { .. } => {
@@ -262,8 +249,7 @@ impl AntiEntropy {
                     self.pace(now, from);
                     self.advance(now, from, host);
                 } else {
-                    self.counters.messages_ignored += 1;
-                    self.counters.marks.hit(CoverageProbe::SyncAnswerLate);
+                    self.ignore(CoverageProbe::SyncAnswerLate);
                 }
             }
         }
@@ -275,12 +261,9 @@ impl AntiEntropy {
         let over = |(&peer, session): (&NodeId, &Session)| session.deadline <= now || !host.alive(peer);
         let lost: Vec<NodeId> = self.sessions.iter().filter(|&entry| over(entry)).map(|(&peer, _)| peer).collect();
         for peer in lost {
-            let timed_out = self.sessions.get(&peer).is_some_and(|session| session.deadline <= now);
-            self.counters.marks.hit(if timed_out {
-                CoverageProbe::SessionTimedOut
-            } else {
-                CoverageProbe::SessionPeerDead
-            });
+            let is_late = self.sessions.get(&peer).is_some_and(|session| session.deadline <= now);
+            let why = if is_late { CoverageProbe::SessionTimedOut } else { CoverageProbe::SessionPeerDead };
+            self.counters.marks.hit(why);
             self.abandon(now, peer);
         }
         if self.paced_until <= now {
@@ -325,6 +308,11 @@ impl AntiEntropy {
     /// The counters.
     pub fn counters(&self) -> &SyncCounters {
         &self.counters
+    }
+
+    fn ignore(&mut self, why: CoverageProbe) {
+        self.counters.messages_ignored += 1;
+        self.counters.marks.hit(why);
     }
 
     fn abandon(&mut self, now: Time, peer: NodeId) {

@@ -139,29 +139,14 @@ impl FailureDetector {
         now: Time,
     ) -> FailureDetector {
         let peers = peers.map(|id| (id, Peer { neighbour: neighbours.contains(&id), ..Peer::default() })).collect();
-        FailureDetector::new(peers, false, interval_ms, timeout_ms, now)
+        let (phi_threshold, last_tick, planted) = (None, now, Planted::NONE);
+        FailureDetector { peers, forgets: false, interval_ms, timeout_ms, phi_threshold, last_tick, planted }
     }
 
     /// Watches the neighbours for ever and others while they are used; to be ticked every `interval_ms`.
-    pub(crate) fn of_neighbours(
-        neighbours: &[NodeId],
-        interval_ms: u64,
-        timeout_ms: u64,
-        now: Time,
-    ) -> FailureDetector {
-        let peers = neighbours.iter().map(|&id| (id, Peer { neighbour: true, ..Peer::default() })).collect();
-        FailureDetector::new(peers, true, interval_ms, timeout_ms, now)
-    }
-
-    fn new(
-        peers: BTreeMap<NodeId, Peer>,
-        forgets: bool,
-        interval_ms: u64,
-        timeout_ms: u64,
-        now: Time,
-    ) -> FailureDetector {
-        let (phi_threshold, last_tick, planted) = (None, now, Planted::NONE);
-        FailureDetector { peers, forgets, interval_ms, timeout_ms, phi_threshold, last_tick, planted }
+    pub(crate) fn of_neighbours(peers: &[NodeId], interval_ms: u64, timeout_ms: u64, now: Time) -> FailureDetector {
+        let watches = FailureDetector::of_all(peers.iter().copied(), peers, interval_ms, timeout_ms, now);
+        FailureDetector { forgets: true, ..watches }
     }
 
     /// Leaves the first dial to the neighbours above `identity` for a time-out, unless they are needed before. Where hundreds of nodes

@@ -7,6 +7,11 @@ pub(crate) fn hash_of<const N: usize>(parts: &[&[u8]]) -> [u8; N] {
     first_bytes(hasher.finalize().as_bytes())
 }
 
+/// Where a process begins to number its questions: the upper half is its own, so no answer to a former one is taken for it.
+pub(crate) fn first_number(label: &[u8], incarnation: u64) -> u64 {
+    u64::from(u32::from_be_bytes(hash_of(&[label, &incarnation.to_be_bytes()]))) << 32
+}
+
 /// The first `N` bytes of a hash that has so many.
 pub(crate) fn first_bytes<const N: usize>(hash: &[u8]) -> [u8; N] {
     *hash.first_chunk().expect("a hash is no shorter than what is taken of it")

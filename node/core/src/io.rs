@@ -83,6 +83,12 @@ impl WriteBatch {
     pub fn is_empty(&self) -> bool {
         self.puts.is_empty() && self.deletes.is_empty()
     }
+
+    /// Adds a put, and takes back a delete of its key, which would be carried out behind it.
+    pub(crate) fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
+        self.deletes.retain(|deleted| *deleted != key);
+        self.puts.push((key, value));
+    }
 }
 
 /// The whole content of the store at boot, in any order. Empty: a new node, or one that lost its disk.

@@ -135,7 +135,7 @@ impl Replica {
     /// Whether it is an owner of the token, so that coordinators may ask it.
     pub(crate) fn serves(&self, token: Token) -> bool {
         let is_replica = || self.ring.replicas_at(token).contains(&self.identity);
-        self.store.table_ref().range_of(token).is_some() && (!self.topology.is_changing() || is_replica())
+        self.store.table.range_of(token).is_some() && (!self.topology.is_changing() || is_replica())
     }
 
     /// Whether a write of the key that was taken is to be acknowledged.
@@ -202,7 +202,7 @@ impl Replica {
         if self.topology.changing().count() > 1 {
             self.counters.mark(CoverageProbe::TwoChanges);
         }
-        let forgotten = self.store.hold(&self.topology.held().owned_token_ranges(identity));
+        let forgotten = self.store.table.hold(&self.topology.held().owned_token_ranges(identity));
         if self.own_phase() != Phase::Left {
             // What a node that left has stays on its disk: nobody reads it, and nobody misses it.
             self.membership.forgotten.extend(forgotten);
@@ -261,8 +261,7 @@ impl Replica {
         if planted!(self.planted, DropsTooEarly) && self.topology.is_changing() {
             let pending = |key: &Key| self.topology.pending(Token::of_key(key)).contains(&self.identity);
             let foreign = |key: &&Key| !self.ring.is_replica(self.identity, key) && !pending(key);
-            let keys: Vec<Key> =
-                self.store.table_ref().scan(None).map(|(key, _)| key).filter(foreign).cloned().collect();
+            let keys: Vec<Key> = self.store.table.scan(None).map(|(key, _)| key).filter(foreign).cloned().collect();
             for key in keys {
                 self.store.lose(&key, &mut self.output.durable);
             }
@@ -412,14 +411,10 @@ impl Replica {
 
     /// A link of a node that is no member, yet or any more.
     pub(crate) fn on_strangers_link(&mut self, peer: NodeId, state: Link) {
-        match state {
-            Link::Up if self.membership.strangers.len() < STRANGERS_MAX => {
-                self.membership.strangers.insert(peer);
-            }
-            Link::Up => {}
-            Link::Down => {
-                self.membership.strangers.remove(&peer);
-            }
+        if state == Link::Down {
+            self.membership.strangers.remove(&peer);
+        } else if self.membership.strangers.len() < STRANGERS_MAX {
+            self.membership.strangers.insert(peer);
         }
     }
 

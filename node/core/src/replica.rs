@@ -45,7 +45,6 @@ use crate::ring::Ring;
 use crate::ring::topology::{Phase, Topology, View};
 use crate::siblings::SiblingState;
 use crate::store::Store;
-use crate::sync_host::Call;
 use crate::timers::{Timer, Timers};
 use crate::{
     ClientError, ClientErrorKind, ClientRequest, ClientResponse, ClusterConfig, CoverageProbe, Event, Input, Key, Lane,
@@ -318,7 +317,7 @@ impl Replica {
             }
         }
         if self.sync.next_deadline().is_some_and(|at| at <= self.now.time) {
-            self.call_sync(Call::Deadline);
+            self.on_sync_deadline();
         }
         if self.dissemination_deadline().is_some_and(|at| at <= self.now.time) {
             self.on_dissemination(DisseminationInput::Deadline);

@@ -33,7 +33,7 @@ impl Replica {
             // No acknowledgement from a full queue: the coordinator goes on without it.
             self.keep(owner, &key, update.into(), Kind::Fallback) == Put::Kept
         } else {
-            let is_owned = self.store.owns(&key);
+            let is_owned = self.store.table.owns(&key);
             if self.is_out_of_place(&key, is_owned) {
                 return;
             }
@@ -90,7 +90,7 @@ impl Replica {
     pub(crate) fn serve_merge<P: Policy>(&mut self, from: NodeId, id: OperationId, entries: Vec<(Key, P::Update)>) {
         let (mut foreign, mut is_safe) = (Vec::new(), true);
         for (place, (key, update)) in entries.into_iter().enumerate() {
-            let is_owned = self.store.owns(&key);
+            let is_owned = self.store.table.owns(&key);
             if !self.is_out_of_place(&key, is_owned) {
                 // Repairs of scans count like acknowledged writes. There are none where pages don't tell all.
                 is_safe &= !P::PAGES_TELL_ALL || self.acknowledges(&key);

@@ -33,7 +33,7 @@ impl Replica {
         };
         let mut counters = Vec::new();
         let bytes = match &self.siblings {
-            None => self.store.table_ref().weighted_digests(weight),
+            None => self.store.table.weighted_digests(weight),
             Some(siblings) => {
                 let table = siblings.store.table_ref();
                 let siblings = table.count(|container| container.values().len() > 1);
@@ -50,7 +50,7 @@ impl Replica {
     /// The node as it is now. The digest of the state is taken from the data itself, so it costs a pass over all of it.
     pub(crate) fn status(&mut self) -> StatusReport {
         let of_siblings = self.siblings.as_mut().map(|siblings| siblings.store.table().merkle_roots());
-        let merkle_roots = of_siblings.unwrap_or_else(|| self.store.table().merkle_roots());
+        let merkle_roots = of_siblings.unwrap_or_else(|| self.store.table.merkle_roots());
         StatusReport { merkle_roots, ..self.sampled_status() }
     }
 
@@ -61,7 +61,7 @@ impl Replica {
         counters.extend(self.marks().hits().map(|(mark, count)| (format!("mark_{}", mark.name()), count)));
         counters.insert("requests_in_work".into(), self.coordinator.in_work() as u64);
         let (keys, state_digest) = match &self.siblings {
-            None => (self.store.table_ref().len(), self.store.table_ref().state_digest()),
+            None => (self.store.table.len(), self.store.table.state_digest()),
             Some(siblings) => {
                 counters.extend(siblings.store.counters().by_name().map(|(name, count)| (name.into(), count)));
                 counters.insert("causal_dots_logged".into(), siblings.store.log().len() as u64);

@@ -1,7 +1,7 @@
 //! What this replica stores: the table in memory and its changes on the way to the disk.
 //!
-//! Invariant: every change of the table is in the `durable` part of the output being made. [`Store::merge`],
-//! [`Store::sweep`] and [`Store::recover`] are the only ways to change it.
+//! Invariant: every change of the table is in the `durable` part of the output being made. Behind the boot
+//! [`Store::merge`], [`Store::sweep`] and a change of the ring are the only ways to change it.
 //!
 //! Tombstones are removed once they are older than the grace, by a sweep in small steps. An expired tombstone that comes
 //! from elsewhere for a key of which nothing is stored is not taken over: else replicas that swept at different times would
@@ -11,7 +11,7 @@
 use alloc::vec::Vec;
 
 use crate::counters::Counters;
-use crate::ring::{Token, TokenRange};
+use crate::ring::Token;
 use crate::table::{Table, keeps};
 use crate::{CoverageProbe, Key, LocalEntry, Version, WallTime, WriteBatch, planted, store_codec};
 
@@ -21,7 +21,8 @@ const SWEEP_KEYS: usize = 512;
 /// The store of one replica.
 #[derive(Debug)]
 pub(crate) struct Store {
-    table: Table,
+    /// To read. Records change by the methods here alone.
+    pub(crate) table: Table,
     /// Of tombstones.
     pub(crate) grace_ns: u64,
     /// Where the next step of the sweep goes on.
@@ -32,20 +33,6 @@ impl Store {
     pub(crate) fn new(table: Table, tombstone_grace_ms: u64) -> Store {
         let unit_ns = if planted!(table.planted(), TombstoneDroppedEarly) { 1 } else { 1_000_000 };
         Store { table, grace_ns: tombstone_grace_ms.saturating_mul(unit_ns), sweep_after: None }
-    }
-
-    /// An entry of the store at boot, durable already. False when it lies in no owned range, and was left alone.
-    pub(crate) fn recover(&mut self, key: Key, version: Version) -> bool {
-        let owned = self.table.owns(&key);
-        if owned {
-            self.table.merge(key, version);
-        }
-        owned
-    }
-
-    /// From now on these ranges, disjoint, are held. Answers the keys of others, which are forgotten here; on the disk they stay.
-    pub(crate) fn hold(&mut self, ranges: &[TokenRange]) -> Vec<Key> {
-        self.table.hold(ranges)
     }
 
     /// Takes an entry that was forgotten from the disk, unless the key has come back since.
@@ -60,27 +47,6 @@ impl Store {
     pub(crate) fn lose(&mut self, key: &Key, durable: &mut WriteBatch) {
         self.table.remove(key);
         durable.deletes.push(store_codec::data_key(key));
-    }
-
-    pub(crate) fn table(&mut self) -> &mut Table {
-        &mut self.table
-    }
-
-    pub(crate) fn table_ref(&self) -> &Table {
-        &self.table
-    }
-
-    pub(crate) fn owns(&self, key: &Key) -> bool {
-        self.table.owns(key)
-    }
-
-    pub(crate) fn get(&self, key: &Key) -> Option<&Version> {
-        self.table.get(key)
-    }
-
-    #[cfg(test)]
-    pub(crate) fn len(&self) -> usize {
-        self.table.len()
     }
 
     /// Takes the version over if it is newer than what is stored; whether it did. The key must be owned.
@@ -111,11 +77,8 @@ impl Store {
             counters.mark(if *stored == version { CoverageProbe::VersionAgain } else { CoverageProbe::VersionOlder });
             return false;
         }
-        let store_key = store_codec::data_key(&key);
-        // Deletes are carried out after the puts: one of an earlier sweep in this output would undo this put.
-        durable.deletes.retain(|deleted| *deleted != store_key);
         if !(planted!(self.table.planted(), UpdateNotLogged) && stored.is_some()) {
-            durable.puts.push((store_key, store_codec::data_value(&version)));
+            durable.put(store_codec::data_key(&key), store_codec::data_value(&version));
         }
         let applied = self.table.merge_at(token, key, version);
         assert!(applied, "the table takes what is newer than it has");
@@ -228,7 +191,7 @@ mod tests {
             })
             .collect();
         assert_eq!(steps, vec![SWEEP_KEYS - 1, 11, 0], "the first step looks at the value, too");
-        assert_eq!(store.len(), 2);
+        assert_eq!(store.table.len(), 2);
         assert_eq!(counters.tombstones_removed, total as u64);
     }
 

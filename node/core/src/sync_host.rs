@@ -3,7 +3,7 @@
 
 use alloc::vec::Vec;
 
-use crate::anti_entropy::{AntiEntropy, SyncHost};
+use crate::anti_entropy::SyncHost;
 use crate::causal::{CausalMessage, CausalStore, Container, Update};
 use crate::counters::Counters;
 use crate::failure_detector::{FailureDetector, Liveness, Traffic};
@@ -11,7 +11,7 @@ use crate::message::{PeerMessage, SyncMessage};
 use crate::replica::is_valid;
 use crate::store::Store;
 use crate::table::Table;
-use crate::{Key, Lane, Link, NodeId, Now, Output, Replica, Send, Time, Version, planted};
+use crate::{Key, Lane, Link, NodeId, Now, Output, Replica, Send, Version, planted};
 
 /// The rest of the replica, as anti-entropy sees it, around the store of one policy.
 struct Host<'a, S> {
@@ -52,24 +52,24 @@ impl SyncHost for Host<'_, Store> {
     const JOINS: bool = false;
 
     fn outgoing(&self, key: &Key) -> Option<Version> {
-        self.data.get(key).cloned()
+        self.data.table.get(key).cloned()
     }
 
     fn merge(&mut self, key: Key, version: Version) -> bool {
-        if !is_valid(&key, Some(&version)) || !self.data.owns(&key) {
+        if !is_valid(&key, Some(&version)) || !self.data.table.owns(&key) {
             self.counters.note_invalid();
             return false;
         }
-        !planted!(self.data.table().planted(), ExchangeMergesNothing)
+        !planted!(self.data.table.planted(), ExchangeMergesNothing)
             && self.data.merge(self.now.wall, key, version, &mut self.output.durable, self.counters)
     }
 
     fn table(&mut self) -> &mut Table {
-        self.data.table()
+        &mut self.data.table
     }
 
     fn table_ref(&self) -> &Table {
-        self.data.table_ref()
+        &self.data.table
     }
 
     fn send(&mut self, to: NodeId, message: SyncMessage) {
@@ -119,23 +119,15 @@ impl SyncHost for Host<'_, CausalStore> {
     }
 }
 
-/// What anti-entropy is to do, under either policy.
-pub(crate) enum Call {
-    Deadline,
-    LinkDown(NodeId),
-    Request(NodeId),
-    RequestFresh(NodeId),
-}
-
-impl Call {
-    fn carry_out(self, now: Time, sync: &mut AntiEntropy, host: &mut impl SyncHost) {
-        match self {
-            Call::Deadline => sync.on_deadline(now, host),
-            Call::LinkDown(peer) => sync.on_link_down(now, peer),
-            Call::Request(peer) => sync.request_session(now, peer, host),
-            Call::RequestFresh(peer) => sync.request_fresh_session(now, peer, host),
+/// Lets anti-entropy do something with the store of either policy, and takes what it has finished.
+macro_rules! with_sync {
+    ($replica:ident, $call:ident($($argument:expr),*)) => {{
+        match &mut $replica.siblings {
+            None => $replica.sync.$call($replica.now.time, $($argument,)* &mut host!($replica, &mut $replica.store)),
+            Some(it) => $replica.sync.$call($replica.now.time, $($argument,)* &mut host!($replica, &mut it.store)),
         }
-    }
+        $replica.after_sync();
+    }};
 }
 
 impl Replica {
@@ -152,35 +144,30 @@ impl Replica {
 
     /// A link came up or went down. A node that is catching up does not wait for its next try.
     pub(crate) fn on_sync_link(&mut self, peer: NodeId, state: Link) {
-        match state {
-            Link::Down => self.call_sync(Call::LinkDown(peer)),
-            Link::Up if self.catching_up_from.contains(&peer) => self.call_sync(Call::Request(peer)),
-            Link::Up => self.after_sync(),
+        if state == Link::Up && self.catching_up_from.contains(&peer) {
+            return with_sync!(self, request_session(peer));
         }
-        if let (Some(siblings), Link::Down) = (&mut self.siblings, state) {
-            siblings.exchanges.abandon(peer);
+        if state == Link::Down {
+            self.sync.on_link_down(self.now.time, peer);
+            self.siblings.iter_mut().for_each(|siblings| siblings.exchanges.abandon(peer));
         }
+        self.after_sync();
     }
 
     /// Asks for a session with every neighbour that is still to be compared with.
     pub(crate) fn begin_catching_up(&mut self) {
         for peer in self.catching_up_from.clone() {
-            self.call_sync(Call::Request(peer));
+            with_sync!(self, request_session(peer));
         }
     }
 
     /// Everything has to be compared with this neighbour, by a session that begins now or later.
     pub(crate) fn request_comparison(&mut self, peer: NodeId) {
-        self.call_sync(Call::RequestFresh(peer));
+        with_sync!(self, request_fresh_session(peer));
     }
 
-    pub(crate) fn call_sync(&mut self, call: Call) {
-        let now = self.now.time;
-        match &mut self.siblings {
-            None => call.carry_out(now, &mut self.sync, &mut host!(self, &mut self.store)),
-            Some(siblings) => call.carry_out(now, &mut self.sync, &mut host!(self, &mut siblings.store)),
-        }
-        self.after_sync();
+    pub(crate) fn on_sync_deadline(&mut self) {
+        with_sync!(self, on_deadline());
     }
 
     fn after_sync(&mut self) {

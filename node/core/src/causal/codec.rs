@@ -24,15 +24,13 @@ use crate::{Key, NodeId, WriteBatch, store_codec};
 
 /// First byte of a stored container; last-write-wins versions have another.
 pub(crate) const FORMAT: u8 = 2;
-const LIFE: &[u8] = b"mlife";
-const LOG_MARK: &[u8] = b"mlog_mark";
+pub(super) const LIFE: &[u8] = b"mlife";
+pub(super) const LOG_MARK: &[u8] = b"mlog_mark";
 const SPOKEN_FOR: &[u8] = b"mspoken_for";
-const RANGE_CLOCKS: &[u8] = b"mrange_clocks";
+pub(super) const RANGE_CLOCKS: &[u8] = b"mrange_clocks";
 const CLOCK: u8 = b'c';
 const LOG: u8 = b'l';
 const COMPARED: u8 = b'x';
-
-type Entry = (Vec<u8>, Vec<u8>);
 
 /// What a disk holds of a causal store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -99,57 +97,27 @@ impl CausalContent {
     }
 }
 
-/// Puts an entry into a batch whose deletes are carried out after its puts.
-pub(super) fn put(durable: &mut WriteBatch, (key, value): Entry) {
-    durable.deletes.retain(|deleted| *deleted != key);
-    durable.puts.push((key, value));
-}
-
-pub(super) fn life_entry(life: u64) -> Entry {
-    (LIFE.to_vec(), life.to_be_bytes().to_vec())
-}
-
-pub(super) fn log_mark_entry(mark: u64) -> Entry {
-    (LOG_MARK.to_vec(), mark.to_be_bytes().to_vec())
-}
-
 /// Notes what the clock speaks for, in place of what was noted before.
 pub(super) fn put_spoken_for(durable: &mut WriteBatch, tokens: Option<&TokenSet>) {
-    match tokens {
-        Some(tokens) => {
-            let value = postcard::to_allocvec(tokens).expect("tokens always serialize");
-            put(durable, (SPOKEN_FOR.to_vec(), value));
-        }
-        None => {
-            durable.puts.retain(|(key, _)| key != SPOKEN_FOR);
-            durable.deletes.push(SPOKEN_FOR.to_vec());
-        }
-    }
+    let Some(tokens) = tokens else { return durable.deletes.push(SPOKEN_FOR.to_vec()) };
+    put(durable, SPOKEN_FOR.to_vec(), tokens);
 }
 
-pub(super) fn range_clocks_entry(clocks: &RangeClocks) -> Entry {
-    (RANGE_CLOCKS.to_vec(), postcard::to_allocvec(clocks).expect("clocks always serialize"))
+/// Puts a value in postcard's encoding.
+pub(super) fn put(durable: &mut WriteBatch, key: Vec<u8>, value: &impl serde::Serialize) {
+    durable.put(key, postcard::to_allocvec(value).expect("what this crate makes always serializes"));
 }
 
-pub(super) fn clock_entry(actor: ActorId, clock: &NodeClock) -> Entry {
-    let entry = postcard::to_allocvec(&clock.entry(actor)).expect("a clock always serializes");
-    (actor_key(CLOCK, actor), entry)
+pub(super) fn put_clock(durable: &mut WriteBatch, actor: ActorId, clock: &NodeClock) {
+    put(durable, actor_key(CLOCK, actor), &clock.entry(actor));
 }
 
 pub(super) fn log_key(dot: Dot) -> Vec<u8> {
     [&actor_key(LOG, dot.actor)[..], &dot.counter.to_be_bytes()].concat()
 }
 
-pub(super) fn log_entry(dot: Dot, key: &Key) -> Entry {
-    (log_key(dot), key.0.clone())
-}
-
 pub(super) fn compared_key(actor: ActorId) -> Vec<u8> {
     actor_key(COMPARED, actor)
-}
-
-pub(super) fn compared_entry(actor: ActorId, mark: u64) -> Entry {
-    (compared_key(actor), mark.to_be_bytes().to_vec())
 }
 
 fn actor_key(kind: u8, actor: ActorId) -> Vec<u8> {

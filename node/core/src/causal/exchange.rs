@@ -27,6 +27,7 @@ use serde::{Deserialize, Serialize};
 
 use super::store::{CausalStore, Update};
 use super::{ActorId, Container, Dot, NodeClock, RangeClocks, VersionVector};
+use crate::hash::first_number;
 use crate::{Key, NodeId, NodeMap, Time, WriteBatch, planted};
 
 /// Words of bitmaps in a clock on the wire; a clock with more claims less there.
@@ -139,15 +140,8 @@ pub struct Exchanges {
 impl Exchanges {
     /// No exchange yet. `incarnation` keeps answers to a former process apart.
     pub fn new(incarnation: u64) -> Exchanges {
-        let process = blake3::hash(&incarnation.to_be_bytes());
-        let process = process.as_bytes().iter().take(4).fold(0, |number, &byte| number << 8 | u64::from(byte));
-        Exchanges {
-            running: NodeMap::new(),
-            to_ask: Vec::new(),
-            to_compare: NodeMap::new(),
-            unconfirmed: NodeMap::new(),
-            question_next: process << 32,
-        }
+        let (running, to_ask, to_compare, unconfirmed) = Default::default();
+        Exchanges { running, to_ask, to_compare, unconfirmed, question_next: first_number(&[], incarnation) }
     }
 
     /// The ring is another: every exchange and every comparison ends, and counts for nothing.

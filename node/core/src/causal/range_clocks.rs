@@ -75,7 +75,7 @@ impl CausalStore {
     pub(super) fn adopt(&mut self, vouched: &RangeClocks, durable: &mut WriteBatch) {
         let joined = self.range_clocks.join_within(vouched, &self.table.ranges().collect());
         if joined != self.range_clocks {
-            codec::put(durable, codec::range_clocks_entry(&joined));
+            codec::put(durable, codec::RANGE_CLOCKS.into(), &joined);
             self.range_clocks = joined;
         }
     }

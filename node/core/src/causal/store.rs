@@ -136,7 +136,7 @@ impl CausalStore {
         let life = if planted!(planted, CounterReused) { 0 } else { life };
         let actor = content.life.map_or_else(|| ActorId::of_store(node, life), |life| ActorId { node, life });
         if content.life.is_none() {
-            durable.puts.push(codec::life_entry(actor.life));
+            durable.put(codec::LIFE.into(), actor.life.to_be_bytes().into());
         }
         let mut store = CausalStore {
             actor,
@@ -348,7 +348,7 @@ impl CausalStore {
     pub(super) fn claim(&mut self, actor: ActorId, base: u64, durable: &mut WriteBatch) {
         if self.is_settled() && base > self.clock.base(actor) && actor != self.actor {
             self.clock.raise(actor, base);
-            codec::put(durable, codec::clock_entry(actor, &self.clock));
+            codec::put_clock(durable, actor, &self.clock);
         }
     }
 
@@ -362,7 +362,7 @@ impl CausalStore {
             durable.deletes.push(codec::compared_key(former));
         }
         self.compared.insert(actor, mark);
-        codec::put(durable, codec::compared_entry(actor, mark));
+        durable.put(codec::compared_key(actor), mark.to_be_bytes().into());
         self.check_settled(durable);
     }
 
@@ -370,7 +370,7 @@ impl CausalStore {
     fn enter(&mut self, dot: Dot, key: &Key, durable: &mut WriteBatch) {
         if self.clock.add(dot) {
             self.log.insert(dot, key.clone());
-            codec::put(durable, codec::log_entry(dot, key));
+            durable.put(codec::log_key(dot), key.0.clone());
         }
     }
 
@@ -383,7 +383,7 @@ impl CausalStore {
         if !dropped.is_empty() {
             self.counters.dots_dropped += dropped.len() as u64;
             self.forget(&dropped, durable);
-            codec::put(durable, codec::log_mark_entry(self.log.mark()));
+            durable.put(codec::LOG_MARK.into(), self.log.mark().to_be_bytes().into());
         }
     }
 
@@ -396,7 +396,7 @@ impl CausalStore {
             actors.insert(dot.actor);
         }
         for actor in actors {
-            codec::put(durable, codec::clock_entry(actor, &self.clock));
+            codec::put_clock(durable, actor, &self.clock);
         }
     }
 
@@ -424,7 +424,7 @@ impl CausalStore {
             self.counters.containers_removed += 1;
             durable.deletes.push(store_codec::data_key(key));
         } else {
-            codec::put(durable, (store_codec::data_key(key), store_codec::encode_behind(codec::FORMAT, &container)));
+            durable.put(store_codec::data_key(key), store_codec::encode_behind(codec::FORMAT, &container));
         }
         self.place(key.clone(), container);
     }

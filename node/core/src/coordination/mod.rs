@@ -43,7 +43,7 @@ use self::digest_reads::ReadWork;
 use self::latency::Latencies;
 use self::scan::ScanWork;
 pub(crate) use self::write::{AdmittedWrite, Needed, Unacknowledged, WriteWork};
-use crate::hash::hash_of;
+use crate::hash::first_number;
 use crate::joinable::{Register, Siblings};
 use crate::message::OperationId;
 use crate::policy::Policy;
@@ -100,8 +100,7 @@ pub(crate) struct Requests<P: Policy> {
 
 impl<P: Policy> Requests<P> {
     fn new(label: &str, incarnation: u64) -> Requests<P> {
-        let high = hash_of(&[label.as_bytes(), &incarnation.to_be_bytes()]);
-        let prefix = u64::from(u32::from_be_bytes(high)) << 32;
+        let prefix = first_number(label.as_bytes(), incarnation);
         Requests { operations: BTreeMap::new(), unacknowledged: BTreeMap::new(), prefix, counter: 0 }
     }
 

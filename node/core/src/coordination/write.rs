@@ -401,7 +401,7 @@ impl Replica {
         let operation = self.coordinator.registers.operations.get(&id);
         let Some(Operation { key, work: Work::Write(write), .. }) = operation else { return };
         let (key, Version { stamp, value }, asked) = (key.clone(), write.update.clone(), write.asked.clone());
-        if self.store.get(&key).is_some_and(|stored| stored.stamp == stamp) {
+        if self.store.table.get(&key).is_some_and(|stored| stored.stamp == stamp) {
             let version = Version { stamp: self.coordinator.next_stamp(self.now.wall), value };
             self.apply(key.clone(), version.clone());
             for (node, owner) in asked.into_iter().filter(|(node, _)| *node != self.identity).collect::<Vec<_>>() {

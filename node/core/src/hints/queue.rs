@@ -246,10 +246,7 @@ impl HintQueues {
             return Put::Full;
         }
         queue.bytes = bytes;
-        let store_key = store_codec::hint_key(owner, key);
-        // Deletes are carried out after the puts: one of this output would undo this put.
-        durable.deletes.retain(|deleted| *deleted != store_key);
-        durable.puts.push((store_key, store_codec::hint_value(&held)));
+        durable.put(store_codec::hint_key(owner, key), store_codec::hint_value(&held));
         queue.held.insert(key.clone(), held);
         match kind {
             Kind::Hint => counters.hints_stored += 1,

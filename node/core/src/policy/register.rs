@@ -26,7 +26,7 @@ impl Policy for Register {
         }
         let mut stamp = node.coordinator.next_stamp(wall);
         if planted!(node.planted, DeleteKeepsStamp) && value.is_none() {
-            stamp = node.store.get(&write.key).map_or(stamp, |stored| stored.stamp);
+            stamp = node.store.table.get(&write.key).map_or(stamp, |stored| stored.stamp);
         }
         if stamp > node.now.wall {
             node.counters.mark(CoverageProbe::StampRaised);
@@ -52,15 +52,15 @@ impl Policy for Register {
     }
 
     fn entries<'a>(node: &'a Replica, range: &'a KeyRange) -> impl Iterator<Item = (&'a Key, Version)> {
-        node.store.table_ref().scan_range(range).map(|(key, version)| (key, version.clone()))
+        node.store.table.scan_range(range).map(|(key, version)| (key, version.clone()))
     }
 
     fn stored(node: &Replica, token: Token, key: &Key) -> Register {
-        node.store.table_ref().get_at(token, key).cloned()
+        node.store.table.get_at(token, key).cloned()
     }
 
     fn stored_digest(node: &Replica, token: Token, key: &Key) -> Digest {
-        node.store.table_ref().digest_at(token, key)
+        node.store.table.digest_at(token, key)
     }
 
     fn kept(node: &Replica, key: &Key) -> Register {

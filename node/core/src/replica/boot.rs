@@ -123,7 +123,7 @@ impl Replica {
                     forgotten.push(key);
                 }
             } else {
-                store.recover(key, version);
+                store.table.merge(key, version);
             }
         }
         let mut hints =
@@ -278,16 +278,12 @@ fn boot_topology(
         (None, None) => return Err(no_member(identity)),
         (None, Some(Joining { replaces, address })) => {
             if replaces == Some(identity) {
-                return Err(ConfigError(format!(
-                    "{identity} can't replace itself: give the new node an id of its own"
-                )));
+                let sentence = format!("{identity} can't replace itself: give the new node an id of its own");
+                return Err(ConfigError(sentence));
             }
-            if address.len() > RingMember::ADDRESS_MAX {
-                return Err(ConfigError(format!(
-                    "the address has {} bytes: shorten it to {}",
-                    address.len(),
-                    RingMember::ADDRESS_MAX
-                )));
+            let (bytes, most) = (address.len(), RingMember::ADDRESS_MAX);
+            if bytes > most {
+                return Err(ConfigError(format!("the address has {bytes} bytes: shorten it to {most}")));
             }
             members.insert(identity, RingMember { phase: Phase::Joining, replaces, address });
         }

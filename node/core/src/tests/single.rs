@@ -321,7 +321,8 @@ fn the_replica_side_acknowledges_newer_and_older_versions_and_ignores_what_is_no
 
     let alone = ClusterConfig { replication: 1, ..config() };
     let mut node = Single::new(alone, &[]);
-    let foreign = (0..).map(|i| key(&format!("{i}"))).find(|key| !node.replica.store.owns(key)).expect("one of them");
+    let foreign =
+        (0..).map(|i| key(&format!("{i}"))).find(|key| !node.replica.store.table.owns(key)).expect("one of them");
     let write = PeerMessage::Write { operation: OperationId(9), key: foreign.clone(), version: version(1) };
     let read = PeerMessage::Read { operation: OperationId(9), key: foreign, digest_only: false };
     for message in [write, read] {

@@ -42,7 +42,7 @@ impl TestCluster {
 
     /// What the running node knows of a key, under the policy `dcc`.
     pub(in crate::tests) fn container(&self, node: NodeId, key: &Key) -> Option<Container> {
-        Some(self.nodes[&node].replica.as_ref()?.siblings.as_ref()?.store.get(key))
+        Some(self.nodes[&node].replica.as_ref()?.siblings.as_ref()?.store.table.get(key))
     }
 
     /// The whole store of the policy `dcc`.
@@ -66,7 +66,7 @@ impl TestCluster {
 
     /// What the running node stores.
     pub(in crate::tests) fn stored(&self, node: NodeId, key: &Key) -> Option<Version> {
-        self.nodes[&node].replica.as_ref()?.store.get(key).cloned()
+        self.nodes[&node].replica.as_ref()?.store.table.get(key).cloned()
     }
 
     pub(in crate::tests) fn on_disk(&self, node: NodeId, key: &Key) -> Option<Version> {

@@ -124,7 +124,7 @@ fn a_thousand_strangers_may_speak_while_they_are_linked() {
 fn what_is_held_for_later_is_neither_read_nor_scanned() {
     let mut node = Single::new(of_members(3, 1), &[]);
     hear_of(&mut node, B, Phase::Leaving, b"");
-    let is_pending = |key: &Key| node.replica.store.owns(key) && !node.replica.ring.is_replica(NodeId(1), key);
+    let is_pending = |key: &Key| node.replica.store.table.owns(key) && !node.replica.ring.is_replica(NodeId(1), key);
     let pending = (0..).map(|number| key(&format!("k{number}"))).find(is_pending).expect("n1 takes some of n3");
     let own = node.key_of(&[NodeId(1)]);
     let (operation, view) = (OperationId(9), node.replica.topology.view());
