@@ -72,11 +72,7 @@ impl Primitives for Simulation<'_> {
     }
 
     async fn sampled_status(&self, node: NodeId) -> Result<ClientResponse, String> {
-        self.world(|world| {
-            let mut response = ClientResponse::Status(world.running(node)?.sampled_status());
-            world.add_driver_counters(node, &mut response);
-            Ok(response)
-        })
+        self.world(|world| world.sample(node))
     }
 
     async fn reach(&self, node: NodeId) -> Result<(), String> {

@@ -399,6 +399,19 @@ impl World {
         }
     }
 
+    /// The status of a node without its Merkle roots. It is no input, so nothing of it is hashed.
+    ///
+    /// # Errors
+    /// As [`World::running`].
+    pub(super) fn sample(&mut self, id: NodeId) -> Result<ClientResponse, String> {
+        self.running(id)?;
+        let node = &mut *self.nodes[place(id)];
+        let replica = node.replica.as_mut().expect("it runs");
+        let mut response = ClientResponse::Status(replica.sampled_status(node.clock.now(self.queue.now())));
+        self.add_driver_counters(id, &mut response);
+        Ok(response)
+    }
+
     /// The replica of a node that can be asked.
     ///
     /// # Errors
@@ -413,7 +426,7 @@ impl World {
     }
 
     /// What the driver counts joins the replica's own counters in every status report.
-    pub(super) fn add_driver_counters(&self, id: NodeId, response: &mut ClientResponse) {
+    fn add_driver_counters(&self, id: NodeId, response: &mut ClientResponse) {
         let ClientResponse::Status(report) = response else { return };
         let node = &self.nodes[place(id)];
         let stored = node.replica.iter().flat_map(Replica::stored_counters);

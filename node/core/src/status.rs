@@ -7,7 +7,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::ring::RangeId;
-use crate::{CoverageCounts, Replica, StatusReport};
+use crate::{CoverageCounts, Now, Replica, StatusReport};
 
 impl Replica {
     /// Which rare branches this process has taken, and how often.
@@ -51,11 +51,12 @@ impl Replica {
     pub(crate) fn status(&mut self) -> StatusReport {
         let of_siblings = self.siblings.as_mut().map(|siblings| siblings.store.table().merkle_roots());
         let merkle_roots = of_siblings.unwrap_or_else(|| self.store.table.merkle_roots());
-        StatusReport { merkle_roots, ..self.sampled_status() }
+        StatusReport { merkle_roots, ..self.sampled_status(self.now) }
     }
 
     /// The status without the roots of the Merkle trees, which are hashed only when somebody asks for them.
-    pub fn sampled_status(&self) -> StatusReport {
+    pub fn sampled_status(&mut self, now: Now) -> StatusReport {
+        self.now = now;
         let named = self.counters.named().into_iter().chain(self.sync.counters().named());
         let mut counters: BTreeMap<String, u64> = named.map(|(name, count)| (name.into(), count)).collect();
         counters.extend(self.marks().hits().map(|(mark, count)| (format!("mark_{}", mark.name()), count)));
