@@ -29,7 +29,7 @@ use super::environment::{Environment, unless_ended};
 use super::non_members::left_before;
 use super::timeline::{FaultStep, targets, timeline};
 use crate::report::FaultReport;
-use hearsay_faults::{ActiveFaults, Done, Evidence, Fault, Primitives, Requirements, RingChange, Step};
+use hearsay_faults::{ActiveFaults, Done, Endpoint, Evidence, Fault, Primitives, Requirements, RingChange, Step};
 use hearsay_plan::{Plan, PlannedFault};
 
 /// Longest wait, before a disk is emptied, for all other nodes to be ready.
@@ -69,6 +69,10 @@ pub(super) struct Nemesis<'a, E: Environment> {
     faults_end: u64,
     /// Whether faults that take one node take the one that leads.
     at_leader: bool,
+    /// Whether nodes share no range, and so speak only when a client asks.
+    is_unreplicated: bool,
+    /// Partitions of such nodes that were in force and met no packet.
+    unmet: Vec<usize>,
     /// Those that took another node than planned.
     aimed: BTreeMap<usize, Fault>,
     /// Incarnations from before each fault that restarts nodes.
@@ -92,6 +96,8 @@ impl<'a, E: Environment> Nemesis<'a, E> {
             faults: &plan.faults,
             faults_end: plan.phases.faults_until_ms() * MILLISECOND,
             at_leader: plan.at_leader,
+            is_unreplicated: plan.cluster.replication == 1 && environment.primitives().nodes_tell(),
+            unmet: Vec::new(),
             aimed: BTreeMap::new(),
             former: BTreeMap::new(),
             made: BTreeMap::new(),
@@ -145,7 +151,15 @@ impl<'a, E: Environment> Nemesis<'a, E> {
     }
 
     /// The faults that were reached, in the order of the plan.
-    pub(super) fn into_reports(self) -> Vec<FaultReport> {
+    pub(super) fn into_reports(mut self) -> Vec<FaultReport> {
+        // That nobody spoke is chance, not a fault that failed; but a run in which nothing bit has shown nothing.
+        if self.reports.values().any(|report| report.bit) {
+            for (_, report) in self.reports.iter_mut().filter(|(index, it)| self.unmet.contains(index) && it.healed) {
+                report.left_out = true;
+                report.bit_evidence =
+                    "left out: with one replica nodes speak only for clients, and none did across it".into();
+            }
+        }
         self.reports.into_values().collect()
     }
 
@@ -283,6 +297,13 @@ impl<'a, E: Environment> Nemesis<'a, E> {
         report.bit = evidence.bit.unwrap_or(false);
         report.bit_evidence = fault.told_bit(&made, Some(&evidence));
         report.heal_evidence = fault.told_healed(&evidence);
+        let parts_nodes = ActiveFaults::of([fault])
+            .blocked
+            .iter()
+            .any(|pair| !matches!(pair, (Endpoint::Clients, _) | (_, Endpoint::Clients)));
+        if self.is_unreplicated && parts_nodes && !report.bit && made.bit != Some(false) {
+            self.unmet.push(index);
+        }
         self.keep(&report, "heal", Some(&evidence), None)?;
         if evidence.healed == Some(true) {
             let restarted_from = self.former.remove(&index).unwrap_or_default();

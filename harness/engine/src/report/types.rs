@@ -86,7 +86,7 @@ pub struct FaultReport {
     pub from: Option<u64>,
     /// Healed at, nanoseconds since the start of the run; `None`: never.
     pub to: Option<u64>,
-    /// This machine can't make it, so the run went on without it; `bit_evidence` has the mend.
+    /// It could not be made, or had nothing to meet, and the run counts without it; `bit_evidence` says why.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub left_out: bool,
     /// Whether it is proven that it did something.

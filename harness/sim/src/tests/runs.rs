@@ -47,6 +47,21 @@ fn what_a_fallback_replica_lacks_at_the_end_is_not_lost() {
     assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
 }
 
+/// In this run no client asks across one of the partitions.
+#[test]
+fn a_partition_of_unreplicated_nodes_that_meets_no_packet_is_left_out_unless_nothing_bit() {
+    let mut plan = hearsay_plan::make_swarm_plan(&campaign::load("small-shapes").unwrap(), 1_001_949);
+    let whole = report(&plan, Settings::default());
+    assert_eq!(whole.outcome, Outcome::AsExpected, "{}", render(&whole));
+    let left_out: Vec<&str> = whole.faults.iter().filter(|it| it.left_out).map(|it| it.id.as_str()).collect();
+    assert_eq!((plan.cluster.replication, left_out), (1, vec!["f4"]));
+
+    plan.faults.retain(|fault| fault.id == "f4");
+    plan.operations.clear();
+    let alone = report(&plan, Settings::default());
+    assert!(render(&alone).contains("never bit") && !alone.faults[0].left_out, "{}", render(&alone));
+}
+
 #[test]
 fn stale_reads_are_found() {
     as_expected("stale-reads", 1..=10);
