@@ -2,6 +2,7 @@
 //! line here. Those of claims are in a folder of their own; there `claims/NAME` calls itself `claims-NAME`.
 
 const CAMPAIGNS: &[(&str, &str)] = &[
+    ("absent-siblings", include_str!("../campaigns/absent-siblings.yaml")),
     ("any-level", include_str!("../campaigns/any-level.yaml")),
     ("any-sets", include_str!("../campaigns/any-sets.yaml")),
     ("bit-rot", include_str!("../campaigns/bit-rot.yaml")),
