@@ -42,7 +42,7 @@ impl TestCluster {
 
     /// What the running node knows of a key, under the policy `dcc`.
     pub(in crate::tests) fn container(&self, node: NodeId, key: &Key) -> Option<Container> {
-        Some(self.nodes[&node].replica.as_ref()?.siblings.as_ref()?.store.table.get(key))
+        Some(self.nodes[&node].replica.as_ref()?.siblings.as_ref()?.store.get(key))
     }
 
     /// The whole store of the policy `dcc`.

@@ -139,3 +139,22 @@ fn a_neighbour_that_comes_into_the_view_is_exchanged_with_at_once() {
     let output = node.peer(B, PeerMessage::Ring(RingMessage::Members(node.replica.topology.members().clone())));
     assert!(causal(&output).any(|(to, message)| to == B && matches!(message, CausalMessage::Exchange(_))));
 }
+
+#[test]
+fn a_comparison_that_began_before_the_last_keeper_had_handed_over_counts_for_nothing() {
+    let mut node = Single::new(dcc(3, Hints::None), &[]);
+    hear_of(&mut node, NEW, Phase::Left, b"");
+    let output = node.peer(B, PeerMessage::Ring(RingMessage::Members(node.replica.topology.members().clone())));
+    let question = causal(&output).find_map(|(_, message)| match message {
+        CausalMessage::Exchange(ExchangeMessage::Request { question, .. }) => Some(*question),
+        _ => None,
+    });
+    let (view, actor) = (node.replica.topology.view(), ActorId::of_store(B, 5));
+    let answer = ExchangeMessage::CompareFirst { question: question.expect("it asks at once"), actor, mark: 0 };
+    node.peer(B, PeerMessage::InView { view, message: PeerMessage::Causal(CausalMessage::Exchange(answer)).into() });
+    let counts = [A, B].map(|keeper| {
+        node.peer(keeper, PeerMessage::Ring(RingMessage::NothingKept { view }));
+        node.replica.siblings.as_ref().expect("dcc").exchanges.awaits_comparison(B)
+    });
+    assert_eq!(counts, [true, false]);
+}
