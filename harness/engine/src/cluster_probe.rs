@@ -22,11 +22,10 @@ const SCAN_PAGE: u32 = 1_000;
 const SCAN_ENTRIES_MAX: usize = 5_000_000;
 
 /// A cluster as faults and proofs see it.
-#[derive(Debug)]
-pub struct ClusterProbe<'a, P> {
-    primitives: &'a P,
+pub struct ClusterProbe<'a> {
+    primitives: &'a dyn Primitives,
     /// The faults in force.
-    pub injector: Injector<&'a P>,
+    pub injector: Injector,
     /// Who does not belong to the cluster now.
     pub(super) non_members: RefCell<NonMembers>,
     neighbourhood: Neighbourhood,
@@ -37,12 +36,12 @@ pub struct ClusterProbe<'a, P> {
 /// How a proof ended: the time it took, or what was still missing.
 pub(super) type Proof = Result<Duration, String>;
 
-impl<'a, P: Primitives> ClusterProbe<'a, P> {
+impl<'a> ClusterProbe<'a> {
     /// Of a started cluster, with no fault in force.
-    pub fn new(plan: &Plan, primitives: &'a P, look_interval: Duration) -> ClusterProbe<'a, P> {
+    pub fn new(plan: &Plan, primitives: &'a dyn Primitives, look_interval: Duration) -> ClusterProbe<'a> {
         ClusterProbe {
             primitives,
-            injector: Injector::new(primitives),
+            injector: Injector::default(),
             non_members: RefCell::new(NonMembers::of(plan)),
             neighbourhood: Neighbourhood::of_plan(plan),
             nodes: all_nodes(plan),

@@ -4,6 +4,7 @@ use std::future::Future;
 use std::pin::pin;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use futures::future::{Either, select};
 use hearsay_checkers::FinalState;
 use hearsay_core::NodeId;
@@ -14,13 +15,10 @@ use crate::store::Observed;
 use hearsay_faults::{Done, Primitives};
 
 /// An environment whose nodes are started.
-#[expect(async_fn_in_trait, reason = "a run is one task: its futures never move between threads")]
+#[async_trait(?Send)]
 pub trait Environment {
-    /// Its nodes, network, disks and clocks.
-    type Primitives: Primitives;
-
-    /// What can be done to them.
-    fn primitives(&self) -> &Self::Primitives;
+    /// What can be done to its nodes, network, disks and clocks.
+    fn primitives(&self) -> &dyn Primitives;
 
     /// How long the nodes may take until all of them serve.
     fn ready_within(&self) -> Duration;
@@ -78,8 +76,8 @@ pub trait Environment {
 }
 
 /// What some work came to; `None` when the run was ended before.
-pub async fn unless_ended<E: Environment, T>(environment: &E, work: impl Future<Output = T>) -> Option<T> {
-    match select(pin!(environment.ended_early()), pin!(work)).await {
+pub async fn unless_ended<T>(environment: &dyn Environment, work: impl Future<Output = T>) -> Option<T> {
+    match select(environment.ended_early(), pin!(work)).await {
         Either::Left(_) => None,
         Either::Right((result, _)) => Some(result),
     }

@@ -29,7 +29,7 @@ use super::environment::{Environment, unless_ended};
 use super::non_members::left_before;
 use super::timeline::{FaultStep, targets, timeline};
 use crate::report::FaultReport;
-use hearsay_faults::{ActiveFaults, Done, Endpoint, Evidence, Fault, Primitives, Requirements, RingChange, Step};
+use hearsay_faults::{ActiveFaults, Done, Endpoint, Evidence, Fault, Requirements, RingChange, Step};
 use hearsay_plan::{Plan, PlannedFault};
 
 /// Longest wait, before a disk is emptied, for all other nodes to be ready.
@@ -60,9 +60,9 @@ pub struct FaultLine<'a> {
 type ProofOfFault = (usize, Proof, Option<Evidence>);
 
 /// The one that carries out faults.
-pub(super) struct Nemesis<'a, E: Environment> {
-    environment: &'a E,
-    probe: &'a ClusterProbe<'a, E::Primitives>,
+pub(super) struct Nemesis<'a> {
+    environment: &'a dyn Environment,
+    probe: &'a ClusterProbe<'a>,
     seed: u64,
     faults: &'a [PlannedFault],
     /// When their phase is over, nanoseconds.
@@ -82,13 +82,9 @@ pub(super) struct Nemesis<'a, E: Environment> {
     proofs: FuturesUnordered<LocalBoxFuture<'a, ProofOfFault>>,
 }
 
-impl<'a, E: Environment> Nemesis<'a, E> {
+impl<'a> Nemesis<'a> {
     /// One that has done nothing yet.
-    pub(super) fn new(
-        plan: &'a Plan,
-        environment: &'a E,
-        probe: &'a ClusterProbe<'a, E::Primitives>,
-    ) -> Nemesis<'a, E> {
+    pub(super) fn new(plan: &'a Plan, environment: &'a dyn Environment, probe: &'a ClusterProbe<'a>) -> Nemesis<'a> {
         Nemesis {
             environment,
             probe,
@@ -224,7 +220,7 @@ impl<'a, E: Environment> Nemesis<'a, E> {
             self.former.insert(index, known.collect());
         }
         self.environment.fault_begins(id, &format!("{} {}", report.name, report.nodes));
-        let evidence = self.probe.injector.inject(id, fault).await?;
+        let evidence = self.probe.injector.inject(self.environment.primitives(), id, fault).await?;
         if let Some(reason) = evidence.left_out.clone() {
             self.environment.fault_ends(id);
             return self.leave_out(index, report, format!("so the evidence is weaker: {reason}"), Some(&evidence));
@@ -283,7 +279,7 @@ impl<'a, E: Environment> Nemesis<'a, E> {
     async fn heal(&mut self, index: usize) -> Done<()> {
         let Some(made) = self.made.remove(&index) else { return Ok(()) };
         let (id, fault) = (&self.faults[index].id, &self.fault(index).clone());
-        let mut evidence = self.probe.injector.heal(id).await?;
+        let mut evidence = self.probe.injector.heal(self.environment.primitives(), id).await?;
         let made_bit = evidence.bit;
         if let Some(change) = fault.ring_change() {
             let known = note_phases(self.probe, change, &mut evidence).await;
@@ -349,7 +345,7 @@ impl<'a, E: Environment> Nemesis<'a, E> {
     /// Waits until `due`, taking in proofs as they come.
     async fn take_proofs_until(&mut self, due: u64) {
         let primitives = self.environment.primitives();
-        let mut due = pin!(primitives.sleep_until(due));
+        let mut due = primitives.sleep_until(due);
         while !self.proofs.is_empty() {
             match select(due.as_mut(), pin!(self.take_proof())).await {
                 Either::Left(_) => return,
@@ -394,7 +390,7 @@ impl<'a, E: Environment> Nemesis<'a, E> {
 }
 
 /// How far a change of the ring is, into the evidence. Whether any node knows of it.
-async fn note_phases<P: Primitives>(probe: &ClusterProbe<'_, P>, change: RingChange, evidence: &mut Evidence) -> bool {
+async fn note_phases(probe: &ClusterProbe<'_>, change: RingChange, evidence: &mut Evidence) -> bool {
     // Who was told to leave is no member any more, and may be alone in knowing it.
     let asked = probe.members().into_iter().chain(change.goes().filter(|_| change.comes().is_none()));
     change.note_phases(evidence, &probe.rings(asked).await)

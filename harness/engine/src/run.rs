@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::{Either, join3, select};
+use futures::future::{Either, LocalBoxFuture, join3, select};
 use hearsay_checkers::{FinalNode, FinalState, Phase};
 use hearsay_core::{ClientRequest, NodeId};
 
@@ -21,7 +21,7 @@ use super::nemesis::Nemesis;
 use super::outcome::{RunOutcome, phases_until, tombstones_collected};
 use super::pending::{LastLook, pending};
 use crate::report::ProblemKind;
-use hearsay_faults::{Done, HarnessError, Primitives};
+use hearsay_faults::{Done, HarnessError};
 use hearsay_plan::Plan;
 
 /// Longest wait, when all faults are healed, for the whole cluster.
@@ -31,7 +31,12 @@ const SAMPLED_AT_ONCE: usize = 256;
 const MILLISECOND: u64 = 1_000_000;
 
 /// Carries out a plan. Failures are among the problems of what it brought.
-pub async fn run<E: Environment>(plan: &Plan, environment: &E) -> RunOutcome {
+pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFuture<'a, RunOutcome> {
+    // Boxed, since a future is compiled again in each crate that awaits it.
+    Box::pin(run_when_ready(plan, environment))
+}
+
+async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcome {
     let mut outcome = RunOutcome::default();
     let probe = ClusterProbe::new(plan, environment.primitives(), environment.look_interval());
     match unless_ended(environment, probe.prove_whole(environment.ready_within())).await {
@@ -52,15 +57,15 @@ pub async fn run<E: Environment>(plan: &Plan, environment: &E) -> RunOutcome {
     outcome
 }
 
-struct Run<'a, E: Environment> {
+struct Run<'a> {
     plan: &'a Plan,
-    environment: &'a E,
-    probe: &'a ClusterProbe<'a, E::Primitives>,
+    environment: &'a dyn Environment,
+    probe: &'a ClusterProbe<'a>,
     /// Why no more samples are taken.
     unsampled: RefCell<Option<HarnessError>>,
 }
 
-impl<E: Environment> Run<'_, E> {
+impl Run<'_> {
     async fn carry_out(&self, outcome: &mut RunOutcome) -> Done<()> {
         self.environment.begin_load()?;
         match select(pin!(self.phases(outcome)), pin!(self.sample())).await {
@@ -103,7 +108,7 @@ impl<E: Environment> Run<'_, E> {
     }
 
     /// Faults, then the proof that nothing is broken any more: when that was, or what was missing. `None` when the run was ended before.
-    async fn faults(&self, nemesis: &mut Nemesis<'_, E>) -> Done<Result<Option<u64>, String>> {
+    async fn faults(&self, nemesis: &mut Nemesis<'_>) -> Done<Result<Option<u64>, String>> {
         nemesis.run().await?;
         let whole = async {
             let faults_end = self.plan.phases.faults_until_ms() * MILLISECOND;

@@ -5,33 +5,19 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::ops::Deref;
 
 use super::kind::FaultContext;
 use super::kinds::{Fault, State};
 use super::{ActiveFaults, Done, Evidence, HarnessError, Primitives, Step};
 
-/// The faults of an environment, whose primitives it has in any handle: a reference, a box.
-#[derive(Debug)]
-pub struct Injector<H> {
-    primitives: H,
+/// The faults in force in an environment; by default none.
+#[derive(Debug, Default)]
+pub struct Injector {
     /// By id, with what each remembers once it is made.
     in_force: RefCell<BTreeMap<String, (Fault, Option<State>)>>,
 }
 
-impl<H> Injector<H> {
-    /// The same faults, in force, under other primitives.
-    pub fn with<T>(self, primitives: T) -> Injector<T> {
-        Injector { primitives, in_force: self.in_force }
-    }
-}
-
-impl<H: Deref<Target: Primitives>> Injector<H> {
-    /// One that has made none.
-    pub fn new(primitives: H) -> Injector<H> {
-        Injector { primitives, in_force: RefCell::default() }
-    }
-
+impl Injector {
     /// Ids of the faults in force.
     pub fn in_force(&self) -> Vec<String> {
         self.in_force.borrow().keys().cloned().collect()
@@ -46,11 +32,11 @@ impl<H: Deref<Target: Primitives>> Injector<H> {
     ///
     /// # Errors
     /// The harness could not do it, or it is in force already.
-    pub async fn inject(&self, id: &str, fault: &Fault) -> Done<Evidence> {
+    pub async fn inject(&self, primitives: &dyn Primitives, id: &str, fault: &Fault) -> Done<Evidence> {
         if self.in_force.borrow().contains_key(id) {
             return Err(HarnessError(format!("fault {id} is in force already")));
         }
-        let context = FaultContext { primitives: &*self.primitives, others: self.active() };
+        let context = FaultContext { primitives, others: self.active() };
         self.in_force.borrow_mut().insert(id.to_owned(), (fault.clone(), None));
         let mut evidence = Evidence::new(id, Step::Inject);
         let state = fault.make(&context, &mut evidence).await.map_err(|error| of_fault(id, &error))?;
@@ -66,12 +52,12 @@ impl<H: Deref<Target: Primitives>> Injector<H> {
     ///
     /// # Errors
     /// The harness could not do it, or it is not in force.
-    pub async fn heal(&self, id: &str) -> Done<Evidence> {
+    pub async fn heal(&self, primitives: &dyn Primitives, id: &str) -> Done<Evidence> {
         let made = self.in_force.borrow_mut().remove(id);
         let Some((fault, Some(state))) = made else {
             return Err(HarnessError(format!("fault {id} is not in force")));
         };
-        let context = FaultContext { primitives: &*self.primitives, others: self.active() };
+        let context = FaultContext { primitives, others: self.active() };
         // Until it is healed nobody may ask for what it breaks.
         self.in_force.borrow_mut().insert(id.to_owned(), (fault.clone(), None));
         let mut evidence = Evidence::new(id, Step::Heal);

@@ -128,15 +128,10 @@ pub trait Kind: Clone + Debug + Eq {
     }
 
     /// Makes it. What is known only at its end leaves `evidence.bit` open.
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<Self::State>;
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Self::State>;
 
     /// Undoes it; `evidence` says then whether it bit and is gone, as far as the environment can tell.
-    async fn heal<P: Primitives>(
-        &self,
-        state: Self::State,
-        context: &FaultContext<'_, P>,
-        evidence: &mut Evidence,
-    ) -> Done<()>;
+    async fn heal(&self, state: Self::State, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()>;
 
     // In a report.
 
@@ -163,15 +158,14 @@ pub struct Pairs<'a> {
 }
 
 /// Where a fault is made and healed.
-#[derive(Debug)]
-pub struct FaultContext<'a, P> {
+pub struct FaultContext<'a> {
     /// The environment.
-    pub primitives: &'a P,
+    pub primitives: &'a dyn Primitives,
     /// What all other faults in force do.
     pub others: ActiveFaults,
 }
 
-impl<P: Primitives> FaultContext<'_, P> {
+impl FaultContext<'_> {
     /// Starts nodes that no other fault holds down. Says in the evidence whether the fault is healed by it.
     ///
     /// # Errors

@@ -1,11 +1,12 @@
 //! The registry of all kinds of faults. A new one is a file here with its `mod`, and a line in the list below.
 
+use futures::future::LocalBoxFuture;
 use hearsay_core::NodeId;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
 use super::kind::{FaultContext, FaultKind, Kind, Pairs, read};
-use super::{ActiveFaults, Done, Evidence, Pair, Primitives, Requirements, RingChange};
+use super::{ActiveFaults, Done, Evidence, Pair, Requirements, RingChange};
 use crate::reading::{KeyDoc, Node, Reader};
 
 pub use clock::ClockRanges;
@@ -176,26 +177,31 @@ macro_rules! registry {
                 match self { $(Fault::$Kind(fault) => fault.require(required),)* }
             }
 
-            pub(super) async fn make<P: Primitives>(
-                &self,
-                context: &FaultContext<'_, P>,
-                evidence: &mut Evidence,
-            ) -> Done<State> {
-                Ok(match self {
-                    $(Fault::$Kind(fault) => State::$Kind(fault.make(context, evidence).await?),)*
+            // Boxed, since a future is compiled again in each crate that awaits it.
+            pub(super) fn make<'a>(
+                &'a self,
+                context: &'a FaultContext<'_>,
+                evidence: &'a mut Evidence,
+            ) -> LocalBoxFuture<'a, Done<State>> {
+                Box::pin(async move {
+                    Ok(match self {
+                        $(Fault::$Kind(fault) => State::$Kind(fault.make(context, evidence).await?),)*
+                    })
                 })
             }
 
-            pub(super) async fn heal<P: Primitives>(
-                &self,
+            pub(super) fn heal<'a>(
+                &'a self,
                 state: State,
-                context: &FaultContext<'_, P>,
-                evidence: &mut Evidence,
-            ) -> Done<()> {
-                match (self, state) {
-                    $((Fault::$Kind(fault), State::$Kind(state)) => fault.heal(state, context, evidence).await,)*
-                    (fault, state) => unreachable!("{} remembers {state:?}", fault.kind()),
-                }
+                context: &'a FaultContext<'_>,
+                evidence: &'a mut Evidence,
+            ) -> LocalBoxFuture<'a, Done<()>> {
+                Box::pin(async move {
+                    match (self, state) {
+                        $((Fault::$Kind(fault), State::$Kind(state)) => fault.heal(state, context, evidence).await,)*
+                        (fault, state) => unreachable!("{} remembers {state:?}", fault.kind()),
+                    }
+                })
             }
 
             pub(super) fn bit_words(&self, made: &Evidence, healed: Option<&Evidence>) -> String {

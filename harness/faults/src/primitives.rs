@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use async_trait::async_trait;
+use futures::future::LocalBoxFuture;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 
 use super::link::LinkConditions;
@@ -89,9 +91,9 @@ impl Syncs {
     }
 }
 
-/// An environment's nodes, their network, disks and clocks.
-#[expect(async_fn_in_trait, reason = "a run is one task: its futures never move between threads")]
-pub trait Primitives: Sized {
+/// An environment's nodes, their network, disks and clocks. A run is one task: its futures never move between threads.
+#[async_trait(?Send)]
+pub trait Primitives {
     // Time.
 
     /// Nanoseconds since the load began.
@@ -154,8 +156,8 @@ pub trait Primitives: Sized {
 
     /// What takes a running node out of the cluster, by the system's own means; its error is why the node is still a member. `None`: a
     /// node that is away stays a member, as ours do.
-    fn decommission(&self, _node: NodeId) -> Option<impl Future<Output = Result<(), String>>> {
-        None::<std::future::Ready<_>>
+    fn decommission(&self, _node: NodeId) -> Option<LocalBoxFuture<'_, Result<(), String>>> {
+        None
     }
 
     /// Whether processes of this node may end by themselves from now on.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use async_trait::async_trait;
 use hearsay_checkers::FinalState;
 use tokio::sync::{mpsc, watch};
 
@@ -112,8 +113,7 @@ async fn carry_out<S: System>(
         metrics: RefCell::new(JsonLines::create(&directory.metrics())?),
     };
     *outcome = {
-        let run = hearsay_engine::run(plan, &processes);
-        tokio::pin!(run);
+        let mut run = hearsay_engine::run(plan, &processes);
         tokio::select! {
             ran = &mut run => ran,
             reason = watch.first_reason(processes.recorder_failed()) => {
@@ -167,10 +167,9 @@ impl<S: System> Processes<'_, S> {
     }
 }
 
+#[async_trait(?Send)]
 impl<S: System> Environment for Processes<'_, S> {
-    type Primitives = Machine;
-
-    fn primitives(&self) -> &Machine {
+    fn primitives(&self) -> &dyn Primitives {
         &self.machine
     }
 

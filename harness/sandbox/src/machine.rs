@@ -21,6 +21,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use async_trait::async_trait;
+use futures::future::LocalBoxFuture;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_node::clock_correction::Correction;
 
@@ -152,6 +154,7 @@ pub(super) struct MachineTools<'a> {
     pub(super) nodes: &'a Nodes,
 }
 
+#[async_trait(?Send)]
 impl Primitives for Machine {
     fn now(&self) -> u64 {
         u64::try_from(lock(&self.began).elapsed().as_nanos()).unwrap_or(u64::MAX)
@@ -183,8 +186,8 @@ impl Primitives for Machine {
         self.operator.as_ref()?.leader().await
     }
 
-    fn decommission(&self, node: NodeId) -> Option<impl Future<Output = Result<(), String>>> {
-        self.operator.as_ref()?.decommission(node)
+    fn decommission(&self, node: NodeId) -> Option<LocalBoxFuture<'_, Result<(), String>>> {
+        Some(self.operator.as_ref()?.decommission(node)?)
     }
 
     async fn read_clock(&self, node: NodeId) -> Result<Reading, String> {

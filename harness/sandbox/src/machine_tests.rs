@@ -38,22 +38,23 @@ impl Firewall for Memory {
 
 /// Makes and heals faults on this machine, one after the other.
 struct Faults {
-    injector: Injector<Box<Machine>>,
+    machine: Machine,
+    injector: Injector,
     runtime: tokio::runtime::Runtime,
 }
 
 impl Faults {
     fn new(machine: Machine) -> Faults {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-        Faults { injector: Injector::new(Box::new(machine)), runtime }
+        Faults { machine, injector: Injector::default(), runtime }
     }
 
     fn inject(&mut self, planned: &PlannedFault) -> Result<Evidence, HarnessError> {
-        self.runtime.block_on(self.injector.inject(&planned.id, &planned.fault))
+        self.runtime.block_on(self.injector.inject(&self.machine, &planned.id, &planned.fault))
     }
 
     fn heal(&mut self, planned: &PlannedFault) -> Result<Evidence, HarnessError> {
-        self.runtime.block_on(self.injector.heal(&planned.id))
+        self.runtime.block_on(self.injector.heal(&self.machine, &planned.id))
     }
 
     fn in_force(&self) -> Vec<String> {

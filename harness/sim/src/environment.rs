@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake as TaskWake, Waker};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use futures::future::{Either, select};
 use hearsay_checkers::FinalState;
 use hearsay_core::{ClientRequest, NodeId};
@@ -329,10 +330,9 @@ impl Simulation<'_> {
     }
 }
 
+#[async_trait(?Send)]
 impl Environment for Simulation<'_> {
-    type Primitives = Self;
-
-    fn primitives(&self) -> &Self {
+    fn primitives(&self) -> &dyn Primitives {
         self
     }
 

@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use futures::future::select;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 
@@ -50,6 +51,7 @@ impl Simulation<'_> {
     }
 }
 
+#[async_trait(?Send)]
 impl Primitives for Simulation<'_> {
     fn now(&self) -> u64 {
         let state = self.state.borrow();

@@ -31,22 +31,23 @@ impl Context<'_> {
 
 /// Makes and heals faults on this machine, one after the other.
 pub(crate) struct Faults {
-    injector: Injector<Box<Machine>>,
+    machine: Machine,
+    injector: Injector,
     runtime: tokio::runtime::Runtime,
 }
 
 impl Faults {
     pub(crate) fn new(machine: Machine) -> Faults {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-        Faults { injector: Injector::new(Box::new(machine)), runtime }
+        Faults { machine, injector: Injector::default(), runtime }
     }
 
     pub(crate) fn inject(&mut self, planned: &PlannedFault) -> Result<Evidence, HarnessError> {
-        self.runtime.block_on(self.injector.inject(&planned.id, &planned.fault))
+        self.runtime.block_on(self.injector.inject(&self.machine, &planned.id, &planned.fault))
     }
 
     pub(crate) fn heal(&mut self, planned: &PlannedFault) -> Result<Evidence, HarnessError> {
-        self.runtime.block_on(self.injector.heal(&planned.id))
+        self.runtime.block_on(self.injector.heal(&self.machine, &planned.id))
     }
 
     pub(crate) fn in_force(&self) -> Vec<String> {

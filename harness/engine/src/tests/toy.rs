@@ -3,12 +3,12 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::{pending, poll_fn};
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use hearsay_checkers::FinalState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::link::LinkConditions;
@@ -44,7 +44,7 @@ pub(super) struct Toy {
 impl Toy {
     /// Carries out a plan, from one timer to the next.
     pub(super) fn run(&self, plan: &Plan) -> RunOutcome {
-        let mut running = pin!(run(plan, self));
+        let mut running = run(plan, self);
         let woken = Arc::new(Woken::default());
         let waker = Waker::from(Arc::clone(&woken));
         for _ in 0..100_000 {
@@ -77,6 +77,7 @@ fn lacks<T>() -> Done<T> {
 }
 
 #[rustfmt::skip]
+#[async_trait(?Send)]
 impl Primitives for Toy {
     async fn sleep_until(&self, time: u64) {
         poll_fn(|context| {
@@ -124,9 +125,9 @@ impl Primitives for Toy {
 }
 
 #[rustfmt::skip]
+#[async_trait(?Send)]
 impl Environment for Toy {
-    type Primitives = Toy;
-    fn primitives(&self) -> &Toy { self }
+    fn primitives(&self) -> &dyn Primitives { self }
     fn ready_within(&self) -> Duration { Duration::from_secs(5) }
     fn look_interval(&self) -> Duration { Duration::from_millis(100) }
     fn sample_interval(&self) -> Duration { Duration::from_secs(1) }

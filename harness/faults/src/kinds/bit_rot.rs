@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{AT_LEAST, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET, WEIGHT, draw_nodes};
 use super::super::nodes::node_name;
-use super::super::{Done, Evidence, KillTime, Primitives, Size};
+use super::super::{Done, Evidence, KillTime, Size};
 use crate::reading::{Fields, KeyDoc, Reader};
 
 /// Longest wait for a node to say whether it takes its store.
@@ -69,7 +69,7 @@ impl Kind for BitRot {
         std::slice::from_ref(&self.node)
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let killed = context.primitives.kill(evidence, &[self.node], KillTime::Now).await?;
         let damages = context.primitives.damage_disk(evidence, self.node, self.seed).await?;
         evidence.number("damages", damages);
@@ -77,7 +77,7 @@ impl Kind for BitRot {
         Ok(killed && damages > 0)
     }
 
-    async fn heal<P: Primitives>(&self, bit: bool, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, bit: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         evidence.bit = Some(bit);
         if context.others.down.contains(&self.node) {
             return context.start_again(evidence, &[self.node]).await;

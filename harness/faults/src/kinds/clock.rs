@@ -13,8 +13,8 @@ use super::super::kind::{
     AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, WEIGHT, draw_nodes, milliseconds, read_sizes, size_code,
 };
 use super::super::{
-    ActiveFaults, CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew, Done, Evidence, Primitives,
-    Readings, Requirements, Size,
+    ActiveFaults, CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew, Done, Evidence, Readings,
+    Requirements, Size,
 };
 use crate::reading::{Fields, KeyDoc, Mistake, Node, Reader, Value};
 
@@ -113,7 +113,7 @@ impl Kind for Clock {
         required.clocks.extend(self.processes());
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<Before> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Before> {
         let readings = self.look(context).await;
         let since = context.primitives.now();
         context.primitives.skew_clocks(evidence, &self.clocks).await?;
@@ -128,12 +128,7 @@ impl Kind for Clock {
         }
     }
 
-    async fn heal<P: Primitives>(
-        &self,
-        before: Before,
-        context: &FaultContext<'_, P>,
-        evidence: &mut Evidence,
-    ) -> Done<()> {
+    async fn heal(&self, before: Before, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let end = self.look(context).await;
         let elapsed = context.primitives.now() - before.since;
         let held = context.primitives.set_clocks_right(evidence, &self.processes()).await?;
@@ -158,7 +153,7 @@ impl Kind for Clock {
 }
 
 impl Clock {
-    async fn look<P: Primitives>(&self, context: &FaultContext<'_, P>) -> Readings {
+    async fn look(&self, context: &FaultContext<'_>) -> Readings {
         let read = |clock: &ClockSkew| {
             let node = clock.node;
             async move { (node, context.primitives.read_clock(node).await) }

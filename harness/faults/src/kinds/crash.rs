@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind, NODES_KEYS, draw_nodes, milliseconds, read_sizes, size_code};
 use super::super::nodes::node_names;
-use super::super::{Done, Evidence, KillTime, Primitives, Requirements, Size};
+use super::super::{Done, Evidence, KillTime, Requirements, Size};
 use crate::reading::{Fields, KeyDoc, Reader};
 
 /// SIGKILL, all at once, right after a client heard that a write is durable; healing starts them again with their disks.
@@ -53,13 +53,13 @@ impl Kind for Crash {
         required.linked.extend(&self.nodes);
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let bit = context.primitives.kill(evidence, &self.nodes, KillTime::Acknowledged).await?;
         evidence.bit = Some(bit);
         Ok(bit)
     }
 
-    async fn heal<P: Primitives>(&self, bit: bool, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, bit: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         evidence.bit = Some(bit);
         context.start_again(evidence, &self.nodes).await
     }

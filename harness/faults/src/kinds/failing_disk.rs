@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind, NODES_KEYS, draw_nodes, read_sizes, size_code};
 use super::super::nodes::node_names;
-use super::super::{DiskMode, Done, Evidence, Primitives, Size};
+use super::super::{DiskMode, Done, Evidence, Size};
 use super::slow_disk::PLAIN;
 use crate::reading::{Fields, KeyDoc, Reader};
 
@@ -53,7 +53,7 @@ impl Kind for FailingDisk {
         self.nodes = nodes.to_vec();
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         for &node in &self.nodes {
             context.primitives.may_end(node, true)?;
         }
@@ -67,12 +67,7 @@ impl Kind for FailingDisk {
         Ok(touched)
     }
 
-    async fn heal<P: Primitives>(
-        &self,
-        touched: bool,
-        context: &FaultContext<'_, P>,
-        evidence: &mut Evidence,
-    ) -> Done<()> {
+    async fn heal(&self, touched: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         if !touched {
             evidence.bit = Some(false);
             evidence.healed = Some(true);

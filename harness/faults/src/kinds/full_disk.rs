@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind, NODES_KEYS, draw_nodes, read_sizes, size_code};
 use super::super::nodes::node_names;
-use super::super::{DiskMode, Done, Evidence, KillTime, Primitives, Requirements, Size};
+use super::super::{DiskMode, Done, Evidence, KillTime, Requirements, Size};
 use super::slow_disk::PLAIN;
 use crate::reading::{Fields, KeyDoc, Reader};
 
@@ -57,7 +57,7 @@ impl Kind for FullDisk {
         required.reached.extend(&self.nodes);
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         for &node in &self.nodes {
             context.primitives.may_end(node, true)?;
         }
@@ -70,7 +70,7 @@ impl Kind for FullDisk {
         Ok(())
     }
 
-    async fn heal<P: Primitives>(&self, (): (), context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let running: Vec<NodeId> = self.nodes.iter().copied().filter(|&node| context.primitives.runs(node)).collect();
         let ended = self.nodes.len() - running.len();
         context.primitives.kill(evidence, &running, KillTime::Now).await?;

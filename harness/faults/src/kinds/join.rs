@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind, QUIET};
 use super::super::nodes::node_name;
-use super::super::{Done, Evidence, Primitives, RingChange};
+use super::super::{Done, Evidence, RingChange};
 use crate::reading::{Fields, KeyDoc, Reader};
 
 /// Of every change of the ring. Each takes a node for good, so none is drawn beyond those that are counted.
@@ -56,24 +56,20 @@ impl Kind for Join {
         self.node = change.comes().unwrap_or(self.node);
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let bit = start_spare(context, evidence, self.node).await?;
         evidence.bit = Some(bit);
         Ok(bit)
     }
 
-    async fn heal<P: Primitives>(&self, bit: bool, _scene: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, bit: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         settle(bit, evidence);
         Ok(())
     }
 }
 
 /// Starts a spare node, which joins; false when it runs already.
-pub(super) async fn start_spare<P: Primitives>(
-    context: &FaultContext<'_, P>,
-    evidence: &mut Evidence,
-    node: NodeId,
-) -> Done<bool> {
+pub(super) async fn start_spare(context: &FaultContext<'_>, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
     let started = context.primitives.start(evidence, node).await?;
     evidence.say(if started { format!("{node} joins.") } else { format!("{node} was running already.") });
     Ok(started)

@@ -31,7 +31,7 @@ pub struct Leave {
 
 impl Leave {
     /// Ends the nodes; true when all went in order.
-    async fn end(&self, primitives: &impl Primitives, evidence: &mut Evidence) -> Done<bool> {
+    async fn end(&self, primitives: &dyn Primitives, evidence: &mut Evidence) -> Done<bool> {
         let leaving = self.empties().first().and_then(|&node| Some((node, primitives.decommission(node)?)));
         let Some((node, leaving)) = leaving else { return primitives.terminate(evidence, &self.nodes).await };
         // Some end as soon as they hear that they are members no more.
@@ -131,7 +131,7 @@ impl Kind for Leave {
         required.ready.extend(self.empties());
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let mut bit = self.end(context.primitives, evidence).await?;
         for &node in self.empties() {
             bit &= context.primitives.empty_disk(evidence, node).await?;
@@ -140,7 +140,7 @@ impl Kind for Leave {
         Ok(bit)
     }
 
-    async fn heal<P: Primitives>(&self, bit: bool, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, bit: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         evidence.bit = Some(bit);
         context.start_empty(evidence, &self.nodes, self.join).await
     }

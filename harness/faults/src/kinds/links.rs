@@ -11,7 +11,7 @@ use super::super::link::{
     LINK_STALL_MAX_MS, LinkConditions, LinkScope, healed_text, text,
 };
 use super::super::nodes::pairs;
-use super::super::{Done, Evidence, Pair, Primitives, Requirements};
+use super::super::{Done, Evidence, Pair, Requirements};
 use crate::reading::{Fields, KeyDoc, Mistake, Node, Reader, Span, Value, join};
 
 const NOTHING: Span = Span { min_ms: 0, max_ms: 0 };
@@ -110,7 +110,7 @@ impl Kind for Links {
         required.connect(&self.impaired);
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let blocked = &context.others.blocked;
         if let Err(reason) = context.primitives.impair(evidence, &self.impaired, self.conditions, blocked).await? {
             evidence.left_out = Some(reason);
@@ -118,7 +118,7 @@ impl Kind for Links {
         Ok(())
     }
 
-    async fn heal<P: Primitives>(&self, (): (), context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         context.primitives.restore_links(evidence, &context.others.blocked).await
     }
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::super::kind::{AT_LEAST, FOR, FaultContext, Kind, Pairs, QUIET, WEIGHT, read_variants};
 use super::super::nodes::pairs;
 use super::super::partition_shape::draw_blocked;
-use super::super::{ActiveFaults, Done, Evidence, Pair, PartitionShape, Primitives, Requirements};
+use super::super::{ActiveFaults, Done, Evidence, Pair, PartitionShape, Requirements};
 use crate::reading::{Fields, KeyDoc, Mistake, Reader, join};
 
 /// Directed pairs of one partition, at most: a plan names each of them.
@@ -100,7 +100,7 @@ impl Kind for Partition {
         required.connect(&self.blocked);
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<Before> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Before> {
         let pairs: BTreeSet<Pair> = self.blocked.iter().copied().collect();
         let mut dropped = context.primitives.dropped().await?;
         dropped.retain(|pair, _| pairs.contains(pair));
@@ -115,12 +115,7 @@ impl Kind for Partition {
         Ok(Before { dropped, is_blocked })
     }
 
-    async fn heal<P: Primitives>(
-        &self,
-        before: Before,
-        context: &FaultContext<'_, P>,
-        evidence: &mut Evidence,
-    ) -> Done<()> {
+    async fn heal(&self, before: Before, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let is_healed = context.primitives.block(evidence, &context.others.blocked).await?;
         let dropped = context.primitives.dropped().await?;
         let count = |counts: &BTreeMap<Pair, u64>, pair: &Pair| counts.get(pair).copied().unwrap_or(0);

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind, NODES_KEYS, draw_nodes, milliseconds, read_sizes, size_code};
 use super::super::nodes::node_names;
-use super::super::{ActiveFaults, Done, Evidence, PausedProcess, Primitives, Requirements, Size};
+use super::super::{ActiveFaults, Done, Evidence, PausedProcess, Requirements, Size};
 use crate::reading::{Fields, KeyDoc, Reader};
 
 /// SIGSTOP; healing lets them go on.
@@ -59,7 +59,7 @@ impl Kind for Pause {
         required.linked.extend(&self.nodes);
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<Self::State> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Self::State> {
         let mut paused = BTreeMap::new();
         for &node in &self.nodes {
             let standstill = context.primitives.pause(evidence, node).await?;
@@ -72,12 +72,7 @@ impl Kind for Pause {
         Ok(paused)
     }
 
-    async fn heal<P: Primitives>(
-        &self,
-        paused: Self::State,
-        context: &FaultContext<'_, P>,
-        evidence: &mut Evidence,
-    ) -> Done<()> {
+    async fn heal(&self, paused: Self::State, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let (mut bit, mut healed) = (!paused.is_empty(), true);
         for (node, standstill) in paused {
             let Some(standstill) = standstill else {

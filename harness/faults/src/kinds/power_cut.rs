@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, WEIGHT, draw_nodes, read_sizes, size_code};
 use super::super::nodes::node_names;
-use super::super::{DiskMode, Done, Evidence, KillTime, Primitives, Size};
+use super::super::{DiskMode, Done, Evidence, KillTime, Size};
 use super::slow_disk::DISK_WAIT_MAX_MS;
 use crate::reading::{Fields, KeyDoc, Reader};
 
@@ -96,7 +96,7 @@ impl Kind for PowerCut {
         (hold_ms > DISK_WAIT_MAX_MS).then(long).into_iter().collect()
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let bit = match context.primitives.set_disks(&self.nodes, DiskMode::Holding).await? {
             Some(_) => {
                 let within = if context.primitives.nodes_tell() { UNSYNCED_WITHIN } else { SUBJECT_UNSYNCED_WITHIN };
@@ -117,7 +117,7 @@ impl Kind for PowerCut {
         Ok(bit)
     }
 
-    async fn heal<P: Primitives>(&self, bit: bool, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, bit: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         evidence.bit = Some(bit);
         context.start_again(evidence, &self.nodes).await
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind};
 use super::super::nodes::node_name;
-use super::super::{Done, Evidence, KillTime, Primitives, RingChange};
+use super::super::{Done, Evidence, KillTime, RingChange};
 use super::join::{RING_KEYS, settle, start_spare};
 use crate::reading::{Fields, KeyDoc, Reader};
 
@@ -55,7 +55,7 @@ impl Kind for Replace {
         self.by = change.comes().unwrap_or(self.by);
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let killed = context.primitives.kill(evidence, &[self.node], KillTime::Now).await?;
         let emptied = context.primitives.empty_disk(evidence, self.node).await?;
         let bit = start_spare(context, evidence, self.by).await? && killed && emptied;
@@ -63,7 +63,7 @@ impl Kind for Replace {
         Ok(bit)
     }
 
-    async fn heal<P: Primitives>(&self, bit: bool, _scene: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, bit: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         settle(bit, evidence);
         Ok(())
     }

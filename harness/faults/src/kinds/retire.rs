@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{FaultContext, Kind};
 use super::super::nodes::node_name;
-use super::super::{Done, Evidence, Primitives, RingChange};
+use super::super::{Done, Evidence, RingChange};
 use super::join::{RING_KEYS, settle};
 use crate::reading::{Fields, KeyDoc, Reader};
 
@@ -53,7 +53,7 @@ impl Kind for Retire {
         self.node = change.goes().unwrap_or(self.node);
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let node = self.node;
         context.primitives.may_end(node, true)?;
         let mut told = context.primitives.ask(node, ClientRequest::Leave).await;
@@ -74,7 +74,7 @@ impl Kind for Retire {
         Ok(bit)
     }
 
-    async fn heal<P: Primitives>(&self, bit: bool, _scene: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, bit: bool, _context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         settle(bit, evidence);
         Ok(())
     }

@@ -12,7 +12,7 @@ use super::super::kind::{
     AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, WEIGHT, draw_nodes, milliseconds, read_sizes, size_code,
 };
 use super::super::nodes::node_names;
-use super::super::{DiskMode, Done, Evidence, Primitives, Requirements, Size, Syncs};
+use super::super::{DiskMode, Done, Evidence, Requirements, Size, Syncs};
 use crate::reading::{Fields, KeyDoc, Reader, Span};
 
 /// Longest time that a disk makes a sync wait.
@@ -85,7 +85,7 @@ impl Kind for SlowDisk {
         required.reached.extend(&self.nodes);
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let slow = DiskMode::Slow(Duration::from_millis(self.sync_ms));
         match context.primitives.set_disks(&self.nodes, slow).await? {
             Some(before) => {
@@ -100,7 +100,7 @@ impl Kind for SlowDisk {
         Ok(())
     }
 
-    async fn heal<P: Primitives>(&self, (): (), context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let during = context.primitives.set_disks(&self.nodes, DiskMode::Well).await?;
         note(evidence, during.unwrap_or_default(), "meanwhile");
         evidence.bit =

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::kind::{AT_LEAST, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET, WEIGHT, draw_nodes};
 use super::super::nodes::node_name;
-use super::super::{Disk, Done, Evidence, KillTime, Primitives, Size};
+use super::super::{Disk, Done, Evidence, KillTime, Size};
 use crate::reading::{Fields, KeyDoc, Reader};
 
 /// SIGKILL and removal of the disk's content; healing starts it again, empty.
@@ -58,14 +58,14 @@ impl Kind for Wipe {
         std::slice::from_ref(&self.node)
     }
 
-    async fn make<P: Primitives>(&self, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<bool> {
+    async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let killed = context.primitives.kill(evidence, &[self.node], KillTime::Now).await?;
         let emptied = context.primitives.empty_disk(evidence, self.node).await?;
         evidence.bit = Some(killed && emptied);
         Ok(killed && emptied)
     }
 
-    async fn heal<P: Primitives>(&self, bit: bool, context: &FaultContext<'_, P>, evidence: &mut Evidence) -> Done<()> {
+    async fn heal(&self, bit: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         evidence.bit = Some(bit);
         context.start_empty(evidence, &[self.node], Disk::Empty).await
     }

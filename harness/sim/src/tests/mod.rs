@@ -86,11 +86,11 @@ fn connections(world: &mut World, one: u16, other: u16) -> usize {
 }
 
 /// Makes and heals faults in a world that the test has in hand.
-struct Faults(Option<Injector<()>>);
+struct Faults(Injector);
 
 impl Faults {
     fn new() -> Faults {
-        Faults(Some(Injector::new(&Simulation::new(&any_plan(), empty_world())).with(())))
+        Faults(Injector::default())
     }
 
     fn inject(&mut self, world: &mut World, planned: &PlannedFault) -> Evidence {
@@ -98,24 +98,18 @@ impl Faults {
             let joining = |node| (node, Joining { replaces: change.goes(), address: Vec::new() });
             world.joining.extend(change.comes().map(joining));
         }
-        self.act(world, async |injector| injector.inject(&planned.id, &planned.fault).await)
+        Faults::act(world, async |simulation| self.0.inject(simulation, &planned.id, &planned.fault).await)
     }
 
     fn heal(&mut self, world: &mut World, planned: &PlannedFault) -> Evidence {
-        self.act(world, async |injector| injector.heal(&planned.id).await)
+        Faults::act(world, async |simulation| self.0.heal(simulation, &planned.id).await)
     }
 
     /// Time passes in the world as the fault needs it.
-    fn act(
-        &mut self,
-        world: &mut World,
-        act: impl AsyncFnOnce(&Injector<&Simulation<'_>>) -> Done<Evidence>,
-    ) -> Evidence {
+    fn act(world: &mut World, act: impl AsyncFnOnce(&Simulation<'_>) -> Done<Evidence>) -> Evidence {
         let plan = any_plan();
         let simulation = Simulation::new(&plan, std::mem::replace(world, empty_world()));
-        let injector = self.0.take().expect("one thing at a time").with(&simulation);
-        let evidence = simulation.drive(act(&injector)).expect("a simulated fault can be made");
-        self.0 = Some(injector.with(()));
+        let evidence = simulation.drive(act(&simulation)).expect("a simulated fault can be made");
         *world = simulation.state.into_inner().world;
         evidence
     }
