@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use hearsay::plan::{Endpoint, Fault, Partition, PartitionShape, Phases, Plan, PlannedFault, SlowDisk};
+use hearsay::plan::{Endpoint, Fault, PartitionShape, Phases, Plan, PlannedFault};
 use hearsay_core::NodeId;
 use hearsay_tests::program;
 use serde_json::Value;
@@ -107,8 +107,8 @@ fn on_real_processes_what_they_do_not_need_goes_too() {
     let mut plan = Plan::load(&here.path().join("store/latest/plan.yaml")).unwrap();
     let n = |number| Endpoint::Node(NodeId(number));
     let blocked = vec![(n(1), n(3)), (n(2), n(3)), (n(3), n(1)), (n(3), n(2))];
-    let partition = Fault::Partition(Partition { shape: PartitionShape::IsolateOne, blocked });
-    let slow = Fault::SlowDisk(SlowDisk { nodes: vec![NodeId(2)], sync_ms: 5 });
+    let partition = Fault::Partition { shape: PartitionShape::IsolateOne, blocked };
+    let slow = Fault::SlowDisk { nodes: vec![NodeId(2)], sync_ms: 5 };
     plan.faults = vec![
         PlannedFault { id: "f1".to_owned(), at_ms: 300, duration_ms: 1_900, fault: partition },
         PlannedFault { id: "f2".to_owned(), at_ms: 400, duration_ms: 1_700, fault: slow },

@@ -126,12 +126,77 @@ fn names_of_then_are_still_there() {
 #[expect(deprecated, reason = "they are the old names")]
 #[test]
 fn changes_of_the_ring_are_asked_about_as_then() {
-    use hearsay::faults::kinds::{Join, Replace, Retire};
+    use hearsay::plan::Fault;
     use hearsay::run::ring::{phases_after, told_to_leave};
     use hearsay_core::NodeId;
 
     let (node, by) = (NodeId(1), NodeId(2));
-    let faults: [hearsay::plan::Fault; 3] = [Join { node }.into(), Retire { node }.into(), Replace { node, by }.into()];
+    let faults = [Fault::Join { node }, Fault::Retire { node }, Fault::Replace { node, by }];
     let asked = faults.map(|fault| (phases_after(&fault).len(), told_to_leave(&fault)));
     assert_eq!(asked, [(1, None), (1, Some(node)), (2, None)]);
+}
+
+/// This builds against the crates of then, too.
+#[test]
+fn faults_are_built_and_matched_by_their_fields() {
+    use hearsay::plan::{ClockSkew, Disk, Fault, LinkScope, PartitionShape, Plan};
+    use hearsay_core::NodeId;
+
+    let plan = Plan::load(&folder().join("run/plan.yaml")).expect("a plan of then");
+    let fault = |number: usize| &plan.faults[number - 1].fault;
+    let nodes = |numbers: &[u16]| numbers.iter().copied().map(NodeId).collect::<Vec<_>>();
+    let clocks = vec![ClockSkew { node: NodeId(2), offset_ns: 10_479_953, drift_ppb: 68_363 }];
+    for (number, by_hand) in [
+        (1, Fault::Join { node: NodeId(6) }),
+        (2, Fault::Wipe { node: NodeId(4) }),
+        (3, Fault::Leave { nodes: nodes(&[2]), join: Disk::Kept }),
+        (4, Fault::Replace { node: NodeId(1), by: NodeId(7) }),
+        (6, Fault::SlowDisk { nodes: nodes(&[2]), sync_ms: 7 }),
+        (7, Fault::PowerCut { nodes: nodes(&[3, 4, 5, 6, 7]), hold_ms: 101, torn: true, seed: 1_855_629_529 }),
+        (8, Fault::Clock { clocks }),
+        (9, Fault::Crash { nodes: nodes(&[7]) }),
+        (10, Fault::Pause { nodes: nodes(&[3]) }),
+        (14, Fault::FailingDisk { nodes: nodes(&[2]) }),
+        (15, Fault::Retire { node: NodeId(3) }),
+    ] {
+        assert_eq!(*fault(number), by_hand);
+    }
+    assert!(
+        matches!(fault(11), Fault::Partition { shape: PartitionShape::IsolateOne, blocked } if blocked.len() == 10)
+    );
+    assert!(matches!(
+        fault(5),
+        Fault::Links { scope: LinkScope::Nodes, impaired, conditions } if impaired.len() == 20 && conditions.latency_ms == 5
+    ));
+    let touched =
+        [1, 2, 3, 4, 8, 11, 13].map(|number| (fault(number).processes().len(), fault(number).empties().len()));
+    assert_eq!(touched, [(0, 0), (1, 1), (1, 0), (0, 0), (1, 0), (0, 0), (1, 1)]);
+}
+
+/// This builds against the crates of then, too.
+#[test]
+fn variants_of_a_campaign_have_the_shapes_of_then() {
+    use hearsay::campaign::{Size, Span, Variant, parse};
+    use hearsay::plan::{Disk, LinkScope, PartitionShape};
+
+    let campaign = parse("every-fault.yaml", &read(&folder().join("every-fault.yaml"))).expect("a campaign of then");
+    let kinds = campaign.faults.expect("it has faults").kinds;
+    let mut first: Vec<Variant> = kinds.iter().map(|kind| kind.variants[0]).collect();
+    assert!(matches!(first.remove(7), Variant::Links(LinkScope::Nodes, ranges) if ranges.jitter.max_ms == 10));
+    let one = Size::Count(1);
+    let expected = [
+        Variant::Partition(PartitionShape::Halves),
+        Variant::Crash(one),
+        Variant::Pause(one),
+        Variant::Wipe,
+        Variant::PowerCut(Size::All),
+        Variant::SlowDisk(one, Span { min_ms: 5, max_ms: 50 }),
+        Variant::FailingDisk(one),
+        Variant::Clock { size: one, offset_ns: (-50_000_000, 50_000_000), drift_ppb: (-100_000, 100_000) },
+        Variant::Leave(one, Disk::Kept),
+        Variant::Join,
+        Variant::Retire,
+        Variant::Replace,
+    ];
+    assert_eq!(first, expected);
 }

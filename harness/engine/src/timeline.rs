@@ -85,16 +85,16 @@ mod tests {
     use super::*;
     use hearsay_core::NodeId;
 
-    use hearsay_plan::{Crash, Partition, PartitionShape, Pause};
+    use hearsay_plan::PartitionShape;
 
     fn n(number: u16) -> Endpoint {
         Endpoint::Node(NodeId(number))
     }
     fn crash(at_ms: u64, duration_ms: u64) -> PlannedFault {
-        PlannedFault { id: "f".to_owned(), at_ms, duration_ms, fault: Fault::Crash(Crash { nodes: vec![NodeId(1)] }) }
+        PlannedFault { id: "f".to_owned(), at_ms, duration_ms, fault: Fault::Crash { nodes: vec![NodeId(1)] } }
     }
     fn partition(blocked: Vec<(Endpoint, Endpoint)>) -> Fault {
-        Fault::Partition(Partition { shape: PartitionShape::Halves, blocked })
+        Fault::Partition { shape: PartitionShape::Halves, blocked }
     }
 
     #[test]
@@ -114,8 +114,8 @@ mod tests {
         assert_eq!(targets(&both(&[4], &[1, 2, 3])), "n1 n2 n3 | n4");
         assert_eq!(targets(&partition(vec![(n(1), n(3)), (n(2), n(3))])), "n1 n2 > n3");
         assert_eq!(targets(&partition(vec![(Endpoint::Clients, n(2)), (n(2), Endpoint::Clients)])), "n2 | clients");
-        assert_eq!(targets(&Fault::Pause(Pause { nodes: vec![NodeId(2), NodeId(5)] })), "n2 n5");
-        assert_eq!(targets(&Fault::Crash(Crash { nodes: (1..=7).map(NodeId).collect() })), "7 nodes");
+        assert_eq!(targets(&Fault::Pause { nodes: vec![NodeId(2), NodeId(5)] }), "n2 n5");
+        assert_eq!(targets(&Fault::Crash { nodes: (1..=7).map(NodeId).collect() }), "7 nodes");
         assert_eq!(targets(&both(&[8], &[1, 2, 3, 4, 5, 6, 7])), "7 nodes | n8");
         let ring = (1..=5).map(|node| (n(node), n(node % 5 + 1)));
         assert_eq!(targets(&partition(ring.collect())), "5 directed pairs");

@@ -1,10 +1,23 @@
-//! The same fault, of another node.
+//! The nodes of a fault, and the same fault of other nodes.
 
 use hearsay_core::NodeId;
 
 use super::{Endpoint, Fault};
 
 impl Fault {
+    /// The nodes whose processes, disks or clocks it touches: none for a partition, bad links or a change of the ring, in the
+    /// middle of which other faults may take the same nodes.
+    pub fn processes(&self) -> Vec<NodeId> {
+        if self.changes_ring() { Vec::new() } else { self.targets().nodes() }
+    }
+
+    /// Gives it other [processes](Fault::processes), or fewer.
+    pub fn take_nodes(&mut self, nodes: &[NodeId]) {
+        if !self.changes_ring() {
+            self.targets_mut().take_nodes(nodes);
+        }
+    }
+
     /// The node that it is about, if it is about one: the only one that it touches, or the one that all its links begin or end at.
     pub fn only_node(&self) -> Option<NodeId> {
         if let Some(pairs) = self.pairs() {
@@ -36,7 +49,7 @@ impl Fault {
             Endpoint::Node(node) => Endpoint::Node(exchanged(node)),
             Endpoint::Clients => Endpoint::Clients,
         };
-        for pair in self.pairs_mut().into_iter().flatten() {
+        for pair in self.targets_mut().pairs_mut() {
             *pair = (end(pair.0), end(pair.1));
         }
     }

@@ -44,6 +44,8 @@ pub trait Kind: Clone + Debug + Eq {
     const NEEDS_DISKS: bool = false;
     /// Its nodes are down while it is in force, and healing it starts them again.
     const TAKES_DOWN: bool = false;
+    /// Where its targets are directed pairs: the words for what it does to them, without any pair.
+    const OF_PAIRS: Option<Pairs<'static>> = None;
 
     /// What it may be, before its targets are drawn.
     type Variant: Copy + Debug + Ord;
@@ -73,27 +75,9 @@ pub trait Kind: Clone + Debug + Eq {
         Self::NAME.to_owned()
     }
 
-    /// The nodes whose processes, disks or clocks it touches.
-    fn processes(&self) -> Vec<NodeId> {
-        Vec::new()
-    }
-
-    /// Gives it other nodes, or fewer.
-    fn take_nodes(&mut self, _nodes: &[NodeId]) {}
-
-    /// The directed pairs that it cuts or impairs.
-    fn pairs(&self) -> Option<Pairs<'_>> {
-        None
-    }
-
-    /// The same, to change them.
-    fn pairs_mut(&mut self) -> Option<&mut Vec<Pair>> {
-        None
-    }
-
-    /// The nodes whose disk may be empty afterwards. They have to catch up, and nothing else may happen meanwhile.
-    fn empties(&self) -> &[NodeId] {
-        &[]
+    /// Whether the disks of its nodes may be empty afterwards. They have to catch up, and nothing else may happen meanwhile.
+    fn empties(&self) -> bool {
+        false
     }
 
     /// How it changes who is on the ring.
@@ -111,16 +95,16 @@ pub trait Kind: Clone + Debug + Eq {
 
     // In a run.
 
-    /// What it keeps from being whole while it is in force.
-    fn take_effect(&self, active: &mut ActiveFaults) {
+    /// What it keeps from being whole while it is in force; `nodes` are those whose processes, disks or clocks it touches.
+    fn take_effect(&self, nodes: &[NodeId], active: &mut ActiveFaults) {
         if Self::TAKES_DOWN {
-            active.take_down(&self.processes());
+            active.take_down(nodes);
         }
     }
 
     /// What the cluster has to show once it is healed: that its nodes have caught up, and that the ring has changed.
-    fn require(&self, required: &mut Requirements) {
-        required.caught_up(&self.processes());
+    fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
+        required.caught_up(nodes);
         if let Some(change) = self.ring_change() {
             required.caught_up(change.comes().as_slice());
             required.phases = phases_after(change);

@@ -20,7 +20,7 @@ use hearsay_workloads::stream;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
-use super::{Endpoint, Fault, Partition, PartitionShape, Plan, PlannedFault};
+use super::{Endpoint, Fault, PartitionShape, Plan, PlannedFault};
 use crate::campaign::NODES_MAX;
 use hearsay_faults::{RingChange, draw_blocked};
 
@@ -136,7 +136,7 @@ pub(super) fn name_members(faults: &mut Vec<PlannedFault>, founders: u16, spares
             continue;
         }
         match &mut planned.fault {
-            Fault::Partition(Partition { shape, blocked }) => {
+            Fault::Partition { shape, blocked } => {
                 let mut there: Vec<NodeId> = members.present.iter().copied().collect();
                 let cuts_one =
                     matches!(shape, PartitionShape::IsolateOne | PartitionShape::OneWay | PartitionShape::Clients);
@@ -315,7 +315,7 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::campaign::load;
-    use crate::{Crash, Join, Replace, Retire, make_plan};
+    use crate::make_plan;
 
     fn n(number: u16) -> NodeId {
         NodeId(number)
@@ -355,24 +355,21 @@ mod tests {
             plan.faults = faults.iter().enumerate().map(planned).collect();
             plan.validate()
         };
-        let crash = |node| Fault::Crash(Crash { nodes: vec![n(node)] });
-        assert_eq!(of(&[(0, 900, Fault::Join(Join { node: n(6) })), (100, 100, crash(6))]), [""; 0]);
-        assert_eq!(of(&[(0, 900, Fault::Retire(Retire { node: n(2) })), (100, 100, crash(2))]), [""; 0]);
+        let crash = |node| Fault::Crash { nodes: vec![n(node)] };
+        assert_eq!(of(&[(0, 900, Fault::Join { node: n(6) }), (100, 100, crash(6))]), [""; 0]);
+        assert_eq!(of(&[(0, 900, Fault::Retire { node: n(2) }), (100, 100, crash(2))]), [""; 0]);
         for (faults, expected) in [
             (vec![(0, 900, crash(6))], "n6 is no member of the ring then"),
-            (vec![(0, 900, Fault::Retire(Retire { node: n(2) })), (900, 100, crash(2))], "n2 is no member"),
-            (vec![(0, 900, Fault::Replace(Replace { node: n(2), by: n(6) })), (100, 100, crash(2))], "n2 is no member"),
-            (vec![(0, 900, Fault::Join(Join { node: n(2) }))], "has to be a spare"),
-            (vec![(0, 900, Fault::Retire(Retire { node: n(7) }))], "one that goes a member"),
-            (
-                vec![(0, 900, crash(2)), (100, 100, Fault::Retire(Retire { node: n(2) }))],
-                "takes n2 off the ring while f0",
-            ),
+            (vec![(0, 900, Fault::Retire { node: n(2) }), (900, 100, crash(2))], "n2 is no member"),
+            (vec![(0, 900, Fault::Replace { node: n(2), by: n(6) }), (100, 100, crash(2))], "n2 is no member"),
+            (vec![(0, 900, Fault::Join { node: n(2) })], "has to be a spare"),
+            (vec![(0, 900, Fault::Retire { node: n(7) })], "one that goes a member"),
+            (vec![(0, 900, crash(2)), (100, 100, Fault::Retire { node: n(2) })], "takes n2 off the ring while f0"),
             (
                 vec![
-                    (0, 900, Fault::Retire(Retire { node: n(1) })),
-                    (900, 100, Fault::Retire(Retire { node: n(2) })),
-                    (1_000, 100, Fault::Retire(Retire { node: n(3) })),
+                    (0, 900, Fault::Retire { node: n(1) }),
+                    (900, 100, Fault::Retire { node: n(2) }),
+                    (1_000, 100, Fault::Retire { node: n(3) }),
                 ],
                 "leaves 2 members for 3 replicas",
             ),
@@ -392,7 +389,7 @@ mod tests {
             plan.cluster.replication,
         );
         plan.faults.retain(|planned| matches!(planned.fault, Fault::Replace { .. }));
-        let Fault::Replace(Replace { node, by }) = plan.faults[0].fault else { panic!("every plan has one") };
+        let Fault::Replace { node, by } = plan.faults[0].fault else { panic!("every plan has one") };
         let after = topology_at_end(&plan);
         assert_eq!(after.natural().owned_ranges(by), before.natural().owned_ranges(node));
         assert!(after.natural().owned_ranges(node).is_empty());

@@ -68,9 +68,8 @@ fn assert_rules(campaign: &Campaign, plan: &Plan) {
 }
 
 fn quiet_of_wipes(schedule: &FaultSchedule) -> u64 {
-    let empties = |variant: &Variant| {
-        matches!(variant, Variant::Wipe(()) | Variant::BitRot(()) | Variant::Leave((_, Disk::Empty)))
-    };
+    let empties =
+        |variant: &Variant| matches!(variant, Variant::Wipe | Variant::BitRot | Variant::Leave(_, Disk::Empty));
     let wipes = schedule.kinds.iter().filter(|kind| kind.variants.iter().any(empties));
     wipes.map(|kind| kind.quiet_ms).min().expect("a wipe comes from a kind")
 }
@@ -87,27 +86,26 @@ fn assert_isolated(plan: &Plan, wipe: &PlannedFault, quiet_ms: u64, who: &str) {
 fn is_drawn_from(fault: &PlannedFault, variant: Variant, nodes: u16) -> bool {
     let count = |size: Size| usize::from(size.of(nodes).expect("a checked size"));
     match (&fault.fault, variant) {
-        (Fault::Partition(Partition { shape, .. }), Variant::Partition(wanted)) => *shape == wanted,
-        (Fault::Crash(Crash { nodes }), Variant::Crash(size))
-        | (Fault::Pause(Pause { nodes }), Variant::Pause(size)) => nodes.len() == count(size),
-        (Fault::Wipe { .. }, Variant::Wipe(())) | (Fault::BitRot { .. }, Variant::BitRot(())) => true,
-        (Fault::FullDisk(FullDisk { nodes }), Variant::FullDisk(size)) => nodes.len() == count(size),
-        (Fault::PowerCut(PowerCut { nodes, .. }), Variant::PowerCut((size, _)))
-        | (Fault::FailingDisk(FailingDisk { nodes }), Variant::FailingDisk(size)) => nodes.len() == count(size),
-        (Fault::SlowDisk(SlowDisk { nodes, sync_ms }), Variant::SlowDisk((size, sync))) => {
+        (Fault::Partition { shape, .. }, Variant::Partition(wanted)) => *shape == wanted,
+        (Fault::Crash { nodes }, Variant::Crash(size)) | (Fault::Pause { nodes }, Variant::Pause(size)) => {
+            nodes.len() == count(size)
+        }
+        (Fault::Wipe { .. }, Variant::Wipe) | (Fault::BitRot { .. }, Variant::BitRot) => true,
+        (Fault::FullDisk { nodes }, Variant::FullDisk(size)) => nodes.len() == count(size),
+        (Fault::PowerCut { nodes, .. }, Variant::PowerCut(size) | Variant::UntornPowerCut(size))
+        | (Fault::FailingDisk { nodes }, Variant::FailingDisk(size)) => nodes.len() == count(size),
+        (Fault::SlowDisk { nodes, sync_ms }, Variant::SlowDisk(size, sync)) => {
             nodes.len() == count(size) && (sync.min_ms..=sync.max_ms).contains(sync_ms)
         }
-        (Fault::Links(Links { scope, .. }), Variant::Links((wanted, _))) => *scope == wanted,
-        (Fault::Leave(Leave { nodes, join }), Variant::Leave((size, disk))) => {
-            nodes.len() == count(size) && *join == disk
-        }
-        (Fault::Clock(Clock { clocks }), Variant::Clock(ClockRanges { size, offset_ns, drift_ppb })) => {
+        (Fault::Links { scope, .. }, Variant::Links(wanted, _)) => *scope == wanted,
+        (Fault::Leave { nodes, join }, Variant::Leave(size, disk)) => nodes.len() == count(size) && *join == disk,
+        (Fault::Clock { clocks }, Variant::Clock { size, offset_ns, drift_ppb }) => {
             let within = |(least, most): (i64, i64), value: i64| (least..=most).contains(&value);
             clocks.len() == count(size)
                 && clocks.iter().all(|clock| within(offset_ns, clock.offset_ns) && within(drift_ppb, clock.drift_ppb))
         }
-        (Fault::Join { .. }, Variant::Join(())) => true,
-        (Fault::Retire { .. }, Variant::Retire(())) | (Fault::Replace { .. }, Variant::Replace(())) => true,
+        (Fault::Join { .. }, Variant::Join) => true,
+        (Fault::Retire { .. }, Variant::Retire) | (Fault::Replace { .. }, Variant::Replace) => true,
         _ => false,
     }
 }
@@ -142,7 +140,7 @@ fn quickstart_does_what_it_says_with_every_seed() {
         let shapes: BTreeSet<PartitionShape> = faults
             .iter()
             .filter_map(|fault| match fault.fault {
-                Fault::Partition(Partition { shape, .. }) => Some(shape),
+                Fault::Partition { shape, .. } => Some(shape),
                 _ => None,
             })
             .collect();
@@ -233,7 +231,7 @@ fn clocks_are_off_by_enough_to_be_seen_and_leaves_are_like_crashes() {
         let plan = make_plan(&campaign, seed);
         assert_rules(&campaign, &plan);
         for clock in plan.faults.iter().filter_map(|planned| match &planned.fault {
-            Fault::Clock(Clock { clocks }) => Some(clocks),
+            Fault::Clock { clocks } => Some(clocks),
             _ => None,
         }) {
             assert!(clock.iter().all(|clock| clock.offset_ns.abs() >= CLOCK_SKEW_MIN_NS), "seed {seed}: {clock:?}");
@@ -304,14 +302,15 @@ fn fault(id: &str, at_ms: u64, fault: Fault) -> PlannedFault {
 }
 
 fn crash(nodes: &[u16]) -> Fault {
-    Fault::Crash(Crash { nodes: nodes.iter().copied().map(NodeId).collect() })
+    Fault::Crash { nodes: nodes.iter().copied().map(NodeId).collect() }
 }
 
 #[test]
 fn plans_that_cannot_be_executed_say_why() {
     let node = |number| Endpoint::Node(NodeId(number));
-    let halves = |blocked: &[(Endpoint, Endpoint)]| {
-        Fault::Partition(Partition { shape: PartitionShape::Halves, blocked: blocked.to_vec() })
+    let halves = |blocked: &[(Endpoint, Endpoint)]| Fault::Partition {
+        shape: PartitionShape::Halves,
+        blocked: blocked.to_vec(),
     };
     let set = |faults: &[PlannedFault]| {
         let faults = faults.to_vec();
@@ -325,11 +324,11 @@ fn plans_that_cannot_be_executed_say_why() {
         "f1 (crash n1 n2) and f2 (crash n2 n3) overlap and both take n2",
     );
     assert_problem(
-        set(&[fault("f1", 2_000, crash(&[2])), fault("f2", 3_000, Fault::Pause(Pause { nodes: vec![NodeId(2)] }))]),
+        set(&[fault("f1", 2_000, crash(&[2])), fault("f2", 3_000, Fault::Pause { nodes: vec![NodeId(2)] })]),
         "f1 (crash n2) and f2 (pause n2) overlap and both take n2",
     );
     assert_problem(
-        set(&[fault("f1", 2_000, Fault::Wipe(Wipe { node: NodeId(1) })), fault("f2", 3_000, crash(&[2]))]),
+        set(&[fault("f1", 2_000, Fault::Wipe { node: NodeId(1) }), fault("f2", 3_000, crash(&[2]))]),
         "f1 (wipe n1) and f2 (crash n2) overlap: while a node without a disk",
     );
     assert_problem(
@@ -342,20 +341,18 @@ fn plans_that_cannot_be_executed_say_why() {
     assert_problem(set(&[fault("f1", 2_000, halves(&[]))]), "f1 blocks no pair");
     assert_problem(set(&[fault("f1", 2_000, halves(&[(node(1), node(1))]))]), "f1 blocks n1 from itself");
     assert_problem(set(&[fault("f1", 2_000, halves(&[(node(1), node(9))]))]), "f1 names n9");
-    let leave = |nodes: &[u16], join| Fault::Leave(Leave { nodes: nodes.iter().copied().map(NodeId).collect(), join });
+    let leave = |nodes: &[u16], join| Fault::Leave { nodes: nodes.iter().copied().map(NodeId).collect(), join };
     assert_problem(set(&[fault("f1", 2_000, leave(&[], Disk::Kept))]), "f1 names no nodes");
     assert_problem(set(&[fault("f1", 2_000, leave(&[1, 2], Disk::Empty))]), "f1 empties several disks at once");
     assert_problem(
         set(&[fault("f1", 2_000, leave(&[1], Disk::Empty)), fault("f2", 3_000, crash(&[2]))]),
         "f1 (leave n1) and f2 (crash n2) overlap: while a node without a disk",
     );
-    let clock = |clocks: &[(u16, i64, i64)]| {
-        Fault::Clock(Clock {
-            clocks: clocks
-                .iter()
-                .map(|&(node, offset_ns, drift_ppb)| ClockSkew { node: NodeId(node), offset_ns, drift_ppb })
-                .collect(),
-        })
+    let clock = |clocks: &[(u16, i64, i64)]| Fault::Clock {
+        clocks: clocks
+            .iter()
+            .map(|&(node, offset_ns, drift_ppb)| ClockSkew { node: NodeId(node), offset_ns, drift_ppb })
+            .collect(),
     };
     assert_problem(set(&[fault("f1", 2_000, clock(&[]))]), "f1 names no nodes");
     assert_problem(set(&[fault("f1", 2_000, clock(&[(7, 1 << 30, 0)]))]), "f1 names n7");
@@ -373,10 +370,13 @@ fn plans_that_cannot_be_executed_say_why() {
         "two faults are called f1",
     );
     assert_problem(set(&[fault("../f", 2_000, crash(&[1]))]), "`../f` is no name");
-    let cut = |nodes: &[u16], hold_ms| {
-        Fault::PowerCut(PowerCut { nodes: nodes.iter().copied().map(NodeId).collect(), hold_ms, torn: true, seed: 1 })
+    let cut = |nodes: &[u16], hold_ms| Fault::PowerCut {
+        nodes: nodes.iter().copied().map(NodeId).collect(),
+        hold_ms,
+        torn: true,
+        seed: 1,
     };
-    let slow = |sync_ms| Fault::SlowDisk(SlowDisk { nodes: vec![NodeId(3)], sync_ms });
+    let slow = |sync_ms| Fault::SlowDisk { nodes: vec![NodeId(3)], sync_ms };
     assert_problem(set(&[fault("f1", 2_000, cut(&[9], 30))]), "f1 names n9");
     assert_problem(set(&[fault("f1", 2_000, cut(&[], 30))]), "f1 names no nodes");
     assert_problem(set(&[fault("f1", 2_000, cut(&[1], 1_001))]), "f1 holds syncs for 1001 ms: hold_ms is at most 1000");
@@ -386,7 +386,7 @@ fn plans_that_cannot_be_executed_say_why() {
         "f1 (slow-disk n3) and f2 (power-cut n2 n3) overlap and both take n3",
     );
     assert_problem(
-        set(&[fault("f1", 2_000, Fault::FailingDisk(FailingDisk { nodes: vec![NodeId(1), NodeId(1)] }))]),
+        set(&[fault("f1", 2_000, Fault::FailingDisk { nodes: vec![NodeId(1), NodeId(1)] })]),
         "f1 names a node twice",
     );
     assert_problem(|plan| plan.campaign = "../../etc".into(), "`../../etc` is no campaign name");

@@ -115,7 +115,7 @@ struct Probe {
 pub fn examine_for(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<Check> {
     let faults = || plan.faults.iter().map(|planned| &planned.fault);
     let needs_disks = faults().any(Fault::needs_disks);
-    let is_links_alone = !plan.faults.is_empty() && faults().all(|fault| matches!(fault, Fault::Links(_)));
+    let is_links_alone = !plan.faults.is_empty() && faults().all(|fault| matches!(fault, Fault::Links { .. }));
     let disks = if needs_disks && disks == DiskKind::Auto { DiskKind::Served } else { disks };
     let mut checks = examine_with(Needs { nodes: all_nodes(plan).len(), firewall, disks }, is_links_alone);
     if needs_disks && disks == DiskKind::Plain {

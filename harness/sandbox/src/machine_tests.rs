@@ -11,7 +11,7 @@ use super::*;
 use crate::FirewallError;
 use crate::process::{CommandFactory, DiskPlace, Here, NodePlaces};
 use hearsay_faults::{Endpoint, Injector};
-use hearsay_plan::{Crash, Fault, Partition, PartitionShape, Pause, PlannedFault, Wipe};
+use hearsay_plan::{Fault, PartitionShape, PlannedFault};
 
 /// Remembers what it was told, and forgets a pair where a test wants a kernel that lies.
 #[derive(Default)]
@@ -119,7 +119,7 @@ fn planned(id: &str, fault: Fault) -> PlannedFault {
 fn a_crash_says_signal_9_and_its_heal_runs_a_new_process() {
     let mut f = fixture(Memory::default());
     let before = f.nodes.pid(NodeId(1));
-    let crash = planned("f1", Fault::Crash(Crash { nodes: vec![NodeId(1), NodeId(2)] }));
+    let crash = planned("f1", Fault::Crash { nodes: vec![NodeId(1), NodeId(2)] });
     let made = f.injector.inject(&crash).expect("injecting");
     assert_eq!(made.bit, Some(true), "{made:?}");
     assert!(made.sentences.iter().any(|sentence| sentence.contains("signal: 9")), "{made:?}");
@@ -135,8 +135,8 @@ fn a_crash_says_signal_9_and_its_heal_runs_a_new_process() {
 #[test]
 fn a_crash_of_a_node_that_is_down_did_not_bite() {
     let mut f = fixture(Memory::default());
-    let first = planned("f1", Fault::Crash(Crash { nodes: vec![NodeId(1)] }));
-    let second = planned("f2", Fault::Crash(Crash { nodes: vec![NodeId(1)] }));
+    let first = planned("f1", Fault::Crash { nodes: vec![NodeId(1)] });
+    let second = planned("f2", Fault::Crash { nodes: vec![NodeId(1)] });
     f.injector.inject(&first).expect("injecting");
     assert_eq!(f.injector.inject(&second).expect("injecting").bit, Some(false));
     f.injector.heal(&first).expect("healing");
@@ -148,7 +148,7 @@ fn a_crash_of_a_node_that_is_down_did_not_bite() {
 #[test]
 fn a_pause_stops_all_threads_and_takes_no_cpu_time() {
     let mut f = fixture(Memory::default());
-    let pause = planned("f1", Fault::Pause(Pause { nodes: vec![NodeId(1)] }));
+    let pause = planned("f1", Fault::Pause { nodes: vec![NodeId(1)] });
     let made = f.injector.inject(&pause).expect("injecting");
     assert_eq!(made.bit, None, "only the end can tell");
     // The other one is busy all the time, so time has passed when it has used some.
@@ -162,7 +162,7 @@ fn a_pause_stops_all_threads_and_takes_no_cpu_time() {
 #[test]
 fn a_pause_that_somebody_else_ended_did_not_bite() {
     let mut f = fixture(Memory::default());
-    let pause = planned("f1", Fault::Pause(Pause { nodes: vec![NodeId(1)] }));
+    let pause = planned("f1", Fault::Pause { nodes: vec![NodeId(1)] });
     f.injector.inject(&pause).expect("injecting");
     let pid = Pid::from_raw(f.nodes.pid(NodeId(1)).expect("running") as i32);
     let (_, _, start) = f.nodes.look(NodeId(1)).expect("looking");
@@ -178,9 +178,9 @@ fn a_pause_that_somebody_else_ended_did_not_bite() {
 #[test]
 fn a_paused_node_can_be_killed_and_two_pauses_end_one_by_one() {
     let mut f = fixture(Memory::default());
-    let first = planned("f1", Fault::Pause(Pause { nodes: vec![NodeId(1), NodeId(2)] }));
-    let second = planned("f2", Fault::Pause(Pause { nodes: vec![NodeId(2)] }));
-    let crash = planned("f3", Fault::Crash(Crash { nodes: vec![NodeId(1)] }));
+    let first = planned("f1", Fault::Pause { nodes: vec![NodeId(1), NodeId(2)] });
+    let second = planned("f2", Fault::Pause { nodes: vec![NodeId(2)] });
+    let crash = planned("f3", Fault::Crash { nodes: vec![NodeId(1)] });
     for fault in [&first, &second, &crash] {
         f.injector.inject(fault).expect("injecting");
     }
@@ -196,7 +196,7 @@ fn a_paused_node_can_be_killed_and_two_pauses_end_one_by_one() {
 #[test]
 fn a_wipe_removes_everything_and_says_how_much() {
     let mut f = fixture(Memory::default());
-    let wipe = planned("f1", Fault::Wipe(Wipe { node: NodeId(1) }));
+    let wipe = planned("f1", Fault::Wipe { node: NodeId(1) });
     let made = f.injector.inject(&wipe).expect("injecting");
     assert_eq!(made.bit, Some(true), "{made:?}");
     assert_eq!((made.numbers["files_removed"], made.numbers["bytes_removed"]), (1, 8));
@@ -210,7 +210,7 @@ fn a_wipe_removes_everything_and_says_how_much() {
 #[test]
 fn a_wiped_disk_that_fills_by_itself_did_not_bite() {
     let mut f = fixture(Memory::default());
-    let wipe = planned("f1", Fault::Wipe(Wipe { node: NodeId(1) }));
+    let wipe = planned("f1", Fault::Wipe { node: NodeId(1) });
     f.injector.inject(&wipe).expect("injecting");
     fs::write(f.directory.path().join("disk-n1/ghost"), "x").expect("writing");
     assert_eq!(f.injector.heal(&wipe).expect("healing").bit, Some(false));
@@ -220,7 +220,7 @@ fn a_wiped_disk_that_fills_by_itself_did_not_bite() {
 fn a_partition_that_the_kernel_does_not_have_did_not_bite() {
     let mut f = fixture(Memory { forgets: true, ..Memory::default() });
     let blocked = vec![(Endpoint::Node(NodeId(1)), Endpoint::Clients), (Endpoint::Clients, Endpoint::Node(NodeId(1)))];
-    let partition = planned("f1", Fault::Partition(Partition { shape: PartitionShape::Clients, blocked }));
+    let partition = planned("f1", Fault::Partition { shape: PartitionShape::Clients, blocked });
     let made = f.injector.inject(&partition).expect("injecting");
     assert_eq!(made.bit, Some(false), "{made:?}");
     assert_eq!(f.injector.heal(&partition).expect("healing").bit, Some(false));
@@ -229,7 +229,7 @@ fn a_partition_that_the_kernel_does_not_have_did_not_bite() {
 #[test]
 fn faults_are_made_once_and_healed_once() {
     let mut f = fixture(Memory::default());
-    let crash = planned("f1", Fault::Crash(Crash { nodes: vec![NodeId(1)] }));
+    let crash = planned("f1", Fault::Crash { nodes: vec![NodeId(1)] });
     assert!(f.injector.heal(&crash).is_err());
     f.injector.inject(&crash).expect("injecting");
     assert!(f.injector.inject(&crash).is_err());

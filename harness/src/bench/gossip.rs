@@ -523,7 +523,7 @@ mod tests {
         for (_, name) in WAYS {
             let faults = campaign::load(name).expect("it ships").faults.expect("links are bad there");
             let links = faults.kinds.iter().flat_map(|kind| &kind.variants).find_map(|variant| match variant {
-                Variant::Links((_, ranges)) => {
+                Variant::Links(_, ranges) => {
                     Some((ranges.latency.min_ms, ranges.latency.max_ms + ranges.jitter.max_ms))
                 }
                 _ => None,

@@ -91,7 +91,7 @@ fn renumbered(data: Value, removed: NodeId) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Crash, Endpoint, Partition, PartitionShape, Pause, Wipe};
+    use crate::plan::{Endpoint, PartitionShape};
 
     fn n(number: u16) -> NodeId {
         NodeId(number)
@@ -99,15 +99,15 @@ mod tests {
 
     #[test]
     fn a_crash_of_fewer_nodes_and_in_a_smaller_cluster() {
-        let crash = Fault::Crash(Crash { nodes: vec![n(1), n(3), n(5)] });
+        let crash = Fault::Crash { nodes: vec![n(1), n(3), n(5)] };
         assert_eq!(lists(&crash), [3]);
-        assert_eq!(without(&crash, 0, &(1..3)), Some(Fault::Crash(Crash { nodes: vec![n(1)] })));
+        assert_eq!(without(&crash, 0, &(1..3)), Some(Fault::Crash { nodes: vec![n(1)] }));
         assert_eq!(without(&crash, 1, &(0..1)), None);
-        assert_eq!(without_node(&crash, n(3)), Some(Fault::Crash(Crash { nodes: vec![n(1), n(4)] })));
-        assert_eq!(without_node(&crash, n(2)), Some(Fault::Crash(Crash { nodes: vec![n(1), n(2), n(4)] })));
-        assert_eq!(without_node(&Fault::Pause(Pause { nodes: vec![n(2)] }), n(2)), None);
-        assert_eq!(without_node(&Fault::Wipe(Wipe { node: n(4) }), n(4)), None);
-        assert_eq!(without_node(&Fault::Wipe(Wipe { node: n(4) }), n(1)), Some(Fault::Wipe(Wipe { node: n(3) })));
+        assert_eq!(without_node(&crash, n(3)), Some(Fault::Crash { nodes: vec![n(1), n(4)] }));
+        assert_eq!(without_node(&crash, n(2)), Some(Fault::Crash { nodes: vec![n(1), n(2), n(4)] }));
+        assert_eq!(without_node(&Fault::Pause { nodes: vec![n(2)] }, n(2)), None);
+        assert_eq!(without_node(&Fault::Wipe { node: n(4) }, n(4)), None);
+        assert_eq!(without_node(&Fault::Wipe { node: n(4) }, n(1)), Some(Fault::Wipe { node: n(3) }));
     }
 
     #[test]
@@ -117,11 +117,11 @@ mod tests {
             (Endpoint::Node(n(3)), Endpoint::Node(n(2))),
             (Endpoint::Clients, Endpoint::Node(n(3))),
         ];
-        let partition = Fault::Partition(Partition { shape: PartitionShape::Halves, blocked });
-        let left = Fault::Partition(Partition {
+        let partition = Fault::Partition { shape: PartitionShape::Halves, blocked };
+        let left = Fault::Partition {
             shape: PartitionShape::Halves,
             blocked: vec![(Endpoint::Node(n(2)), Endpoint::Node(n(1))), (Endpoint::Clients, Endpoint::Node(n(2)))],
-        });
+        };
         assert_eq!(without_node(&partition, n(1)), Some(left));
     }
 }

@@ -1,6 +1,6 @@
 //! The test bodies. Times are milliseconds from the start of the load.
 
-use hearsay::plan::{Clock, ClockSkew, Crash, Disk, Fault, Leave, Pause};
+use hearsay::plan::{ClockSkew, Disk, Fault};
 use hearsay_checkers::{EventType, Function};
 
 use crate::support::{
@@ -113,7 +113,7 @@ fn crash(world: &dyn World) {
         values(client).map(move |(step, value)| write(200 + 40 * step, client, node, &format!("k{client}"), value))
     });
     let nodes = vec![n(1), n(2), n(3)];
-    let plan = plan(&shape, vec![fault(1_200, 2_000, Fault::Crash(Crash { nodes }))], operations.collect());
+    let plan = plan(&shape, vec![fault(1_200, 2_000, Fault::Crash { nodes })], operations.collect());
     let observed = observe(world, &plan);
     for client in 0..CLIENTS {
         let key = format!("k{client}");
@@ -140,7 +140,7 @@ fn time_outs(world: &dyn World) {
     };
     let plan = plan(
         &shape,
-        vec![fault(WARMUP_MS, 2_600, Fault::Pause(Pause { nodes: vec![n(2), n(3)] }))],
+        vec![fault(WARMUP_MS, 2_600, Fault::Pause { nodes: vec![n(2), n(3)] })],
         vec![
             read(100, 0, 1, "warm"),
             read(100, 1, 2, "warm"),
@@ -167,7 +167,7 @@ fn pause(world: &dyn World) {
     let shape = Shape { client_timeout_ms: 4_000, faults_ms: 2_500, ..Shape::default() };
     let plan = plan(
         &shape,
-        vec![fault(WARMUP_MS, 1_700, Fault::Pause(Pause { nodes: vec![n(1)] }))],
+        vec![fault(WARMUP_MS, 1_700, Fault::Pause { nodes: vec![n(1)] })],
         vec![read(100, 0, 1, "warm"), write(900, 0, 1, "a", 1)],
     );
     let observed = observe(world, &plan);
@@ -189,7 +189,7 @@ fn leave(world: &dyn World) {
         write(200 + 25 * step + 4 * u64::from(client), client, 1, &format!("k{client}"), value)
     };
     let operations = (0..CLIENTS).flat_map(|client| (0..160).map(move |step| write_of(client, step)));
-    let left = Fault::Leave(Leave { nodes: vec![n(1)], join: Disk::Kept });
+    let left = Fault::Leave { nodes: vec![n(1)], join: Disk::Kept };
     let plan = plan(&shape, vec![fault(1_200, 2_000, left)], operations.collect());
     let observed = observe(world, &plan);
     let load_ms = plan.phases.load_ms();
@@ -212,7 +212,7 @@ fn clock(world: &dyn World) {
     let skew = ClockSkew { node: n(1), offset_ns: -20_000_000_000, drift_ppb: 0 };
     let plan = plan(
         &shape,
-        vec![fault(WARMUP_MS, 3_000, Fault::Clock(Clock { clocks: vec![skew] }))],
+        vec![fault(WARMUP_MS, 3_000, Fault::Clock { clocks: vec![skew] })],
         vec![
             write(1_500, 0, 2, "a", 1),
             write(2_000, 0, 1, "a", 2),

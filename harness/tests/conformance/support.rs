@@ -5,7 +5,7 @@ use std::path::Path;
 
 use hearsay::campaign::parse;
 use hearsay::disk::DiskKind;
-use hearsay::plan::{Endpoint, Fault, Partition, PartitionShape, Plan, PlannedFault, PlannedOperation, make_plan};
+use hearsay::plan::{Endpoint, Fault, PartitionShape, Plan, PlannedFault, PlannedOperation, make_plan};
 use hearsay::progress::Progress;
 use hearsay::report::FaultReport;
 use hearsay::sandbox::{FirewallKind, Sandbox, execute};
@@ -126,7 +126,7 @@ pub(crate) fn fault(at_ms: u64, until_ms: u64, fault: Fault) -> PlannedFault {
 /// Blocks these directed pairs.
 pub(crate) fn blocks(pairs: &[(u16, u16)]) -> Fault {
     let ends = |&(from, to): &(u16, u16)| (Endpoint::Node(n(from)), Endpoint::Node(n(to)));
-    Fault::Partition(Partition { shape: PartitionShape::IsolateOne, blocked: pairs.iter().map(ends).collect() })
+    Fault::Partition { shape: PartitionShape::IsolateOne, blocked: pairs.iter().map(ends).collect() }
 }
 
 pub(crate) fn write(at_ms: u64, client: u32, node: u16, key: &str, value: u64) -> PlannedOperation {

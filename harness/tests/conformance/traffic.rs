@@ -1,15 +1,13 @@
 //! What shares a link: lanes while one of them has more to send than the line takes, and datagrams beside streams.
 
-use hearsay::plan::{
-    Distribution, Endpoint, Fault, LinkConditions, LinkScope, Links, PlannedFault, PlannedOperation, Wipe,
-};
+use hearsay::plan::{Distribution, Endpoint, Fault, LinkConditions, LinkScope, PlannedFault, PlannedOperation};
 use hearsay_checkers::EventType;
 
 use crate::support::{Observed, Sample, Shape, World, everywhere, fault, n, observe, plan, read, write};
 
 fn links(pairs: &[(u16, u16)], conditions: LinkConditions) -> Fault {
     let ends = |&(from, to): &(u16, u16)| (Endpoint::Node(n(from)), Endpoint::Node(n(to)));
-    Fault::Links(Links { scope: LinkScope::RandomPairs, impaired: pairs.iter().map(ends).collect(), conditions })
+    Fault::Links { scope: LinkScope::RandomPairs, impaired: pairs.iter().map(ends).collect(), conditions }
 }
 
 /// How long operations on these keys took, milliseconds, in order of length; every one of them succeeded.
@@ -75,7 +73,7 @@ pub(crate) fn lane_order(world: &dyn World) {
     operations.extend(heavy);
     operations.extend(BUSY_MS.step_by(100).map(|at_ms| probe("busy", at_ms)));
     operations.extend((13_500..14_500).step_by(100).map(|at_ms| probe("idle", at_ms)));
-    let wipe = fault(4_300, 4_500, Fault::Wipe(Wipe { node: n(3) }));
+    let wipe = fault(4_300, 4_500, Fault::Wipe { node: n(3) });
     let narrow = PlannedFault { id: "f2".to_owned(), ..fault(4_000, 14_800, links(&[(1, 3), (2, 3)], NARROW)) };
     let plan = plan(&shape, vec![narrow, wipe], operations);
     let observed = observe(world, &plan);

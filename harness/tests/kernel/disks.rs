@@ -8,7 +8,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::Arc;
 
 use hearsay::disk::{Disk, unavailable};
-use hearsay::plan::{FailingDisk, Fault, PlannedFault, PowerCut, SlowDisk, Wipe};
+use hearsay::plan::{Fault, PlannedFault};
 use hearsay::sandbox::process::Here;
 use hearsay::sandbox::{DiskPlace, FirewallKind, Machine, NodeDied, NodePlaces, Nodes};
 use hearsay_core::NodeId;
@@ -180,7 +180,7 @@ fn planned(fault: Fault) -> PlannedFault {
 fn power_cut(disk: &Arc<Disk>, plain: &Path) {
     let mut fixture = fixture(disk, plain);
     for torn in [false, true] {
-        let fault = planned(Fault::PowerCut(PowerCut { nodes: vec![NodeId(1)], hold_ms: 500, torn, seed: 7 }));
+        let fault = planned(Fault::PowerCut { nodes: vec![NodeId(1)], hold_ms: 500, torn, seed: 7 });
         let made = fixture.injector.inject(&fault).expect("a power cut");
         assert_eq!(made.bit, Some(true), "{made:?}");
         assert_eq!(made.numbers["syncs_held"], 1, "{made:?}");
@@ -197,7 +197,7 @@ fn power_cut(disk: &Arc<Disk>, plain: &Path) {
 
 fn slow(disk: &Arc<Disk>, plain: &Path) {
     let mut fixture = fixture(disk, plain);
-    let fault = planned(Fault::SlowDisk(SlowDisk { nodes: vec![NodeId(1)], sync_ms: 30 }));
+    let fault = planned(Fault::SlowDisk { nodes: vec![NodeId(1)], sync_ms: 30 });
     let made = fixture.injector.inject(&fault).expect("a slow disk");
     syncs(disk);
     let healed = fixture.injector.heal(&fault).expect("a quick disk");
@@ -210,7 +210,7 @@ fn slow(disk: &Arc<Disk>, plain: &Path) {
 
 fn failing(disk: &Arc<Disk>, plain: &Path) {
     let mut fixture = fixture(disk, plain);
-    let fault = planned(Fault::FailingDisk(FailingDisk { nodes: vec![NodeId(1)] }));
+    let fault = planned(Fault::FailingDisk { nodes: vec![NodeId(1)] });
     fixture.injector.inject(&fault).expect("a failing disk");
     until("the end of the node", || match fixture.nodes.running()[..] {
         [] => Ok(()),
@@ -225,7 +225,7 @@ fn failing(disk: &Arc<Disk>, plain: &Path) {
 
 fn wiped(disk: &Arc<Disk>, plain: &Path) {
     let mut fixture = fixture(disk, plain);
-    let fault = planned(Fault::Wipe(Wipe { node: NodeId(1) }));
+    let fault = planned(Fault::Wipe { node: NodeId(1) });
     let made = fixture.injector.inject(&fault).expect("a wipe");
     assert_eq!(made.bit, Some(true), "{made:?}");
     assert_eq!((made.numbers["files_removed"], made.numbers["bytes_removed"]), (1, BLOCK as u64), "{made:?}");

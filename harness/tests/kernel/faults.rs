@@ -5,7 +5,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hearsay::plan::{Endpoint, Fault, Partition, PartitionShape, PlannedFault};
+use hearsay::plan::{Endpoint, Fault, PartitionShape, PlannedFault};
 use hearsay::sandbox::process::Here;
 use hearsay::sandbox::{FirewallKind, Machine, Nodes};
 
@@ -27,7 +27,7 @@ fn injector() -> Faults {
 }
 
 fn partition(id: &str, blocked: &[(Endpoint, Endpoint)]) -> PlannedFault {
-    let fault = Fault::Partition(Partition { shape: PartitionShape::IsolateOne, blocked: blocked.to_vec() });
+    let fault = Fault::Partition { shape: PartitionShape::IsolateOne, blocked: blocked.to_vec() };
     PlannedFault { id: id.to_string(), at_ms: 0, duration_ms: 1, fault }
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use hearsay::faults::HarnessError;
-use hearsay::plan::{Endpoint, Fault, LinkConditions, LinkScope, Links, Partition, PartitionShape, PlannedFault};
+use hearsay::plan::{Endpoint, Fault, LinkConditions, LinkScope, PartitionShape, PlannedFault};
 use hearsay::sandbox::links::BadLinks;
 use hearsay::sandbox::process::Here;
 use hearsay::sandbox::{FirewallKind, Machine, Nodes};
@@ -59,7 +59,7 @@ fn real_root() -> bool {
 }
 
 fn bad(id: &str, impaired: &[(Endpoint, Endpoint)], conditions: LinkConditions) -> PlannedFault {
-    let fault = Fault::Links(Links { scope: LinkScope::Nodes, impaired: impaired.to_vec(), conditions });
+    let fault = Fault::Links { scope: LinkScope::Nodes, impaired: impaired.to_vec(), conditions };
     PlannedFault { id: id.to_string(), at_ms: 0, duration_ms: 1, fault }
 }
 
@@ -183,7 +183,7 @@ fn narrow(context: &Context, mut injector: Faults) {
 fn held_packet_meets_partition(context: &Context, mut injector: Faults) {
     let way = Way::of(context, node(1), node(2));
     let slow = bad("f1", &[(node(1), node(2))], latency(500));
-    let cut = Fault::Partition(Partition { shape: PartitionShape::OneWay, blocked: vec![(node(1), node(2))] });
+    let cut = Fault::Partition { shape: PartitionShape::OneWay, blocked: vec![(node(1), node(2))] };
     let cut = PlannedFault { id: "f2".to_string(), at_ms: 0, duration_ms: 1, fault: cut };
     injector.inject(&slow).expect("injecting");
     let began = Instant::now();

@@ -57,16 +57,8 @@ impl Kind for BitRot {
         BitRot { node: draw_nodes(Size::Count(1), nodes, random)[0], seed: random.next_u64() >> 32 }
     }
 
-    fn processes(&self) -> Vec<NodeId> {
-        vec![self.node]
-    }
-
-    fn take_nodes(&mut self, nodes: &[NodeId]) {
-        self.node = nodes.first().copied().unwrap_or(self.node);
-    }
-
-    fn empties(&self) -> &[NodeId] {
-        std::slice::from_ref(&self.node)
+    fn empties(&self) -> bool {
+        true
     }
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {

@@ -17,6 +17,7 @@ use super::super::{
     Requirements, Size,
 };
 use crate::reading::{Fields, KeyDoc, Mistake, Node, Reader, Value};
+use crate::targets::Targets;
 
 /// Between two looks at the clocks.
 const LOOK: Duration = Duration::from_millis(100);
@@ -29,16 +30,8 @@ pub struct Clock {
     pub clocks: Vec<ClockSkew>,
 }
 
-/// What is drawn for each clock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ClockRanges {
-    /// How many nodes.
-    pub size: Size,
-    /// Smallest and largest offset, nanoseconds.
-    pub offset_ns: (i64, i64),
-    /// Slowest and fastest drift, parts per thousand million.
-    pub drift_ppb: (i64, i64),
-}
+/// The least and the most.
+type Range = (i64, i64);
 
 /// Clocks before the fault, and since when they are off.
 #[derive(Debug)]
@@ -59,10 +52,11 @@ impl Kind for Clock {
         AT_LEAST,
         WEIGHT,
     ];
-    type Variant = ClockRanges;
+    /// How many nodes, their offset in nanoseconds, and their drift in parts per thousand million.
+    type Variant = (Size, Range, Range);
     type State = Before;
 
-    fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<ClockRanges>> {
+    fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<Self::Variant>> {
         let offset = fields.need("offset", reader);
         let offset_ns = offset.and_then(|node| read_range(node, "offset", &OFFSET, reader));
         let drift_ppb = match fields.get("drift") {
@@ -78,39 +72,28 @@ impl Kind for Clock {
         }
         let (offset_ns, drift_ppb) = (offset_ns.unwrap_or_default(), drift_ppb.unwrap_or_default());
         let sizes = read_sizes(fields, nodes, reader)?;
-        Some(sizes.into_iter().map(|size| ClockRanges { size, offset_ns, drift_ppb }).collect())
+        Some(sizes.into_iter().map(|size| (size, offset_ns, drift_ppb)).collect())
     }
 
-    fn code(ranges: &ClockRanges) -> u64 {
-        10_000_000 + size_code(ranges.size)
+    fn code(&(size, ..): &Self::Variant) -> u64 {
+        10_000_000 + size_code(size)
     }
 
-    fn draw(ranges: &ClockRanges, nodes: u16, random: &mut impl Rng) -> Clock {
-        let nodes = draw_nodes(ranges.size, nodes, random);
-        Clock { clocks: nodes.into_iter().map(|node| draw_clock(node, ranges, random)).collect() }
-    }
-
-    fn processes(&self) -> Vec<NodeId> {
-        self.clocks.iter().map(|clock| clock.node).collect()
-    }
-
-    fn take_nodes(&mut self, nodes: &[NodeId]) {
-        self.clocks.truncate(nodes.len());
-        for (clock, node) in self.clocks.iter_mut().zip(nodes) {
-            clock.node = *node;
-        }
+    fn draw(&(size, offset_ns, drift_ppb): &Self::Variant, nodes: u16, random: &mut impl Rng) -> Clock {
+        let nodes = draw_nodes(size, nodes, random);
+        Clock { clocks: nodes.into_iter().map(|node| draw_clock(node, offset_ns, drift_ppb, random)).collect() }
     }
 
     fn problems(&self, duration_ms: u64) -> Vec<String> {
         self.clocks.iter().flat_map(|clock| clock.problems(duration_ms)).collect()
     }
 
-    fn take_effect(&self, active: &mut ActiveFaults) {
-        active.skewed.extend(self.processes());
+    fn take_effect(&self, nodes: &[NodeId], active: &mut ActiveFaults) {
+        active.skewed.extend(nodes);
     }
 
-    fn require(&self, required: &mut Requirements) {
-        required.clocks.extend(self.processes());
+    fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
+        required.clocks.extend(nodes);
     }
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Before> {
@@ -131,7 +114,7 @@ impl Kind for Clock {
     async fn heal(&self, before: Before, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let end = self.look(context).await;
         let elapsed = context.primitives.now() - before.since;
-        let held = context.primitives.set_clocks_right(evidence, &self.processes()).await?;
+        let held = context.primitives.set_clocks_right(evidence, &self.clocks.nodes()).await?;
         note_end(evidence, &self.clocks, elapsed, &before.readings, &end);
         evidence.bit = evidence.bit.map(|bit| bit && held);
         evidence.healed = Some(true);
@@ -163,8 +146,7 @@ impl Clock {
 }
 
 /// A clock that is off by enough to be seen: where chance has it nearly right, it takes the end of the range that is farther off.
-fn draw_clock(node: NodeId, ranges: &ClockRanges, random: &mut impl Rng) -> ClockSkew {
-    let (offset_ns, drift_ppb) = (ranges.offset_ns, ranges.drift_ppb);
+fn draw_clock(node: NodeId, offset_ns: Range, drift_ppb: Range, random: &mut impl Rng) -> ClockSkew {
     let drawn_ns = random.random_range(offset_ns.0..=offset_ns.1);
     let farther_ns = if offset_ns.0.abs() > offset_ns.1 { offset_ns.0 } else { offset_ns.1 };
     let offset_ns = if drawn_ns.abs() < CLOCK_SKEW_MIN_NS { farther_ns } else { drawn_ns };

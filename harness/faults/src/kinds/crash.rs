@@ -41,16 +41,8 @@ impl Kind for Crash {
         Crash { nodes: draw_nodes(*size, nodes, random) }
     }
 
-    fn processes(&self) -> Vec<NodeId> {
-        self.nodes.clone()
-    }
-
-    fn take_nodes(&mut self, nodes: &[NodeId]) {
-        self.nodes = nodes.to_vec();
-    }
-
-    fn require(&self, required: &mut Requirements) {
-        required.linked.extend(&self.nodes);
+    fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
+        required.linked.extend(nodes);
     }
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {

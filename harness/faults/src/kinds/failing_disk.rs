@@ -45,14 +45,6 @@ impl Kind for FailingDisk {
         FailingDisk { nodes: draw_nodes(*size, nodes, random) }
     }
 
-    fn processes(&self) -> Vec<NodeId> {
-        self.nodes.clone()
-    }
-
-    fn take_nodes(&mut self, nodes: &[NodeId]) {
-        self.nodes = nodes.to_vec();
-    }
-
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         for &node in &self.nodes {
             context.primitives.may_end(node, true)?;

@@ -44,17 +44,9 @@ impl Kind for FullDisk {
         FullDisk { nodes: draw_nodes(*size, nodes, random) }
     }
 
-    fn processes(&self) -> Vec<NodeId> {
-        self.nodes.clone()
-    }
-
-    fn take_nodes(&mut self, nodes: &[NodeId]) {
-        self.nodes = nodes.to_vec();
-    }
-
-    fn require(&self, required: &mut Requirements) {
-        required.caught_up(&self.nodes);
-        required.reached.extend(&self.nodes);
+    fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
+        required.caught_up(nodes);
+        required.reached.extend(nodes);
     }
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {

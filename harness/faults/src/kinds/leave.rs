@@ -30,9 +30,13 @@ pub struct Leave {
 }
 
 impl Leave {
+    fn emptied(&self) -> &[NodeId] {
+        if self.empties() { &self.nodes } else { &[] }
+    }
+
     /// Ends the nodes; true when all went in order.
     async fn end(&self, primitives: &dyn Primitives, evidence: &mut Evidence) -> Done<bool> {
-        let leaving = self.empties().first().and_then(|&node| Some((node, primitives.decommission(node)?)));
+        let leaving = self.emptied().first().and_then(|&node| Some((node, primitives.decommission(node)?)));
         let Some((node, leaving)) = leaving else { return primitives.terminate(evidence, &self.nodes).await };
         // Some end as soon as they hear that they are members no more.
         primitives.may_end(node, true)?;
@@ -114,26 +118,18 @@ impl Kind for Leave {
         }
     }
 
-    fn processes(&self) -> Vec<NodeId> {
-        self.nodes.clone()
+    fn empties(&self) -> bool {
+        self.join == Disk::Empty
     }
 
-    fn take_nodes(&mut self, nodes: &[NodeId]) {
-        self.nodes = nodes.to_vec();
-    }
-
-    fn empties(&self) -> &[NodeId] {
-        if self.join == Disk::Empty { &self.nodes } else { &[] }
-    }
-
-    fn require(&self, required: &mut Requirements) {
-        required.linked.extend(&self.nodes);
-        required.ready.extend(self.empties());
+    fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
+        required.linked.extend(nodes);
+        required.ready.extend(self.emptied());
     }
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let mut bit = self.end(context.primitives, evidence).await?;
-        for &node in self.empties() {
+        for &node in self.emptied() {
             bit &= context.primitives.empty_disk(evidence, node).await?;
         }
         evidence.bit = Some(bit);

@@ -2,6 +2,7 @@
 //!
 //! It bit when packets got what was planned, as measured; it is healed when no link of it is bad any more.
 
+use hearsay_core::NodeId;
 use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 
@@ -68,6 +69,8 @@ impl Kind for Links {
         ("at_least", "so many in every run, spread over the phase (default: each scope once)"),
     ];
     const IS_BACKGROUND: bool = true;
+    const OF_PAIRS: Option<Pairs<'static>> =
+        Some(Pairs { does: "impair", alone: "nobody could tell whose delay it is", pairs: &[] });
     type Variant = (LinkScope, LinkRanges);
     type State = ();
 
@@ -94,19 +97,11 @@ impl Kind for Links {
         format!("links {}", self.scope)
     }
 
-    fn pairs_mut(&mut self) -> Option<&mut Vec<Pair>> {
-        Some(&mut self.impaired)
-    }
-
-    fn pairs(&self) -> Option<Pairs<'_>> {
-        Some(Pairs { does: "impair", alone: "nobody could tell whose delay it is", pairs: &self.impaired })
-    }
-
     fn problems(&self, _duration_ms: u64) -> Vec<String> {
         self.conditions.problems()
     }
 
-    fn require(&self, required: &mut Requirements) {
+    fn require(&self, _nodes: &[NodeId], required: &mut Requirements) {
         required.connect(&self.impaired);
     }
 

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_core::NodeId;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
@@ -47,6 +48,8 @@ impl Kind for Partition {
         AT_LEAST,
         WEIGHT,
     ];
+    const OF_PAIRS: Option<Pairs<'static>> =
+        Some(Pairs { does: "block", alone: "healing one could not be proven", pairs: &[] });
     type Variant = PartitionShape;
     type State = Before;
 
@@ -84,19 +87,11 @@ impl Kind for Partition {
         format!("partition {}", self.shape)
     }
 
-    fn pairs_mut(&mut self) -> Option<&mut Vec<Pair>> {
-        Some(&mut self.blocked)
-    }
-
-    fn pairs(&self) -> Option<Pairs<'_>> {
-        Some(Pairs { does: "block", alone: "healing one could not be proven", pairs: &self.blocked })
-    }
-
-    fn take_effect(&self, active: &mut ActiveFaults) {
+    fn take_effect(&self, _nodes: &[NodeId], active: &mut ActiveFaults) {
         active.blocked.extend(&self.blocked);
     }
 
-    fn require(&self, required: &mut Requirements) {
+    fn require(&self, _nodes: &[NodeId], required: &mut Requirements) {
         required.connect(&self.blocked);
     }
 

@@ -43,20 +43,12 @@ impl Kind for Pause {
         Pause { nodes: draw_nodes(*size, nodes, random) }
     }
 
-    fn processes(&self) -> Vec<NodeId> {
-        self.nodes.clone()
+    fn take_effect(&self, nodes: &[NodeId], active: &mut ActiveFaults) {
+        active.pause(nodes);
     }
 
-    fn take_nodes(&mut self, nodes: &[NodeId]) {
-        self.nodes = nodes.to_vec();
-    }
-
-    fn take_effect(&self, active: &mut ActiveFaults) {
-        active.pause(&self.nodes);
-    }
-
-    fn require(&self, required: &mut Requirements) {
-        required.linked.extend(&self.nodes);
+    fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
+        required.linked.extend(nodes);
     }
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Self::State> {

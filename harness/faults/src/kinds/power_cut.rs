@@ -82,14 +82,6 @@ impl Kind for PowerCut {
         if self.torn { "power-cut torn".to_owned() } else { "power-cut".to_owned() }
     }
 
-    fn processes(&self) -> Vec<NodeId> {
-        self.nodes.clone()
-    }
-
-    fn take_nodes(&mut self, nodes: &[NodeId]) {
-        self.nodes = nodes.to_vec();
-    }
-
     fn problems(&self, _duration_ms: u64) -> Vec<String> {
         let hold_ms = self.hold_ms;
         let long = || format!("holds syncs for {hold_ms} ms: hold_ms is at most {DISK_WAIT_MAX_MS}");

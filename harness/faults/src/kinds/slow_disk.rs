@@ -67,22 +67,14 @@ impl Kind for SlowDisk {
         SlowDisk { nodes: draw_nodes(*size, nodes, random), sync_ms: random.random_range(sync.min_ms..=sync.max_ms) }
     }
 
-    fn processes(&self) -> Vec<NodeId> {
-        self.nodes.clone()
-    }
-
-    fn take_nodes(&mut self, nodes: &[NodeId]) {
-        self.nodes = nodes.to_vec();
-    }
-
     fn problems(&self, _duration_ms: u64) -> Vec<String> {
         let sync_ms = self.sync_ms;
         let wrong = || format!("has sync_ms {sync_ms}: it is 1 to {DISK_WAIT_MAX_MS}");
         (sync_ms == 0 || sync_ms > DISK_WAIT_MAX_MS).then(wrong).into_iter().collect()
     }
 
-    fn require(&self, required: &mut Requirements) {
-        required.reached.extend(&self.nodes);
+    fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
+        required.reached.extend(nodes);
     }
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {

@@ -16,7 +16,7 @@ fn count(schedule: &FaultSchedule, is_counted: impl Fn(&Variant) -> bool) -> u64
 
 /// Whether there is a spare node for each join and each replacement.
 pub(super) fn check_spares(schedule: &FaultSchedule, node: &Node, reader: &mut Reader) {
-    let needed = count(schedule, |variant| matches!(variant, Variant::Join(()) | Variant::Replace(())));
+    let needed = count(schedule, |variant| matches!(variant, Variant::Join | Variant::Replace));
     if needed > u64::from(schedule.spares) {
         let what = format!("{needed} joins and replacements, but {} spare nodes", schedule.spares);
         reader.note(Mistake::new(node.place, what).mend(format!("write `spares: {needed}` under `faults`")));
@@ -31,12 +31,11 @@ pub(super) fn check_ring(
     node: &Node,
     reader: &mut Reader,
 ) {
-    let changes =
-        count(schedule, |variant| matches!(variant, Variant::Join(()) | Variant::Retire(()) | Variant::Replace(())));
+    let changes = count(schedule, |variant| matches!(variant, Variant::Join | Variant::Retire | Variant::Replace));
     if changes == 0 && schedule.spares == 0 {
         return;
     }
-    let retired = count(schedule, |variant| matches!(variant, Variant::Retire(())));
+    let retired = count(schedule, |variant| matches!(variant, Variant::Retire));
     let (members, replication) = (config.members.len() as u64, u64::from(config.replication));
     if members < replication + retired {
         let what = format!(

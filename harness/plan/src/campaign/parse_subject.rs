@@ -101,10 +101,10 @@ pub(super) fn check_subject(
     }
     let Some((schedule, node)) = faults else { return };
     let ours = |variant: &Variant| match variant {
-        Variant::Join(_) | Variant::Retire(_) | Variant::Replace(_) => {
+        Variant::Join | Variant::Retire | Variant::Replace => {
             Some("a subject's ring can't be changed; its members leave and join by `leave: {join: empty}`")
         }
-        Variant::Clock(ranges) if ranges.drift_ppb != (0, 0) => {
+        Variant::Clock { drift_ppb, .. } if *drift_ppb != (0, 0) => {
             Some("the wall clocks of a subject can be off, but not drift")
         }
         _ => None,
@@ -128,7 +128,7 @@ pub(super) fn check_maelstrom(
         let what = "the workload `maelstrom` and the client `maelstrom` of a subject belong together";
         reader.note(Mistake::new(node.place, what).mend("`hearsay maelstrom test` writes such campaigns"));
     }
-    let is_of_links = |kind: &FaultKind| kind.variants.iter().any(|variant| matches!(variant, Variant::Links(_)));
+    let is_of_links = |kind: &FaultKind| kind.variants.iter().any(|variant| matches!(variant, Variant::Links(..)));
     if let Some((schedule, node)) = faults
         && speaks_it
         && schedule.kinds.iter().any(is_of_links)

@@ -5,10 +5,10 @@ use hearsay_core::Lane;
 use super::links::{NUMBERS, received, send};
 use super::*;
 use crate::settings::{IDLE_TIMEOUT, MILLISECOND};
-use hearsay_plan::{Fault, LinkConditions, LinkScope, Links, PlannedFault};
+use hearsay_plan::{Fault, LinkConditions, LinkScope, PlannedFault};
 
 fn bad(id: &str, impaired: &[Pair], conditions: LinkConditions) -> PlannedFault {
-    let fault = Fault::Links(Links { scope: LinkScope::Nodes, impaired: impaired.to_vec(), conditions });
+    let fault = Fault::Links { scope: LinkScope::Nodes, impaired: impaired.to_vec(), conditions };
     PlannedFault { id: id.to_owned(), at_ms: 0, duration_ms: 1, fault }
 }
 

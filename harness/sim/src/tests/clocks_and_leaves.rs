@@ -10,7 +10,7 @@ use crate::world::ClientEvent;
 use hearsay_core::{ClientErrorKind, Key, Level, Value, WallTime};
 use hearsay_engine::exit::Outcome;
 use hearsay_plan::campaign;
-use hearsay_plan::{Clock, ClockSkew, Disk, Fault, Leave, make_plan};
+use hearsay_plan::{ClockSkew, Disk, Fault, make_plan};
 use hearsay_report::render;
 
 fn as_expected(campaign: &str, seeds: impl IntoIterator<Item = u64>) {
@@ -37,7 +37,7 @@ fn a_clock_is_off_while_the_fault_lasts_and_stamps_grow_all_the_same() {
     let mut world = settled(1, Settings::default());
     let mut faults = Faults::new();
     let skew = ClockSkew { node: n(1), offset_ns: -5_000_000_000, drift_ppb: 1_000_000 };
-    let clock = fault("f1", Fault::Clock(Clock { clocks: vec![skew] }));
+    let clock = fault("f1", Fault::Clock { clocks: vec![skew] });
     let ahead = |world: &mut World| {
         let truth = ClockSettings::default().now(world.now()).wall.0;
         status(world, 1).wall.0 as i64 - truth as i64
@@ -128,7 +128,7 @@ fn what_was_to_be_stored_is_on_the_disk_before_the_end() {
 fn one_that_joins_empty_catches_up() {
     let mut world = settled(3, Settings::default());
     let mut faults = Faults::new();
-    let leave = fault("f1", Fault::Leave(Leave { nodes: vec![n(2)], join: Disk::Empty }));
+    let leave = fault("f1", Fault::Leave { nodes: vec![n(2)], join: Disk::Empty });
     let began = world.now();
     let evidence = faults.inject(&mut world, &leave);
     assert!(world.now() > began, "it takes its time to end");
@@ -145,7 +145,7 @@ fn a_node_that_is_down_can_not_leave() {
     let mut world = settled(3, Settings::default());
     let mut faults = Faults::new();
     assert!(world.kill(n(2)).is_some());
-    let leave = fault("f1", Fault::Leave(Leave { nodes: vec![n(1), n(2)], join: Disk::Kept }));
+    let leave = fault("f1", Fault::Leave { nodes: vec![n(1), n(2)], join: Disk::Kept });
     let evidence = faults.inject(&mut world, &leave);
     assert_eq!(evidence.bit, Some(false), "{evidence:?}");
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::node::Process;
 use crate::settings::MILLISECOND;
 use hearsay_faults::DiskMode;
-use hearsay_plan::{Crash, FailingDisk, Fault, PowerCut, SlowDisk};
+use hearsay_plan::Fault;
 
 /// Writes and deletes that a client asks for, without waiting.
 fn write(world: &mut World, to: u16, keys: std::ops::Range<u16>) {
@@ -38,8 +38,8 @@ fn a_power_cut_takes_what_a_crash_leaves() {
         let planned = fault(
             "f1",
             match crash {
-                true => Fault::Crash(Crash { nodes }),
-                false => Fault::PowerCut(PowerCut { nodes, hold_ms: 0, torn, seed }),
+                true => Fault::Crash { nodes },
+                false => Fault::PowerCut { nodes, hold_ms: 0, torn, seed },
             },
         );
         let evidence = faults.inject(&mut world, &planned);
@@ -64,10 +64,8 @@ fn a_power_cut_takes_what_a_crash_leaves() {
 #[test]
 fn a_power_cut_of_idle_nodes_did_not_bite() {
     let mut world = settled(1, Settings::default());
-    let evidence = Faults::new().inject(
-        &mut world,
-        &fault("f1", Fault::PowerCut(PowerCut { nodes: vec![n(1)], hold_ms: 0, torn: false, seed: 0 })),
-    );
+    let evidence = Faults::new()
+        .inject(&mut world, &fault("f1", Fault::PowerCut { nodes: vec![n(1)], hold_ms: 0, torn: false, seed: 0 }));
     assert_eq!(evidence.bit, Some(false));
     assert!(evidence.sentences.iter().any(|sentence| sentence == "Nothing was unsynced."), "{evidence:?}");
 }
@@ -75,7 +73,7 @@ fn a_power_cut_of_idle_nodes_did_not_bite() {
 #[test]
 fn syncs_of_a_slow_disk_take_longer_until_it_is_healed() {
     let mut world = settled(1, Settings::default());
-    let planned = fault("f1", Fault::SlowDisk(SlowDisk { nodes: vec![n(1)], sync_ms: 30 }));
+    let planned = fault("f1", Fault::SlowDisk { nodes: vec![n(1)], sync_ms: 30 });
     let mut faults = Faults::new();
     let made = faults.inject(&mut world, &planned);
     write(&mut world, 1, 0..5);
@@ -91,7 +89,7 @@ fn syncs_of_a_slow_disk_take_longer_until_it_is_healed() {
 #[test]
 fn a_node_whose_disk_refuses_to_sync_ends_by_itself_and_has_acknowledged_nothing() {
     let mut world = settled(1, Settings::default());
-    let planned = fault("f1", Fault::FailingDisk(FailingDisk { nodes: vec![n(1)] }));
+    let planned = fault("f1", Fault::FailingDisk { nodes: vec![n(1)] });
     let mut faults = Faults::new();
     faults.inject(&mut world, &planned);
     write(&mut world, 1, 0..5);

@@ -13,7 +13,7 @@ use crate::recording::Recording;
 use crate::settings::MILLISECOND;
 use crate::world::ClientEvent;
 use hearsay_engine::client::{ClientSettings, encode_value};
-use hearsay_plan::{Crash, Fault, Partition, Pause, PlannedOperation, Wipe};
+use hearsay_plan::{Fault, PlannedOperation};
 
 #[test]
 fn heartbeats_go_out_at_their_interval() {
@@ -115,10 +115,8 @@ fn a_power_cut_loses_what_was_not_synced_and_nothing_else() {
 fn a_node_that_two_faults_hold_down_starts_with_the_last() {
     let mut world = settled(3, Settings::default());
     let mut faults = Faults::new();
-    let (one, both) = (
-        fault("f1", Fault::Crash(Crash { nodes: vec![n(1)] })),
-        fault("f2", Fault::Crash(Crash { nodes: vec![n(1), n(2)] })),
-    );
+    let (one, both) =
+        (fault("f1", Fault::Crash { nodes: vec![n(1)] }), fault("f2", Fault::Crash { nodes: vec![n(1), n(2)] }));
     assert_eq!(faults.inject(&mut world, &one).bit, Some(true));
     let second = faults.inject(&mut world, &both);
     assert_eq!(second.bit, Some(false), "n1 was down already: {second:?}");
@@ -136,7 +134,7 @@ fn partitions_in_force_add_up_and_a_silent_one_did_not_bite() {
     let mut faults = Faults::new();
     let cut = |id: &str, pairs: &[Pair]| {
         let shape = hearsay_plan::PartitionShape::Halves;
-        fault(id, Fault::Partition(Partition { shape, blocked: pairs.to_vec() }))
+        fault(id, Fault::Partition { shape, blocked: pairs.to_vec() })
     };
     let (first, second) = (cut("f1", &[pair(1, 2)]), cut("f2", &[pair(1, 2), pair(2, 1)]));
     faults.inject(&mut world, &first);
@@ -154,8 +152,8 @@ fn partitions_in_force_add_up_and_a_silent_one_did_not_bite() {
 fn a_wipe_leaves_an_empty_disk_and_a_paused_node_can_be_killed() {
     let mut world = settled(3, Settings::default());
     let mut faults = Faults::new();
-    let pause = fault("f1", Fault::Pause(Pause { nodes: vec![n(3)] }));
-    let wipe = fault("f2", Fault::Wipe(Wipe { node: n(3) }));
+    let pause = fault("f1", Fault::Pause { nodes: vec![n(3)] });
+    let wipe = fault("f2", Fault::Wipe { node: n(3) });
     faults.inject(&mut world, &pause);
     let wiped = faults.inject(&mut world, &wipe);
     assert_eq!(wiped.bit, Some(true));

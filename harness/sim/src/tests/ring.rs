@@ -9,7 +9,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::ProblemKind;
 use hearsay_faults::RingChange;
 use hearsay_plan::campaign;
-use hearsay_plan::{Fault, Join, PowerCut, Replace, Retire, make_plan};
+use hearsay_plan::{Fault, make_plan};
 use hearsay_report::render;
 
 /// Four members with a spare node, up for two seconds.
@@ -65,7 +65,7 @@ fn a_change_of_the_ring_bit_when_nodes_hear_of_it_before_its_proof_is_given_up()
     assert_eq!(ran.faults[0].bit_evidence, format!("{spare} normal for 6 of 6 nodes"));
 
     // It dies before it has said a word, and comes back too late.
-    let cut = Fault::PowerCut(PowerCut { nodes: vec![spare], hold_ms: 40, torn: false, seed: 0 });
+    let cut = Fault::PowerCut { nodes: vec![spare], hold_ms: 40, torn: false, seed: 0 };
     plan.faults.push(PlannedFault { at_ms: 3_001, duration_ms: 70_000, ..fault("cut", cut) });
     let ran = simulate(&plan, Settings::default()).ran;
     assert!(!ran.faults[0].bit && ran.faults[1].bit, "{ran:#?}");
@@ -76,7 +76,7 @@ fn a_change_of_the_ring_bit_when_nodes_hear_of_it_before_its_proof_is_given_up()
 fn a_spare_node_joins_when_it_is_told_to() {
     let mut world = with_spare();
     assert_eq!(world.nodes[place(n(5))].process, Process::Down);
-    let (mut faults, join) = (Faults::new(), fault("f1", Fault::Join(Join { node: n(5) })));
+    let (mut faults, join) = (Faults::new(), fault("f1", Fault::Join { node: n(5) }));
     assert_eq!(faults.inject(&mut world, &join).bit, Some(true));
     assert!(!missing(&mut world, &join.fault, &[1, 2, 3, 4]).is_empty(), "nobody has heard of it yet");
     pass(&mut world, 5 * SECOND);
@@ -88,14 +88,14 @@ fn a_spare_node_joins_when_it_is_told_to() {
 #[test]
 fn who_retires_hands_over_and_its_process_ends() {
     let mut world = with_spare();
-    let (mut faults, retire) = (Faults::new(), fault("f1", Fault::Retire(Retire { node: n(2) })));
+    let (mut faults, retire) = (Faults::new(), fault("f1", Fault::Retire { node: n(2) }));
     assert_eq!(faults.inject(&mut world, &retire).bit, Some(true));
     pass(&mut world, 6 * SECOND);
     assert_eq!(missing(&mut world, &retire.fault, &[1, 3, 4]), [""; 0]);
     assert_eq!(world.nodes[place(n(2))].process, Process::Down);
     assert!(world.nodes[place(n(2))].left.is_some(), "it ended in order");
     // Three are left for three replicas of each key.
-    let refused = faults.inject(&mut world, &fault("f2", Fault::Retire(Retire { node: n(3) })));
+    let refused = faults.inject(&mut world, &fault("f2", Fault::Retire { node: n(3) }));
     assert_eq!(refused.bit, Some(false));
     assert!(refused.sentences[0].contains("let another join first"), "{:?}", refused.sentences);
     // Started again, it knows that it has left.
@@ -107,7 +107,7 @@ fn who_retires_hands_over_and_its_process_ends() {
 #[test]
 fn a_spare_node_takes_the_place_of_a_dead_one() {
     let mut world = with_spare();
-    let (mut faults, replace) = (Faults::new(), fault("f1", Fault::Replace(Replace { node: n(3), by: n(5) })));
+    let (mut faults, replace) = (Faults::new(), fault("f1", Fault::Replace { node: n(3), by: n(5) }));
     let evidence = faults.inject(&mut world, &replace);
     assert_eq!(evidence.bit, Some(true), "{evidence:?}");
     assert!(evidence.numbers["entries_removed"] > 0);

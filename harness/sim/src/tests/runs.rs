@@ -6,7 +6,7 @@ use crate::{MessageRef, Simulated, Trace, What, simulate, simulate_with};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{FaultReport, RunReport};
 use hearsay_plan::campaign;
-use hearsay_plan::{Crash, Fault, Plan, PowerCut, make_plan};
+use hearsay_plan::{Fault, Plan, make_plan};
 use hearsay_report::render;
 
 fn plan(campaign: &str, seed: u64) -> Plan {
@@ -130,12 +130,11 @@ fn a_node_that_answers_before_it_is_durable_is_caught() {
     let broken = Settings { releases_early: true, ..Settings::default() };
     // All nodes at once, and nothing is written afterwards: what is lost stays lost.
     let mut plan = plan("quickstart", 1);
-    let everybody = Fault::Crash(Crash { nodes: plan.cluster.members.clone() });
+    let everybody = Fault::Crash { nodes: plan.cluster.members.clone() };
     plan.faults.retain(|planned| planned.fault == everybody);
     plan.faults.truncate(1);
     let crash_ms = plan.faults[0].at_ms;
-    plan.faults[0].fault =
-        Fault::PowerCut(PowerCut { nodes: plan.cluster.members.clone(), hold_ms: 40, torn: false, seed: 0 });
+    plan.faults[0].fault = Fault::PowerCut { nodes: plan.cluster.members.clone(), hold_ms: 40, torn: false, seed: 0 };
     plan.operations.retain(|operation| operation.at_ms <= crash_ms + 30);
     let lost = |settings: Settings| {
         let report = report(&plan, settings);
