@@ -172,8 +172,8 @@ fn order(zones: &[Zone]) -> Result<(), Vec<u32>> {
         // What may not have happened and nobody saw is left out by this, since it never ends.
         if zone.is_forward() { forward.push(at) } else { others.push(at) }
     }
-    forward.sort_unstable_by_key(|at| (of(*at).first_end, *at));
-    others.sort_unstable_by_key(|at| (of(*at).last_begin(), *at));
+    forward.sort_by_cached_key(|at| (of(*at).first_end, *at));
+    others.sort_by_cached_key(|at| (of(*at).last_begin(), *at));
     let (mut from, mut next_other) = (0, 0);
     while from < forward.len() {
         let begin = of(forward[from]).first_end;

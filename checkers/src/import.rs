@@ -183,26 +183,26 @@ fn recording_of(reader: &mut dyn Read, options: &ImportOptions) -> Result<Record
 /// # Errors
 /// The first mistake of the file, with line and column; or no format fits.
 pub fn stream_records(
-    reader: impl Read,
+    mut reader: impl Read,
     format: Option<Format>,
     mut sink: impl FnMut(Record),
 ) -> Result<Streamed, ImportError> {
-    stream_records_while(reader, format, |record| {
+    stream_records_while(&mut reader, format, &mut |record| {
         sink(record);
         true
     })
 }
 
 /// The format of a file, by its first bytes; the one named, if one is.
-pub(crate) fn format_of(reader: impl Read, format: Option<Format>) -> Result<Format, ImportError> {
+pub(crate) fn format_of(reader: &mut dyn Read, format: Option<Format>) -> Result<Format, ImportError> {
     first_look(&mut Source::new(reader), format)
 }
 
 /// As [`stream_records`], until the sink wants no more; what comes after that is not looked at.
 pub(crate) fn stream_records_while(
-    reader: impl Read,
+    reader: &mut dyn Read,
     format: Option<Format>,
-    sink: impl FnMut(Record) -> bool,
+    sink: &mut dyn FnMut(Record) -> bool,
 ) -> Result<Streamed, ImportError> {
     let mut source = Source::new(reader);
     let format = first_look(&mut source, format)?;
@@ -229,7 +229,7 @@ pub(crate) fn stream_records_while(
 }
 
 /// The format of a file; this also fetches its first piece.
-fn first_look<R: Read>(source: &mut Source<R>, format: Option<Format>) -> Result<Format, ImportError> {
+fn first_look(source: &mut Source<'_>, format: Option<Format>) -> Result<Format, ImportError> {
     source.next(|window, ended| if window.is_empty() && !ended { Err(source::Stop::More) } else { Ok((0, ())) })?;
     source.skip_byte_order_mark();
     match format.or_else(|| Format::guess(source.window())) {
@@ -246,16 +246,16 @@ fn first_look<R: Read>(source: &mut Source<R>, format: Option<Format>) -> Result
     }
 }
 
-struct Sink<F> {
-    sink: F,
+struct Sink<'s> {
+    sink: &'s mut dyn FnMut(Record) -> bool,
     records: u64,
     fields: Fields,
     notes: Vec<String>,
 }
 
-impl<F: FnMut(Record) -> bool> Sink<F> {
+impl Sink<'_> {
     /// Whether more is wanted.
-    fn add<R: Read>(&mut self, source: &Source<R>, record: Record) -> Result<bool, ImportError> {
+    fn add(&mut self, source: &Source<'_>, record: Record) -> Result<bool, ImportError> {
         if self.records == RECORDS_MAX {
             return Err(source.mistake(0, format!("more than {RECORDS_MAX} records in one file are not supported")));
         }
@@ -268,10 +268,10 @@ impl<F: FnMut(Record) -> bool> Sink<F> {
     }
 }
 
-fn forms<R: Read, F: FnMut(Record) -> bool>(
-    source: &mut Source<R>,
+fn forms(
+    source: &mut Source<'_>,
     format: Format,
-    sink: &mut Sink<F>,
+    sink: &mut Sink<'_>,
 ) -> Result<(), ImportError> {
     let mut inside: Option<u8> = None;
     loop {
@@ -318,7 +318,7 @@ fn forms<R: Read, F: FnMut(Record) -> bool>(
     }
 }
 
-fn log_lines<R: Read, F: FnMut(Record) -> bool>(source: &mut Source<R>, sink: &mut Sink<F>) -> Result<(), ImportError> {
+fn log_lines(source: &mut Source<'_>, sink: &mut Sink<'_>) -> Result<(), ImportError> {
     let mut others = 0_u64;
     loop {
         let number = source.line();
@@ -352,7 +352,7 @@ fn log_lines<R: Read, F: FnMut(Record) -> bool>(source: &mut Source<R>, sink: &m
     Ok(())
 }
 
-fn rows<R: Read, F: FnMut(Record) -> bool>(source: &mut Source<R>, sink: &mut Sink<F>) -> Result<(), ImportError> {
+fn rows(source: &mut Source<'_>, sink: &mut Sink<'_>) -> Result<(), ImportError> {
     let found = source.next(|window, _| match Table::find(window) {
         Some((at, table)) => match table.lack() {
             Some(problem) => source::wrong(at - 1, problem),
@@ -393,7 +393,7 @@ fn rows<R: Read, F: FnMut(Record) -> bool>(source: &mut Source<R>, sink: &mut Si
             Next::Form(Row::End) => break,
         }
     }
-    records.sort_by_key(|record| record.time);
+    records.sort_by_cached_key(|record| record.time);
     for mut record in records {
         record.index = sink.records;
         if !sink.add(source, record)? {
@@ -409,10 +409,10 @@ fn rows<R: Read, F: FnMut(Record) -> bool>(source: &mut Source<R>, sink: &mut Si
 /// # Errors
 /// The first mistake of the file, with line and column; or no format fits.
 pub fn read_transactions(
-    reader: impl Read,
+    mut reader: impl Read,
     format: Option<Format>,
 ) -> Result<Option<(Format, TransactionHistory)>, ImportError> {
-    let mut source = Source::new(reader);
+    let mut source = Source::new(&mut reader);
     let format = first_look(&mut source, format)?;
     if !matches!(format, Format::Plume | Format::Awdit | Format::Dbcop) {
         return Ok(None);
@@ -423,8 +423,8 @@ pub fn read_transactions(
     Ok(Some((format, history)))
 }
 
-fn transactions<R: Read>(
-    source: &mut Source<R>,
+fn transactions(
+    source: &mut Source<'_>,
     format: Format,
     fields: &mut Fields,
     notes: &mut Vec<String>,

@@ -81,9 +81,9 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
     keys.sort_unstable_by_key(|key| key.key);
     for key in &mut keys {
         let operation = |position: &u32| &operations[*position as usize];
-        key.writes.sort_by_key(|position| (operation(position).value, *position));
-        key.failed_writes.sort_by_key(|position| (operation(position).value, *position));
-        key.deletes.sort_by_key(|position| (operation(position).invoked, *position));
+        key.writes.sort_by_cached_key(|position| (operation(position).value, *position));
+        key.failed_writes.sort_by_cached_key(|position| (operation(position).value, *position));
+        key.deletes.sort_by_cached_key(|position| (operation(position).invoked, *position));
         key.doubled = key
             .writes
             .windows(2)

@@ -119,7 +119,7 @@ impl<'g> Ordered<'g> {
                 begun.push((node.begun, *place));
             }
         }
-        deletes.sort_by_key(|delete| delete.place);
+        deletes.sort_by_cached_key(|delete| delete.place);
         begun.sort_unstable();
         for at in (1..begun.len()).rev() {
             begun[at - 1].1 = begun[at - 1].1.min(begun[at].1);
@@ -132,7 +132,7 @@ impl<'g> Ordered<'g> {
         let mut visits: Vec<&Visit> = self.graph.visits.iter().collect();
         let operation = |visit: &Visit| self.graph.history.operation(visit.operation);
         if self.promise.real_time {
-            visits.sort_by_key(|visit| (operation(visit).invoked, visit.operation));
+            visits.sort_by_cached_key(|visit| (operation(visit).invoked, visit.operation));
         }
         // What is over, by its end, and the newest place of what was over before the visit that is looked at.
         let mut ends = BTreeMap::<u64, u64>::new();

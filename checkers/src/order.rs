@@ -125,8 +125,8 @@ impl<'f> Order<'f> {
             .map(|members| {
                 let mut by_enter: Vec<u32> = (0..members.len() as u32).collect();
                 let mut by_exit = by_enter.clone();
-                by_enter.sort_by_key(|position| (members[*position as usize].enter, *position));
-                by_exit.sort_by_key(|position| (members[*position as usize].exit, *position));
+                by_enter.sort_by_cached_key(|position| (members[*position as usize].enter, *position));
+                by_exit.sort_by_cached_key(|position| (members[*position as usize].exit, *position));
                 let free = vec![false; members.len()];
                 Thresholds { members, by_enter, by_exit, free, first: 0, second: 1, freed: 0 }
             })

@@ -6,8 +6,9 @@
 //! any thread being started.
 
 use std::panic::resume_unwind;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
+use std::{iter, thread};
 
 /// Does the work on every item, `threads` at a time; the results are in the order of the items.
 pub(crate) fn map<T: Sync, R: Send>(items: &[T], threads: u64, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
@@ -15,22 +16,22 @@ pub(crate) fn map<T: Sync, R: Send>(items: &[T], threads: u64, work: impl Fn(&T)
     if threads <= 1 {
         return items.iter().map(work).collect();
     }
-    let next = AtomicUsize::new(0);
-    let work_on = || {
-        let mut done = Vec::new();
-        loop {
-            let at = next.fetch_add(1, Ordering::Relaxed);
-            let Some(item) = items.get(at) else { return done };
-            done.push((at, work(item)));
-        }
-    };
-    let mut all: Vec<(usize, R)> = thread::scope(|scope| {
-        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work_on)).collect();
-        let ended = workers.into_iter().map(|worker| worker.join().unwrap_or_else(|panic| resume_unwind(panic)));
-        ended.flatten().collect()
+    let results: Vec<Mutex<Option<R>>> = items.iter().map(|_| Mutex::new(None)).collect();
+    for_each_place(items.len(), threads, &|at| {
+        let result = work(&items[at]);
+        *results[at].lock().expect("one thread has each place") = Some(result);
     });
-    all.sort_unstable_by_key(|(at, _)| *at);
-    all.into_iter().map(|(_, result)| result).collect()
+    results.into_iter().map(|result| result.into_inner().ok().flatten().expect("all work is done")).collect()
+}
+
+/// Not generic, so that what starts threads is compiled once.
+fn for_each_place(places: usize, threads: usize, work: &(dyn Fn(usize) + Sync)) {
+    let next = AtomicUsize::new(0);
+    let work_on = || iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)).take_while(|at| *at < places).for_each(work);
+    thread::scope(|scope| {
+        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work_on)).collect();
+        workers.into_iter().for_each(|worker| worker.join().unwrap_or_else(|panic| resume_unwind(panic)));
+    });
 }
 
 #[cfg(test)]

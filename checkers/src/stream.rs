@@ -170,8 +170,8 @@ pub fn whole_bytes(file_bytes: u64, format: Format) -> u64 {
 ///
 /// # Errors
 /// It can't be read, or no format fits.
-pub fn format_of(reader: impl Read, format: Option<Format>) -> Result<Format, ImportError> {
-    import::format_of(reader, format)
+pub fn format_of(mut reader: impl Read, format: Option<Format>) -> Result<Format, ImportError> {
+    import::format_of(&mut reader, format)
 }
 
 /// Judges a file of another system without holding it in memory, by the models that its beginning is about unless some are
@@ -197,7 +197,7 @@ fn judge_foreign(
     let ForeignFile { mut open, import, bytes } = file;
     let memory_max = options.budget.memory_bytes_max;
     let format =
-        import::format_of(open().map_err(JudgeFileError::Open)?, import.format).map_err(JudgeFileError::Import)?;
+        import::format_of(&mut open().map_err(JudgeFileError::Open)?, import.format).map_err(JudgeFileError::Import)?;
     let unknown = |models: Vec<String>, why: &str, records: u64, notes: Vec<String>| {
         let verdict = |model: String| {
             let needed = whole_bytes(bytes, format);

@@ -215,7 +215,7 @@ impl<'k> VersionGraph<'k> {
             let counts = |change: &&u32| all_changes || history.operation(**change).acknowledged().is_some();
             operations.extend(changes.filter(counts));
         }
-        operations.sort_by_key(|position| (history.operation(*position).process, *position));
+        operations.sort_by_cached_key(|position| (history.operation(*position).process, *position));
         let mut node_of_delete: Vec<(u32, u32)> = Vec::with_capacity(history.deletes.len());
         node_of_delete
             .extend(history.deletes.iter().zip(self.first_delete_node()..).map(|(delete, node)| (*delete, node)));
@@ -497,7 +497,7 @@ impl Deletes {
             Delete { number, begun: delete.invoked, settled: delete.acknowledged().unwrap_or(u64::MAX) }
         });
         let mut by_end: Vec<Delete> = deletes.collect();
-        by_end.sort_by_key(|delete| (delete.settled, delete.number));
+        by_end.sort_by_cached_key(|delete| (delete.settled, delete.number));
         let mut begun_min_from: Vec<u64> = by_end.iter().map(|delete| delete.begun).collect();
         for at in (1..begun_min_from.len()).rev() {
             begun_min_from[at - 1] = begun_min_from[at - 1].min(begun_min_from[at]);

@@ -190,7 +190,7 @@ impl ByKey {
             })
             .collect();
         // Nodes of a chain stand in its order already, and the sort is stable.
-        sorted.sort_by_key(|(place, _)| *place);
+        sorted.sort_by_cached_key(|(place, _)| *place);
         let mut by_key = ByKey { keys: Vec::new(), groups: Vec::new(), members: Vec::with_capacity(sorted.len()) };
         let mut last = None;
         for (place, node) in sorted {

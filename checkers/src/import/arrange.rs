@@ -337,7 +337,7 @@ fn beginnings_first(records: &[Record], same: &mut [(u64, u32)]) -> bool {
     }
     let mut queues: Vec<VecDeque<u32>> = waiting.into_values().collect();
     let is_tied = queues.len() > 1;
-    queues.sort_unstable_by_key(|queue| queue[0]);
+    queues.sort_by_cached_key(|queue| queue[0]);
     let mut put = same.iter_mut();
     let mut place = |at: u32| *put.next().expect("there are as many places as records") = (time, at);
     let begins = |at: u32| records[at as usize].kind == EventType::Invoke;

@@ -42,10 +42,9 @@ pub(super) enum Next<T> {
     CutOff,
 }
 
-/// The window of a file.
-#[derive(Debug)]
-pub(super) struct Source<R> {
-    reader: R,
+/// The window of a file. Not generic over its reader, so that the parsers are compiled once.
+pub(super) struct Source<'r> {
+    reader: &'r mut dyn Read,
     buffer: Vec<u8>,
     /// Start of the window in the buffer.
     start: usize,
@@ -56,8 +55,8 @@ pub(super) struct Source<R> {
     ended: bool,
 }
 
-impl<R: Read> Source<R> {
-    pub(super) fn new(reader: R) -> Source<R> {
+impl<'r> Source<'r> {
+    pub(super) fn new(reader: &'r mut dyn Read) -> Source<'r> {
         Source { reader, buffer: Vec::new(), start: 0, line: 1, column: 0, ended: false }
     }
 

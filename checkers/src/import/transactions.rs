@@ -82,7 +82,7 @@ impl Transactions {
             }
         }
         if !self.did.is_sorted_by_key(|did| did.by) {
-            self.did.sort_by_key(|did| did.by);
+            self.did.sort_by_cached_key(|did| did.by);
         }
     }
 

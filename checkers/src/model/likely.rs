@@ -92,6 +92,6 @@ fn end_of(calls: &[Called<Call>], taken: Option<usize>) -> u64 {
 
 fn sorted(puts: &[Put], first: impl Fn(usize) -> u64) -> Vec<u32> {
     let mut order: Vec<u32> = (0..puts.len() as u32).collect();
-    order.sort_by_key(|at| (first(*at as usize), *at));
+    order.sort_by_cached_key(|at| (first(*at as usize), *at));
     order
 }

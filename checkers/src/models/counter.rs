@@ -99,7 +99,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             steps.push((operation.ended.expect("an operation that is ok has ended"), 2, Step::AddEnds(amount)));
         }
     }
-    steps.sort_by_key(|(position, order, _)| (*position, *order));
+    steps.sort_by_cached_key(|(position, order, _)| (u64::from(*position), u64::from(*order)));
     let mut sums = Sums::default();
     let mut sure_before = vec![Sums::default(); reads.len()];
     let mut broken: Vec<(usize, i128, i128)> = Vec::new();

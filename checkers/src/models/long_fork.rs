@@ -101,7 +101,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         let seen = |state: &State<'_>| state.iter().filter(|(_, value)| !value.is_nil()).count();
         let mut chain: Vec<(&State<'_>, &RecordedOperation<'_>)> =
             states.iter().map(|(state, read)| (state, *read)).collect();
-        chain.sort_by_key(|(state, read)| (seen(state), read.began));
+        chain.sort_by_cached_key(|(state, read)| (seen(state) as u64, read.began));
         for pair in chain.windows(2) {
             let ((fewer, first), (more, second)) = (pair[0], pair[1]);
             let both = || fewer.iter().zip(more.iter()).map(|((key, a), (_, b))| (*key, *a, *b));

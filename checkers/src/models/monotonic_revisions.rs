@@ -39,7 +39,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         return verdict.unknown(Reason::NothingToJudge, "No revision was told.");
     };
     let mut by_end = told.clone();
-    by_end.sort_by_key(|(_, operation)| operation.ended);
+    by_end.sort_by_cached_key(|(_, operation)| operation.ended.map(u64::from));
     let mut by_end = by_end.into_iter().peekable();
     let (mut highest, mut first, mut at_risk) = (None, None, 0);
     for (revision, operation) in told {

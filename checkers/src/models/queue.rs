@@ -53,7 +53,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             _ => {}
         }
     }
-    steps.sort_by_key(|(position, takes, _)| (*position, *takes));
+    steps.sort_by_cached_key(|(position, takes, _)| (u64::from(*position), u64::from(*takes)));
     let mut there: BTreeMap<&Datum, u64> = BTreeMap::new();
     let mut taken_by: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
     let (mut enqueues, mut dequeues) = (0_u64, 0_u64);

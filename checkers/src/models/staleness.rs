@@ -85,7 +85,7 @@ fn judge(registers: &Registers, options: &CheckOptions) -> Verdict {
         let reason = "No read could have been stale: none began after a version had been overwritten.";
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
-    stale.sort_by_key(|stale| (stale.time, stale.read.index));
+    stale.sort_by_cached_key(|stale| (stale.time, stale.read.index));
     let mut versions: Vec<u64> = stale.iter().map(|stale| stale.versions).collect();
     versions.sort_unstable();
     let share = |share: f64| (reads as f64 * (1.0 - share)).floor() as usize;
@@ -151,7 +151,7 @@ fn measure<'h>(graph: &Graph<'h>) -> (u64, Vec<Stale<'h>>) {
         by_end.sort_unstable();
         let mut over = Counts::new(by_begin.len());
         let mut next = 0;
-        reads[key].sort_by_key(|read| graph.op(*read).invoked);
+        reads[key].sort_by_cached_key(|read| graph.op(*read).invoked);
         for read in &reads[key] {
             let (op, version) = (graph.op(*read), graph.nodes[*read as usize].version);
             while next < by_end.len() && by_end[next].0 < op.invoked {

@@ -119,7 +119,7 @@ impl Recording {
         let places: BTreeMap<u64, u32> = invocations.map(|(position, record)| (record.index, position)).collect();
         let mut positions = BTreeMap::new();
         let mut lines: Vec<_> = known.operations.iter().collect();
-        lines.sort_unstable_by_key(|(_, (_, line))| *line);
+        lines.sort_by_cached_key(|(_, (_, line))| *line);
         for (number, &(took_effect, line)) in lines {
             let wrong = |problem| Err(KnownError { line, problem });
             let Some(operation) = by_index.get(number) else {

@@ -276,7 +276,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
         out_of_order = true;
     }
     if out_of_order {
-        all.sort_by_key(|operation| operation.began);
+        all.sort_by_cached_key(|operation| operation.began);
     }
     let not_begun = if recording.no_real_time { 0 } else { not_begun };
     Ok(Operations { notes: notes(&all, reused, not_begun), all, unsure })

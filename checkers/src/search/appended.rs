@@ -184,7 +184,7 @@ impl Appended<'_, '_> {
         for (at, text) in (1..).zip(&texts) {
             let of_text = left.entry(text).or_insert_with(|| {
                 let mut calls = self.parts.calls[text].clone();
-                calls.sort_by_key(|call| (self.ended(*call), *call));
+                calls.sort_by_cached_key(|call| (self.ended(*call), *call));
                 calls.into_iter()
             });
             let Some(call) = of_text.next() else {
@@ -299,7 +299,7 @@ impl Appended<'_, '_> {
         let lacks = [one, other].into_iter().filter_map(|read| self.lacks(read, 0)).next();
         Some(lacks.unwrap_or_else(|| {
             let mut reads = [one.0, other.0];
-            reads.sort_by_key(|read| (self.ended(*read), *read));
+            reads.sort_by_cached_key(|read| (self.ended(*read), *read));
             Decided::violated(
                 "contradiction",
                 reads.to_vec(),

@@ -214,6 +214,12 @@ impl Ways {
     }
 }
 
+/// Keeps so many ways: those that are least out of turn.
+fn keep_likeliest(ways: &mut Vec<Way>, width: usize) {
+    ways.sort_by_key(|way| (way.strain, way.used.count_ones()));
+    ways.truncate(width);
+}
+
 /// Bytes of a list that will soon be longer.
 fn room<T>(list: &Vec<T>) -> u64 {
     let is_nearly_full = list.len() + WORK_PER_QUESTION as usize > list.capacity();
@@ -387,7 +393,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
                 model.effect(&call.call) == Effect::Observes && call.ended.is_some() && !call.optional
             })
             .collect();
-        observations.sort_by_key(|at| calls[*at as usize].ended);
+        observations.sort_by_cached_key(|at| calls[*at as usize].ended);
         let mut overwrites_begin: Vec<u64> = with(Effect::Overwrites).map(|call| call.began).collect();
         let mut overwrites_end: Vec<u64> =
             with(Effect::Overwrites).map(|call| call.ended.unwrap_or(u64::MAX)).collect();
@@ -560,8 +566,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         self.slot_of[at as usize] = u8::MAX;
         self.frontier = ended.living();
         if self.frontier.len() > self.guide.width {
-            self.frontier.sort_by_key(|way| (way.strain, way.used.count_ones()));
-            self.frontier.truncate(self.guide.width);
+            keep_likeliest(&mut self.frontier, self.guide.width);
             self.narrowed = true;
         }
         Ok(!self.frontier.is_empty())

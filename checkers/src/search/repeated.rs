@@ -69,8 +69,8 @@ pub(super) fn fit(accesses: &[Access], initial: Option<u64>) -> Fit {
         }
     }
     for of_value in of_value.values_mut() {
-        of_value.over.sort_unstable_by_key(|write| (write.began, write.version));
-        of_value.open.sort_unstable_by_key(|write| (write.began, write.version));
+        of_value.over.sort_by_cached_key(|write| (write.began, write.version));
+        of_value.open.sort_by_cached_key(|write| (write.began, write.version));
         let latest = of_value.over.iter().scan(0, |latest: &mut u64, write| {
             *latest = write.ended.max(*latest);
             Some(*latest)
@@ -164,7 +164,7 @@ impl OfValue {
 /// Accesses of two versions of which each was there before the last operation on the other began.
 fn contradiction(versions: &[Version]) -> Option<Vec<usize>> {
     let mut by_end: Vec<u32> = (0..versions.len() as u32).collect();
-    by_end.sort_unstable_by_key(|at| (versions[*at as usize].first_end, *at));
+    by_end.sort_by_cached_key(|at| (versions[*at as usize].first_end, *at));
     let of = |at: u32| &versions[at as usize];
     // Up to each place: the version that begins last, and the next one to it.
     let mut last: Vec<[u32; 2]> = Vec::with_capacity(by_end.len());

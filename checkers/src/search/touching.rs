@@ -194,7 +194,7 @@ impl<M: SequentialModel> Orders<'_, M> {
     fn shortest(&self, mut chosen: Vec<bool>) -> (usize, Vec<usize>) {
         let has_none = |chosen: &[bool]| self.exist(chosen) == Some(false);
         let mut by_end: Vec<usize> = (0..self.calls.len()).filter(|at| self.calls[*at].ended.is_some()).collect();
-        by_end.sort_by_key(|at| self.calls[*at].ended);
+        by_end.sort_by_cached_key(|at| self.calls[*at].ended);
         // A call that has not ended says nothing if it observes, and is kept if it changes, since it may have been seen.
         let observes = |at: usize| self.model.effect(&self.calls[at].call) == Effect::Observes;
         for at in by_end.iter().rev().copied().filter(|at| observes(*at)) {

@@ -69,8 +69,8 @@ pub(super) fn survey<R: Read>(
     nil_reads: Option<NilReads>,
 ) -> Result<Survey, JudgeFileError> {
     let mut read = |sink: &mut dyn FnMut(Record) -> bool| {
-        let reader = open().map_err(JudgeFileError::Open)?;
-        stream_records_while(reader, import.format, sink).map_err(JudgeFileError::Import)
+        let mut reader = open().map_err(JudgeFileError::Open)?;
+        stream_records_while(&mut reader, import.format, sink).map_err(JudgeFileError::Import)
     };
     let mut pairs = Pairs::default();
     let keyed = match import.keyed {
@@ -359,8 +359,8 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for Foreign<F> {
                 }
             }
         };
-        let reader = open().map_err(JudgeFileError::Open)?;
-        let streamed = stream_records_while(reader, Some(survey.format), |mut record| {
+        let mut reader = open().map_err(JudgeFileError::Open)?;
+        let streamed = stream_records_while(&mut reader, Some(survey.format), &mut |mut record| {
             unfit = take(&mut record).err();
             unfit.is_none()
         });

@@ -91,7 +91,7 @@ pub(super) fn tell<E: Events>(
         Clock::Nanoseconds => op.index.0,
         Clock::Positions | Clock::Nothing => op.invoked,
     };
-    ops.sort_by_key(place);
+    ops.sort_by_cached_key(place);
     ops.dedup_by_key(|op| place(op));
     let registers = Registers {
         ops,

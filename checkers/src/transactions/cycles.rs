@@ -117,7 +117,7 @@ pub(crate) fn simple(mut walk: Vec<Step>, is_right: &dyn Fn(&[Step]) -> bool) ->
                 let inner = walk[before..at].to_vec();
                 let outer = [&walk[..before], &walk[at..]].concat();
                 let mut parts = [inner, outer];
-                parts.sort_by_key(Vec::len);
+                parts.sort_by_cached_key(Vec::len);
                 walk = parts.into_iter().find(|part| is_right(part))?;
                 continue 'again;
             }

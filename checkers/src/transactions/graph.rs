@@ -210,7 +210,7 @@ impl<'a> Tarjan<'a> {
                 self.search(state);
             }
         }
-        self.members.sort_by_key(|members| (members.len(), members[0]));
+        self.members.sort_by_cached_key(|members| (members.len() as u64, members[0]));
         let mut of = vec![0; if self.members.is_empty() { 0 } else { self.discovered.len() }];
         for (number, members) in self.members.iter().enumerate() {
             for state in members {

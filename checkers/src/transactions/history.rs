@@ -318,7 +318,7 @@ impl TransactionHistoryBuilder {
 /// The same transactions by invocation; equal ones stay as they are.
 fn sorted(history: TransactionHistory) -> TransactionHistory {
     let mut order: Vec<u32> = (0..history.transactions.len() as u32).collect();
-    order.sort_by_key(|at| history.transactions[*at as usize].invoked);
+    order.sort_by_cached_key(|at| history.transactions[*at as usize].invoked);
     let mut transactions = Vec::with_capacity(order.len());
     let mut operations = Vec::with_capacity(history.operations.len());
     let mut versions = Vec::with_capacity(history.versions.len());

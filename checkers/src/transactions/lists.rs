@@ -237,7 +237,7 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
             lists.left_out.get_or_insert(Key(key as u32));
             // Who ended first is missed by most: of several that had ended when a read began, that is one.
             let completed = |id: &u32| history.transaction(TransactionId(*id)).completed.unwrap_or(u64::MAX);
-            unseen.sort_by_key(|id| (completed(id), *id));
+            unseen.sort_by_cached_key(|id| (completed(id), *id));
         }
         if let Some(from) = order.last() {
             let linked = unseen.iter().take(UNSEEN_MAX);

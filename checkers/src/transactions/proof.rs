@@ -51,7 +51,7 @@ impl<'a> Proof<'a> {
     ) -> Proof<'a> {
         let mut chains = Chains { nodes: history.transactions().len() as u32, edges: Vec::new() };
         let mut reads = observed.list_reads.clone();
-        reads.sort_by_key(|read| read.key);
+        reads.sort_by_cached_key(|read| read.key);
         let mut reads = reads.iter().peekable();
         let mut first_nodes = Vec::with_capacity(history.key_count());
         for key in 0..history.key_count() as u32 {
@@ -89,7 +89,7 @@ impl<'a> Proof<'a> {
         if scope == Scope::RealTime {
             let ended = history.iter().filter(|(_, t)| t.outcome == Outcome::Ok && t.completed.is_some());
             by_completion = ended.map(|(id, _)| id.0).collect();
-            by_completion.sort_by_key(|id| history.transactions()[*id as usize].completed);
+            by_completion.sort_by_cached_key(|id| history.transactions()[*id as usize].completed);
             places = vec![u32::MAX; history.transactions().len()];
             (0..).zip(&by_completion).for_each(|(place, id)| places[*id as usize] = place);
         }

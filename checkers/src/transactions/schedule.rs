@@ -130,7 +130,7 @@ mod tests {
     /// Transactions, session after session, each with its place in an order; those at some places read what the one before wrote.
     fn history(reads: impl Fn(u64) -> bool) -> (TransactionHistory, Vec<u64>) {
         let mut places: Vec<u64> = (0..COUNT).collect();
-        places.sort_by_key(|place| session(*place));
+        places.sort_by_cached_key(|place| session(*place));
         let mut builder = TransactionHistoryBuilder::default();
         let key = builder.key("x");
         for place in &places {

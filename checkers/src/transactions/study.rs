@@ -346,7 +346,7 @@ impl<'a> Study<'a> {
         for (key, unseen) in (0_u32..).zip(&self.lists.unseen) {
             let mut unseen = unseen.clone();
             let transaction = |id: &u32| self.history.transaction(TransactionId(*id));
-            unseen.sort_by_key(|id| (transaction(id).completed.unwrap_or(u64::MAX), *id));
+            unseen.sort_by_cached_key(|id| (transaction(id).completed.unwrap_or(u64::MAX), *id));
             edges.extend(unseen.windows(2).map(|pair| Edge { from: pair[0], to: pair[1], kind: WW, origin: key }));
         }
         let transactions = self.history.transactions().len() as u32;

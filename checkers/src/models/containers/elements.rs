@@ -104,7 +104,7 @@ pub(super) fn elements<'o, 'r>(
         elements.lives.push(Life { inserted, removed: None, removal: (NEVER, NEVER), looks: Vec::new() });
     }
     for lives in by_name.values_mut().filter(|lives| lives.len() > 1) {
-        lives.sort_by_key(|at| (end(elements.lives[*at].inserted), begin(elements.lives[*at].inserted)));
+        lives.sort_by_cached_key(|at| (end(elements.lives[*at].inserted), begin(elements.lives[*at].inserted)));
     }
     let mut removals: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
     for operation in happened() {
@@ -157,7 +157,7 @@ fn too_many<'o, 'r>(
     let mut began: Vec<u64> = lives.iter().map(|at| begin(all[*at].inserted)).collect();
     began.sort_unstable();
     let mut removals = removals.to_vec();
-    removals.sort_by_key(|removal| end(removal));
+    removals.sort_by_cached_key(|removal| end(removal));
     let is_wrong = |at: &usize| began.get(*at).is_none_or(|began| *began > end(removals[*at]));
     let first = (0..removals.len()).find(is_wrong)?;
     Some(removals[first.saturating_sub(1)..=first].to_vec())

@@ -30,7 +30,7 @@ pub(super) fn is_nested(elements: &[Nested]) -> bool {
         return true;
     }
     let mut elements = elements.to_vec();
-    elements.sort_unstable_by_key(|element| element.inside.0);
+    elements.sort_by_cached_key(|element| element.inside.0);
     let count = elements.len();
     // Elements that begin to be inside while this one surely is.
     let within = |at: usize| (at + 1, elements.partition_point(|other| other.inside.0 < elements[at].inside.1));

@@ -243,7 +243,7 @@ struct Breach<'o, 'r> {
 fn breaches<'o, 'r>(elements: &Elements<'o, 'r>, places: &[usize]) -> Vec<Breach<'o, 'r>> {
     let lives = &elements.lives;
     let mut in_order: Vec<usize> = (0..lives.len()).collect();
-    in_order.sort_by_key(|at| places[*at]);
+    in_order.sort_by_cached_key(|at| places[*at]);
     let mut cover = Cover::default();
     let mut breaches = Vec::new();
     for equals in in_order.chunk_by(|a, b| places[*a] == places[*b]) {
@@ -273,7 +273,7 @@ fn breaches<'o, 'r>(elements: &Elements<'o, 'r>, places: &[usize]) -> Vec<Breach
             breaches.push(Breach { life: None, operation: found, is_sure: true });
         }
     }
-    breaches.sort_by_key(|breach| end(breach.operation));
+    breaches.sort_by_cached_key(|breach| end(breach.operation));
     breaches
 }
 

@@ -166,12 +166,12 @@ fn tell(elements: &Elements<'_, '_>, breach: Breach, mut verdict: Verdict, budge
     }
     verdict.found("not-on-top", 1);
     let mut all: Vec<usize> = (0..lives.len()).filter(|at| lives[*at].inside().is_some()).collect();
-    all.sort_by_key(|at| (lives[*at].removal.0, *at));
+    all.sort_by_cached_key(|at| (lives[*at].removal.0, *at));
     let fail = |chosen: &[usize]| !is_nested(&chosen.iter().filter_map(|at| nested(&lives[*at])).collect::<Vec<_>>());
     let Some(mut needed) = fewest(all, budget, fail) else {
         return verdict.because(Judgement::Violated, "No order of all operations pops what is on top each time.");
     };
-    needed.sort_by_key(|at| begin(lives[*at].inserted));
+    needed.sort_by_cached_key(|at| begin(lives[*at].inserted));
     for at in &needed {
         verdict.involve(lives[*at].inserted.index());
         if let Some(pop) = lives[*at].removed {
@@ -182,7 +182,7 @@ fn tell(elements: &Elements<'_, '_>, breach: Breach, mut verdict: Verdict, budge
         let pushed = lives[*at].inserted;
         verdict.explanation.push(format!("{} pushed {}.", sentence(&data::who(pushed)), pushed.argument()));
     }
-    needed.sort_by_key(|at| lives[*at].removal);
+    needed.sort_by_cached_key(|at| lives[*at].removal);
     for at in &needed {
         let element = lives[*at].inserted.argument();
         verdict.explanation.push(match lives[*at].removed {

@@ -41,7 +41,7 @@ fn check_one(deeds: &Deeds<'_, '_>, mut verdict: Verdict) -> Verdict {
     // In the order of their beginnings, and those that ended in the order of their ends.
     let got: Vec<(&Deed<'_, '_>, i64)> = deeds.all.iter().filter_map(|deed| Some((deed, deed.token?))).collect();
     let mut ended: Vec<usize> = (0..got.len()).collect();
-    ended.sort_by_key(|at| got[*at].0.ended());
+    ended.sort_by_cached_key(|at| got[*at].0.ended());
     verdict.count("tokens", got.len() as u64);
     let mut releases: Vec<Vec<u64>> = vec![Vec::new(); deeds.owners.len()];
     for deed in deeds.all.iter().filter(|deed| !deed.acquires) {
@@ -75,7 +75,7 @@ fn check_one(deeds: &Deeds<'_, '_>, mut verdict: Verdict) -> Verdict {
             broken.push(("falling-token", highest, at));
         }
     }
-    broken.sort_by_key(|(_, _, after)| got[*after].0.ended());
+    broken.sort_by_cached_key(|(_, _, after)| got[*after].0.ended());
     if let Some((kind, before, after)) = broken.first() {
         verdict.violations = broken.len() as u64;
         verdict.found(kind, broken.iter().filter(|(other, ..)| other == kind).count() as u64);
