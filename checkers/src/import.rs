@@ -268,11 +268,7 @@ impl Sink<'_> {
     }
 }
 
-fn forms(
-    source: &mut Source<'_>,
-    format: Format,
-    sink: &mut Sink<'_>,
-) -> Result<(), ImportError> {
+fn forms(source: &mut Source<'_>, format: Format, sink: &mut Sink<'_>) -> Result<(), ImportError> {
     let mut inside: Option<u8> = None;
     loop {
         let fields = &mut sink.fields;

@@ -27,7 +27,8 @@ pub(crate) fn map<T: Sync, R: Send>(items: &[T], threads: u64, work: impl Fn(&T)
 /// Not generic, so that what starts threads is compiled once.
 fn for_each_place(places: usize, threads: usize, work: &(dyn Fn(usize) + Sync)) {
     let next = AtomicUsize::new(0);
-    let work_on = || iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)).take_while(|at| *at < places).for_each(work);
+    let work_on =
+        || iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)).take_while(|at| *at < places).for_each(work);
     thread::scope(|scope| {
         let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work_on)).collect();
         workers.into_iter().for_each(|worker| worker.join().unwrap_or_else(|panic| resume_unwind(panic)));

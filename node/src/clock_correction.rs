@@ -20,27 +20,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use hearsay_core::WallTime;
-use serde::{Deserialize, Serialize};
+pub use hearsay_node_config::Correction;
 
 /// How often the file is looked at.
 pub const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 /// Longest file, in bytes.
 const FILE_SIZE_MAX: u64 = 4_096;
-
-/// How far the machine's wall clock is from the one that the node is to follow.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Correction {
-    /// To be added at the reference, nanoseconds.
-    pub offset_ns: i64,
-    /// To be added for every second since then, nanoseconds: parts per thousand million.
-    #[serde(default)]
-    pub drift_ppb: i64,
-    /// When that was, on the machine's wall clock: nanoseconds since 1970.
-    #[serde(default)]
-    pub reference_ns: u64,
-}
 
 /// A file that holds no correction.
 #[derive(Debug, thiserror::Error)]
@@ -53,27 +38,6 @@ pub struct CorrectionError {
     pub path: PathBuf,
     /// What is wrong with it.
     pub reason: String,
-}
-
-impl Correction {
-    /// The corrected wall clock when the machine's shows `wall`.
-    pub fn applied_to(self, wall: WallTime) -> WallTime {
-        let since_ns = i128::from(wall.0) - i128::from(self.reference_ns);
-        let drifted = since_ns * i128::from(self.drift_ppb) / 1_000_000_000;
-        let corrected = i128::from(wall.0) + i128::from(self.offset_ns) + drifted;
-        WallTime(u64::try_from(corrected.max(0)).unwrap_or(u64::MAX))
-    }
-
-    /// Replaces the file at `path` as a whole.
-    ///
-    /// # Errors
-    /// It can't be written.
-    pub fn write(self, path: &Path) -> io::Result<()> {
-        let text = serde_yaml::to_string(&self).map_err(io::Error::other)?;
-        let fresh = path.with_extension("fresh");
-        std::fs::write(&fresh, text)?;
-        std::fs::rename(&fresh, path)
-    }
 }
 
 /// The correction that a file holds, kept up to date.
@@ -139,7 +103,7 @@ impl CorrectionFile {
         let mut text = String::new();
         let file = File::open(&self.path).map_err(|error| self.error(&error))?;
         file.take(FILE_SIZE_MAX).read_to_string(&mut text).map_err(|error| self.error(&error))?;
-        serde_yaml::from_str(&text).map_err(|error| self.error(&error))
+        Correction::parse(&text).map_err(|error| self.error(&error))
     }
 
     fn error(&self, reason: &dyn std::fmt::Display) -> CorrectionError {
@@ -150,22 +114,6 @@ impl CorrectionFile {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const SECOND: u64 = 1_000_000_000;
-
-    #[test]
-    fn offset_and_drift_count_from_the_reference() {
-        let ahead = Correction { offset_ns: 5, drift_ppb: 2, reference_ns: 100 * SECOND };
-        assert_eq!(ahead.applied_to(WallTime(100 * SECOND)), WallTime(100 * SECOND + 5));
-        assert_eq!(ahead.applied_to(WallTime(110 * SECOND)), WallTime(110 * SECOND + 5 + 20));
-        assert_eq!(
-            ahead.applied_to(WallTime(90 * SECOND)),
-            WallTime(90 * SECOND + 5 - 20),
-            "before the reference, too"
-        );
-        let behind = Correction { offset_ns: i64::MIN, ..Correction::default() };
-        assert_eq!(behind.applied_to(WallTime(7)), WallTime(0), "no clock shows a time before 1970");
-    }
 
     #[test]
     fn a_file_is_followed_and_a_bad_one_changes_nothing() {

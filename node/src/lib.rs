@@ -20,7 +20,6 @@ pub mod client;
 mod clock;
 pub mod clock_correction;
 mod commit;
-pub mod config;
 pub mod counters;
 mod driver;
 mod group;
@@ -34,4 +33,5 @@ mod table;
 pub mod tls;
 mod transport;
 
+pub use hearsay_node_config as config;
 pub use store::StoreError;

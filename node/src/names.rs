@@ -4,15 +4,7 @@ use hearsay_core::NodeId;
 use rustls_pki_types::{CertificateDer, ServerName};
 use webpki::EndEntityCert;
 
-/// A name that can't be part of a certificate's DNS name.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "{what} name {name:?} can't be used: take 1 to 40 characters of a-z, 0-9 and '-', not beginning or ending with '-'"
-)]
-pub struct NameError {
-    what: &'static str,
-    name: String,
-}
+pub use hearsay_node_config::{NameError, check_label};
 
 /// Whose certificate it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,18 +13,6 @@ pub enum Subject {
     Node(NodeId),
     /// A client of that cluster, by name.
     Client(String),
-}
-
-/// Checks that `name` is one DNS label.
-///
-/// # Errors
-/// It is not; `what` is named in the sentence.
-pub fn check_label(what: &'static str, name: &str) -> Result<(), NameError> {
-    let fits = (1..=40).contains(&name.len())
-        && name.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
-        && !name.starts_with('-')
-        && !name.ends_with('-');
-    if fits { Ok(()) } else { Err(NameError { what, name: name.to_owned() }) }
 }
 
 /// The DNS name of a node.

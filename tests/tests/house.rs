@@ -75,12 +75,13 @@ fn the_architecture_shows_in_the_folder_list() {
 
 #[test]
 fn rooms_import_in_one_direction() {
-    let rules: [(&str, &[&str]); 13] = [
+    let rules: [(&str, &[&str]); 14] = [
         // The oracle shares no code with what it judges.
         ("checkers", &[]),
         ("workloads", &["checkers"]),
         ("node/core", &[]),
-        ("node", &["core"]),
+        ("node/config", &["core"]),
+        ("node", &["core", "node-config"]),
         ("harness/faults", &["checkers", "core", "workloads"]),
         ("harness/plan", &["checkers", "core", "faults", "workloads"]),
         ("harness/engine", &["checkers", "core", "faults", "plan", "workloads"]),

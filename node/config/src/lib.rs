@@ -25,6 +25,9 @@
 //! Relative paths are relative to the file. `settings` are those of [`ClusterConfig`] and equal on every node: nodes that
 //! differ refuse each other.
 
+mod correction;
+mod label;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
@@ -34,7 +37,8 @@ use hearsay_core::{ClusterConfig, Joining, NodeId};
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::names;
+pub use correction::Correction;
+pub use label::{NameError, check_label};
 
 /// A configuration that can't be used: what, where, the mend.
 #[derive(Debug, thiserror::Error)]
@@ -132,7 +136,7 @@ pub struct NodeConfig {
     /// The protocols. `members` in it may stay empty.
     #[serde(default)]
     pub settings: ClusterConfig,
-    /// A file with the operator's correction of this machine's wall clock, see [`crate::clock_correction`]. Default: none.
+    /// A file with the operator's correction of this machine's wall clock, a [`Correction`]. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_correction: Option<PathBuf>,
     /// Log filter: error, warn, info, debug, trace, or directives per module. `RUST_LOG` wins.
@@ -180,7 +184,7 @@ impl NodeConfig {
     }
 
     fn check(&mut self) -> Result<(), String> {
-        names::check_label("cluster", &self.cluster).map_err(|error| error.to_string())?;
+        check_label("cluster", &self.cluster).map_err(|error| error.to_string())?;
         let own = match (self.members.get(&self.node), &self.join) {
             (Some(own), None) => *own,
             (None, Some(join)) => join.address,
