@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
 
-use super::{Endpoint, Fault};
+use super::Endpoint;
 
 /// Packets from the first to the second. One way: the way back is another pair.
 pub type Pair = (Endpoint, Endpoint);
@@ -25,13 +25,6 @@ pub struct ActiveFaults {
 }
 
 impl ActiveFaults {
-    /// What all these faults together do.
-    pub fn of<'a>(faults: impl IntoIterator<Item = &'a Fault>) -> ActiveFaults {
-        let mut active = ActiveFaults::default();
-        faults.into_iter().for_each(|fault| fault.take_effect(&mut active));
-        active
-    }
-
     /// Some nodes are down.
     pub(super) fn take_down<'a>(&mut self, nodes: impl IntoIterator<Item = &'a NodeId>) {
         for &node in nodes {

@@ -6,17 +6,13 @@ use hearsay_core::NodeId;
 use rand::Rng;
 use rand::seq::SliceRandom;
 
-use super::kinds::Variant;
 use super::{
     ActiveFaults, Disk, Done, Evidence, Pair, Primitives, Requirements, RingChange, SIZES_ALLOWED, Size, phases_after,
 };
-use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, Mistake, Node, Reader, Span};
+use crate::reading::{Fields, KeyDoc, Mistake, Node, Reader};
 
 /// Shortest fault: below, it is over before anything has noticed.
 pub const FAULT_MIN_MS: u64 = 100;
-/// Most faults of a kind in every run.
-const AT_LEAST_MAX: u64 = 1000;
-const WEIGHT_MAX: u64 = 1000;
 /// How long nothing else happens around a fault that empties a disk, unless the campaign says otherwise.
 pub(super) const EMPTY_QUIET_MS: u64 = 3_000;
 
@@ -180,67 +176,6 @@ impl FaultContext<'_> {
         }
         self.start_again(evidence, nodes).await
     }
-}
-
-/// A family of faults in a campaign.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FaultKind {
-    /// What it may be. All of the same kind.
-    pub variants: Vec<Variant>,
-    /// From start to healing.
-    pub duration: Span,
-    /// No other fault for so long before its start and after its healing.
-    pub quiet_ms: u64,
-    /// So many of them are in every plan; the variants take turns.
-    pub at_least: u32,
-    /// Weight among the kinds that fill the rest of the phase.
-    pub weight: u32,
-}
-
-impl FaultKind {
-    /// Whether its faults are in force beside all others ([`Kind::IS_BACKGROUND`]).
-    pub fn is_background(&self) -> bool {
-        self.variants.iter().any(Variant::is_background)
-    }
-
-    /// The name of earlier releases.
-    #[deprecated(note = "use `is_background`")]
-    pub fn is_beside(&self) -> bool {
-        self.is_background()
-    }
-}
-
-/// Reads a kind with what all kinds have in common.
-pub(super) fn read<K: Kind>(
-    parameters: &Node,
-    nodes: Option<u16>,
-    variant: fn(K::Variant) -> Variant,
-    reader: &mut Reader,
-) -> Option<FaultKind> {
-    let fields = reader.fields(parameters, K::NAME, K::KEYS)?;
-    let variants = K::read(&fields, nodes, reader);
-    let duration = fields.need("for", reader).and_then(|node| reader.span(node, "for", FAULT_MIN_MS..=DURATION_MAX_MS));
-    let given = |key: &str| if fields.knows(key) { fields.get(key) } else { None };
-    let quiet_ms = match given("quiet") {
-        Some(node) => reader.duration_ms(node, "quiet", 0..=DURATION_MAX_MS),
-        None => Some(variants.as_ref().map_or(0, |variants| K::quiet_ms(variants))),
-    };
-    let once_each = variants.as_ref().map(|variants| u32::try_from(variants.len()).expect("few variants"));
-    let at_least = match given("at_least") {
-        Some(node) => reader.number(node, "at_least", 0..=AT_LEAST_MAX),
-        None => once_each,
-    };
-    let weight = match given("weight") {
-        Some(node) => reader.number(node, "weight", 0..=WEIGHT_MAX),
-        None => Some(u32::from(fields.knows("weight"))),
-    };
-    Some(FaultKind {
-        variants: variants?.into_iter().map(variant).collect(),
-        duration: duration?,
-        quiet_ms: quiet_ms?,
-        at_least: at_least?,
-        weight: weight?,
-    })
 }
 
 /// Reads `nodes`: a variant for each size.

@@ -34,12 +34,12 @@ pub use clock_skew::{CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS
 pub use evidence::micros;
 pub use evidence::{Evidence, Step};
 pub use injector::Injector;
-pub use kind::{FaultKind, Pairs};
+pub use kind::Pairs;
 pub use kinds::{Fault, KINDS, Variant};
 pub use nodes::{Disk, Endpoint, SIZES_ALLOWED, Size};
 pub use partition_shape::PartitionShape;
 pub use partition_shape::draw_blocked;
 pub use primitives::{DiskMode, Done, HarnessError, KillTime, PausedProcess, Primitives, Syncs};
-pub use registry::KindDoc;
+pub use registry::{FaultKind, KindDoc};
 pub use requirements::Requirements;
 pub use ring_change::{RingChange, Rings, phases_after};

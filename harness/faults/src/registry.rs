@@ -3,10 +3,15 @@
 //! Programs build and match a [`Fault`] by its fields, `Fault::Crash { nodes }`, while a kind is a struct in a file of its own. So a kind is
 //! asked on a copy of those fields. What plans ask again and again is answered without one, since pairs may be many.
 
-use super::Fault;
-use crate::reading::KeyDoc;
+use super::kind::{FAULT_MIN_MS, Kind};
+use super::{ActiveFaults, Fault, Variant};
+use crate::reading::{DURATION_MAX_MS, KeyDoc, Node, Reader, Span};
 
-/// A [`Variant`](super::Variant) as its kind has it, as a pattern or a value: a tuple of its fields, unless the list says otherwise.
+/// Most faults of a kind in every run.
+const AT_LEAST_MAX: u64 = 1000;
+const WEIGHT_MAX: u64 = 1000;
+
+/// A [`Variant`] as its kind has it, as a pattern or a value: a tuple of its fields, unless the list says otherwise.
 macro_rules! of_kind {
     ($given:tt; $($field:ident)*) => { $given };
     (; $field:ident) => { $field };
@@ -21,9 +26,9 @@ macro_rules! registry {
         use futures::future::LocalBoxFuture;
         use serde::{Deserialize, Serialize};
 
-        use $crate::kind::{FaultContext, FaultKind, Kind, Pairs, read};
+        use $crate::kind::{FaultContext, Kind, Pairs};
         use $crate::reading::{KeyDoc, Node, Reader};
-        use $crate::registry::of_kind;
+        use $crate::registry::{FaultKind, of_kind, read};
         use $crate::targets::Targets;
         use $crate::{ActiveFaults, Done, Evidence, KindDoc, Requirements, RingChange};
 
@@ -271,4 +276,74 @@ impl Fault {
     pub fn same_kind(&self, other: &Fault) -> bool {
         self.kind() == other.kind()
     }
+}
+
+impl ActiveFaults {
+    /// What all these faults together do.
+    pub fn of<'a>(faults: impl IntoIterator<Item = &'a Fault>) -> ActiveFaults {
+        let mut active = ActiveFaults::default();
+        faults.into_iter().for_each(|fault| fault.take_effect(&mut active));
+        active
+    }
+}
+
+/// A family of faults in a campaign.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FaultKind {
+    /// What it may be. All of the same kind.
+    pub variants: Vec<Variant>,
+    /// From start to healing.
+    pub duration: Span,
+    /// No other fault for so long before its start and after its healing.
+    pub quiet_ms: u64,
+    /// So many of them are in every plan; the variants take turns.
+    pub at_least: u32,
+    /// Weight among the kinds that fill the rest of the phase.
+    pub weight: u32,
+}
+
+impl FaultKind {
+    /// Whether its faults are in force beside all others ([`Kind::IS_BACKGROUND`]).
+    pub fn is_background(&self) -> bool {
+        self.variants.iter().any(Variant::is_background)
+    }
+
+    /// The name of earlier releases.
+    #[deprecated(note = "use `is_background`")]
+    pub fn is_beside(&self) -> bool {
+        self.is_background()
+    }
+}
+
+/// Reads a kind with what all kinds have in common.
+pub(super) fn read<K: Kind>(
+    parameters: &Node,
+    nodes: Option<u16>,
+    variant: fn(K::Variant) -> Variant,
+    reader: &mut Reader,
+) -> Option<FaultKind> {
+    let fields = reader.fields(parameters, K::NAME, K::KEYS)?;
+    let variants = K::read(&fields, nodes, reader);
+    let duration = fields.need("for", reader).and_then(|node| reader.span(node, "for", FAULT_MIN_MS..=DURATION_MAX_MS));
+    let given = |key: &str| if fields.knows(key) { fields.get(key) } else { None };
+    let quiet_ms = match given("quiet") {
+        Some(node) => reader.duration_ms(node, "quiet", 0..=DURATION_MAX_MS),
+        None => Some(variants.as_ref().map_or(0, |variants| K::quiet_ms(variants))),
+    };
+    let once_each = variants.as_ref().map(|variants| u32::try_from(variants.len()).expect("few variants"));
+    let at_least = match given("at_least") {
+        Some(node) => reader.number(node, "at_least", 0..=AT_LEAST_MAX),
+        None => once_each,
+    };
+    let weight = match given("weight") {
+        Some(node) => reader.number(node, "weight", 0..=WEIGHT_MAX),
+        None => Some(u32::from(fields.knows("weight"))),
+    };
+    Some(FaultKind {
+        variants: variants?.into_iter().map(variant).collect(),
+        duration: duration?,
+        quiet_ms: quiet_ms?,
+        at_least: at_least?,
+        weight: weight?,
+    })
 }

@@ -1,9 +1,11 @@
 //! A plan: everything a run will do, as data. `campaign + seed -> plan` is pure; execution, replay and shrinking take the
 //! plan, never the seed.
 
+mod bounds;
 pub mod campaign;
 mod file;
 mod make;
+pub mod promise_trials;
 pub mod promises;
 mod ring;
 mod schedule;

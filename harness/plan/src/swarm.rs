@@ -13,8 +13,8 @@ use hearsay_workloads::{DataKind, Expectation, Level, Mix, stream};
 use rand::RngExt;
 
 use super::{Endpoint, Fault, Plan, make_plan};
+use crate::campaign::expected;
 use crate::campaign::{Campaign, FaultKind, FaultSchedule, Span};
-use crate::promises::expected;
 
 /// Factors of a weight in the mix, in quarters.
 const WEIGHT_QUARTERS: [u32; 4] = [1, 2, 4, 12];

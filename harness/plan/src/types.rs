@@ -132,3 +132,16 @@ impl TryFrom<String> for PlannedOperation {
 fn is_zero(number: &u16) -> bool {
     *number == 0
 }
+
+impl Plan {
+    /// Whether its nodes can be simulated: only our own can.
+    ///
+    /// # Errors
+    /// Why not, as a sentence.
+    pub fn can_be_simulated(&self) -> Result<(), String> {
+        match &self.subject {
+            None => Ok(()),
+            Some(subject) => Err(format!("{} is a real system, which can't be simulated", subject.name)),
+        }
+    }
+}

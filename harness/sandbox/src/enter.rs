@@ -44,15 +44,17 @@ use rtnetlink::packet_route::RouteNetlinkMessage;
 use rtnetlink::sys::protocols::NETLINK_ROUTE;
 
 use super::doctor;
+use super::inside::SCRATCH;
 use super::netlink::{Batch, Netlink, NetlinkError};
-use super::network::push;
+use super::network::{push, without_ipv6};
+
+pub use super::inside::Sandbox;
 
 /// The environment variable that tells a re-executed program which step it is. Not passed on to nodes.
 pub const MARKER: &str = "HEARSAY_SANDBOX";
 
 /// Over it lies the sandbox's own memory. The host's folders in it stay where they are: somebody's store may be there.
 const RUN: &str = "/run";
-const SCRATCH: &str = "/run/hearsay";
 /// Exit code when the harness itself failed.
 const HARNESS_FAILED: u8 = 70;
 /// A further signal so soon after the first is no further order.
@@ -66,30 +68,6 @@ pub enum Role {
     Inside(Sandbox),
     /// The outer process, after everything inside has ended: `main` returns this code.
     Supervisor(ExitCode),
-}
-
-/// Proof of being inside a sandbox.
-#[derive(Debug)]
-pub struct Sandbox {
-    _private: (),
-}
-
-impl Sandbox {
-    /// For the steps in here that know they are inside.
-    pub(super) fn inside() -> Sandbox {
-        Sandbox { _private: () }
-    }
-
-    /// A directory in memory that ends with the sandbox: configurations, keys, node disks where memory will do.
-    pub fn scratch(&self) -> &Path {
-        Path::new(SCRATCH)
-    }
-
-    /// Whether what is written there is gone with the sandbox. `false` for what does not exist.
-    pub fn forgets(&self, path: &Path) -> bool {
-        let device = |path: &Path| fs::metadata(path).map(|metadata| std::os::unix::fs::MetadataExt::dev(&metadata));
-        matches!((device(path), device(self.scratch())), (Ok(path), Ok(scratch)) if path == scratch)
-    }
 }
 
 /// Why there is no sandbox. The message names the mend.
@@ -417,12 +395,6 @@ fn loopback() -> Result<(), NetlinkError> {
     let up = LinkMessageBuilder::<LinkUnspec>::new().index(1).up().build();
     push(&mut batch, RouteNetlinkMessage::SetLink(up), 0);
     Netlink::open(NETLINK_ROUTE)?.execute(batch, 0)
-}
-
-/// Switches IPv6 off for interfaces made later in this thread's network namespace: no address, no chatter, quicker to bring up.
-/// A kernel without IPv6 has nothing to switch off.
-pub(super) fn without_ipv6() {
-    let _ = fs::write("/proc/sys/net/ipv6/conf/default/disable_ipv6", "1");
 }
 
 /// Open files up to what is allowed: 200 nodes mean thousands of descriptors, and the default is often 1,024.

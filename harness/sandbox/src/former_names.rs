@@ -1,95 +1,16 @@
-//! Methods and types under the names that they had at commit `c1efd43`, for programs that were written then. The harness uses none of them.
-
-#![expect(deprecated, reason = "they are made of each other")]
+//! Methods under the names that they had at commit `c1efd43`, for programs that were written then. The harness uses none of them.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::time::Duration;
 
 use futures::future::join_all;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId, RingReport};
 use hearsay_engine::proof::Statuses;
-use hearsay_faults::{DiskMode, Readings, Rings, Syncs};
+use hearsay_faults::{Readings, Rings};
 
-use crate::disk::Disk;
 use crate::observer::Observer;
 use crate::{Nodes, ProcessError};
 
-/// How long syncs took.
-#[deprecated(note = "use `hearsay_faults::Syncs`")]
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct SyncTimes {
-    /// Done.
-    pub count: u64,
-    /// From being asked for to being answered, all together.
-    pub total: Duration,
-    /// The quickest of them.
-    pub shortest: Duration,
-    /// Refused.
-    pub refused: u64,
-}
-
-fn times(Syncs { done, took_ns, shortest_ns, refused }: Syncs) -> SyncTimes {
-    SyncTimes {
-        count: done,
-        total: Duration::from_nanos(took_ns),
-        shortest: Duration::from_nanos(shortest_ns),
-        refused,
-    }
-}
-
-impl Disk {
-    /// From now on no sync comes to its end.
-    #[deprecated(note = "use `set_mode`")]
-    pub fn hold(&self) {
-        self.switch_to(DiskMode::Holding);
-    }
-
-    /// From now on every sync takes so much longer; the times until now.
-    ///
-    /// # Errors
-    /// The system refuses a thread.
-    #[deprecated(note = "use `set_mode`")]
-    pub fn slow(&self, by: Duration) -> io::Result<SyncTimes> {
-        self.set_mode(DiskMode::Slow(by)).map(times)
-    }
-
-    /// From now on every sync is refused; the times until now.
-    #[deprecated(note = "use `set_mode`")]
-    pub fn refuse(&self) -> SyncTimes {
-        self.switch_to(DiskMode::Refusing)
-    }
-
-    /// From now on it is well; the times until now.
-    #[deprecated(note = "use `set_mode`")]
-    pub fn heal(&self) -> SyncTimes {
-        self.switch_to(DiskMode::Well)
-    }
-
-    /// Syncs since its mode was set last.
-    #[deprecated(note = "use `syncs`")]
-    pub fn times(&self) -> SyncTimes {
-        times(self.syncs())
-    }
-
-    fn switch_to(&self, mode: DiskMode) -> SyncTimes {
-        times(self.set_mode(mode).expect("only a slow disk needs a thread"))
-    }
-}
-
 impl Nodes {
-    /// From now on a running node may end by itself.
-    ///
-    /// # Errors
-    /// There is no such node, or it does not run.
-    #[deprecated(note = "use `may_end`")]
-    pub fn excuse(&self, node: NodeId) -> Result<(), ProcessError> {
-        if self.all().contains(&node) && self.pid(node).is_none() {
-            return Err(ProcessError::NotRunning(node));
-        }
-        self.may_end(node, true)
-    }
-
     /// From now on every process of this node may end by itself.
     ///
     /// # Errors

@@ -34,7 +34,7 @@ use rtnetlink::sys::protocols::NETLINK_ROUTE;
 use rtnetlink::{AddressMessageBuilder, LinkMessageBuilder, LinkUnspec, LinkVeth, RouteMessageBuilder};
 
 use super::addresses;
-use super::enter::{Sandbox, without_ipv6};
+use super::inside::Sandbox;
 use super::netlink::{Batch, CREATE, EXCL, Netlink, NetlinkError, attribute};
 use hearsay_faults::Endpoint;
 
@@ -298,4 +298,10 @@ fn neighbour(index: u32, address: Ipv4Addr, hardware: [u8; 6]) -> Change {
 pub(crate) fn push(batch: &mut Batch, change: Change, flags: u16) {
     let kind = NetlinkPayload::InnerMessage(change.clone()).message_type();
     batch.raw(kind, flags, change.buffer_len(), |bytes| change.serialize(bytes));
+}
+
+/// Switches IPv6 off for interfaces made later in this thread's network namespace: no address, no chatter, quicker to bring up.
+/// A kernel without IPv6 has nothing to switch off.
+pub(super) fn without_ipv6() {
+    let _ = fs::write("/proc/sys/net/ipv6/conf/default/disable_ipv6", "1");
 }

@@ -232,6 +232,7 @@ struct Running {
     pid: u32,
     start: u64,
     asked_to_end: bool,
+    may_fail: bool,
 }
 
 impl Nodes {
@@ -287,7 +288,7 @@ impl Nodes {
             self.shared.place.spawn(node, command).map_err(failed(format!("can't start the process `{program}`")))?;
         let pid = child.id();
         slot.starts = start;
-        slot.running = Some(Running { pid, start, asked_to_end: false });
+        slot.running = Some(Running { pid, start, asked_to_end: false, may_fail: false });
         drop(slots);
         hand_over.send(child).expect("the thread waits for it");
         Ok(pid)
@@ -301,6 +302,17 @@ impl Nodes {
     /// As [`Nodes::kill`]; does something between the signals and the wait: what a dying process waits for itself.
     pub fn kill_and(&self, nodes: &[NodeId], signalled: impl FnOnce()) -> Result<Vec<(NodeId, Ended)>, ProcessError> {
         self.end_by(nodes, Signal::SIGKILL, SIGNAL_PATIENCE, signalled)
+    }
+
+    /// The process that runs may end with an error, though not by a panic or a signal.
+    ///
+    /// # Errors
+    /// There is no such node, or it does not run.
+    pub fn excuse(&self, node: NodeId) -> Result<(), ProcessError> {
+        let mut slots = self.shared.lock();
+        let slot = slots.get_mut(&node).ok_or(ProcessError::Unknown(node))?;
+        slot.running.as_mut().ok_or(ProcessError::NotRunning(node))?.may_fail = true;
+        Ok(())
     }
 
     /// Whether processes of this node may end by themselves from now on, though not by a panic or a signal.
@@ -517,10 +529,10 @@ impl Shared {
             Err(_) => ExitStatus::from_raw(0xff00),
         };
         let running = slot.running.take();
-        let asked = running.is_some_and(|running| running.asked_to_end);
+        let asked = running.as_ref().is_some_and(|running| running.asked_to_end);
         slot.last = Some((start, pid, status));
         let log = slot.places.log.clone();
-        let may_end = slot.may_end;
+        let may_end = slot.may_end || (!status.success() && running.is_some_and(|running| running.may_fail));
         drop(slots);
         self.ended.notify_all();
         let is_orderly = |code| matches!(code, 0 | TERMINATED) || self.place.is_orderly(code);

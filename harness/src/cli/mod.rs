@@ -25,10 +25,12 @@ mod planted_shrink;
 mod promises;
 mod report;
 mod run;
+mod run_args;
 mod runs;
 mod runs_page;
 mod seeds;
 mod serve;
+mod shard;
 mod shrink;
 mod shrink_real;
 mod sim;
@@ -118,7 +120,7 @@ Exit codes: 0 as expected; 1 a violation, or a node died; 2 unknown: too little 
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Run a campaign, or a saved plan, against real nodes in a sandbox, or with --sim on virtual time
-    Run(Box<run::RunArgs>),
+    Run(Box<run_args::RunArgs>),
     /// Join the results of runs on many machines (`run --results`) into one report
     Merge(night::MergeArgs),
     /// Judge a stored run again, or a history by itself, of other systems too

@@ -23,7 +23,7 @@ use crate::store::RunDirectory;
 
 use super::findings::{Findings, Shortest, names};
 use super::night::{Heartbeat, Recorder};
-use super::run::RunArgs;
+use super::run_args::RunArgs;
 use super::{announce, failed, print_json, print_result};
 
 /// Letters of a reason in a summary.

@@ -29,7 +29,7 @@ use super::findings::{Findings, Shortest};
 use super::night::{Heartbeat, Recorder};
 use super::owner::make_directory;
 use super::report::write_reports;
-use super::run::RunArgs;
+use super::run_args::RunArgs;
 use super::seeds::why;
 use super::{Verbosity, announce, failed, misused, print, print_json, print_report, print_result, verbosity};
 

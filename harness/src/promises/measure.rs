@@ -12,7 +12,8 @@ use serde::Serialize;
 
 use crate::claims::all_cores;
 use crate::exit::Outcome;
-use crate::plan::promises::{Configuration, Promise, PromiseTrial, Standing, promises, trials};
+use crate::plan::promise_trials::{PromiseTrial, trials};
+use crate::plan::promises::{Configuration, Promise, Standing, promises};
 use crate::plan::{Plan, make_plan};
 use crate::report::{Problem, RunReport};
 use crate::shrink::{Anomaly, Budget, Search, Simulator};

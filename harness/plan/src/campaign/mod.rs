@@ -3,6 +3,7 @@
 //!
 //! A campaign is not a plan: it says what *may* happen. [`crate::make_plan`] draws from it what *will*.
 
+mod expected;
 mod keys;
 mod load;
 mod parse;
@@ -17,11 +18,12 @@ mod types;
 #[cfg(test)]
 mod tests;
 
+pub use crate::bounds::{FAULTS_MAX, NODES_MAX, PROCESSES_MAX, is_campaign_name};
+pub use expected::{expected, expects_less};
 pub use keys::SECTIONS;
 pub use load::{CampaignError, load};
-pub use parse::is_campaign_name;
 pub use parse::parse;
-pub use types::{Campaign, FAULTS_MAX, FaultSchedule, NODES_MAX, PROCESSES_MAX, Phases, Swarm};
+pub use types::{Campaign, FaultSchedule, Phases, Swarm};
 
 pub use hearsay_faults::kinds::{FAULT_KINDS, LinkRanges};
 pub use hearsay_faults::reading::{KeyDoc, Mistake, Mistakes, Place, Span};

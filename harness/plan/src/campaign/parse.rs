@@ -7,6 +7,7 @@ use hearsay_core::dissemination::MembershipKind;
 use hearsay_core::{ClusterConfig, Conflict, Detection, Hints, NodeId, ReadRepair};
 use hearsay_workloads::{Expectation, OPERATIONS_MAX, RESTARTS, WorkloadSpec};
 
+use super::expected::expected;
 use super::keys::{CAMPAIGN_KEYS, CLUSTER_KEYS, PHASES_KEYS};
 use super::parse_faults::read_faults;
 use super::parse_news::read_dissemination;
@@ -16,11 +17,10 @@ use super::parse_subject::{
 };
 use super::parse_swarm::{Around, read_swarm};
 use super::parse_workload::read_workload;
-use super::types::{Campaign, NODES_MAX, PROCESSES_MAX, Phases, Swarm};
-use crate::promises::expected;
+use super::types::{Campaign, Phases, Swarm};
+use crate::bounds::{NODES_MAX, PROCESSES_MAX, is_campaign_name};
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Mistakes, Node, Place, Reader, Value, join, show_ms};
 
-const NAME_LENGTH_MAX: usize = 64;
 const YEAR_MS: u64 = 365 * 86_400_000;
 const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
 
@@ -149,12 +149,6 @@ fn has_promise(workload: &WorkloadSpec) -> bool {
 fn read_name(node: &Node, reader: &mut Reader) -> Option<String> {
     const ALLOWED: &str = "1 to 64 small letters, digits and -, such as my-campaign";
     reader.word(node, "the campaign's name", ALLOWED, |name| is_campaign_name(name).then(|| name.to_owned()))
-}
-
-/// Whether a campaign may be called so. It names a directory, too.
-pub fn is_campaign_name(name: &str) -> bool {
-    let plain = |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || c == b'-';
-    (1..=NAME_LENGTH_MAX).contains(&name.len()) && name.bytes().all(plain) && !name.starts_with('-')
 }
 
 /// Beyond so many nodes heartbeats are rarer by default, in proportion, up to the largest cluster of processes.

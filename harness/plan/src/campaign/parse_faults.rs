@@ -2,7 +2,8 @@
 
 use super::keys::FAULTS_KEYS;
 use super::parse_ring::{SPARES_MAX, check_spares};
-use super::types::{FAULTS_MAX, FaultSchedule};
+use super::types::FaultSchedule;
+use crate::bounds::FAULTS_MAX;
 use hearsay_faults::FaultKind;
 use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::kinds::{self, FAULT_KINDS};

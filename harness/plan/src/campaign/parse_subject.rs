@@ -7,7 +7,8 @@ use hearsay_core::{ClusterConfig, NodeId};
 use hearsay_workloads::{Expectation, WorkloadSpec};
 
 use super::keys::SUBJECT_CLUSTER_KEYS;
-use super::types::{FaultSchedule, PROCESSES_MAX};
+use super::types::FaultSchedule;
+use crate::bounds::PROCESSES_MAX;
 use crate::subject::{self, Subject};
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value, join};
 use hearsay_faults::{FaultKind, Variant};

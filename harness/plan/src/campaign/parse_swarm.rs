@@ -8,7 +8,8 @@ use hearsay_workloads::{Expectation, LEVELS_ALLOWED, Level, OPERATIONS_MAX, WRIT
 
 use super::keys::SWARM_KEYS;
 use super::parse_faults::read_faults;
-use super::types::{NODES_MAX, Phases, Swarm};
+use super::types::{Phases, Swarm};
+use crate::bounds::NODES_MAX;
 use hearsay_faults::kind::read_variants;
 use hearsay_faults::reading::{DURATION_MAX_MS, Fields, Mistake, Node, Place, Reader};
 

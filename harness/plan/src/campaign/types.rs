@@ -10,15 +10,6 @@ use crate::subject::Subject;
 use hearsay_faults::FaultKind;
 use hearsay_faults::reading::Span;
 
-/// Most nodes of a cluster.
-pub const NODES_MAX: u16 = 10_000;
-
-/// Most nodes that are run as processes; more are only simulated.
-pub const PROCESSES_MAX: u16 = 250;
-
-/// Most faults of a plan. More than fit into an hour of faults that are long enough to matter.
-pub const FAULTS_MAX: usize = 2_000;
-
 /// A campaign, checked: cluster, workload, phases and faults fit together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Campaign {

@@ -4,7 +4,8 @@ use hearsay_core::{ClusterConfig, Conflict, Hints, NodeId, ReadRepair};
 use hearsay_workloads::{Expectation, Level};
 
 use super::*;
-use crate::campaign::{load, parse};
+use crate::campaign::{expected, expects_less, load, parse};
+use crate::promise_trials::trials;
 
 fn configuration(nodes: u16, replication: u8, read: Level, write: Level) -> Configuration {
     let members = (1..=nodes).map(NodeId).collect();

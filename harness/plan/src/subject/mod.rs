@@ -155,12 +155,12 @@ impl Subject {
     /// What keeps it from being used, a sentence each.
     pub fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
-        if !crate::campaign::is_campaign_name(&self.name) {
+        if !crate::bounds::is_campaign_name(&self.name) {
             let name = &self.name;
             problems.push(format!("`{name}` is no name: allowed are 1 to 64 small letters, digits and -"));
         }
-        if !(1..=crate::campaign::PROCESSES_MAX).contains(&self.nodes) {
-            problems.push(format!("nodes can't be {}: allowed is 1 to {}", self.nodes, crate::campaign::PROCESSES_MAX));
+        if !(1..=crate::bounds::PROCESSES_MAX).contains(&self.nodes) {
+            problems.push(format!("nodes can't be {}: allowed is 1 to {}", self.nodes, crate::bounds::PROCESSES_MAX));
         }
         let commands = [("start", &self.start)].into_iter();
         let commands = commands.chain(self.beside.iter().map(|command| ("beside", command)));
@@ -185,18 +185,5 @@ impl Subject {
             problems.push(format!("`files` has `{name}`: a plain file name is allowed, without folders"));
         }
         problems
-    }
-}
-
-impl crate::Plan {
-    /// Whether its nodes can be simulated: only our own can.
-    ///
-    /// # Errors
-    /// Why not, as a sentence.
-    pub fn can_be_simulated(&self) -> Result<(), String> {
-        match &self.subject {
-            None => Ok(()),
-            Some(subject) => Err(format!("{} is a real system, which can't be simulated", subject.name)),
-        }
     }
 }

@@ -21,6 +21,7 @@
 //! disk takes no part: a sync costs no hardware time.
 
 pub(crate) mod damage;
+mod former_names;
 mod handle;
 mod pages;
 mod served;
@@ -31,6 +32,6 @@ mod volume;
 mod tests;
 
 #[expect(deprecated, reason = "it is the old name")]
-pub use crate::former_names::SyncTimes;
+pub use former_names::SyncTimes;
 pub use handle::{Cut, Disk, DiskError, DiskKind, unavailable};
 pub use volume::Loss;

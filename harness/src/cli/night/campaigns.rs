@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::campaign;
 use crate::plan::Plan;
 
-use super::super::run::{RunArgs, fits_processes};
+use super::super::run_args::{RunArgs, fits_processes};
 
 /// Campaigns of one command.
 const CAMPAIGNS_MAX: usize = 1_000;

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::exit::{EXIT_USAGE, Outcome};
 use crate::report::night::{CampaignTally, Night, Row};
 
-use super::super::run::RunArgs;
+use super::super::run_args::RunArgs;
 use super::super::{failed, misused, print, print_json};
 use super::campaigns::{Chosen, choose, is_folder};
 use super::hand_over::{HandOver, take};

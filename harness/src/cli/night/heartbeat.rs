@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 
 use crate::cli::{Verbosity, verbosity};
 
+use super::super::run_args::RunArgs;
+
 /// Between two lines.
 const INTERVAL: Duration = Duration::from_secs(30);
 
@@ -44,6 +46,14 @@ impl Heartbeat {
     /// How far the work is.
     pub(in crate::cli) fn set(&self, state: String) {
         *self.state.lock().expect("nobody panics while holding it") = state;
+    }
+}
+
+impl RunArgs {
+    /// The sign of life of a run that is alone, or the only one of its campaign; of many seeds, one process gives it for all.
+    pub(in crate::cli) fn heartbeat_alone(&self, campaign: &str) -> Option<Heartbeat> {
+        let is_one_of_many = self.end_with.is_some() && self.night.hand_over.is_none();
+        (!is_one_of_many).then(|| Heartbeat::new(campaign))
     }
 }
 

@@ -11,11 +11,12 @@ use serde::Serialize;
 use crate::exit::Outcome;
 use crate::report::night::Night;
 
+use super::super::run_args::OutputArgs;
+use super::super::shard::{SHARDS_MAX, Shard};
 use super::super::{misused, print, print_json};
 use super::command::night_text;
-use super::outputs::{OutputArgs, Outputs};
+use super::outputs::Outputs;
 use super::results::{Results, find, read};
-use super::shard::{SHARDS_MAX, Shard};
 
 /// Whose results, and where to report them.
 #[derive(Clone, Debug, Args)]

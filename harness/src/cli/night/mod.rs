@@ -9,7 +9,6 @@
 //! hearsay merge DIR                 merge: the same outputs from the results of many machines
 //! ```
 
-mod args;
 mod campaigns;
 mod command;
 mod hand_over;
@@ -20,10 +19,8 @@ mod outputs;
 mod process;
 mod recorder;
 mod results;
-mod shard;
 mod words;
 
-pub(super) use args::NightArgs;
 pub(super) use command::{run, wanted};
 pub(super) use hand_over::{expect_tally, tell_failure};
 pub(super) use heartbeat::Heartbeat;

@@ -5,12 +5,11 @@ use std::fs::{self, File, OpenOptions};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-use clap::Args;
-
 use crate::report::night::{Night, annotations, html, junit, markdown};
 use crate::store::write_whole;
 
 use super::super::print;
+use super::super::run_args::OutputArgs;
 use super::known::KnownFile;
 use super::results::ResultsFile;
 
@@ -18,24 +17,6 @@ use super::results::ResultsFile;
 const SUMMARY_BYTES_MAX: usize = 1 << 20;
 /// Where GitHub Actions wants the summary of a step.
 const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
-
-/// Reports for continuous integration.
-#[derive(Clone, Debug, Default, Args)]
-#[group(skip)]
-pub(in crate::cli) struct OutputArgs {
-    /// Write a JUnit report with a test case for each campaign and checker
-    #[arg(long, value_name = "FILE")]
-    pub(in crate::cli) junit: Option<PathBuf>,
-    /// Append a summary in Markdown, worst first; without it to $GITHUB_STEP_SUMMARY where that is set
-    #[arg(long, value_name = "FILE")]
-    pub(in crate::cli) summary: Option<PathBuf>,
-    /// Write one page with all findings, which leads to the pages of their runs where these are at hand
-    #[arg(long, value_name = "FILE")]
-    pub(in crate::cli) html: Option<PathBuf>,
-    /// Remember findings in this file from night to night, and report those that are new first; a shard only reads it, and `merge` adds
-    #[arg(long, value_name = "FILE")]
-    pub(in crate::cli) known: Option<PathBuf>,
-}
 
 impl OutputArgs {
     /// Whether there is anything to write, here or for GitHub.

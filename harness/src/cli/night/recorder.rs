@@ -4,7 +4,7 @@ use crate::exit::Outcome;
 use crate::report::RunReport;
 use crate::report::night::CampaignTally;
 
-use super::super::run::RunArgs;
+use super::super::run_args::RunArgs;
 use super::hand_over::{leave, leave_rest};
 
 /// The runs so far.

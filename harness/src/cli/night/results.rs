@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use crate::report::night::Night;
 use crate::store::write_json;
 
-use super::super::run::RunArgs;
+use super::super::run_args::RunArgs;
+use super::super::shard::Shard;
 use super::campaigns::Chosen;
-use super::shard::Shard;
 
 /// Names of such files begin and end with this.
 const NAME: (&str, &str) = ("hearsay-", ".json");

@@ -9,7 +9,7 @@ use clap::ValueEnum;
 use crate::sandbox::FirewallKind;
 use crate::sandbox::disk::DiskKind;
 
-use super::super::run::RunArgs;
+use super::super::run_args::RunArgs;
 
 impl RunArgs {
     /// What follows `hearsay` to run this one campaign (`None`: the plan) for `time`. Where results go is not part of it.

@@ -6,8 +6,8 @@ use hearsay_core::ClusterConfig;
 use hearsay_faults::{ActiveFaults, RingChange};
 use hearsay_workloads::{Expectation, WorkloadSpec, stream};
 
-use super::{Configuration, Promise, Standing, promises};
-use crate::campaign::{Campaign, FaultSchedule, Phases};
+use super::types::{Campaign, FaultSchedule, Phases};
+use crate::promises::{Configuration, Promise, Standing, promises};
 
 /// Judged only where somebody expects it: the strongest that is left when writes are seen, but reads may go backward.
 const REGULAR: &str = "regular";

@@ -10,7 +10,7 @@ pub(super) const SHARDS_MAX: u64 = 1_000;
 
 /// Part `number` of `of`, the first being 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(in crate::cli) struct Shard {
+pub(super) struct Shard {
     /// How many there are.
     pub(super) of: u64,
     /// Which this is.
@@ -42,7 +42,7 @@ impl FromStr for Shard {
 
 /// Seeds at equal distances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::cli) struct Seeds {
+pub(super) struct Seeds {
     first: Option<u64>,
     step: u64,
     count: u64,
@@ -59,12 +59,12 @@ impl Seeds {
     }
 
     /// How many there are, those beyond the largest number included.
-    pub(in crate::cli) fn count(&self) -> u64 {
+    pub(super) fn count(&self) -> u64 {
         self.count
     }
 
     /// The one at `index`, from 0; `None` behind the last.
-    pub(in crate::cli) fn get(&self, index: u64) -> Option<u64> {
+    pub(super) fn get(&self, index: u64) -> Option<u64> {
         let offset = index.checked_mul(self.step).filter(|_| index < self.count)?;
         self.first?.checked_add(offset)
     }

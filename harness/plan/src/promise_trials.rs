@@ -6,8 +6,8 @@ use hearsay_core::Conflict;
 use hearsay_faults::PartitionShape;
 use hearsay_workloads::Expectation;
 
-use super::{Configuration, Standing, promises};
 use crate::campaign::{Campaign, parse};
+use crate::promises::{Configuration, Standing, promises};
 
 /// Names and keys of the workloads that judge the models of a conflict policy.
 const REGISTERS: &[(&str, &str)] = &[

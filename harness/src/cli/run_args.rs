@@ -1,0 +1,245 @@
+//! What `hearsay run` understands, for one run, many seeds and whole nights, and what follows from it.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::{ArgGroup, Args, ValueEnum};
+use hearsay_node::cli::parse_time;
+
+use crate::campaign::{Campaign, PROCESSES_MAX};
+use crate::engine::judge::shell_word;
+use crate::engine::non_members::all_nodes;
+use crate::plan::{Plan, make_plan, make_swarm_plan};
+use crate::sandbox::FirewallKind;
+use crate::sandbox::disk::DiskKind;
+
+use super::directory;
+use super::shard::{Seeds, Shard};
+
+/// Where runs are kept unless another place is given.
+const STORE: &str = "store";
+/// Most runs of one command.
+const SEEDS_MAX: u64 = 100_000;
+
+/// What to run, and how.
+#[derive(Clone, Debug, Args)]
+#[group(skip)]
+#[command(group = ArgGroup::new("many").args(["seeds", "time"]).multiple(true))]
+pub(super) struct RunArgs {
+    /// One that ships (see `hearsay list`), a file, or a stored run such as latest
+    #[arg(value_name = "CAMPAIGN", required_unless_present = "plan", conflicts_with = "plan")]
+    pub(super) campaign: Option<String>,
+    /// More of them, one after the other; a folder stands for the campaign files in it
+    #[arg(value_name = "CAMPAIGN", conflicts_with = "plan")]
+    pub(super) more: Vec<String>,
+    /// Draw faults and operations from this seed; without it one is drawn and printed
+    #[arg(long, value_name = "S", conflicts_with = "plan")]
+    pub(super) seed: Option<u64>,
+    /// So many runs with seeds that follow each other, and one summary
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX), conflicts_with = "plan")]
+    pub(super) seeds: Option<u64>,
+    /// Per seed a random part of the campaign's faults and mix, and what its `swarm` section gives bounds for
+    #[arg(long, conflicts_with = "plan")]
+    pub(super) swarm: bool,
+    /// Start no further run after this time; without --seeds as many as fit into it
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_time, conflicts_with = "plan")]
+    pub(super) time: Option<Duration>,
+    /// Execute a saved plan again, or that of a stored run, such as latest
+    #[arg(long, value_name = "FILE", value_parser = directory::named_plan)]
+    pub(super) plan: Option<PathBuf>,
+    /// How links are cut
+    #[arg(long, value_enum, default_value_t)]
+    pub(super) firewall: FirewallKind,
+    /// What the nodes keep their stores on
+    #[arg(long, value_enum, default_value_t)]
+    pub(super) disks: DiskKind,
+    /// Where runs are kept
+    #[arg(long, value_name = "DIR", default_value = STORE)]
+    pub(super) store: PathBuf,
+    /// Print the verdict as one JSON object
+    #[arg(long)]
+    pub(super) json: bool,
+    /// Keep the nodes' disks even when all was as expected
+    #[arg(long)]
+    pub(super) keep_data: bool,
+    /// In one process on virtual time, bit-identical per seed, instead of real processes in a sandbox
+    #[arg(long, conflicts_with_all = ["firewall", "disks", "keep_data"])]
+    pub(super) sim: bool,
+    /// Simulated runs at once; without it one per core
+    #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024), requires_all = ["sim", "many"])]
+    pub(super) jobs: Option<u16>,
+    /// Start no further run after so many that were not as expected
+    #[arg(long, value_name = "K", value_parser = clap::value_parser!(u64).range(1..), requires = "many")]
+    pub(super) stop_after: Option<u64>,
+    /// Start no further run after one that found this, expected or not: a kind such as stale-read, a checker, or both as in
+    /// the summary
+    #[arg(long, value_name = "FINDING", requires = "many")]
+    pub(super) stop_on: Option<String>,
+    /// Try the plan of a real run that was not as expected again, so many times, and say how often it ended so
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000), requires = "many", conflicts_with = "sim")]
+    pub(super) retry: Option<u64>,
+    /// Keep simulated runs that were as expected, too
+    #[arg(long, requires_all = ["sim", "many"])]
+    pub(super) store_all: bool,
+    /// Plant this bug in every node (see `hearsay planted`)
+    #[cfg(feature = "planted-bugs")]
+    #[arg(long, value_name = "BUG", value_parser = hearsay_node::cli::bug_name)]
+    pub(super) plant: Option<String>,
+    /// Carry the plan out twice, side by side, and show the first event that differs, if one does
+    #[arg(long, requires = "sim", conflicts_with_all = ["seeds", "events"])]
+    pub(super) twice: bool,
+    /// Write every event of the run to this file, for `hearsay trace --compare`
+    #[arg(long, value_name = "FILE", requires = "sim", conflicts_with = "seeds")]
+    pub(super) events: Option<PathBuf>,
+    /// Rare branches of the node's code that no run takes make the outcome unknown
+    #[arg(long, requires = "sim")]
+    pub(super) require_marks: bool,
+    #[command(flatten)]
+    pub(super) night: NightArgs,
+    /// End with this parent process
+    #[arg(long, value_name = "PID", hide = true)]
+    pub(super) end_with: Option<i32>,
+}
+
+/// Options for nights.
+#[derive(Clone, Debug, Default, Args)]
+#[group(skip)]
+pub(super) struct NightArgs {
+    #[command(flatten)]
+    pub(super) outputs: OutputArgs,
+    /// Write the results into a file of its own in this folder, for `hearsay merge`
+    #[arg(long, value_name = "DIR")]
+    pub(super) results: Option<PathBuf>,
+    /// Run part K of N of the seeds: each seed belongs to one part, whatever the time; all parts need the same --seed
+    #[arg(long, value_name = "K/N", requires_all = ["seed", "many"])]
+    pub(super) shard: Option<Shard>,
+    /// Fewer runs of a campaign that come to a verdict count as if nothing ran
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..), requires = "many")]
+    pub(super) at_least: Option<u64>,
+    /// Leave what the runs brought in this file, for the process that reports on them
+    #[arg(long, value_name = "FILE", hide = true)]
+    pub(super) hand_over: Option<PathBuf>,
+}
+
+/// Reports for continuous integration.
+#[derive(Clone, Debug, Default, Args)]
+#[group(skip)]
+pub(super) struct OutputArgs {
+    /// Write a JUnit report with a test case for each campaign and checker
+    #[arg(long, value_name = "FILE")]
+    pub(super) junit: Option<PathBuf>,
+    /// Append a summary in Markdown, worst first; without it to $GITHUB_STEP_SUMMARY where that is set
+    #[arg(long, value_name = "FILE")]
+    pub(super) summary: Option<PathBuf>,
+    /// Write one page with all findings, which leads to the pages of their runs where these are at hand
+    #[arg(long, value_name = "FILE")]
+    pub(super) html: Option<PathBuf>,
+    /// Remember findings in this file from night to night, and report those that are new first; a shard only reads it, and `merge` adds
+    #[arg(long, value_name = "FILE")]
+    pub(super) known: Option<PathBuf>,
+}
+
+impl RunArgs {
+    /// What a replay needs besides the plan to be the same run with its evidence in the same place; each with a space in
+    /// front.
+    pub(super) fn replay_options(&self) -> String {
+        let mut options = String::new();
+        if self.firewall != FirewallKind::default() {
+            let value = self.firewall.to_possible_value().expect("every kind of firewall has a name");
+            options.push_str(&format!(" --firewall {}", value.get_name()));
+        }
+        if self.disks != DiskKind::default() {
+            let value = self.disks.to_possible_value().expect("every kind of disk has a name");
+            options.push_str(&format!(" --disks {}", value.get_name()));
+        }
+        if self.store != Path::new(STORE) {
+            options.push_str(&format!(" --store {}", shell_word(&self.store)));
+        }
+        options
+    }
+
+    /// Name of the bug to be planted in every node; never any without the feature.
+    pub(super) fn planted(&self) -> Option<String> {
+        #[cfg(feature = "planted-bugs")]
+        return self.plant.clone();
+        #[cfg(not(feature = "planted-bugs"))]
+        None
+    }
+
+    /// What a command line needs to plant the same bug.
+    pub(super) fn plant_words(&self) -> String {
+        self.planted().map_or_else(String::new, |bug| format!(" --plant {bug}"))
+    }
+
+    /// The plan with the bug that is to be planted.
+    pub(super) fn plant(&self, mut plan: Plan) -> Plan {
+        plan.planted = self.planted().or(plan.planted);
+        plan
+    }
+
+    /// The plan of a seed.
+    pub(super) fn plan_of(&self, campaign: &Campaign, seed: u64) -> Plan {
+        self.plant(if self.swarm { make_swarm_plan(campaign, seed) } else { make_plan(campaign, seed) })
+    }
+
+    /// How many runs at most; `None`: one, without a summary.
+    pub(super) fn runs_max(&self) -> Option<u64> {
+        self.seeds.or(self.time.map(|_| SEEDS_MAX))
+    }
+
+    /// Which runs of a swarm or of many seeds there will be, in words.
+    pub(super) fn seeds_words(&self, first: u64) -> String {
+        let swarm = if self.swarm { ", a swarm" } else { "" };
+        let time = self.time.map_or(String::new(), |time| format!(" for {:.0} s", time.as_secs_f64()));
+        let count = self.seeds.map_or(String::new(), |count| format!("{count} "));
+        format!("{count}seeds from {first}{time}{swarm}{}", self.shard_words())
+    }
+
+    /// The command that runs a seed of the campaign; the seed is to follow.
+    pub(super) fn again(&self, campaign: &str) -> String {
+        let word = shell_word(Path::new(campaign));
+        let (sim, swarm) = (if self.sim { " --sim" } else { "" }, if self.swarm { " --swarm" } else { "" });
+        format!("hearsay run {word}{sim}{swarm}{} --seed", self.plant_words())
+    }
+
+    /// The seeds of this command, from `first` on; none when a single run is asked for.
+    pub(super) fn seed_range(&self, first: u64) -> Seeds {
+        Seeds::new(first, self.runs_max().unwrap_or_default(), self.night.shard)
+    }
+
+    /// Whether there is something to do for the shard that is asked for.
+    pub(super) fn check_shard(&self) -> Result<(), String> {
+        match (self.night.shard, self.seed) {
+            (Some(shard), Some(first)) if self.seed_range(first).count() == 0 => Err(format!(
+                "none of the {} is in shard {shard}\n  mend: give more --seeds, or make fewer shards",
+                self.seeds_asked(first)
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Which seeds are run by all shards together, in words.
+    pub(super) fn seeds_asked(&self, first: u64) -> String {
+        let swarm = if self.swarm { ", a swarm" } else { "" };
+        let count = self.seeds.map_or(String::new(), |count| format!("{count} "));
+        format!("{count}seeds from {first}{swarm}")
+    }
+
+    /// Which part of the seeds is run, in words; empty: all of them.
+    pub(super) fn shard_words(&self) -> String {
+        self.night.shard.map_or_else(String::new, |shard| format!(", shard {shard}"))
+    }
+}
+
+/// Whether there are few enough nodes for a process each.
+pub(super) fn fits_processes(plan: &Plan) -> Result<(), String> {
+    let nodes = all_nodes(plan).len();
+    if nodes <= usize::from(PROCESSES_MAX) {
+        return Ok(());
+    }
+    Err(format!(
+        "{} has {nodes} nodes, too many to run as processes: the limit is {PROCESSES_MAX}\n  mend: add --sim, or lower \
+         cluster.nodes to {PROCESSES_MAX}",
+        plan.campaign
+    ))
+}
