@@ -150,3 +150,23 @@ fn a_program_that_does_not_exist_is_named() {
     assert!(error.contains("/no/such/node") && error.contains("n1"), "{error}");
     assert!(matches!(nodes.start(NodeId(9)), Err(ProcessError::Unknown(NodeId(9)))));
 }
+
+#[test]
+fn an_excuse_is_for_the_process_that_runs_and_no_later_one() {
+    // Each process ends when it finds the file, and takes it away.
+    let gate = tempfile::tempdir().expect("a directory");
+    let open = gate.path().join("open");
+    let mut f = fixture(&format!("until rm '{}' 2>/dev/null; do sleep 0.01; done; exit 3", open.display()));
+    assert!(matches!(f.nodes.excuse(NODE), Err(ProcessError::NotRunning(NODE))));
+    f.nodes.start(NODE).expect("starting");
+    f.nodes.excuse(NODE).expect("it runs");
+    std::fs::write(&open, "").expect("the file");
+    let began = Instant::now();
+    while f.nodes.pid(NODE).is_some() {
+        assert!(began.elapsed() < PATIENCE, "it does not end");
+        std::thread::sleep(Duration::from_millis(1)); // poll
+    }
+    let later = f.nodes.start(NODE).expect("starting again");
+    std::fs::write(&open, "").expect("the file");
+    assert_eq!(died(&mut f.deaths).pid, later);
+}
