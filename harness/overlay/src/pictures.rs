@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
 
+use hearsay_checkers::svg::{self, Panel, px};
 use hearsay_core::NodeId;
 use hearsay_core::dissemination::MessageId;
 use maud::{Markup, html};
@@ -46,27 +47,16 @@ pub fn plots(plots: &[Plot]) -> String {
             g transform={ "translate(" (PANEL.0 * number as f64) " 0)" } { (draw_plot(plot)) }
         }
     };
-    picture(PANEL.0 * plots.len() as f64, PANEL.1, &panels)
+    let titles: Vec<&str> = plots.iter().map(|plot| plot.title.as_str()).collect();
+    picture(&titles.join("; "), PANEL.0 * plots.len() as f64, PANEL.1, &panels)
 }
 
-fn picture(width: f64, height: f64, body: &Markup) -> String {
-    let svg = html! {
-        svg xmlns="http://www.w3.org/2000/svg" viewBox={ "0 0 " (width) " " (height) } width=(width) height=(height)
-            font-family="sans-serif" font-size="12" fill="#222" {
-            rect width="100%" height="100%" fill="#ffffff" {}
-            (body)
-        }
-    };
-    svg.into_string() + "\n"
+fn picture(title: &str, width: f64, height: f64, body: &Markup) -> String {
+    svg::picture(title, &[Panel { width, height, body: html! { g font-size="12" { (body) } } }])
 }
 
 fn text(x: f64, y: f64, anchor: &str, words: &str) -> Markup {
     html! { text x=(px(x)) y=(px(y)) text-anchor=(anchor) { (words) } }
-}
-
-/// A coordinate with as many digits as can be seen.
-fn px(pixels: f64) -> f64 {
-    (pixels * 10.0).round() / 10.0
 }
 
 /// A round step that divides `most` into about five.
@@ -278,7 +268,7 @@ pub fn strip(moments: &[Moment], places: &BTreeMap<NodeId, (f64, f64)>) -> Strin
             }
         }
     };
-    picture(SIDE * moments.len() as f64, SIDE + 70.0, &panels)
+    picture("The overlay over time", SIDE * moments.len() as f64, SIDE + 70.0, &panels)
 }
 
 /// Around (0, 0).
