@@ -72,7 +72,7 @@ mod null_reads;
 mod odd;
 mod options;
 mod order;
-mod parallel;
+pub mod parallel;
 mod picture;
 mod reason;
 pub mod record;

@@ -1,4 +1,4 @@
-//! Keys judged side by side: the one place of this crate with threads.
+//! Keys judged side by side: the one place of this crate with threads. The harness does its runs side by side with it, too.
 //!
 //! Checkers are pure functions, and stay so: the work on one item sees nothing of another, results come back in the order of
 //! the items whatever thread was faster, and so the outcome is the same to the bit with one thread and with many (there is a
@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{iter, thread};
 
 /// Does the work on every item, `threads` at a time; the results are in the order of the items.
-pub(crate) fn map<T: Sync, R: Send>(items: &[T], threads: u64, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+pub fn map<T: Sync, R: Send>(items: &[T], threads: u64, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let threads = usize::try_from(threads).unwrap_or(usize::MAX).min(items.len());
     if threads <= 1 {
         return items.iter().map(work).collect();

@@ -7,6 +7,7 @@
 pub mod bench;
 pub mod claims;
 pub mod cli;
+mod cores;
 mod former_paths;
 pub mod history_file;
 pub mod model_program;

@@ -25,17 +25,17 @@ struct Hello {
 }
 
 /// A cluster of three with one good client, and counters as they were before.
-struct Scene {
+struct Fixture {
     cluster: Cluster,
     _endpoint: ClientEndpoint,
     good: ClientConnection,
 }
 
-impl Scene {
-    async fn new() -> Scene {
+impl Fixture {
+    async fn new() -> Fixture {
         let mut cluster = Cluster::new(3, "{}");
         let (endpoint, mut connections) = cluster.serve().await;
-        Scene { cluster, _endpoint: endpoint, good: connections.swap_remove(0) }
+        Fixture { cluster, _endpoint: endpoint, good: connections.swap_remove(0) }
     }
 
     /// A connection to n1 with a certificate and a protocol of choice; no manners enforced.
@@ -133,111 +133,112 @@ async fn refused_request(connection: &Connection, bytes: &[u8]) -> VarInt {
 
 #[tokio::test]
 async fn foreign_certificates_are_refused_in_the_handshake_or_by_name() {
-    let scene = Scene::new().await;
+    let fixture = Fixture::new().await;
     let stranger = Authority::generate("demo").unwrap();
     let foreign = stranger.client("client").unwrap();
 
     // Another authority, the same names. The dialler sees the refusal once it tries to do something.
-    let endpoint = ClientEndpoint::new(socket(), &foreign, scene.cluster.authority.certificate_pem(), "demo").unwrap();
+    let endpoint =
+        ClientEndpoint::new(socket(), &foreign, fixture.cluster.authority.certificate_pem(), "demo").unwrap();
     let outcome = async {
-        let connection = endpoint.connect(NodeId(1), scene.cluster.address(1), TIMEOUT).await?;
+        let connection = endpoint.connect(NodeId(1), fixture.cluster.address(1), TIMEOUT).await?;
         connection.request(&ClientRequest::Status, TIMEOUT).await
     };
     assert!(matches!(outcome.await, Err(RequestError::NotSent(_))));
-    scene.counted("transport_handshakes_failed", 1).await;
+    fixture.counted("transport_handshakes_failed", 1).await;
     for node in [stranger.node(NodeId(2)).unwrap(), stranger.client("x").unwrap()] {
-        if let Ok(connection) = scene.raw(&node, ALPN_PEER).await {
+        if let Ok(connection) = fixture.raw(&node, ALPN_PEER).await {
             connection.closed().await;
         }
     }
-    if let Ok(connection) = scene.without_certificate().await {
+    if let Ok(connection) = fixture.without_certificate().await {
         connection.closed().await;
     }
-    assert!(scene.raw(&scene.cluster.client, b"http/0.9").await.is_err());
-    scene.counted("transport_handshakes_failed", 5).await;
+    assert!(fixture.raw(&fixture.cluster.client, b"http/0.9").await.is_err());
+    fixture.counted("transport_handshakes_failed", 5).await;
 
     // A node that does not trust this cluster's authority is not trusted by its clients either.
-    let other = ClientEndpoint::new(socket(), &scene.cluster.client, stranger.certificate_pem(), "demo").unwrap();
-    let error = other.connect(NodeId(1), scene.cluster.address(1), TIMEOUT).await.unwrap_err();
+    let other = ClientEndpoint::new(socket(), &fixture.cluster.client, stranger.certificate_pem(), "demo").unwrap();
+    let error = other.connect(NodeId(1), fixture.cluster.address(1), TIMEOUT).await.unwrap_err();
     assert!(matches!(error, RequestError::NotSent(_)), "{error}");
 }
 
 #[tokio::test]
 async fn the_same_authority_does_not_open_another_cluster() {
-    let scene = Scene::new().await;
+    let fixture = Fixture::new().await;
     // The same key signs for a cluster of another name.
-    let other = Authority::read(scene.cluster.directory.path(), "other").unwrap();
-    let connection = scene.raw(&other.client("client").unwrap(), ALPN_CLIENT).await.unwrap();
+    let other = Authority::read(fixture.cluster.directory.path(), "other").unwrap();
+    let connection = fixture.raw(&other.client("client").unwrap(), ALPN_CLIENT).await.unwrap();
     assert!(closed(&connection).await.contains("no node or client of cluster \"demo\""));
-    let connection = scene.raw(&other.node(NodeId(2)).unwrap(), ALPN_PEER).await.unwrap();
+    let connection = fixture.raw(&other.node(NodeId(2)).unwrap(), ALPN_PEER).await.unwrap();
     assert!(closed(&connection).await.contains("no node or client of cluster \"demo\""));
-    scene.counted("transport_refused_identity", 2).await;
+    fixture.counted("transport_refused_identity", 2).await;
 
     let endpoint =
-        ClientEndpoint::new(socket(), &scene.cluster.client, scene.cluster.authority.certificate_pem(), "other")
+        ClientEndpoint::new(socket(), &fixture.cluster.client, fixture.cluster.authority.certificate_pem(), "other")
             .unwrap();
     for error in [
-        endpoint.connect(NodeId(1), scene.cluster.address(1), TIMEOUT).await.unwrap_err(),
-        endpoint.connect_any(scene.cluster.address(1), TIMEOUT).await.unwrap_err(),
+        endpoint.connect(NodeId(1), fixture.cluster.address(1), TIMEOUT).await.unwrap_err(),
+        endpoint.connect_any(fixture.cluster.address(1), TIMEOUT).await.unwrap_err(),
     ] {
         assert!(matches!(error, RequestError::NotSent(_)), "{error}");
     }
     // Nor does a node pass for another of the same cluster.
-    let endpoint = scene.cluster.endpoint();
-    assert!(endpoint.connect(NodeId(2), scene.cluster.address(1), TIMEOUT).await.is_err());
-    assert_eq!(endpoint.connect_any(scene.cluster.address(2), TIMEOUT).await.unwrap().node(), NodeId(2));
+    let endpoint = fixture.cluster.endpoint();
+    assert!(endpoint.connect(NodeId(2), fixture.cluster.address(1), TIMEOUT).await.is_err());
+    assert_eq!(endpoint.connect_any(fixture.cluster.address(2), TIMEOUT).await.unwrap().node(), NodeId(2));
 }
 
 #[tokio::test]
 async fn roles_are_kept_apart() {
-    let scene = Scene::new().await;
-    let client_as_peer = scene.raw(&scene.cluster.client, ALPN_PEER).await.unwrap();
+    let fixture = Fixture::new().await;
+    let client_as_peer = fixture.raw(&fixture.cluster.client, ALPN_PEER).await.unwrap();
     assert!(closed(&client_as_peer).await.contains("may not speak the protocol between nodes"));
-    let node_as_client = scene.raw(&scene.cluster.authority.node(NodeId(2)).unwrap(), ALPN_CLIENT).await.unwrap();
+    let node_as_client = fixture.raw(&fixture.cluster.authority.node(NodeId(2)).unwrap(), ALPN_CLIENT).await.unwrap();
     assert!(closed(&node_as_client).await.contains("may not speak as a client"));
-    assert!(closed(&scene.raw_peer(1).await).await.contains("n1 is this node itself"));
-    scene.counted("transport_refused_identity", 3).await;
+    assert!(closed(&fixture.raw_peer(1).await).await.contains("n1 is this node itself"));
+    fixture.counted("transport_refused_identity", 3).await;
     // Refused before a stream could be opened: nothing that was sent can have been heard.
     let endpoint = ClientEndpoint::new(
         socket(),
-        &scene.cluster.authority.node(NodeId(2)).unwrap(),
-        scene.cluster.authority.certificate_pem(),
+        &fixture.cluster.authority.node(NodeId(2)).unwrap(),
+        fixture.cluster.authority.certificate_pem(),
         "demo",
     );
-    let connection = endpoint.unwrap().connect(NodeId(1), scene.cluster.address(1), TIMEOUT).await.unwrap();
+    let connection = endpoint.unwrap().connect(NodeId(1), fixture.cluster.address(1), TIMEOUT).await.unwrap();
     let error = connection.request(&put("k", "v", Level::One), TIMEOUT).await.unwrap_err();
     assert!(matches!(&error, RequestError::NotSent(reason) if reason.contains("as a client")), "{error}");
 }
 
 #[tokio::test]
 async fn a_lying_or_broken_hello_is_refused() {
-    let scene = Scene::new().await;
+    let fixture = Fixture::new().await;
     let cases = [
-        ("certificate is that of n3", 3, codec::encode(&scene.hello(2))),
-        ("of cluster \"demo2\"", 2, codec::encode(&Hello { cluster: "demo2".into(), ..scene.hello(2) })),
-        ("configuration of the cluster differs", 2, codec::encode(&scene.hello(2))),
+        ("certificate is that of n3", 3, codec::encode(&fixture.hello(2))),
+        ("of cluster \"demo2\"", 2, codec::encode(&Hello { cluster: "demo2".into(), ..fixture.hello(2) })),
+        ("configuration of the cluster differs", 2, codec::encode(&fixture.hello(2))),
         ("not a message of this protocol", 2, vec![codec::FRAME_VERSION, 200, 200, 200]),
-        ("version 99", 2, [&[99], &codec::encode(&scene.hello(2))[1..]].concat()),
+        ("version 99", 2, [&[99], &codec::encode(&fixture.hello(2))[1..]].concat()),
     ];
     for (at, (reason, certificate, hello)) in cases.into_iter().enumerate() {
-        let connection = scene.raw_peer(certificate).await;
+        let connection = fixture.raw_peer(certificate).await;
         let _stream = control(&connection, &frame(&hello)).await;
         let said = closed(&connection).await;
         assert!(said.contains(reason), "{said:?} instead of {reason:?}");
-        scene.counted("transport_refused_hello", at as u64 + 1).await;
+        fixture.counted("transport_refused_hello", at as u64 + 1).await;
     }
-    let connection = scene.raw_peer(2).await;
+    let connection = fixture.raw_peer(2).await;
     let _stream = control(&connection, &(FRAME_LENGTH_MAX as u32 + 1).to_be_bytes()).await;
     assert!(closed(&connection).await.contains("the limit is"));
-    let connection = scene.raw_peer(2).await;
+    let connection = fixture.raw_peer(2).await;
     let mut stream = control(&connection, &[0, 0, 0, 9, codec::FRAME_VERSION]).await;
     stream.finish().unwrap();
     assert!(closed(&connection).await.contains("ended within a frame"));
-    let connection = scene.raw_peer(2).await;
+    let connection = fixture.raw_peer(2).await;
     let mut stream = connection.open_uni().await.unwrap();
     stream.write_all(&[7]).await.unwrap();
     assert!(closed(&connection).await.contains("not a message"));
-    let report = scene.counted("transport_refused_hello", 8).await;
+    let report = fixture.counted("transport_refused_hello", 8).await;
     let count = |name: &str| report.counters[name];
     assert_eq!(count("transport_frames_oversized"), 1);
     assert_eq!(count("transport_frames_truncated"), 1);
@@ -247,21 +248,21 @@ async fn a_lying_or_broken_hello_is_refused() {
 
 #[tokio::test]
 async fn broken_requests_end_their_stream_alone() {
-    let scene = Scene::new().await;
-    let connection = scene.raw_client().await;
+    let fixture = Fixture::new().await;
+    let connection = fixture.raw_client().await;
     let good = codec::encode(&put("key", "value", Level::Quorum));
     let protocol = VarInt::from_u32(3);
 
     assert_eq!(refused_request(&connection, &[codec::FRAME_VERSION, 250, 1, 2, 3]).await, protocol);
     assert_eq!(refused_request(&connection, &good[..good.len() - 1]).await, protocol);
     assert_eq!(refused_request(&connection, &[&good[..], &[0]].concat()).await, protocol);
-    scene.counted("transport_frames_malformed", 3).await;
+    fixture.counted("transport_frames_malformed", 3).await;
     assert_eq!(refused_request(&connection, &[]).await, protocol);
-    scene.counted("transport_frames_truncated", 1).await;
+    fixture.counted("transport_frames_truncated", 1).await;
     assert_eq!(refused_request(&connection, &vec![codec::FRAME_VERSION; FRAME_LENGTH_MAX + 1]).await, protocol);
-    scene.counted("transport_frames_oversized", 1).await;
+    fixture.counted("transport_frames_oversized", 1).await;
     assert_eq!(refused_request(&connection, &[&[codec::FRAME_VERSION + 1], &good[1..]].concat()).await, protocol);
-    scene.counted("transport_frames_version", 1).await;
+    fixture.counted("transport_frames_version", 1).await;
 
     // The same connection still carries good requests.
     let (mut send, mut receive) = connection.open_bi().await.unwrap();
@@ -269,14 +270,14 @@ async fn broken_requests_end_their_stream_alone() {
     send.finish().unwrap();
     let answer = receive.read_to_end(FRAME_LENGTH_MAX).await.unwrap();
     assert!(matches!(codec::decode(&answer), Ok(ClientResponse::Written { .. })));
-    let report = scene.counted("transport_requests_abandoned", 0).await;
+    let report = fixture.counted("transport_requests_abandoned", 0).await;
     assert_eq!(report.counters["transport_frames_malformed"], 3);
 }
 
 #[tokio::test]
 async fn abandoned_requests_free_their_stream() {
-    let scene = Scene::new().await;
-    let connection = scene.raw_client().await;
+    let fixture = Fixture::new().await;
+    let connection = fixture.raw_client().await;
     let half = codec::encode(&put("key", "value", Level::Quorum));
     // Far more than the node lets a client have open at once: each must give its place back.
     for number in 1..=300_u32 {
@@ -286,13 +287,13 @@ async fn abandoned_requests_free_their_stream() {
         send.reset(VarInt::from_u32(number)).unwrap();
         receive.stop(VarInt::from_u32(number)).unwrap();
     }
-    scene.counted("transport_requests_abandoned", 300).await;
+    fixture.counted("transport_requests_abandoned", 300).await;
 }
 
 #[tokio::test]
 async fn a_client_may_have_so_many_requests_in_flight_and_no_more() {
-    let scene = Scene::new().await;
-    let connection = scene.raw_client().await;
+    let fixture = Fixture::new().await;
+    let connection = fixture.raw_client().await;
     let mut open = Vec::new();
     for _ in 0..512 {
         let (mut send, receive) = connection.open_bi().await.unwrap();
@@ -303,12 +304,12 @@ async fn a_client_may_have_so_many_requests_in_flight_and_no_more() {
     let another = tokio::time::timeout(Duration::from_millis(300), connection.open_bi()).await;
     assert!(another.is_err(), "stream 513 after {:?}", began.elapsed());
     // Slow clients do not keep their streams for ever, and keep nobody else from being served.
-    scene.counted("transport_requests_abandoned", 512).await;
+    fixture.counted("transport_requests_abandoned", 512).await;
 }
 
 #[tokio::test]
 async fn noise_on_the_socket_disturbs_nobody() {
-    let scene = Scene::new().await;
+    let fixture = Fixture::new().await;
     let noise = socket();
     let mut random = 1_u64;
     for length in (1..1_400).step_by(7) {
@@ -318,9 +319,9 @@ async fn noise_on_the_socket_disturbs_nobody() {
                 (random >> 56) as u8
             })
             .collect();
-        noise.send_to(&bytes, scene.cluster.address(1)).unwrap();
+        noise.send_to(&bytes, fixture.cluster.address(1)).unwrap();
     }
-    scene.counted("transport_handshakes_failed", 0).await;
+    fixture.counted("transport_handshakes_failed", 0).await;
 }
 
 /// A process that ends with the test.
@@ -353,12 +354,12 @@ struct Second {
 }
 
 impl Second {
-    fn start(scene: &Scene, log: &str) -> Second {
-        let address = std::net::SocketAddr::new(scene.cluster.address(2).ip(), 7999);
-        let log = scene.cluster.path(log);
-        let mut command = scene.cluster.command(2);
+    fn start(fixture: &Fixture, log: &str) -> Second {
+        let address = std::net::SocketAddr::new(fixture.cluster.address(2).ip(), 7999);
+        let log = fixture.cluster.path(log);
+        let mut command = fixture.cluster.command(2);
         command.args(["--listen", &address.to_string(), "--data", "second-data"]);
-        command.current_dir(scene.cluster.directory.path()).stderr(std::fs::File::create(&log).unwrap());
+        command.current_dir(fixture.cluster.directory.path()).stderr(std::fs::File::create(&log).unwrap());
         Second { process: Process(command.spawn().unwrap()), address, log }
     }
 
@@ -388,44 +389,44 @@ impl Second {
 
 #[tokio::test]
 async fn a_second_process_of_one_identity_ends_while_the_first_lives_and_takes_over_when_it_is_gone() {
-    let mut scene = Scene::new().await;
-    let endpoint = scene.cluster.endpoint();
-    let observer = scene.cluster.connect(&endpoint, 3).await;
-    let first_at = scene.cluster.address(2);
-    let second = Second::start(&scene, "second.log");
+    let mut fixture = Fixture::new().await;
+    let endpoint = fixture.cluster.endpoint();
+    let observer = fixture.cluster.connect(&endpoint, 3).await;
+    let first_at = fixture.cluster.address(2);
+    let second = Second::start(&fixture, "second.log");
     let elsewhere = second.address;
     // It serves at first; what it is asked once it has ended is certainly not done.
     second.ends(first_at).await;
     assert!(endpoint.connect(NodeId(2), elsewhere, Duration::from_millis(300)).await.is_err());
 
     let contested = |report: &StatusReport| report.counters["transport_identity_contested"] > 0;
-    let reports = [status(&scene.good).await, status(&observer).await];
+    let reports = [status(&fixture.good).await, status(&observer).await];
     assert!(reports.iter().any(contested), "{reports:?}");
     for report in reports {
         assert!(is_whole(&report), "{report:?}");
         assert_eq!(report.counters["transport_links_down"], 0, "no link was disturbed");
     }
     let refused = format!("this one is at {elsewhere}");
-    assert!([1, 3].iter().any(|id| scene.cluster.log(*id).contains(&refused)), "{}", scene.cluster.log(1));
-    let response = scene.good.request(&put("for", "the first", Level::All), TIMEOUT).await.unwrap();
+    assert!([1, 3].iter().any(|id| fixture.cluster.log(*id).contains(&refused)), "{}", fixture.cluster.log(1));
+    let response = fixture.good.request(&put("for", "the first", Level::All), TIMEOUT).await.unwrap();
     assert!(matches!(response, ClientResponse::Written { .. }), "{response:?}");
-    let first = scene.cluster.connect(&endpoint, 2).await;
+    let first = fixture.cluster.connect(&endpoint, 2).await;
     assert_eq!(held(&first, "for").await.as_deref(), Some("the first"));
 
     // Without the first, the second has its place, and catches up.
-    scene.cluster.kill(2);
-    let again = Second::start(&scene, "second-again.log");
-    let second = scene.cluster.connect_at(&endpoint, 2, elsewhere).await;
-    scene.cluster.until(&second, "the second n2 ready with all links", is_whole).await;
-    scene.cluster.until(&scene.good, "all links", is_whole).await;
-    let response = scene.good.request(&put("for", "the second", Level::All), TIMEOUT).await.unwrap();
+    fixture.cluster.kill(2);
+    let again = Second::start(&fixture, "second-again.log");
+    let second = fixture.cluster.connect_at(&endpoint, 2, elsewhere).await;
+    fixture.cluster.until(&second, "the second n2 ready with all links", is_whole).await;
+    fixture.cluster.until(&fixture.good, "all links", is_whole).await;
+    let response = fixture.good.request(&put("for", "the second", Level::All), TIMEOUT).await.unwrap();
     assert!(matches!(response, ClientResponse::Written { .. }), "{response:?}");
     assert_eq!(held(&second, "for").await.as_deref(), Some("the second"));
 
     // The one where the configuration of all says that n2 is needs to ask nobody, and the second ends.
-    scene.cluster.start(2);
-    let first = scene.cluster.connect(&endpoint, 2).await;
-    scene.cluster.until(&first, "the first n2 ready with all links", is_whole).await;
-    scene.cluster.until(&scene.good, "all links", is_whole).await;
+    fixture.cluster.start(2);
+    let first = fixture.cluster.connect(&endpoint, 2).await;
+    fixture.cluster.until(&first, "the first n2 ready with all links", is_whole).await;
+    fixture.cluster.until(&fixture.good, "all links", is_whole).await;
     again.ends(first_at).await;
 }

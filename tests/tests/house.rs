@@ -90,7 +90,8 @@ fn rooms_import_in_one_direction() {
         // Only to print what its tests found.
         ("harness/sim", &["checkers", "core", "engine", "faults", "plan", "report", "workloads"]),
         ("harness/report", &["checkers", "engine", "workloads"]),
-        ("harness/overlay", &["core"]),
+        // Only for the frame of its pictures.
+        ("harness/overlay", &["checkers", "core"]),
         (
             "harness",
             &[
@@ -118,6 +119,7 @@ fn rooms_import_in_one_direction() {
 
 /// Folders and files of the binary's crate: each may import those before it. Circles would make it one piece that nobody can take apart.
 const HARNESS: &[&str] = &[
+    "cores",
     "history_file",
     "model_program",
     "overlay_moments",
@@ -241,7 +243,8 @@ fn every_file_says_what_it_is_for_and_stays_readable() {
             relative(&path)
         );
         let lines = text.lines().count();
-        assert!(lines <= 800, "{}: {lines} lines; split it, one concept a file", relative(&path));
+        let most = if relative(&path).starts_with("harness/") { 600 } else { 800 };
+        assert!(lines <= most, "{}: {lines} lines; split it, one concept a file", relative(&path));
         for (number, line) in text.lines().enumerate() {
             let mark = ["todo", "unimplemented", "dbg"].iter().find(|m| line.contains(&format!("{m}!(")));
             assert!(mark.is_none(), "{}:{}: unfinished mark", relative(&path), number + 1);

@@ -77,17 +77,17 @@ const ABOUT_REAL_TIME: [&str; 2] = ["acknowledged-writes", "linearizable"];
 
 /// The report of a run that was carried out (or came as far as it came). `options`: those of the command line that the run
 /// would not be the same without, each with a space in front.
-pub fn report_of(plan: &Plan, directory: &RunDirectory, options: &str, mut ran: RunOutcome) -> RunReport {
-    ran.marks = sampled_marks(&directory.metrics());
+pub fn report_of(plan: &Plan, directory: &RunDirectory, options: &str, mut run_outcome: RunOutcome) -> RunReport {
+    run_outcome.marks = sampled_marks(&directory.metrics());
     if !plan.limits.is_empty() {
-        ran.counted = open_lines(&directory.metrics()).map(sampled_counters).unwrap_or_default();
+        run_outcome.counted = open_lines(&directory.metrics()).map(sampled_counters).unwrap_or_default();
     }
     // Without a history nothing was started that could be judged; the problems say why.
     let there_is = plain_or_packed(&directory.history()).exists();
     let case = there_is.then(|| load_case(directory.path()).map_err(|error| error.to_string()));
     let case = case.as_ref().map(Result::as_ref);
     let replay = format!("hearsay run --plan {}{options}", shell_word(&directory.plan()));
-    judged_report(plan, case, (directory.path().display().to_string(), replay), ran)
+    judged_report(plan, case, (directory.path().display().to_string(), replay), run_outcome)
 }
 
 /// The report of a run by the case it left (an error says why there is none that can be judged), with the place of its
@@ -96,24 +96,24 @@ pub fn judged_report(
     plan: &Plan,
     case: Option<Result<&Case, &String>>,
     (directory, replay): (String, String),
-    ran: RunOutcome,
+    run_outcome: RunOutcome,
 ) -> RunReport {
-    let mut problems = ran.problems;
+    let mut problems = run_outcome.problems;
     // A node that never ran is no finding.
-    let was_broken = ran.faults.iter().any(|fault| fault.from.is_some());
+    let was_broken = run_outcome.faults.iter().any(|fault| fault.from.is_some());
     let restarts = plan.expect.get(RESTARTS).filter(|_| was_broken);
     let restarts = restarts.map(|&expectation| judge_restarts(expectation, &mut problems));
     let mut verdicts = Vec::new();
     let mut operations = Vec::new();
     match case {
         Some(Ok(case)) => {
-            operations = operations_of_case(case, &ran.phases);
+            operations = operations_of_case(case, &run_outcome.phases);
             let is_ok = |operation: &Operation| operation.outcome == OperationOutcome::Ok;
             if !case.history.operations.iter().any(is_ok) && operations.iter().all(|phase| phase.ok == 0) {
                 let message = "no operation ever succeeded: there is nothing to judge".to_owned();
                 problems.push(Problem { kind: ProblemKind::NothingRan, message });
             }
-            let ended = ran.phases.last().map_or(0, |phase| phase.to);
+            let ended = run_outcome.phases.last().map_or(0, |phase| phase.to);
             match judge_case(case, &plan.expect, |checker| options_of(plan, ended, checker)) {
                 Ok(judged) => verdicts = judged,
                 Err(error) => problems.push(Problem { kind: ProblemKind::Harness, message: error.to_string() }),
@@ -125,8 +125,8 @@ pub fn judged_report(
     verdicts.extend(restarts);
     // A run that was cut short has not counted its least.
     verdicts.extend(
-        (!plan.limits.is_empty() && case.is_some() && !ran.interrupted)
-            .then(|| judge_limits(&plan.limits, &ran.counted)),
+        (!plan.limits.is_empty() && case.is_some() && !run_outcome.interrupted)
+            .then(|| judge_limits(&plan.limits, &run_outcome.counted)),
     );
     let outcome = outcome_of(&verdicts, &problems);
     RunReport {
@@ -139,17 +139,17 @@ pub fn judged_report(
         about: about(plan),
         directory,
         replay,
-        interrupted: ran.interrupted,
-        notes: ran.notes,
-        simulation: ran.simulation,
-        phases: ran.phases,
-        faults: ran.faults,
+        interrupted: run_outcome.interrupted,
+        notes: run_outcome.notes,
+        simulation: run_outcome.simulation,
+        phases: run_outcome.phases,
+        faults: run_outcome.faults,
         operations,
-        operations_skipped: ran.undone.skipped,
-        operations_remaining: ran.undone.remaining,
+        operations_skipped: run_outcome.undone.skipped,
+        operations_remaining: run_outcome.undone.remaining,
         verdicts,
-        pending: ran.pending,
-        marks: ran.marks,
+        pending: run_outcome.pending,
+        marks: run_outcome.marks,
         problems,
     }
 }

@@ -115,7 +115,7 @@ async fn carry_out<S: System>(
     *outcome = {
         let mut run = hearsay_engine::run(plan, &processes);
         tokio::select! {
-            ran = &mut run => ran,
+            outcome = &mut run => outcome,
             reason = watch.first_reason(processes.recorder_failed()) => {
                 progress.phase("ending early", None);
                 stop_for(&stop, reason);

@@ -6,9 +6,6 @@
 use std::io::Read;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread;
 
 use hearsay_checkers::{Case, Function, Outcome as OperationOutcome};
 use hearsay_core::ClusterConfig;
@@ -16,6 +13,7 @@ use hearsay_workloads::Expectation;
 
 use super::{Figure, Options};
 use crate::campaign;
+use crate::cores::on_all_cores;
 use crate::plan::{Plan, make_plan};
 use crate::report::RunReport;
 use crate::sim::{Settings, simulate};
@@ -118,7 +116,7 @@ pub(super) fn run_variants<T: Send>(
     let results: Vec<_> = if options.real {
         plans.iter().map(|plan| run_real(plan, &options.store).map(measured)).collect::<Result<_, _>>()?
     } else {
-        all_cores(plans.len(), |place| run_simulated(&plans[place]).map(measured))?
+        on_all_cores(&plans, |plan| run_simulated(plan).map(measured)).into_iter().collect::<Result<_, _>>()?
     };
     let mut results = results.into_iter();
     Ok(variants
@@ -172,31 +170,4 @@ fn run_real(plan: &Plan, store: &Path) -> Result<Run, String> {
         .map_err(|_| format!("a real run gave no verdict: {}", String::from_utf8_lossy(&printed).trim()))?;
     let case = load_case(Path::new(&report.directory)).map_err(|error| error.to_string())?;
     Ok(Run { report, case })
-}
-
-/// Does so many things on all cores; the results in their order.
-pub(crate) fn all_cores<T: Send>(
-    count: usize,
-    act: impl Fn(usize) -> Result<T, String> + Sync,
-) -> Result<Vec<T>, String> {
-    let next = AtomicU64::new(0);
-    let done = Mutex::new(Vec::with_capacity(count));
-    let cores = thread::available_parallelism().map_or(1, usize::from).min(count.max(1));
-    thread::scope(|scope| {
-        for _ in 0..cores {
-            scope.spawn(|| {
-                loop {
-                    let place = usize::try_from(next.fetch_add(1, Ordering::Relaxed)).unwrap_or(usize::MAX);
-                    if place >= count {
-                        return;
-                    }
-                    let result = act(place);
-                    done.lock().expect("no worker panics with the lock").push((place, result));
-                }
-            });
-        }
-    });
-    let mut done = done.into_inner().expect("no worker panics with the lock");
-    done.sort_by_key(|(place, _)| *place);
-    done.into_iter().map(|(_, result)| result).collect()
 }

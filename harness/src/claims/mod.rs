@@ -34,8 +34,6 @@ use comfy_table::Table;
 use hearsay_core::Planted;
 use serde::Serialize;
 
-pub(crate) use campaign_runs::all_cores;
-
 /// Every claim, by number.
 pub const CLAIMS: &[Claim] = &[
     lanes::CLAIM,

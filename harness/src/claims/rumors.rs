@@ -1,7 +1,5 @@
 //! Claim 14: rumors are susceptible, infective, removed; the tables of 1987 beside the node's own rumor code.
 
-use std::thread;
-
 use hearsay_core::dissemination::{Interest, LossBy, RumorConfig};
 use hearsay_overlay::pictures::{Line, Plot, plots};
 use hearsay_overlay::tables::{Estimate, MeasuredRow, PAPER_TRIALS, PaperTable, TABLES, blind_coin_limit, trials};
@@ -155,13 +153,5 @@ fn by_nodes() -> Plot {
 
 /// Carries out trials on all cores; the outcomes in their order.
 pub(super) fn carry_out(trials: &[Trial]) -> Vec<Outcome> {
-    let cores = thread::available_parallelism().map_or(1, usize::from);
-    let part = trials.len().div_ceil(cores).max(1);
-    thread::scope(|scope| {
-        let workers: Vec<_> = trials
-            .chunks(part)
-            .map(|trials| scope.spawn(move || trials.iter().map(trial).collect::<Vec<Outcome>>()))
-            .collect();
-        workers.into_iter().flat_map(|worker| worker.join().expect("a trial ends")).collect()
-    })
+    crate::cores::on_all_cores(trials, trial)
 }

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
 use comfy_table::{Table, presets};
+use hearsay_checkers::parallel;
 use hearsay_core::Bug;
 use hearsay_node::cli::parse_time;
 use serde::Serialize;
@@ -85,7 +84,7 @@ enum Task {
 
 enum Done {
     Hunted(&'static Case, Option<Found>, f64),
-    Ran(&'static str, u64, bool),
+    Without(&'static str, u64, bool),
 }
 
 pub(super) fn run(args: &PlantedArgs) -> ExitCode {
@@ -96,7 +95,7 @@ pub(super) fn run(args: &PlantedArgs) -> ExitCode {
         }
     };
     let began = Instant::now();
-    let jobs = args.jobs.map_or_else(|| thread::available_parallelism().map_or(1, usize::from), usize::from);
+    let jobs = args.jobs.map_or_else(crate::cores::cores, usize::from);
     if args.shrink {
         return planted_shrink::run(&cases, jobs, args.budget, args.out.as_deref(), args.json);
     }
@@ -129,23 +128,13 @@ fn tasks(cases: &[&'static Case]) -> Vec<Task> {
 }
 
 fn carry_out(tasks: &[Task], jobs: usize) -> Result<Vec<Done>, String> {
-    let (next, done) = (AtomicUsize::new(0), Mutex::new(Ok(Vec::new())));
-    thread::scope(|scope| {
-        for _ in 0..jobs.min(tasks.len()) {
-            scope.spawn(|| {
-                while let Some(task) = tasks.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let outcome = carry_out_one(task);
-                    let mut done = done.lock().expect("nobody panics while holding it");
-                    match (outcome, done.as_mut()) {
-                        (Ok(one), Ok(done)) => done.push(one),
-                        (Err(error), Ok(_)) => *done = Err(error),
-                        (_, Err(_)) => return,
-                    }
-                }
-            });
-        }
-    });
-    done.into_inner().expect("nobody panicked while holding it")
+    let failed = AtomicBool::new(false);
+    let unless_failed = |task: &Task| {
+        let done = (!failed.load(Ordering::Relaxed)).then(|| carry_out_one(task))?;
+        failed.fetch_or(done.is_err(), Ordering::Relaxed);
+        Some(done)
+    };
+    parallel::map(tasks, jobs as u64, unless_failed).into_iter().flatten().collect()
 }
 
 fn carry_out_one(task: &Task) -> Result<Done, String> {
@@ -157,7 +146,7 @@ fn carry_out_one(task: &Task) -> Result<Done, String> {
         }
         Task::Without(campaign, seed) => {
             let good = is_as_expected(campaign, *seed).map_err(|error| error.to_string())?;
-            Ok(Done::Ran(campaign, *seed, good))
+            Ok(Done::Without(campaign, *seed, good))
         }
     }
 }
@@ -168,7 +157,7 @@ fn summary(done: Vec<Done>, seconds: f64) -> Summary {
     for one in done {
         match one {
             Done::Hunted(case, found, seconds) => bugs.push(line(case, found, seconds)),
-            Done::Ran(campaign, seed, good) => {
+            Done::Without(campaign, seed, good) => {
                 let runs = Without { campaign, runs: 0, not_as_expected: Vec::new() };
                 let runs = without.entry(campaign).or_insert(runs);
                 runs.runs += 1;
@@ -244,9 +233,9 @@ mod tests {
         let hunted = |found: &Option<Found>| Done::Hunted(&CASES[0], found.clone(), 0.5);
         let found = Some(found);
         for (done, exit_code, said) in [
-            (vec![hunted(&found), Done::Ran("quickstart", 1, true)], 0, "1 of 1 planted bugs found"),
-            (vec![hunted(&None), Done::Ran("quickstart", 1, true)], 1, "NOT FOUND"),
-            (vec![hunted(&found), Done::Ran("quickstart", 1, false)], 1, "NOT AS EXPECTED with [1]"),
+            (vec![hunted(&found), Done::Without("quickstart", 1, true)], 0, "1 of 1 planted bugs found"),
+            (vec![hunted(&None), Done::Without("quickstart", 1, true)], 1, "NOT FOUND"),
+            (vec![hunted(&found), Done::Without("quickstart", 1, false)], 1, "NOT AS EXPECTED with [1]"),
         ] {
             let summary = summary(done, 1.0);
             assert_eq!(summary.exit_code, exit_code, "{said}");

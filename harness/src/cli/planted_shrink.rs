@@ -2,9 +2,8 @@
 
 use std::path::Path;
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
-use std::thread;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use comfy_table::{Table, presets};
@@ -69,25 +68,16 @@ pub(super) fn run(cases: &[&'static Case], jobs: usize, budget: Duration, out: O
     };
     let bar = progress_bar(Some(cases.len() as u64));
     bar.set_style(ProgressStyle::with_template("{spinner} {pos} of {len} bugs, {msg}").expect("a constant template"));
-    let (next, done) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
-    thread::scope(|scope| {
-        for _ in 0..jobs.min(cases.len()) {
-            scope.spawn(|| {
-                while !stop.load(Ordering::Relaxed) {
-                    let place = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(case) = cases.get(place) else { return };
-                    bar.set_message(case.bug.name());
-                    let line = shrink_one(case, budget, out);
-                    done.lock().expect("nobody panics while holding it").push((place, line));
-                    bar.inc(1);
-                }
-            });
-        }
+    let done = hearsay_checkers::parallel::map(cases, jobs as u64, |case| {
+        (!stop.load(Ordering::Relaxed)).then(|| {
+            bar.set_message(case.bug.name());
+            let line = shrink_one(case, budget, out);
+            bar.inc(1);
+            line
+        })
     });
     bar.finish_and_clear();
-    let mut done = done.into_inner().expect("nobody panicked while holding it");
-    done.sort_by_key(|(place, _)| *place);
-    let lines: Result<Vec<Line>, String> = done.into_iter().map(|(_, line)| line).collect();
+    let lines: Result<Vec<Line>, String> = done.into_iter().flatten().collect();
     let bugs = match lines {
         Ok(bugs) => bugs,
         Err(error) => return failed(&error),

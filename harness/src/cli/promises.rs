@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -250,7 +249,7 @@ fn counterexamples<'m>(args: &PromisesArgs, models: &'m [Measured]) -> Result<BT
         let Some(example) = model.example.as_ref().filter(|_| !shown.contains_key(model.promise.model)) else {
             continue;
         };
-        let jobs = thread::available_parallelism().map_or(1, usize::from);
+        let jobs = crate::cores::cores();
         let until = Instant::now().checked_add(args.budget);
         let plan = shrink(example, jobs, Budget { until, processor: None, trials_max: u64::MAX });
         let (place, broken) = store(&args.store, &plan)?;

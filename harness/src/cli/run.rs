@@ -147,17 +147,17 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     };
     let progress = if verbosity() == Verbosity::Quiet { Progress::silent() } else { Progress::new() };
     let _heartbeat = args.heartbeat_alone(&plan.campaign);
-    let mut ran = runtime.block_on(async {
+    let mut outcome = runtime.block_on(async {
         match plan.subject {
             Some(_) => crate::subjects::execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
             None => execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
         }
     });
     if let Some(version) = plan.subject.as_ref().and_then(crate::subjects::version) {
-        ran.notes.push(format!("its version: {version}"));
+        outcome.notes.push(format!("its version: {version}"));
     }
     progress.phase("judging", None);
-    let mut report = report_of(plan, &directory, &args.replay_options(), ran);
+    let mut report = report_of(plan, &directory, &args.replay_options(), outcome);
     progress.clear();
     let kept = keep((args, plan), &directory, &mut report);
     if args.json {

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -69,7 +68,7 @@ const SIMULATED_BUDGET: Duration = Duration::from_secs(60);
 impl ShrinkArgs {
     /// Plans tried at once in the simulator.
     pub(super) fn jobs(&self) -> usize {
-        self.jobs.map_or_else(|| thread::available_parallelism().map_or(1, usize::from), usize::from)
+        self.jobs.map_or_else(crate::cores::cores, usize::from)
     }
 
     /// Where the smaller plan goes.

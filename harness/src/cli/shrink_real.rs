@@ -156,17 +156,15 @@ fn keep(args: &ShrinkArgs, subject: &Subject, real: &RealProcesses, plan: &Plan)
     plan.save(&file).map_err(|error| error.to_string())?;
     let (mut count, mut last) = (0, None);
     // Each has a store of its own, in which it finds its latest run.
-    let work = |worker: u32| {
+    let work = |&worker: &u32| {
         let store = if worker == 0 { runs.clone() } else { place.join(format!("runs-{}", worker + 1)) };
         let turns = (worker..real.repeats).step_by(real.at_once as usize);
         turns.filter_map(|_| real.run(&file, &store)).collect::<Vec<_>>()
     };
-    let all: Vec<_> = std::thread::scope(|scope| {
-        let workers: Vec<_> =
-            (0..real.at_once.min(real.repeats)).map(|worker| scope.spawn(move || work(worker))).collect();
-        workers.into_iter().flat_map(|worker| worker.join().expect("a worker does not panic")).collect()
-    });
-    for (directory, report) in all {
+    let workers: Vec<u32> = (0..real.at_once.min(real.repeats)).collect();
+    for (directory, report) in
+        hearsay_checkers::parallel::map(&workers, workers.len() as u64, work).into_iter().flatten()
+    {
         let shows = anomalies_of(&report).iter().any(|found| found.anomaly == subject.anomaly);
         count += u32::from(shows);
         if shows || last.is_none() {

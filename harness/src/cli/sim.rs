@@ -227,7 +227,7 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
         Ok(interrupted) => interrupted,
         Err(error) => return failed(&format!("signals can't be blocked: {error}")),
     };
-    let cores = thread::available_parallelism().map_or(1, usize::from);
+    let cores = crate::cores::cores();
     let jobs = args.jobs.map_or(cores, usize::from).min(usize::try_from(count).unwrap_or(usize::MAX));
     let (commit, words) = (crate::COMMIT, args.seeds_words(first));
     announce(&format!("hearsay run {name}, simulated, {words}, {jobs} at once, commit {commit}\n"));

@@ -10,7 +10,7 @@ use hearsay_checkers::Judgement;
 use hearsay_workloads::Expectation;
 use serde::Serialize;
 
-use crate::claims::all_cores;
+use crate::cores::on_all_cores;
 use crate::exit::Outcome;
 use crate::plan::promise_trials::{PromiseTrial, trials};
 use crate::plan::promises::{Configuration, Promise, Standing, promises};
@@ -150,13 +150,12 @@ pub fn measure(
     let seeds = first..first.saturating_add(count);
     let runs: Vec<(&PromiseTrial, u64)> =
         trials.iter().flat_map(|trial| seeds.clone().map(move |seed| (trial, seed))).collect();
-    let reports = all_cores(runs.len(), |place| {
-        let (trial, seed) = runs[place];
+    let reports = on_all_cores(&runs, |&(trial, seed)| {
         let plan = make_plan(&trial.campaign, seed);
         let report = simulate(&plan, Settings::default()).report(&plan, String::new(), String::new());
         on_run();
-        Ok((plan, report))
-    })?;
+        (plan, report)
+    });
     let measured =
         |promise| Measured { promise, clocks_agree: Tally::default(), clocks_off: Tally::default(), example: None };
     let mut models: Vec<Measured> = promises(configuration).into_iter().map(measured).collect();
