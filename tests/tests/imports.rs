@@ -26,7 +26,8 @@ fn read_modules(folder: &Path, module: &[String], modules: &mut Modules) {
         } else if path.extension().is_some_and(|ending| ending == "rs") {
             let text = fs::read_to_string(&path).expect("a file of code");
             let shipped = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-            let code = shipped.lines().map(|line| line.split("//").next().unwrap_or_default()).collect::<Vec<_>>().join("\n");
+            let code =
+                shipped.lines().map(|line| line.split("//").next().unwrap_or_default()).collect::<Vec<_>>().join("\n");
             modules.insert(if name == "mod" || name == "lib" { module.to_vec() } else { below(module, &name) }, code);
         }
     }
@@ -45,9 +46,13 @@ fn resolve(modules: &Modules, module: &[String], path: &str) -> Module {
             "super" => drop(at.pop()),
             _ if modules.contains_key(&below(&at, name)) => at.push(name.to_owned()),
             _ => {
-                let uses = modules[&at].split("use ").skip(1).filter_map(|rest| rest.split(';').next()?.split_once("::"));
-                let mut giving = uses.filter(|(_, names)| names.split(|c| !is_in_path(c) || c == ':').any(|it| it == name));
-                return giving.find_map(|(child, _)| Some(below(&at, child)).filter(|it| modules.contains_key(it))).unwrap_or(at);
+                let uses =
+                    modules[&at].split("use ").skip(1).filter_map(|rest| rest.split(';').next()?.split_once("::"));
+                let mut giving =
+                    uses.filter(|(_, names)| names.split(|c| !is_in_path(c) || c == ':').any(|it| it == name));
+                return giving
+                    .find_map(|(child, _)| Some(below(&at, child)).filter(|it| modules.contains_key(it)))
+                    .unwrap_or(at);
             }
         }
     }
@@ -65,7 +70,8 @@ fn imports(modules: &Modules) -> BTreeSet<(Module, Module)> {
             let (path, rest) = code[at..].split_at(code[at..].find(|c| !is_in_path(c)).unwrap_or(code.len() - at));
             let list = rest.strip_prefix('{').filter(|_| path.ends_with("::")).and_then(|rest| rest.split('}').next());
             for name in list.unwrap_or_default().split(',') {
-                let other = resolve(modules, module, &format!("{path}{}", name.split_whitespace().next().unwrap_or_default()));
+                let other =
+                    resolve(modules, module, &format!("{path}{}", name.split_whitespace().next().unwrap_or_default()));
                 if let Some(parted) = module.iter().zip(&other).position(|(one, other)| one != other) {
                     found.insert((module[..=parted].to_vec(), other[..=parted].to_vec()));
                 }
@@ -81,7 +87,9 @@ fn circles(modules: &Modules) -> Vec<String> {
     let leads = |from: &Module, to: &Module| {
         let (mut seen, mut open) = (BTreeSet::new(), vec![from]);
         while let Some(module) = open.pop() {
-            open.extend(imports.iter().filter(|(one, other)| one == module && seen.insert(other)).map(|(_, other)| other));
+            open.extend(
+                imports.iter().filter(|(one, other)| one == module && seen.insert(other)).map(|(_, other)| other),
+            );
         }
         seen.contains(to)
     };
@@ -107,7 +115,12 @@ fn no_folder_of_the_harness_is_in_a_circle() {
 #[test]
 fn a_circle_is_found_through_a_name_that_is_handed_on() {
     let modules = |of_outer: &str| {
-        let files = [("", "pub use outer::{Other, Thing};"), ("outer", of_outer), ("folder", ""), ("folder/inner", "use crate::Thing;")];
+        let files = [
+            ("", "pub use outer::{Other, Thing};"),
+            ("outer", of_outer),
+            ("folder", ""),
+            ("folder/inner", "use crate::Thing;"),
+        ];
         let module = |path: &str| path.split_terminator('/').map(str::to_owned).collect();
         Modules::from(files.map(|(path, code)| (module(path), code.to_owned())))
     };
