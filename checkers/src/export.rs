@@ -6,8 +6,9 @@
 //! | EDN | Jepsen, Knossos, Elle: one map per line |
 //! | text | people, Porcupine's tests: process, type, function, value between tabs |
 //!
-//! What is written reads back as the same records as far as the format can say it: JSON has no keywords, sets or tags, and
-//! the text has no times and indices.
+//! A written history reads back with the same verdict. Facts that the target format cannot express go into extra fields,
+//! which other tools ignore. Only details that no verdict depends on are lost: JSON has no keywords, sets or tags, and text
+//! has no nodes, and no times unless they decide the order.
 
 mod edn;
 mod jsonl;
@@ -15,7 +16,9 @@ mod text;
 
 use std::io::{self, Write};
 
-use crate::record::{Datum, Record, Recording};
+use crate::import::Hints;
+use crate::record::{Datum, Pairs, Record, Recording};
+use crate::{NilReads, nil_reads};
 
 /// A form to write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,7 +59,7 @@ pub fn json(value: &Datum) -> String {
 
 /// Appends a record as this program's own histories have it: a line of JSON.
 pub fn append_json_line(record: &Record, lines: &mut Vec<u8>) {
-    jsonl::write(record, lines);
+    jsonl::write(record, None, lines);
     lines.push(b'\n');
 }
 
@@ -66,15 +69,59 @@ pub fn append_json_line(record: &Record, lines: &mut Vec<u8>) {
 /// What the system says about the writer.
 pub fn write_recording(recording: &Recording, format: ExportFormat, mut writer: impl Write) -> io::Result<()> {
     let mut line = Vec::with_capacity(256);
+    let mut hints = hints(recording).to_datum();
+    let layout = Layout {
+        keys_in_pairs: format != ExportFormat::Jsonl && can_pair_keys(recording),
+        needs_times: recording.reading.tied,
+        needs_indices: recording.reading.paired_by_index && !recording.has_sessions(),
+    };
     for record in &recording.records {
+        let hints = hints.take();
         line.clear();
         match format {
-            ExportFormat::Jsonl => jsonl::write(record, &mut line),
-            ExportFormat::Edn => edn::write(record, &mut line),
-            ExportFormat::Text => text::write(record, &mut line),
+            ExportFormat::Jsonl => jsonl::write(record, hints.as_ref(), &mut line),
+            ExportFormat::Edn => edn::write(record, hints.as_ref(), layout, &mut line),
+            ExportFormat::Text => text::write(record, hints, layout, &mut line),
         }
         line.push(b'\n');
         writer.write_all(&line)?;
     }
     writer.flush()
+}
+
+/// Choices that apply to all records of a written history.
+#[derive(Clone, Copy, Debug)]
+struct Layout {
+    /// Whether a key and its value are written as the pair `[key value]`, as in Jepsen's tests of independent keys.
+    keys_in_pairs: bool,
+    needs_times: bool,
+    needs_indices: bool,
+}
+
+fn hints(recording: &Recording) -> Hints {
+    let has_nil_reads = recording.records.iter().any(nil_reads::is_of_nil);
+    Hints {
+        sessions_only: recording.no_real_time,
+        tied: recording.reading.tied,
+        unkeyed: recording.looks_keyed(),
+        nil_reads_unknown: has_nil_reads && nil_reads::by_format(recording) == NilReads::Unknown,
+    }
+}
+
+/// Whether a reader would recognize the pairs and split them back into the same keys and values.
+fn can_pair_keys(recording: &Recording) -> bool {
+    let mut pairs = Pairs::default();
+    let is_pair = |record: &Record| match &record.key {
+        Some(key) => {
+            let value = Datum::List(vec![key.clone(), record.value.clone()]);
+            pairs.see(&Record { key: None, value, ..record.clone() })
+        }
+        // An error in place of the pair stays as it is.
+        None => {
+            record.kind != crate::EventType::Invoke
+                && record.value.items().is_none()
+                && record.value.entries().is_none()
+        }
+    };
+    recording.client_records().all(is_pair) && pairs.are_keyed()
 }

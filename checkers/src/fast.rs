@@ -72,7 +72,7 @@ pub(crate) fn held(mut verdict: Verdict, counts: &Counts) -> Verdict {
     }
     verdict.count("reads_of_some_delete", 0);
     let sentence = format!(
-        "{} of {} judged, {possibly_stale} of them could have been stale (0 during a fault or shortly after), and none was.",
+        "Checked {} of {}: {possibly_stale} could have been stale (0 during or shortly after a fault), and none was.",
         counted(reads, "read"),
         counted(keys, "key"),
     );

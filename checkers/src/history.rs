@@ -18,7 +18,7 @@ pub use jsonl::{ReadError, read_jsonl};
 
 /// What to say of an event that is not the next one.
 pub(crate) fn out_of_order(expected: u64) -> String {
-    format!("its index should be {expected}: an event is missing, doubled or out of order")
+    format!("its index should be {expected}: an event is missing, duplicated or out of order")
 }
 
 impl HistoryError {

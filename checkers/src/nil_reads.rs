@@ -27,7 +27,7 @@ pub(crate) fn is_of_nil(record: &Record) -> bool {
 /// beside the value.
 pub(crate) fn by_format(recording: &Recording) -> NilReads {
     let is_of_knossos = |format| of_format(format, recording.reading.numbered, recording.client_records().all(is_bare));
-    recording.format.map_or(NilReads::Absent, is_of_knossos)
+    recording.reading.nil_reads.unwrap_or_else(|| recording.format.map_or(NilReads::Absent, is_of_knossos))
 }
 
 /// The same by what is known of the file: whether it has indices, and whether its records are bare.

@@ -22,7 +22,7 @@ mod versions;
 use crate::import::Format;
 use crate::{EventType, OpIndex};
 
-pub(crate) use clients::{ByProcess, CODED, Clients, ClientsOf};
+pub(crate) use clients::{ByProcess, CODED, Clients, ClientsOf, is_nemesis};
 pub use datum::{Datum, Text};
 pub(crate) use keyed::Pairs;
 pub use known::{Known, KnownError};
@@ -214,14 +214,15 @@ impl Recording {
 pub(crate) fn split_notes(split: u64, others: u64) -> Vec<String> {
     let mut notes = Vec::new();
     if split > 0 {
-        notes.push("The values are pairs of a key and a value, so each key is judged by itself; `--keyed no` takes them as they are."
+        notes.push(
+            "The values are [key value] pairs, so each key is checked separately. `--keyed no` turns this off."
                 .to_owned(),
         );
     }
     if split > 0 && others > 0 {
         let completions = if others == 1 { "1 completion is".to_owned() } else { format!("{others} completions are") };
         notes.push(format!(
-            "{completions} no such pair, and taken as of the key that was asked for: if that is wrong, the values are no pairs."
+            "{completions} not a pair and assigned to the key of the invocation. If that is wrong, use `--keyed no`."
         ));
     }
     notes

@@ -32,7 +32,7 @@ use thiserror::Error;
 
 use crate::checker::OfRegisters;
 use crate::explain::counted;
-use crate::import::{Format, ImportError, ImportOptions};
+use crate::import::{Format, ImportError, ImportOptions, Settings};
 use crate::reason::Reason;
 use crate::register_models::find_register_model;
 use crate::registers::{Events, Said, ZERO_AT_FIRST, read_events, registers_of_keys};
@@ -70,7 +70,7 @@ pub enum JudgeFileError {
     #[error(transparent)]
     Unknown(#[from] UnknownChecker),
     /// It can't be opened.
-    #[error("it can't be read: {0}")]
+    #[error("cannot read the file: {0}")]
     Open(io::Error),
     /// It is no history.
     #[error(transparent)]
@@ -171,7 +171,7 @@ pub fn whole_bytes(file_bytes: u64, format: Format) -> u64 {
 /// # Errors
 /// It can't be read, or no format fits.
 pub fn format_of(mut reader: impl Read, format: Option<Format>) -> Result<Format, ImportError> {
-    import::format_of(&mut reader, format)
+    import::format_of(&mut reader, &ImportOptions { format, keyed: None }.into())
 }
 
 /// Judges a file of another system without holding it in memory, by the models that its beginning is about unless some are
@@ -185,26 +185,31 @@ pub fn judge_records<R: Read, S: AsRef<str>>(
     options: &CheckOptions,
 ) -> Result<JudgedForeign, JudgeFileError> {
     let ForeignFile { mut open, import, bytes } = file;
-    judge_foreign(ForeignFile { open: &mut || Ok(Box::new(open()?)), import, bytes }, &names(models), options)
+    check_stream(&mut || Ok(Box::new(open()?)), bytes, &import.into(), &names(models), options)
 }
 
-fn judge_foreign(
-    file: ForeignFile<Open<'_, dyn Read + '_>>,
+/// As [`judge_records`], with a field mapping and a time unit. `open` returns the file from its start, and `bytes` is its size.
+///
+/// # Errors
+/// As [`judge_jsonl`].
+pub fn check_stream<'r>(
+    mut open: &mut dyn FnMut() -> io::Result<Box<dyn Read + 'r>>,
+    bytes: u64,
+    settings: &Settings,
     models: &[String],
     options: &CheckOptions,
 ) -> Result<JudgedForeign, JudgeFileError> {
     are_known(models)?;
-    let ForeignFile { mut open, import, bytes } = file;
     let memory_max = options.budget.memory_bytes_max;
     let format =
-        import::format_of(&mut open().map_err(JudgeFileError::Open)?, import.format).map_err(JudgeFileError::Import)?;
+        import::format_of(&mut open().map_err(JudgeFileError::Open)?, settings).map_err(JudgeFileError::Import)?;
     let unknown = |models: Vec<String>, why: &str, records: u64, notes: Vec<String>| {
         let verdict = |model: String| {
             let needed = whole_bytes(bytes, format);
             Verdict::new(&model).unknown(Reason::Memory, why.to_owned()).unknown(
                 Reason::Memory,
                 format!(
-                    "Judging all of it at once takes about {} for this file of {}, more than the {} allowed: allow more to have it judged.",
+                    "Checking the complete history needs about {} for this file of {}, but the limit is {}. Raise --memory.",
                     size(needed),
                     size(bytes),
                     size(memory_max)
@@ -216,20 +221,20 @@ fn judge_foreign(
         JudgedForeign { format, records, needs_whole: true, judged }
     };
     if matches!(format, Format::Plume | Format::Awdit | Format::Dbcop) {
-        let why = "The models of transactions need the whole history, not a stream of it.";
+        let why = "Transaction models need the complete history in memory.";
         let case = Case { transactions: Some(TransactionHistory::default()), ..Case::default() };
         let of_transactions = || models_of(&case).into_iter().map(str::to_owned).collect();
         let models = if models.is_empty() { of_transactions() } else { models.to_vec() };
         return Ok(unknown(models, why, 0, Vec::new()));
     }
-    let survey = survey(&mut open, &ImportOptions { format: Some(format), ..import }, options.nil_reads)?;
+    let survey = survey(&mut open, settings, options.nil_reads)?;
     let models: Vec<String> = match models {
         [] => applicable(&survey.sample).into_iter().map(str::to_owned).collect(),
         _ => models.to_vec(),
     };
     let (records, notes) = (survey.records, survey.notes.clone());
     if options.clock_error > 0 {
-        let why = "Clocks that differ change the order of the records, which needs all of them at hand.";
+        let why = "With a clock error, the complete history has to be in memory.";
         return Ok(unknown(models, why, records, notes));
     }
     if let Some(why) = &survey.unfit {
@@ -237,7 +242,7 @@ fn judge_foreign(
     }
     let is_zero_first = survey.zeros.is_some();
     let is_zero_written = survey.zeros.as_ref().is_some_and(|zeros| !zeros.is_empty());
-    let mut file = Foreign::new(open, survey, memory_max / 4);
+    let mut file = Foreign::new(open, settings.clone(), survey, memory_max / 4);
     let mut judged = match judge_events(&mut file, &models, options) {
         Ok(judged) => judged,
         Err(NoStream::Unfit(why)) => return Ok(unknown(models, &why, records, notes)),
@@ -250,11 +255,13 @@ fn judge_foreign(
     judged.passes += 1;
     for verdict in &mut judged.verdicts {
         if is_zero_written && verdict.checker == "linearizable" && verdict.judgement == Judgement::Violated {
-            let why = "A 0 was read that may be of the beginning or of a write, so one order of the versions does not decide this.";
+            let why = "A read returned 0, which could be the initial value or a written value, so one pass cannot decide this model.";
             let needed = size(whole_bytes(bytes, format));
-            let mend =
-                format!("Judging all of it at once takes about {needed}, more than the {} allowed.", size(memory_max));
-            *verdict = Verdict::new("linearizable").unknown(Reason::Memory, why).unknown(Reason::Memory, mend);
+            let help = format!(
+                "Checking the complete history needs about {needed}, but the limit is {}. Raise --memory.",
+                size(memory_max)
+            );
+            *verdict = Verdict::new("linearizable").unknown(Reason::Memory, why).unknown(Reason::Memory, help);
         }
         if is_zero_first {
             verdict.assume(ZERO_AT_FIRST);
@@ -420,23 +427,22 @@ fn too_large(model: &str, passed: &Passed, memory_max: u64) -> Verdict {
     let needed = if is_local { passed.operations.iter().copied().max().unwrap_or(0) } else { all };
     verdict.count("operations", all);
     if !can_judge(model) {
-        let why = "This model needs all of the history in memory, and more of it than a stream of operations holds:";
-        return verdict
-            .unknown(Reason::Memory, format!("{why} allow more than {} to have it judged.", size(memory_max)));
+        let why = "This model needs the complete history in memory.";
+        return verdict.unknown(Reason::Memory, format!("{why} Raise --memory above {}.", size(memory_max)));
     }
     let why = match &passed.fit {
-        Fit::Linearizable => "One pass over the history does not decide this model.".to_owned(),
+        Fit::Linearizable => "One pass over the history cannot decide this model.".to_owned(),
         Fit::Misfit { .. } => {
-            "Not every register is linearizable, so one pass over the history does not decide this.".to_owned()
+            "Not every register is linearizable, so one pass over the history cannot decide this model.".to_owned()
         }
-        Fit::Unknown(why) => format!("{why} So one pass over the history does not decide this."),
+        Fit::Unknown(why) => format!("{why} So one pass over the history cannot decide this model."),
     };
-    let what = if is_local { "its largest key" } else { "all of it" };
+    let what = if is_local { "the largest key" } else { "the complete history" };
     verdict.explanation.push(why);
     verdict.unknown(
         Reason::Memory,
         format!(
-            "Judging {what} at once takes {} for {}, more than the {} allowed.",
+            "Checking {what} needs {} for {}, but the limit is {}. Raise --memory.",
             size(needed * OPERATION_BYTES),
             counted(needed, "operation"),
             size(memory_max)

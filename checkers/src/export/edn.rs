@@ -1,11 +1,13 @@
-//! Jepsen's EDN: index, time, type, process, f, value in that order, `:value nil` said. A key apart from the value becomes
-//! the first of a pair, as Jepsen's independent tests have it.
+//! Writes Jepsen's EDN: index, time, type, process, f and value in that order, with an explicit `:value nil`.
 
+use std::fmt;
 use std::io::Write as _;
 
-use crate::record::{Process, Record};
+use super::Layout;
+use crate::import::HINTS_FIELD;
+use crate::record::{Datum, Process, Record};
 
-pub(super) fn write(record: &Record, line: &mut Vec<u8>) {
+pub(super) fn write(record: &Record, hints: Option<&Datum>, layout: Layout, line: &mut Vec<u8>) {
     let written = (|| {
         write!(line, "{{:index {}", record.index)?;
         if let Some(time) = record.time {
@@ -14,30 +16,90 @@ pub(super) fn write(record: &Record, line: &mut Vec<u8>) {
         write!(line, ", :type :{}, :process ", record.kind.as_str())?;
         match &record.process {
             Process::Client(number) => write!(line, "{number}")?,
-            Process::Named(name) => write!(line, ":{name}")?,
+            Process::Named(name) => write!(line, "{}", Name(name))?,
             Process::Unnamed => write!(line, "nil")?,
         }
         match record.f.as_ref() {
             "" => write!(line, ", :f nil")?,
-            f => write!(line, ", :f :{f}")?,
+            f => write!(line, ", :f {}", Name(f))?,
         }
+        let value = Edn(&record.value);
         match &record.key {
-            Some(key) => write!(line, ", :value [{key} {}]", record.value)?,
-            None => write!(line, ", :value {}", record.value)?,
+            Some(key) if layout.keys_in_pairs => write!(line, ", :value [{} {value}]", Edn(key))?,
+            Some(key) => write!(line, ", :key {}, :value {value}", Edn(key))?,
+            None => write!(line, ", :value {value}")?,
         }
         if let Some(node) = &record.node {
-            write!(line, ", :node {}", crate::record::Datum::Str(node.clone()))?;
+            write!(line, ", :node {}", Datum::Str(node.clone()))?;
         }
         if let Some(error) = &record.error {
-            write!(line, ", :error {error}")?;
+            write!(line, ", :error {}", Edn(error))?;
         }
         if let Some(version) = record.version {
             write!(line, ", :version {version}")?;
         }
         for (name, value) in record.details.iter().filter_map(|details| details.entries()).flatten() {
-            write!(line, ", {name} {value}")?;
+            write!(line, ", {name} {}", Edn(value))?;
+        }
+        if let Some(hints) = hints {
+            write!(line, ", :{HINTS_FIELD} {hints}")?;
         }
         write!(line, "}}")
     })();
-    written.expect("a line is written to memory");
+    written.expect("writing to memory cannot fail");
+}
+
+/// Whether `:name` reads back as the same name.
+pub(super) fn is_keyword(name: &str) -> bool {
+    let is_allowed = |letter: char| letter.is_alphanumeric() || "*+!-_?<>=./$%&".contains(letter);
+    name.starts_with(|first: char| !first.is_ascii_digit()) && name.chars().all(is_allowed)
+}
+
+/// Displays a name as a keyword if possible, and otherwise as a string.
+struct Name<'n>(&'n str);
+
+impl fmt::Display for Name<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if is_keyword(self.0) { write!(f, ":{}", self.0) } else { Datum::text(self.0).fmt(f) }
+    }
+}
+
+/// Displays a value so that an EDN reader keeps it distinct from all other values.
+pub(super) struct Edn<'d>(pub(super) &'d Datum);
+
+impl fmt::Display for Edn<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut list = |open: &str, items: &[Datum], close: &str| {
+            f.write_str(open)?;
+            for (position, item) in items.iter().enumerate() {
+                write!(f, "{}{}", if position == 0 { "" } else { " " }, Edn(item))?;
+            }
+            f.write_str(close)
+        };
+        match self.0 {
+            // EDN would read `007` as 7, and `1.10` as 1.1.
+            Datum::Exact(text) if !(text.ends_with(['N', 'M']) || text.contains('/') || is_long_integer(text)) => {
+                Datum::Str(text.clone()).fmt(f)
+            }
+            Datum::Keyword(name) if name.is_empty() || name.bytes().any(crate::import::is_delimiter) => {
+                Name(name).fmt(f)
+            }
+            Datum::List(items) => list("[", items, "]"),
+            Datum::Set(items) => list("#{", items, "}"),
+            Datum::Map(entries) => {
+                f.write_str("{")?;
+                for (position, (key, value)) in entries.iter().enumerate() {
+                    write!(f, "{}{} {}", if position == 0 { "" } else { ", " }, Edn(key), Edn(value))?;
+                }
+                f.write_str("}")
+            }
+            other => other.fmt(f),
+        }
+    }
+}
+
+/// Whether the text is an integer that does not fit into 64 bits, in its usual spelling.
+pub(super) fn is_long_integer(text: &str) -> bool {
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    digits.bytes().all(|byte| byte.is_ascii_digit()) && digits.len() > 1 && !digits.starts_with('0')
 }

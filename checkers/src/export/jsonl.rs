@@ -3,9 +3,11 @@
 
 use std::io::Write as _;
 
+use super::edn::is_long_integer;
+use crate::import::HINTS_FIELD;
 use crate::record::{Datum, Process, Record};
 
-pub(super) fn write(record: &Record, line: &mut Vec<u8>) {
+pub(super) fn write(record: &Record, hints: Option<&Datum>, line: &mut Vec<u8>) {
     let written = (|| {
         write!(line, "{{\"index\":{}", record.index)?;
         if let Some(time) = record.time {
@@ -42,6 +44,10 @@ pub(super) fn write(record: &Record, line: &mut Vec<u8>) {
             write!(line, ":")?;
             datum(value, line);
         }
+        if let Some(hints) = hints {
+            write!(line, ",\"{HINTS_FIELD}\":")?;
+            datum(hints, line);
+        }
         write!(line, "}}")
     })();
     written.expect("a line is written to memory");
@@ -57,7 +63,7 @@ pub(super) fn datum(value: &Datum, line: &mut Vec<u8>) {
         Datum::Bool(value) => line.extend_from_slice(if *value { b"true" } else { b"false" }),
         Datum::Int(number) => line.extend_from_slice(number.to_string().as_bytes()),
         Datum::Float(number) if number.is_finite() => line.extend_from_slice(format!("{number:?}").as_bytes()),
-        Datum::Exact(text) if is_json_integer(text) => line.extend_from_slice(text.as_bytes()),
+        Datum::Exact(text) if is_long_integer(text) => line.extend_from_slice(text.as_bytes()),
         Datum::Float(_) | Datum::Exact(_) => string(&value.to_string(), line),
         Datum::Char(letter) => string(letter.encode_utf8(&mut [0; 4]), line),
         Datum::Str(text) | Datum::Keyword(text) | Datum::Symbol(text) => string(text, line),
@@ -88,9 +94,4 @@ pub(super) fn datum(value: &Datum, line: &mut Vec<u8>) {
         }
         Datum::Tagged(_, value) => datum(value, line),
     }
-}
-
-fn is_json_integer(text: &str) -> bool {
-    let digits = text.strip_prefix('-').unwrap_or(text);
-    digits.bytes().all(|byte| byte.is_ascii_digit()) && digits.len() > 1 && !digits.starts_with('0')
 }

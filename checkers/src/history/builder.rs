@@ -75,7 +75,7 @@ impl HistoryBuilder {
         let mut notes = Vec::new();
         if open > 0 {
             let (was, they) = if open == 1 { ("operation was", "it is") } else { ("operations were", "they are") };
-            notes.push(format!("{open} {was} still open at the end of the history: {they} taken as indeterminate."));
+            notes.push(format!("{open} {was} still in flight at the end of the history, so {they} indeterminate."));
         }
         History { operations: self.operations, has_collections: self.has_collections, notes }
     }
@@ -86,7 +86,7 @@ impl HistoryBuilder {
             Some(ProcessState::Busy(open)) => {
                 let open = &self.operations[*open];
                 return Err(format!(
-                    "{process} begins a {} while its {} ({}) is open: expected the completion of that first",
+                    "{process} starts a {} while its {} ({}) is still in flight",
                     event.f.as_str(),
                     open.f.as_str(),
                     open.index
@@ -94,13 +94,13 @@ impl HistoryBuilder {
             }
             Some(ProcessState::Retired(last)) => {
                 return Err(format!(
-                    "{process} is used again after its indeterminate {last}: expected a process number of its own, \
+                    "{process} is used again after its indeterminate {last}: expected a new process number, \
                      since that operation may still take effect"
                 ));
             }
             Some(ProcessState::Idle(since)) if event.time < *since => {
                 return Err(format!(
-                    "{process} begins at {} ns, before its operation before ended at {since} ns",
+                    "{process} starts at {} ns, before its previous operation ended at {since} ns",
                     event.time
                 ));
             }
@@ -108,10 +108,10 @@ impl HistoryBuilder {
         }
         self.has_collections |= matches!(event.f, Function::Add | Function::Remove);
         let value = match (event.f, event.value) {
-            (Function::Add, None) => return Err("an add is begun without a value: expected a number".to_owned()),
-            (Function::Write, None) => return Err("a write is begun without a value: expected a number".to_owned()),
+            (Function::Add, None) => return Err("an add is invoked without a value: expected a number".to_owned()),
+            (Function::Write, None) => return Err("a write is invoked without a value: expected a number".to_owned()),
             (Function::Delete, Some(value)) => {
-                return Err(format!("a delete is begun with value {value}: expected null"));
+                return Err(format!("a delete is invoked with the value {value}: expected null"));
             }
             (Function::Write | Function::Add, value) => value,
             // What a reader expects is not what it read.
@@ -141,12 +141,12 @@ impl HistoryBuilder {
             ProcessState::Busy(position) => Some((state, position)),
             ProcessState::Idle(_) | ProcessState::Retired(_) => None,
         }) else {
-            return Err(format!("{process} completes ({kind}) a {} that it never began", event.f.as_str()));
+            return Err(format!("{process} completes ({kind}) a {} that it never invoked", event.f.as_str()));
         };
         let operation = &mut self.operations[position];
         if (event.f, &event.key) != (operation.f, &operation.key) {
             return Err(format!(
-                "{process} completes ({kind}) a {} of {}, but its open operation is the {} of {} ({})",
+                "{process} completes ({kind}) a {} of {}, but its operation in flight is the {} of {} ({})",
                 event.f.as_str(),
                 event.key,
                 operation.f.as_str(),
@@ -156,7 +156,7 @@ impl HistoryBuilder {
         }
         if event.time < operation.invoked {
             return Err(format!(
-                "{process} completes {} at {} ns, before it began at {} ns",
+                "{process} completes {} at {} ns, before it started at {} ns",
                 operation.index, event.time, operation.invoked
             ));
         }
@@ -164,7 +164,7 @@ impl HistoryBuilder {
             Function::Write | Function::Add if event.value.is_some() && event.value != operation.value => {
                 let f = operation.f.as_str();
                 return Err(format!(
-                    "{process} completes {} {f} of {}, but began to {f} {} ({})",
+                    "{process} completes {} {f} of {}, but was invoked to {f} {} ({})",
                     if operation.f == Function::Add { "an" } else { "a" },
                     event.value.unwrap_or_default(),
                     operation.value.unwrap_or_default(),
@@ -172,7 +172,7 @@ impl HistoryBuilder {
                 ));
             }
             Function::Delete if event.value.is_some() => {
-                return Err("a delete is completed with a value: expected null".to_owned());
+                return Err("a delete completes with a value: expected null".to_owned());
             }
             // A read that is not ok read nothing, whatever its event says.
             Function::Read if event.kind == EventType::Ok => {

@@ -101,7 +101,7 @@ fn history_of(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
         }
         let complete = buffer.last() == Some(&b'\n');
         if !complete && buffer.len() > LINE_BYTES_MAX {
-            let problem = format!("the line is longer than {LINE_BYTES_MAX} bytes: this is no history");
+            let problem = format!("the line is longer than {LINE_BYTES_MAX} bytes");
             return Err(ReadError::Malformed { line, column: LINE_BYTES_MAX, problem });
         }
         let text = buffer.trim_ascii_end();
@@ -123,7 +123,7 @@ fn history_of(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
     }
     let mut history = builder.finish();
     if let Some(line) = cut_off {
-        history.notes.insert(0, format!("Line {line}, the last, is cut off and left out: the recording ended there."));
+        history.notes.insert(0, crate::import::cut_off_warning(line));
     }
     Ok(history)
 }

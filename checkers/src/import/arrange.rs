@@ -36,6 +36,20 @@ impl Numbered {
         }
     }
 
+    /// Forgets the records at these positions. Later records move up.
+    pub(super) fn remove(&mut self, removed: Range<u64>) {
+        let moved = |position: u64| position - (position.clamp(removed.start, removed.end) - removed.start);
+        let mut ranges: Vec<Range<u64>> = Vec::new();
+        for range in self.ranges.iter().map(|range| moved(range.start)..moved(range.end)) {
+            match ranges.last_mut() {
+                Some(last) if last.end == range.start => last.end = range.end,
+                _ if range.is_empty() => {}
+                _ => ranges.push(range),
+            }
+        }
+        (self.ranges, self.records) = (ranges, moved(self.records));
+    }
+
     /// Whether none has.
     pub fn is_empty(&self) -> bool {
         self.ranges.is_empty()
@@ -140,7 +154,7 @@ fn indices(records: &[Record], clients: &Clients) -> Indices {
     found
 }
 
-const UNKNOWN_ORDER: &str = "so nothing is known of the order between processes";
+const UNKNOWN_ORDER: &str = "so the order between processes is unknown";
 
 /// Brings the records into order; notes say what was done.
 pub(super) fn arrange(recording: &mut Recording, numbered: &Numbered) {
@@ -151,7 +165,7 @@ pub(super) fn arrange(recording: &mut Recording, numbered: &Numbered) {
         && let Some(start) = recording.records.iter().filter_map(|record| record.time).min()
         && let Some(date) = date(start)
     {
-        recording.notes.push(format!("Times are counted from {date} on."));
+        recording.notes.push(format!("Times are shown relative to {date}."));
     }
     let mut order = Order::default();
     let clients = ClientsOf::new(&recording.records);
@@ -165,12 +179,13 @@ pub(super) fn arrange(recording: &mut Recording, numbered: &Numbered) {
         _ if all_numbered => indices(records, clients),
         _ => Indices::Anew,
     };
+    recording.reading.paired_by_index = all_numbered && indices == Indices::OfOperations;
     if indices == Indices::OfEvents {
         if order.index_falls.is_some() {
             let mut keys = keys(records, |record| clients.has(&record.process).then_some(record.index));
             keys.sort_unstable();
             put(records, keys.into_iter().map(|(_, at)| at).collect());
-            recording.notes.push("The records were not in order: they are judged in the order of `index`.".to_owned());
+            recording.notes.push("The records were sorted by their index.".to_owned());
         }
         if order.time_falls.is_some() || order.index_falls.is_some() {
             recording.notes.extend(disagreement(&recording.records, clients));
@@ -183,16 +198,16 @@ pub(super) fn arrange(recording: &mut Recording, numbered: &Numbered) {
         Some(line) => {
             recording.no_real_time = true;
             recording.notes.push(format!(
-                "Line {line}: its `time` is before that of the record before, and some records have no `time` to put them in \
-                 order by, {UNKNOWN_ORDER}."
+                "Line {line}: this record has an earlier time than the previous record, and some records have no \
+                 time, {UNKNOWN_ORDER}."
             ));
         }
         None if indices == Indices::Anew && !is_timed => {
             if let Some(line) = order.index_falls {
                 recording.no_real_time = true;
                 recording.notes.push(format!(
-                    "Line {line}: `index` starts anew, and not every record has a `time`, {UNKNOWN_ORDER}: give each record \
-                     its `time`, or an `index` that no other has."
+                    "Line {line}: the index restarts, and some records have no time, {UNKNOWN_ORDER}. Give each record a \
+                     time or a unique index."
                 ));
             }
         }
@@ -212,16 +227,19 @@ pub(super) fn arrange(recording: &mut Recording, numbered: &Numbered) {
         _ => !rise(&recording.records, clients),
     };
     if is_renumbered {
+        recording.reading.paired_by_index = false;
         (0..).zip(&mut recording.records).for_each(|(at, record)| record.index = at);
-        recording.notes.push("Operations are numbered in the order in which they are judged, from 0.".to_owned());
+        recording
+            .notes
+            .push("The records were renumbered in the order in which they are checked, starting at 0.".to_owned());
     }
 }
 
 /// Clients whose places in a file are remembered.
 const APART_MAX: usize = 4096;
 /// What is said of a file without any order of its own whose clients stand one after the other.
-const APART: &str = "Each process has its records in one place of the file, and none has an `index` or a `time`. If logs of several clients \
-                     were put together here, give their records one of them: they are judged in the order of the file.";
+const APART: &str = "The records are grouped by process and have neither an index nor a time, so they are checked in file \
+                     order. If this file joins the logs of several clients, give each record an index or a time.";
 
 /// Watches whether the records of each client stand together, as when logs of several were put one after the other.
 #[derive(Debug, Default)]
@@ -279,7 +297,7 @@ fn keys(records: &[Record], key: impl Fn(&Record) -> Option<u64>) -> Vec<(u64, u
 }
 
 /// Puts the records into an order of their positions.
-fn put(records: &mut [Record], mut order: Vec<u32>) {
+pub(super) fn put(records: &mut [Record], mut order: Vec<u32>) {
     for start in 0..order.len() {
         // Round each cycle: the record that is in the way goes on to where the next one is taken from.
         let mut at = start;
@@ -303,17 +321,24 @@ fn by_time(recording: &mut Recording, clients: &Clients) {
     if let Some((line, before)) = steps_back(records, clients)
         && alternate(records, clients)
     {
-        let back =
-            format!("Line {line}: the clock went back, its `time` is before that of line {before} of the same process");
+        let back = format!(
+            "Line {line}: the clock went backward: this record has an earlier time than line {before} of the same process"
+        );
         let note = if is_one_log(records, clients) {
-            format!("{back}. The order is that of the file.")
+            format!("{back}. The records are checked in file order.")
         } else {
             recording.no_real_time = true;
-            format!("{back}, {UNKNOWN_ORDER}: give each record an `index`, or times of a clock that does not go back.")
+            format!("{back}, {UNKNOWN_ORDER}. Give each record an index, or use a monotonic clock.")
         };
         recording.notes.push(note);
         return;
     }
+    recording.reading.tied = sort_by_time(records);
+    recording.notes.push("The records were sorted by their time.".to_owned());
+}
+
+/// Sorts records by time. Returns whether the order of some records with equal times had to be chosen arbitrarily.
+pub(super) fn sort_by_time(records: &mut [Record]) -> bool {
     let mut order = keys(records, |record| record.time);
     order.sort_unstable();
     let mut tied = false;
@@ -321,8 +346,7 @@ fn by_time(recording: &mut Recording, clients: &Clients) {
         tied |= beginnings_first(records, same);
     }
     put(records, order.into_iter().map(|(_, at)| at).collect());
-    recording.reading.tied = tied;
-    recording.notes.push("The records were not in order: they are judged in the order of `time`.".to_owned());
+    tied
 }
 
 /// Of records with one time, the order in which most operations overlap. Whether some that may overlap still do not.
@@ -446,8 +470,8 @@ fn disagreement(records: &[Record], clients: &Clients) -> Option<String> {
             continue;
         };
         return Some(format!(
-            "Line {}: `index` and `time` disagree, it comes after line {} by its index and before it by its time. The order is \
-             that of `index`; where that is wrong, leave `index` out.",
+            "Line {}: this record follows line {} by its index but precedes it by its time. The index decides the \
+             order. To order by time instead, add `--map index=`.",
             record.line, before.1
         ));
     }

@@ -4,11 +4,15 @@
 //! Whitespace, commas, `;` comments and `#_` discards may stand anywhere. Unknown tags are kept ([`Datum::Tagged`]); quotes
 //! before a value mean nothing. `#<...>`, which can't be read back, is kept as text if it ends on its line.
 
-use super::source::{Parsed, Stop, wrong};
+use super::source::{NOT_UTF8, Parsed, Stop, wrong};
 use crate::record::{Datum, Names, Text};
 
 /// Deepest nesting that is read: a hostile file must not overflow the stack.
 pub(super) const DEPTH_MAX: usize = 128;
+
+pub(super) fn too_deep<T>(at: usize) -> Parsed<T> {
+    wrong(at, format!("this value is nested more than {DEPTH_MAX} levels deep"))
+}
 
 /// Digits that fit 64 bits whatever they are.
 const SHORT_DIGITS_MAX: usize = 18;
@@ -73,14 +77,14 @@ impl<'a> Cursor<'a> {
     pub(super) fn text(&self, start: usize, bytes: &'a [u8]) -> Parsed<&'a str> {
         match std::str::from_utf8(bytes) {
             Ok(text) => Ok(text),
-            Err(error) => wrong(start + error.valid_up_to(), "this is no UTF-8 text: save the file as UTF-8"),
+            Err(error) => wrong(start + error.valid_up_to(), NOT_UTF8),
         }
     }
 
     /// One value.
     pub(super) fn datum(&mut self, names: &mut Names, depth: usize) -> Parsed<Datum> {
         if depth > DEPTH_MAX {
-            return wrong(self.at, format!("it is nested more than {DEPTH_MAX} deep: this is no history"));
+            return too_deep(self.at);
         }
         self.blank(names, depth)?;
         let start = self.at;
@@ -107,14 +111,14 @@ impl<'a> Cursor<'a> {
                 _ => self.symbol(names),
             },
             close @ (b']' | b')' | b'}') => {
-                wrong(start, format!("`{}` closes nothing: expected a value", char::from(close)))
+                wrong(start, format!("expected a value, but found `{}`", char::from(close)))
             }
             b'\'' => {
                 self.at += 1;
                 self.datum(names, depth + 1)
             }
             b'@' | b'`' | b'~' | 0..=0x20 | 0x7f => {
-                wrong(start, format!("{} can't begin a value", shown(self.bytes, start)))
+                wrong(start, format!("a value cannot start with {}", shown(self.bytes, start)))
             }
             _ => self.symbol(names),
         }
@@ -159,7 +163,7 @@ impl<'a> Cursor<'a> {
 
     pub(super) fn unclosed(&self, start: usize, found: u8) -> String {
         let (open, found) = (shown(self.bytes, start), char::from(found));
-        format!("`{found}` where the {open} before is not closed yet")
+        format!("found `{found}`, but the preceding {open} is still open")
     }
 
     fn map(&mut self, names: &mut Names, depth: usize) -> Parsed<Datum> {
@@ -216,7 +220,7 @@ impl<'a> Cursor<'a> {
         let token = self.token()?;
         let name = self.text(start, &token[1..])?;
         if name.is_empty() {
-            return wrong(start, "`:` without a name");
+            return wrong(start, "expected a name after `:`");
         }
         Ok(Datum::Keyword(names.get(name)))
     }
@@ -257,7 +261,7 @@ impl<'a> Cursor<'a> {
         };
         match letter {
             Some(letter) => Ok(Datum::Char(letter)),
-            None => wrong(start, format!("`\\{name}` is no character")),
+            None => wrong(start, format!("`\\{name}` is not a character")),
         }
     }
 
@@ -287,13 +291,13 @@ impl<'a> Cursor<'a> {
             digits.len() > 1 && digits.starts_with('0') && digits.trim_end_matches('N').bytes().all(is_digit);
         if is_octal || digits.contains(['x', 'X', 'r', 'R']) {
             return based(text, digits).map_or_else(
-                || wrong(start, format!("`{text}` is no number: 017 is octal, 0x1f hexadecimal, 2r101 binary")),
+                || wrong(start, format!("`{text}` is not a number\nhelp: in EDN, 017 is octal, 0x1f is hexadecimal and 2r101 is binary")),
                 Ok,
             );
         }
         match whole(token).map(Datum::Int).or_else(|| number(text)) {
             Some(number) => Ok(number),
-            None => wrong(start, format!("`{text}` is no number")),
+            None => wrong(start, format!("`{text}` is not a number")),
         }
     }
 
@@ -341,7 +345,7 @@ impl<'a> Cursor<'a> {
                 let space = self.text(start + 2, &token[2..])?.to_owned();
                 match self.datum(names, depth + 1)? {
                     Datum::Map(entries) => Ok(within(&space, entries, names)),
-                    _ => wrong(start, "a namespace is followed by a map"),
+                    _ => wrong(start, "expected a map after the namespace"),
                 }
             }
             byte if byte.is_ascii_alphabetic() || byte >= 0x80 => {
@@ -350,7 +354,7 @@ impl<'a> Cursor<'a> {
                 let value = self.datum(names, depth + 1)?;
                 Ok(Datum::Tagged(tag, Box::new(value)))
             }
-            _ => wrong(start, "this `#` begins nothing that can be read back"),
+            _ => wrong(start, "this `#` does not start a valid EDN value"),
         }
     }
 
@@ -362,7 +366,7 @@ impl<'a> Cursor<'a> {
             match self.bytes.get(at) {
                 None if !self.ended => return Err(Stop::More),
                 None | Some(b'\n') => {
-                    return wrong(start, "this `#<` has no `>` on its line: it can't be read back, so leave it out");
+                    return wrong(start, "this `#<` has no `>` on its line\nhelp: remove the value");
                 }
                 Some(b'<') => open += 1,
                 // The arrow of a name, such as `map->Op`, closes nothing.
@@ -409,7 +413,7 @@ fn within(space: &str, entries: Vec<(Datum, Datum)>, names: &mut Names) -> Datum
     Datum::Map(entries)
 }
 
-pub(super) fn is_delimiter(byte: u8) -> bool {
+pub(crate) fn is_delimiter(byte: u8) -> bool {
     matches!(
         byte,
         b' ' | b'\n' | b'\r' | b'\t' | b',' | 0x0b | 0x0c | b'[' | b']' | b'(' | b')' | b'{' | b'}' | b'"' | b';'
@@ -541,7 +545,7 @@ fn unicode(bytes: &[u8], at: usize) -> Parsed<(char, usize)> {
             return Ok((char::from_u32(code).expect("a surrogate pair is a character"), 12));
         }
     }
-    wrong(at, "half of a surrogate pair: expected the other half as \\u too")
+    wrong(at, "this surrogate pair is incomplete: expected its second half as another \\u escape")
 }
 
 fn from_hex(text: &str) -> Option<u32> {

@@ -1,27 +1,30 @@
 //! Which format a file has, from its first bytes.
 
-use super::table::Table;
+use super::roles::FieldMap;
+use super::table::Header;
 use super::{Format, log};
 
 /// Lines that are looked through for an operation behind other text.
 const LINES_MAX: usize = 100;
 
 /// The format that the beginning of a file looks like; `None`: none that is known.
-pub(super) fn guess(window: &[u8]) -> Option<Format> {
+pub(super) fn guess(window: &[u8], map: &FieldMap) -> Option<Format> {
     let start = beginning(window);
     match start {
         [b'{', ..] => Some(of_map(start)),
+        [b'[' | b'(', rest @ ..] if beginning(rest).first() == Some(&b'{') => Some(of_map(beginning(rest))),
+        // A title above the header can start with anything.
+        _ if Header::by_names(window, map).is_some() => Some(Format::Csv),
         // Sessions of transactions, without anything around them.
         [b'[', rest @ ..] if beginning(rest).first() == Some(&b'[') && has(start, b"\"events\"") => Some(Format::Dbcop),
-        [b'[' | b'(', rest @ ..] => {
-            let first = beginning(rest);
-            Some(if first.first() == Some(&b'{') { of_map(first) } else { Format::Edn })
-        }
+        [b'[' | b'(', ..] => Some(Format::Edn),
         [b'#', b'{' | b'_' | b':' | b'a'..=b'z', ..] => Some(Format::Edn),
         [b'w' | b'r', b'(', ..] => Some(Format::Plume),
-        [b'w' | b'r', b' ' | b'\t', ..] | [b'-', b'-', ..] | [b'=', b'=', ..] => Some(Format::Awdit),
-        _ if Table::find(window).is_some() => Some(Format::Csv),
-        _ => window.split(|byte| *byte == b'\n').any(log::is_operation).then_some(Format::Log),
+        [b'w' | b'r', b' ' | b'\t', ..] => Some(Format::Awdit),
+        _ if window.split(|byte| *byte == b'\n').any(log::is_operation) => Some(Format::Log),
+        _ if Header::by_shape(window).is_some() => Some(Format::Csv),
+        [b'-', b'-', ..] | [b'=', b'=', ..] => Some(Format::Awdit),
+        _ => None,
     }
 }
 
@@ -46,16 +49,16 @@ fn of_map(window: &[u8]) -> Format {
     if first.first() != Some(&b'"') {
         return Format::Edn;
     }
-    let names = |name: &[u8]| window.windows(name.len()).position(|part| part == name);
+    let names = |name: &[u8]| memchr::memmem::find(window, name);
     match (names(b"\"type\""), names(b"\"data\"").or_else(|| names(b"\"params\""))) {
-        (None, Some(_)) => Format::Dbcop,
-        (Some(op), Some(data)) if data < op => Format::Dbcop,
+        // Application logs have fields named `data`, too.
+        (op, Some(data)) if op.is_none_or(|op| data < op) && has(window, b"\"events\"") => Format::Dbcop,
         _ => Format::Json,
     }
 }
 
 fn has(window: &[u8], name: &[u8]) -> bool {
-    window.windows(name.len()).any(|part| part == name)
+    memchr::memmem::find(window, name).is_some()
 }
 
 /// What follows blanks, commas, comments and a byte order mark.

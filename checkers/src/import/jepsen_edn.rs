@@ -2,9 +2,9 @@
 //! (`#jepsen.history.Op{..}`), their keys stand in any order. The key-value form has a `:key` beside the value.
 
 use super::edn::{Cursor, shown};
-use super::fields::{Draft, Fields};
+use super::row::{Cell, Fields, Row};
 use super::source::{Parsed, Stop, wrong};
-use crate::record::{Datum, Record};
+use crate::record::{Datum, Names};
 
 /// What comes next in a file of records.
 #[derive(Debug)]
@@ -13,21 +13,27 @@ pub(super) enum Piece {
     Open(u8),
     /// It ends.
     Close,
-    /// A record, and whether it has an index of its own.
-    Record(Box<Record>, bool),
+    /// A record, whose cells are now in the row.
+    Row,
     /// The end of the file.
     End,
 }
 
 /// Skips to the next piece, so that the line of its beginning is known.
-pub(super) fn blank(window: &[u8], ended: bool, fields: &mut Fields) -> Parsed<(usize, ())> {
+pub(super) fn blank(window: &[u8], ended: bool, names: &mut Names) -> Parsed<(usize, ())> {
     let mut cursor = Cursor::new(window, ended);
-    cursor.blank(&mut fields.names, 0)?;
+    cursor.blank(names, 0)?;
     if cursor.at == window.len() && !ended { Err(Stop::More) } else { Ok((cursor.at, ())) }
 }
 
 /// The next piece of a file. `inside` is what closes the list that is open.
-pub(super) fn piece(window: &[u8], ended: bool, inside: Option<u8>, fields: &mut Fields) -> Parsed<(usize, Piece)> {
+pub(super) fn piece(
+    window: &[u8],
+    ended: bool,
+    inside: Option<u8>,
+    fields: &mut Fields,
+    row: &mut Row,
+) -> Parsed<(usize, Piece)> {
     let mut cursor = Cursor::new(window, ended);
     cursor.blank(&mut fields.names, 0)?;
     if cursor.at == window.len() && ended && inside.is_none() {
@@ -40,8 +46,8 @@ pub(super) fn piece(window: &[u8], ended: bool, inside: Option<u8>, fields: &mut
     let start = cursor.at;
     let piece = match (cursor.peek()?, inside) {
         (b'{', _) => {
-            let (record, indexed) = record(&mut cursor, fields)?;
-            return Ok((cursor.at, Piece::Record(Box::new(record), indexed)));
+            cells(&mut cursor, fields, row)?;
+            return Ok((cursor.at, Piece::Row));
         }
         (b'[', None) => Piece::Open(b']'),
         (b'(', None) => Piece::Open(b')'),
@@ -50,7 +56,7 @@ pub(super) fn piece(window: &[u8], ended: bool, inside: Option<u8>, fields: &mut
             return wrong(
                 start,
                 format!(
-                    "{} where an operation was expected, a map such as {{:type :invoke, :process 0, :f :read, :value nil}}",
+                    "expected an operation, but found {}\nhelp: write one map per operation, such as {{:type :invoke, :process 0, :f :read, :value nil}}",
                     shown(window, start)
                 ),
             );
@@ -59,16 +65,15 @@ pub(super) fn piece(window: &[u8], ended: bool, inside: Option<u8>, fields: &mut
     Ok((start + 1, piece))
 }
 
-fn record(cursor: &mut Cursor<'_>, fields: &mut Fields) -> Parsed<(Record, bool)> {
+fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<()> {
     let start = cursor.at;
     cursor.at += 1;
-    let mut draft = Draft::default();
     loop {
         cursor.blank(&mut fields.names, 1)?;
         match cursor.peek()? {
             b'}' => {
                 cursor.at += 1;
-                return fields.finish(draft, start);
+                return Ok(());
             }
             other @ (b']' | b')') => return wrong(cursor.at, cursor.unclosed(start, other)),
             _ => {}
@@ -79,7 +84,7 @@ fn record(cursor: &mut Cursor<'_>, fields: &mut Fields) -> Parsed<(Record, bool)
         let name = if cursor.peek()? == b':' {
             let token = cursor.token()?;
             if token.len() == 1 {
-                return wrong(key_at, "`:` without a name");
+                return wrong(key_at, "expected a name after `:`");
             }
             Some(cursor.text(key_at, &token[1..])?)
         } else {
@@ -90,13 +95,14 @@ fn record(cursor: &mut Cursor<'_>, fields: &mut Fields) -> Parsed<(Record, bool)
         let value_at = cursor.at;
         let shown = || String::from_utf8_lossy(cursor.bytes[key_at..value_at].trim_ascii()).into_owned();
         if cursor.peek()? == b'}' {
-            return wrong(key_at, format!("{} has no value: maps are keys and values", shown()));
+            return wrong(key_at, format!("{} has no value", shown()));
         }
         let Some(name) = name else {
-            return wrong(key_at, format!("{} is no name of a field: expected a keyword such as :type", shown()));
+            return wrong(key_at, format!("{} is not a field name\nhelp: write a keyword such as :type", shown()));
         };
+        let field = fields.number(name, row.cells.len(), key_at)?;
         let value = cursor.datum(&mut fields.names, 1)?;
-        fields.set(&mut draft, name, value, value_at)?;
+        row.cells.push(Cell { field, at: value_at, value });
     }
 }
 
@@ -109,11 +115,11 @@ pub(super) fn more_records(rest: &[u8]) -> bool {
 
 /// One value on its own, such as the value of a log line; the rest of the text must be blank. Returns the value and where
 /// it ends.
-pub(super) fn value(text: &[u8], fields: &mut Fields) -> Parsed<(Datum, usize)> {
+pub(super) fn value(text: &[u8], names: &mut Names) -> Parsed<(Datum, usize)> {
     let mut cursor = Cursor::new(text, true);
-    match cursor.datum(&mut fields.names, 0) {
+    match cursor.datum(names, 0) {
         Ok(datum) => Ok((datum, cursor.at)),
-        Err(Stop::More) => wrong(text.len(), "the value ends in the middle"),
+        Err(Stop::More) => wrong(text.len(), "the value is incomplete"),
         Err(stop) => Err(stop),
     }
 }

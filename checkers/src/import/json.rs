@@ -1,10 +1,11 @@
 //! Operations as JSON (RFC 8259): one object per line, or one array of objects. Names are strings where EDN has keywords.
 
-use super::edn::{Cursor, DEPTH_MAX, escape, is_delimiter, shown, whole};
-use super::fields::{Draft, Fields};
+use super::edn::{Cursor, DEPTH_MAX, escape, is_delimiter, shown, too_deep, whole};
 use super::jepsen_edn::Piece;
-use super::source::{Parsed, Stop, wrong};
-use crate::record::{Datum, Names, Record};
+use super::numbers;
+use super::row::{Cell, Fields, Row};
+use super::source::{NOT_UTF8, Parsed, Stop, wrong};
+use crate::record::{Datum, Names};
 
 /// Skips to the next piece, with the comma before it.
 pub(super) fn blank(window: &[u8], ended: bool) -> Parsed<(usize, ())> {
@@ -30,22 +31,28 @@ pub(super) fn blank(window: &[u8], ended: bool) -> Parsed<(usize, ())> {
 }
 
 /// The next piece of a file.
-pub(super) fn piece(window: &[u8], ended: bool, inside: bool, fields: &mut Fields) -> Parsed<(usize, Piece)> {
+pub(super) fn piece(
+    window: &[u8],
+    ended: bool,
+    inside: bool,
+    fields: &mut Fields,
+    row: &mut Row,
+) -> Parsed<(usize, Piece)> {
     let (start, ()) = blank(window, ended)?;
     match window.get(start) {
         Some(b'{') => {
             // Nothing but a bracket ends a record, so a word that the end of the file touches is cut off.
             let mut cursor = Cursor::new(window, false);
             cursor.at = start;
-            let (record, indexed) = record(&mut cursor, fields)?;
-            Ok((cursor.at, Piece::Record(Box::new(record), indexed)))
+            cells(&mut cursor, fields, row)?;
+            Ok((cursor.at, Piece::Row))
         }
         Some(b'[') if !inside => Ok((start + 1, Piece::Open(b']'))),
         Some(b']') if inside => Ok((start + 1, Piece::Close)),
         Some(_) => wrong(
             start,
             format!(
-                "{} where an operation was expected, such as \
+                "expected an operation, but found {}\nhelp: write one object per operation, such as \
                  {{\"index\":0,\"time\":12,\"type\":\"invoke\",\"process\":3,\"f\":\"write\",\"key\":\"k1\",\"value\":7}}",
                 shown(window, start)
             ),
@@ -60,25 +67,21 @@ fn skip(window: &[u8], from: usize) -> usize {
     from + blank.count()
 }
 
-fn record(cursor: &mut Cursor<'_>, fields: &mut Fields) -> Parsed<(Record, bool)> {
-    let start = cursor.at;
-    let mut draft = Draft::default();
-    let mut escaped = String::new();
-    object(cursor, &mut escaped, |cursor, name| {
-        let value_at = skip(cursor.bytes, cursor.at);
-        let value = match (name, cursor.bytes.get(value_at)) {
-            // What comes again in many records is kept once.
-            ("type" | "f" | "key" | "node" | "process", Some(b'"')) => {
-                cursor.at = value_at;
-                let mut escaped = String::new();
-                let text = string(cursor, &mut escaped)?;
-                Datum::Str(fields.names.get(text.unwrap_or(&escaped)))
-            }
-            _ => datum(cursor, &mut fields.names, 1)?,
+fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<()> {
+    object(cursor, &mut String::new(), |cursor, name| {
+        let at = skip(cursor.bytes, cursor.at);
+        let field = fields.number(name, row.cells.len(), at)?;
+        let value = if cursor.bytes.get(at) == Some(&b'"') && fields.repeats(field) {
+            cursor.at = at;
+            let mut escaped = String::new();
+            let text = string(cursor, &mut escaped)?;
+            Datum::Str(fields.names.get(text.unwrap_or(&escaped)))
+        } else {
+            datum(cursor, &mut fields.names, 1)?
         };
-        fields.set(&mut draft, name, value, value_at)
-    })?;
-    fields.finish(draft, start)
+        row.cells.push(Cell { field, at, value });
+        Ok(())
+    })
 }
 
 /// Goes through the entries of an object; the cursor stands before each value in turn.
@@ -98,16 +101,24 @@ fn object<'a>(
             }
             (b',', false) => cursor.at = skip(cursor.bytes, cursor.at + 1),
             (_, true) => {}
-            _ => return wrong(cursor.at, format!("{}: expected `,` or `}}`", shown(cursor.bytes, cursor.at))),
+            _ => {
+                return wrong(cursor.at, format!("expected `,` or `}}`, but found {}", shown(cursor.bytes, cursor.at)));
+            }
         }
         first = false;
         if cursor.peek()? != b'"' {
-            return wrong(cursor.at, format!("{}: expected a name in quotes", shown(cursor.bytes, cursor.at)));
+            return wrong(
+                cursor.at,
+                format!("expected a name in quotes, but found {}", shown(cursor.bytes, cursor.at)),
+            );
         }
         let name = string(cursor, escaped)?;
         cursor.at = skip(cursor.bytes, cursor.at);
         if cursor.peek()? != b':' {
-            return wrong(cursor.at, format!("{}: expected `:` after the name", shown(cursor.bytes, cursor.at)));
+            return wrong(
+                cursor.at,
+                format!("expected `:` after the name, but found {}", shown(cursor.bytes, cursor.at)),
+            );
         }
         cursor.at += 1;
         match name {
@@ -120,7 +131,7 @@ fn object<'a>(
 /// Any value.
 pub(super) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) -> Parsed<Datum> {
     if depth > DEPTH_MAX {
-        return wrong(cursor.at, format!("it is nested more than {DEPTH_MAX} deep: this is no history"));
+        return too_deep(cursor.at);
     }
     cursor.at = skip(cursor.bytes, cursor.at);
     let start = cursor.at;
@@ -148,7 +159,12 @@ pub(super) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
                     }
                     b',' if !items.is_empty() => cursor.at += 1,
                     _ if items.is_empty() => {}
-                    _ => return wrong(cursor.at, format!("{}: expected `,` or `]`", shown(cursor.bytes, cursor.at))),
+                    _ => {
+                        return wrong(
+                            cursor.at,
+                            format!("expected `,` or `]`, but found {}", shown(cursor.bytes, cursor.at)),
+                        );
+                    }
                 }
                 items.push(datum(cursor, names, depth + 1)?);
             }
@@ -175,9 +191,9 @@ pub(super) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
             b"null" => Ok(Datum::Nil),
             b"true" => Ok(Datum::Bool(true)),
             b"false" => Ok(Datum::Bool(false)),
-            _ => wrong(start, "expected a value: null, true, false, a number, or what begins with \", [ or {"),
+            _ => wrong(start, "expected a value: null, true, false, a number, a string, an array or an object"),
         },
-        _ => wrong(start, format!("{}: expected a value", shown(cursor.bytes, start))),
+        _ => wrong(start, format!("expected a value, but found {}", shown(cursor.bytes, start))),
     }
 }
 
@@ -200,13 +216,10 @@ fn number(cursor: &mut Cursor<'_>, start: usize) -> Parsed<Datum> {
         return Ok(Datum::Int(number));
     }
     let text = String::from_utf8_lossy(token);
-    let valid = digits.first().is_some_and(u8::is_ascii_digit) && digits.last().is_some_and(u8::is_ascii_digit);
-    match text.parse::<f64>() {
-        Ok(_) if valid && !leading_zero && digits.iter().all(u8::is_ascii_digit) => {
-            Ok(Datum::Exact(text.as_ref().into()))
-        }
-        Ok(number) if valid && !leading_zero => Ok(Datum::Float(number)),
-        _ => wrong(start, format!("`{text}` is no number")),
+    let is_valid = digits.last().is_some_and(u8::is_ascii_digit) && !leading_zero;
+    match numbers::number(&text).filter(|_| is_valid) {
+        Some(number) => Ok(number),
+        None => wrong(start, format!("`{text}` is not a JSON number\nhelp: put quotes around it")),
     }
 }
 
@@ -221,7 +234,7 @@ fn string<'a>(cursor: &mut Cursor<'a>, escaped: &mut String) -> Parsed<Option<&'
         at += end;
         let text = match std::str::from_utf8(&rest[..end]) {
             Ok(text) => text,
-            Err(error) => return wrong(plain + error.valid_up_to(), "this is no UTF-8 text: save the file as UTF-8"),
+            Err(error) => return wrong(plain + error.valid_up_to(), NOT_UTF8),
         };
         match rest[end] {
             b'"' => {

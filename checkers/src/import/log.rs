@@ -9,34 +9,41 @@
 //! Anything may stand before the process (levels, loggers, times). Lines that hold no operation are counted and left out;
 //! one that begins as an operation and goes on wrongly is a mistake.
 
-use super::fields::{Fields, kind_of};
-use super::source::{Parsed, Stop, wrong};
+use super::mapping::HINTS_FIELD;
+use super::outcome::event_type;
+use super::source::{NOT_UTF8, Parsed, Stop, wrong};
 use super::{jepsen_edn, spelling};
 use crate::EventType;
-use crate::record::{Datum, Process, Record};
+use crate::record::{Datum, Names, Process, Record};
 
 /// Words of a line that are looked through for the process.
 const WORDS_MAX: usize = 24;
 
+/// The tag of the map in which `hearsay convert` writes fields that log lines cannot express.
+pub(crate) const EXTRAS_TAG: &str = "#hearsay/fields";
+/// The index of a record whose line gives none.
+pub(super) const NO_INDEX: u64 = u64::MAX;
+
 /// The operation of a line; `None`: it holds none.
-pub(super) fn line(line: &[u8], fields: &mut Fields) -> Parsed<Option<Record>> {
+pub(super) fn line(line: &[u8], names: &mut Names, hints: &mut Option<Datum>) -> Parsed<Option<Record>> {
     // A byte order mark, where files were put together, hides the process.
     if let Some(rest) = line.strip_prefix(b"\xef\xbb\xbf") {
-        return self::line(rest, fields);
+        return self::line(rest, names, hints);
     }
+    let (line, extras) = split_extras(line, names)?;
     let Some(Beginning { process_at, process, kind_at, kind_end, kind }) = beginning(line) else { return Ok(None) };
     let Some(kind) = kind else {
         let kind = String::from_utf8_lossy(&line[kind_at..kind_end]);
-        return wrong(kind_at, format!("{kind} is no type of an event: expected :invoke, :ok, :fail or :info"));
+        return wrong(kind_at, format!("{kind} is not an event type\nhelp: write :invoke, :ok, :fail or :info"));
     };
     let process = match (process[0], std::str::from_utf8(process)) {
-        (b':', Ok(name)) => Process::Named(fields.names.get(&name[1..])),
+        (b':', Ok(name)) => Process::Named(names.get(&name[1..])),
         (b'0'..=b'9', Ok(number)) => match number.parse() {
             Ok(number) => Process::Client(number),
-            Err(_) => return wrong(process_at, "the process is no number of 64 bits"),
+            Err(_) => return wrong(process_at, "the process number does not fit into 64 bits"),
         },
-        (_, Ok(name)) => Process::Named(fields.names.get(name)),
-        (_, Err(_)) => return wrong(process_at, "this is no UTF-8 text"),
+        (_, Ok(name)) => Process::Named(names.get(name)),
+        (_, Err(_)) => return wrong(process_at, NOT_UTF8),
     };
     let f_at = skip(line, kind_end);
     let f_end = f_at + line[f_at..].iter().position(|byte| is_gap(*byte)).unwrap_or(line.len() - f_at);
@@ -44,12 +51,12 @@ pub(super) fn line(line: &[u8], fields: &mut Fields) -> Parsed<Option<Record>> {
         Ok("") => return wrong(f_at, "expected a function such as :read after the type"),
         Ok(f) => {
             let f = f.strip_prefix(':').unwrap_or(f);
-            fields.names.get(spelling::function(f).unwrap_or(f))
+            names.get(spelling::function(f).unwrap_or(f))
         }
-        Err(_) => return wrong(f_at, "this is no UTF-8 text"),
+        Err(_) => return wrong(f_at, NOT_UTF8),
     };
     let mut record = Record {
-        index: 0,
+        index: NO_INDEX,
         time: None,
         line: 0,
         kind,
@@ -62,13 +69,16 @@ pub(super) fn line(line: &[u8], fields: &mut Fields) -> Parsed<Option<Record>> {
         version: None,
         details: None,
     };
+    if let Some(extras) = extras {
+        apply_extras(extras, &mut record, hints);
+    }
     let value_at = skip(line, f_end);
     if value_at == line.len() {
         return Ok(Some(record));
     }
     // How an operation failed may be said in words; what was asked for and what was returned must be data.
     let in_words = matches!(kind, EventType::Fail | EventType::Info);
-    let (value, end) = match jepsen_edn::value(&line[value_at..], fields) {
+    let (value, end) = match jepsen_edn::value(&line[value_at..], names) {
         Ok((value, end)) => (value, value_at + end),
         Err(_) if in_words => (text(&line[value_at..]), line.len()),
         Err(Stop::Wrong { at, problem }) => return wrong(value_at + at, problem),
@@ -77,13 +87,45 @@ pub(super) fn line(line: &[u8], fields: &mut Fields) -> Parsed<Option<Record>> {
     let error_at = skip(line, end);
     if error_at < line.len() {
         let rest = &line[error_at..];
-        record.error = Some(Box::new(match jepsen_edn::value(rest, fields) {
+        record.error = Some(Box::new(match jepsen_edn::value(rest, names) {
             Ok((error, end)) if skip(rest, end) == rest.len() => error,
             _ => text(rest),
         }));
     }
     record.value = value;
     Ok(Some(record))
+}
+
+/// Separates the map of extra fields that `hearsay convert` may have appended to the line.
+fn split_extras<'l>(line: &'l [u8], names: &mut Names) -> Parsed<(&'l [u8], Option<Datum>)> {
+    let Some(tab) = memchr::memrchr(b'\t', line).filter(|tab| line[tab + 1..].starts_with(EXTRAS_TAG.as_bytes()))
+    else {
+        return Ok((line, None));
+    };
+    match jepsen_edn::value(&line[tab..], names) {
+        Ok((extras, _)) => Ok((&line[..tab], Some(extras))),
+        Err(Stop::Wrong { at, problem }) => wrong(tab + at, problem),
+        Err(more) => Err(more),
+    }
+}
+
+fn apply_extras(extras: Datum, record: &mut Record, hints: &mut Option<Datum>) {
+    let mut details = Vec::new();
+    let natural = |value: &Datum| value.as_int().and_then(|number| u64::try_from(number).ok());
+    for (name, value) in extras.entries().unwrap_or_default() {
+        match (name.as_name().unwrap_or_default(), value) {
+            ("process", Datum::Str(name)) => record.process = Process::Named(name.clone()),
+            ("process", Datum::Nil) => record.process = Process::Unnamed,
+            ("f", Datum::Str(f)) => record.f = f.clone(),
+            ("key", key) => record.key = Some(key.clone()),
+            ("index", index) => record.index = natural(index).unwrap_or(NO_INDEX),
+            ("time", time) => record.time = natural(time),
+            ("version", version) => record.version = natural(version),
+            (HINTS_FIELD, value) => *hints = Some(value.clone()),
+            _ => details.push((name.clone(), value.clone())),
+        }
+    }
+    record.details = (!details.is_empty()).then(|| Box::new(Datum::Map(details)));
 }
 
 /// Whether the line holds an operation, right or wrong.
@@ -116,7 +158,7 @@ fn beginning(line: &[u8]) -> Option<Beginning<'_>> {
             && word.len() > 1
         {
             let number = process.iter().all(u8::is_ascii_digit);
-            let kind = std::str::from_utf8(&word[1..]).ok().and_then(kind_of);
+            let kind = std::str::from_utf8(&word[1..]).ok().and_then(event_type);
             let named = process[0] == b':' || process == b"nemesis";
             if (number && (kind.is_some() || line[process_at + process.len()] == b'\t')) || (named && kind.is_some()) {
                 return Some(Beginning { process_at, process, kind_at: at, kind_end: end, kind });

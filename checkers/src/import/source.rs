@@ -11,6 +11,11 @@ const FORM_BYTES_MAX: usize = 256 << 20;
 /// Bytes read at a time, while forms are short.
 const CHUNK_BYTES: usize = 128 << 10;
 
+/// Bytes of memory that one item of a list can take while the list grows.
+const ITEM_BYTES: u64 = 64;
+
+pub(super) const NOT_UTF8: &str = "this text is not valid UTF-8\nhelp: save the file as UTF-8";
+
 /// Why a parser stopped.
 #[derive(Debug, PartialEq)]
 pub(super) enum Stop {
@@ -53,11 +58,33 @@ pub(super) struct Source<'r> {
     /// Bytes between the beginning of that line and the start.
     column: usize,
     ended: bool,
+    /// Bytes before the buffer.
+    drained: u64,
+    /// The memory that one form may take.
+    memory_bytes_max: u64,
+    /// The number of NUL bytes that were dropped from the end of the file.
+    padding: u64,
 }
 
 impl<'r> Source<'r> {
-    pub(super) fn new(reader: &'r mut dyn Read) -> Source<'r> {
-        Source { reader, buffer: Vec::new(), start: 0, line: 1, column: 0, ended: false }
+    pub(super) fn new(reader: &'r mut dyn Read, memory_bytes_max: u64) -> Source<'r> {
+        let buffer = Vec::new();
+        Source { reader, buffer, start: 0, line: 1, column: 0, ended: false, drained: 0, memory_bytes_max, padding: 0 }
+    }
+
+    /// The number of bytes before the next form on its line.
+    pub(super) fn column(&self) -> usize {
+        self.column
+    }
+
+    /// The number of bytes before the next form in the file.
+    pub(super) fn consumed(&self) -> u64 {
+        self.drained + self.start as u64
+    }
+
+    /// The number of NUL bytes at the end of the file, as a power cut leaves them. Parsers never see these bytes.
+    pub(super) fn padding(&self) -> u64 {
+        self.padding
     }
 
     /// Line of the next form, from 1.
@@ -89,7 +116,7 @@ impl<'r> Source<'r> {
                     self.consume(used);
                     return Ok(Next::Form(form));
                 }
-                Err(Stop::Wrong { at, problem }) => return Err(self.mistake(at, problem)),
+                Err(Stop::Wrong { at, problem }) => return Err(self.error(at, problem)),
                 Err(Stop::More) if self.ended => return Ok(Next::CutOff),
                 Err(Stop::More) => self.fill()?,
             }
@@ -119,20 +146,20 @@ impl<'r> Source<'r> {
                     (self.line, self.column) = (self.line + 1, 0);
                     Ok(Some(parsed))
                 }
-                Err(Stop::Wrong { at, problem }) => Err(self.mistake(at, problem)),
-                Err(Stop::More) => Err(self.mistake(line.len(), "the line ends too early".to_owned())),
+                Err(Stop::Wrong { at, problem }) => Err(self.error(at, problem)),
+                Err(Stop::More) => Err(self.error(line.len(), "the line ends too early".to_owned())),
             };
         }
     }
 
     /// An error at a place of the window.
-    pub(super) fn mistake(&self, at: usize, problem: String) -> ImportError {
+    pub(super) fn error(&self, at: usize, problem: String) -> ImportError {
         let (mut line, mut column) = (self.line, self.column);
         advance(&self.buffer[self.start..][..at], &mut line, &mut column);
         ImportError::Malformed { line, column: column + 1, problem }
     }
 
-    fn consume(&mut self, bytes: usize) {
+    pub(super) fn consume(&mut self, bytes: usize) {
         advance(&self.buffer[self.start..][..bytes], &mut self.line, &mut self.column);
         self.start += bytes;
     }
@@ -140,9 +167,9 @@ impl<'r> Source<'r> {
     fn fill(&mut self) -> Result<(), ImportError> {
         let window = self.buffer.len() - self.start;
         if window >= FORM_BYTES_MAX {
-            let problem = format!("it goes on for more than {FORM_BYTES_MAX} bytes: this is no history");
-            return Err(self.mistake(0, problem));
+            return Err(self.error(0, format!("this record is longer than the limit of {} MiB", FORM_BYTES_MAX >> 20)));
         }
+        self.drained += self.start as u64;
         self.buffer.drain(..self.start);
         self.start = 0;
         // A long form is parsed again from its beginning, so every piece is as long as all before.
@@ -150,7 +177,45 @@ impl<'r> Source<'r> {
         let read = (&mut self.reader).take(wanted as u64).read_to_end(&mut self.buffer);
         let read = read.map_err(|source: io::Error| ImportError::Io { line: self.line, source })?;
         self.ended = read < wanted;
+        if let Some(nul) = memchr::memchr(0, &self.buffer[window..]) {
+            self.drop_padding(window + nul)?;
+        }
+        if window > CHUNK_BYTES && self.parsed_bytes() > self.memory_bytes_max {
+            return Err(self.error(
+                0,
+                format!(
+                    "this record needs more than the {} MB of memory that are available for it\nhelp: raise --memory, or \
+                     check that the record's brackets and quotes are closed",
+                    self.memory_bytes_max / 1_000_000
+                ),
+            ));
+        }
         Ok(())
+    }
+
+    /// An upper estimate of the memory that the window takes as one parsed value.
+    fn parsed_bytes(&self) -> u64 {
+        let starts_item = |byte: &&u8| matches!(byte, b' ' | b',' | b'\n' | b'\t' | b'\r' | b'[' | b'(' | b'{' | b'"');
+        self.buffer.len() as u64 * 4 + self.buffer.iter().filter(starts_item).count() as u64 * ITEM_BYTES
+    }
+
+    /// Ends the file at a NUL byte, provided that only NUL bytes and blanks follow.
+    fn drop_padding(&mut self, start: usize) -> Result<(), ImportError> {
+        loop {
+            let rest = &self.buffer[start..];
+            if rest.iter().any(|byte| *byte != 0 && !byte.is_ascii_whitespace()) {
+                let problem = "the file has NUL bytes in the middle, so records may be missing here\nhelp: check the parts \
+                               before and after them separately, or remove them with `tr -d '\\0'` if nothing is missing";
+                return Err(self.error(start, problem.to_owned()));
+            }
+            self.padding += rest.len() as u64;
+            self.buffer.truncate(start);
+            let read = (&mut self.reader).take(CHUNK_BYTES as u64).read_to_end(&mut self.buffer);
+            if read.map_err(|source| ImportError::Io { line: self.line, source })? == 0 {
+                self.ended = true;
+                return Ok(());
+            }
+        }
     }
 }
 

@@ -1,99 +1,9 @@
-//! The words of a file as other people's tools write them: names of fields, of functions and of types, in any letter case.
-//!
-//! A field's own name counts first. Another word for it is used where the record has no field of that name, so that a file
-//! which means something else by it is read as before.
+//! Function names as other tools spell them, and what the importer needs to know about each function.
 
-use super::fields::kind_of;
-use crate::EventType;
-use crate::record::Datum;
+use crate::record::{Datum, Names};
 
-/// A field that a name means.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Meaning {
-    /// Its own name.
-    pub(super) field: &'static str,
-    /// The name is the field's own, in whatever letter case.
-    pub(super) is_own: bool,
-    /// Nanoseconds of one, where the name says the unit of a time.
-    pub(super) unit: Option<u64>,
-}
-
-/// Fields with the words that mean them. `start` and `end` are of tables that hold an operation a row.
-const FIELDS: [(&str, &[&str]); 14] = [
-    ("type", &["event", "event-type", "kind", "phase", "status", "outcome"]),
-    ("process", &["client", "client-id", "process-id", "proc", "worker", "thread", "session"]),
-    ("f", &["op", "operation", "function", "func", "fn", "method", "command"]),
-    ("key", &["register", "k"]),
-    ("value", &["val", "v"]),
-    ("time", &["timestamp", "ts"]),
-    ("index", &["idx"]),
-    ("node", &["host", "server", "replica", "endpoint"]),
-    ("error", &["err", "exception"]),
-    ("version", &["revision", "mod-revision"]),
-    ("start", &["start-time", "started", "begin", "began", "invoked", "invoke-time", "call-time"]),
-    ("end", &["end-time", "ended", "finish", "finished", "completed", "complete-time", "return-time"]),
-    ("input", &["argument", "arguments", "arg", "args"]),
-    ("output", &["result", "response", "returned"]),
-];
-
-/// Units that a name may end in, as `time_ms` and `Time (ms)`.
-const UNITS: [(&str, u64); 8] = [
-    ("-ns", 1),
-    ("-nanos", 1),
-    ("-us", 1_000),
-    ("-micros", 1_000),
-    ("-ms", 1_000_000),
-    ("-millis", 1_000_000),
-    ("-s", 1_000_000_000),
-    ("-seconds", 1_000_000_000),
-];
-
-/// Longest name that is looked at.
-const NAME_BYTES_MAX: usize = 40;
-
-/// What a name of a field means; `None`: nothing that is known.
-pub(super) fn field(name: &str) -> Option<Meaning> {
-    if name.len() > NAME_BYTES_MAX {
-        return None;
-    }
-    let name = name.trim().trim_start_matches(':');
-    // `:jepsen/type`: the namespace is the tool's.
-    let (is_bare, name) = name.rsplit_once('/').map_or((true, name), |(_, name)| (false, name));
-    let mut plain = String::with_capacity(name.len());
-    for letter in name.chars() {
-        match letter {
-            '_' | '-' | ' ' | '(' | '[' | '.' if !plain.ends_with('-') => plain.push('-'),
-            '_' | '-' | ' ' | '(' | '[' | '.' | ')' | ']' => {}
-            letter => plain.push(letter.to_ascii_lowercase()),
-        }
-    }
-    let find = |plain: &str| {
-        let named = |(field, words): &&(&'static str, &[&str])| *field == plain || words.contains(&plain);
-        FIELDS.iter().find(named).map(|(field, _)| *field)
-    };
-    if let Some(field) = find(&plain) {
-        return Some(Meaning { field, is_own: is_bare && field == plain, unit: None });
-    }
-    UNITS.iter().find_map(|(end, unit)| {
-        let field = find(plain.strip_suffix(end)?).filter(|field| ["time", "start", "end"].contains(field))?;
-        Some(Meaning { field, is_own: false, unit: Some(*unit) })
-    })
-}
-
-/// A time in another unit, as nanoseconds; `None`: it is no number.
-pub(super) fn in_nanoseconds(time: &Datum, unit: u64) -> Option<Datum> {
-    match time {
-        Datum::Int(time) => time.checked_mul(i64::try_from(unit).ok()?).map(Datum::Int),
-        Datum::Float(time) => {
-            Some((time * unit as f64).round()).filter(|time| time.abs() < 9.2e18).map(|it| Datum::Int(it as i64))
-        }
-        Datum::Nil => Some(Datum::Nil),
-        _ => None,
-    }
-}
-
-/// Functions that models know; others keep their spelling.
-const FUNCTIONS: [&str; 57] = [
+/// Functions that models know. Other functions keep their spelling.
+const FUNCTIONS: [&str; 56] = [
     "acquire",
     "add",
     "append",
@@ -133,7 +43,6 @@ const FUNCTIONS: [&str; 57] = [
     "remove",
     "scan",
     "send",
-    "set",
     "subscribe",
     "take",
     "top",
@@ -153,55 +62,75 @@ const FUNCTIONS: [&str; 57] = [
     "resign",
 ];
 
-/// A function in the spelling that models know; `None`: it is in it already, or unknown.
+/// The standard spelling of a function. Returns `None` if the name is already standard or is unknown.
 pub(super) fn function(name: &str) -> Option<&'static str> {
-    // Nearly all are in lower case.
-    if !name.bytes().any(|byte| byte.is_ascii_uppercase() || matches!(byte, b':' | b' ')) {
+    // Nearly all names are in lower case.
+    let is_plain = !name.bytes().any(|byte| byte.is_ascii_uppercase() || matches!(byte, b':' | b' '));
+    if is_plain && !matches!(name, "set" | "del") {
         return None;
     }
     let name = name.trim().trim_start_matches(':');
-    FUNCTIONS.into_iter().find(|known| known.eq_ignore_ascii_case(name))
+    let synonym = [("set", "write"), ("del", "delete")].into_iter().find(|(other, _)| other.eq_ignore_ascii_case(name));
+    synonym.map(|(_, known)| known).or_else(|| FUNCTIONS.into_iter().find(|known| known.eq_ignore_ascii_case(name)))
 }
 
-/// The type of an event in other words than Jepsen's, where they are beyond doubt.
-pub(super) fn kind(name: &str) -> Option<EventType> {
-    let name = name.trim().trim_start_matches(':').to_ascii_lowercase();
-    kind_of(&name).or(match name.as_str() {
-        "invoked" | "invocation" | "call" => Some(EventType::Invoke),
-        "success" | "succeeded" | "return" => Some(EventType::Ok),
-        "failed" | "failure" => Some(EventType::Fail),
-        // Whoever saw a timeout does not know what happened.
-        "timeout" | "timed-out" | "timed_out" | "unknown" | "indeterminate" => Some(EventType::Info),
-        _ => None,
-    })
+/// Whether a model knows the function, in any spelling.
+pub(super) fn is_function(name: &str) -> bool {
+    function(name).is_some() || FUNCTIONS.contains(&name)
+}
+
+/// Whether the function reads one key.
+pub(super) fn is_read(f: &str) -> bool {
+    matches!(f, "read" | "r" | "get")
+}
+
+/// Whether the value of the function is a result, which is not known when the operation starts.
+pub(super) fn returns_value(f: &str) -> bool {
+    is_read(f)
+        || matches!(f, "fetch" | "scan" | "dequeue" | "pop" | "poll" | "take" | "peek" | "top" | "drain" | "generate")
+        || matches!(f, "consume" | "final-read")
+}
+
+pub(super) fn is_write(f: &str) -> bool {
+    matches!(f, "write" | "w" | "put")
+}
+
+pub(super) fn is_cas(f: &str) -> bool {
+    matches!(f, "cas" | "compare-and-set")
+}
+
+/// Whether the function is meaningless without an argument.
+pub(super) fn needs_value(f: &str) -> bool {
+    is_write(f) || is_cas(f) || matches!(f, "add" | "append" | "enqueue" | "push" | "insert" | "transfer" | "txn")
+}
+
+/// Gives the micro-operations of a transaction their standard spelling: `["W" 1 2]` becomes `["w" 1 2]`.
+pub(super) fn respell_micro_operations(value: &mut Datum, names: &mut Names) {
+    let known = |operation: &Datum| operation.as_list()?.first()?.as_name().and_then(function);
+    let Datum::List(all) = value else { return };
+    // A file that spells the first name in lower case spells all of them that way.
+    if all.first().and_then(known).is_none() {
+        return;
+    }
+    for operation in all {
+        if let Some(f) = known(operation)
+            && let Datum::List(parts) = operation
+        {
+            let f = names.get(f);
+            parts[0] = if matches!(parts[0], Datum::Str(_)) { Datum::Str(f) } else { Datum::Keyword(f) };
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Meaning, field, function, kind};
-    use crate::EventType;
+    use super::function;
 
     #[test]
-    fn words_of_a_file_mean_what_they_say() {
-        for (name, expected, is_own, unit) in [
-            ("Process", "process", true, None),
-            (":TYPE", "type", true, None),
-            ("jepsen/f", "f", false, None),
-            ("Client ID", "process", false, None),
-            ("time_ms", "time", false, Some(1_000_000)),
-            ("Start Time (us)", "start", false, Some(1_000)),
-            ("timestamp [ns]", "time", false, Some(1)),
-        ] {
-            assert_eq!(field(name), Some(Meaning { field: expected, is_own, unit }), "{name}");
-        }
-        assert_eq!((field("comment"), field("value_ms"), field("")), (None, None, None));
+    fn functions_get_their_standard_spelling() {
         assert_eq!(
-            [function("READ"), function(":Cas"), function("read"), function("MyOp")],
-            [Some("read"), Some("cas"), None, None]
-        );
-        assert_eq!(
-            [kind("OK"), kind(":Invoke"), kind("timeout"), kind("begin")],
-            [Some(EventType::Ok), Some(EventType::Invoke), Some(EventType::Info), None]
+            ["READ", ":Cas", "SET", "set", "read", "MyOp"].map(function),
+            [Some("read"), Some("cas"), Some("write"), Some("write"), None, None]
         );
     }
 }

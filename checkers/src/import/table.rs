@@ -1,386 +1,314 @@
-//! Tables as spreadsheets and people's own tools save them: CSV (RFC 4180) with a header line, its cells between commas,
-//! semicolons, tabs or bars, its columns by name in any order.
+//! Reads CSV (RFC 4180) with a header line. Commas, semicolons, tabs or bars separate the cells.
 //!
-//! ```text
-//! process,type,f,key,value,time          client;op;key;value;start;end
-//! 0,invoke,write,x,5,1200                a;write;x;5;1200;1500
-//! 0,ok,write,x,5,1500                    b;read;x;5;1300;1600
-//! ```
-//!
-//! A row is an event, or, where the table has the columns `start` and `end`, a whole operation. Cells are data as in JSON and
-//! EDN: an empty one is nil, `[1 2]` and `[1,2]` are lists, what is neither number nor list is text. What a spreadsheet has
-//! rounded, and lists without brackets, are refused: both would be misread. Left out: a header of more than one line.
+//! Titles may precede the header. A later header, as in concatenated files, may order the columns differently. A header
+//! that spans several lines is not supported.
 
-use csv_core::{ReadFieldResult, ReadRecordResult, Reader, ReaderBuilder};
+use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 
-use super::cell;
-use super::fields::{Draft, Fields};
-use super::source::{Parsed, Stop, wrong};
-use super::spelling::{self, Meaning};
-use crate::EventType;
-use crate::record::{Datum, Record};
+use super::roles::{FieldMap, normalize, suggested_role};
+use super::row::{Cell, FIELDS_MAX, Fields, Row, Unterminated};
+use super::source::{NOT_UTF8, Next, Parsed, Source, Stop, wrong};
+use super::{ImportError, cell, numbers, spelling};
 
-/// What stands between cells.
 const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
-/// Lines that are looked through for the header: titles and empty rows may stand above it.
+/// The maximum number of title lines above a header.
 const TITLES_MAX: usize = 12;
-/// Most cells of a row.
-const CELLS_MAX: usize = 1024;
-/// Functions whose value is a result, which nobody knows when the operation begins.
-const RETURNING: [&str; 14] = [
-    "read", "r", "get", "fetch", "scan", "dequeue", "pop", "poll", "take", "peek", "top", "drain", "generate",
-    "consume",
-];
+/// A header has at least a function, a value and a time or an event type.
+const COLUMNS_MIN: usize = 3;
+const HEADER_BYTES_MAX: usize = 64 << 10;
 
-/// A table whose header was read.
-#[derive(Debug)]
-pub(super) struct Table {
+/// The position and the delimiter of a header.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Header {
+    start: usize,
     delimiter: u8,
-    columns: Vec<Option<Meaning>>,
-    names: Vec<String>,
-    /// Rows are whole operations.
-    pub(super) has_spans: bool,
-    reader: Reader,
-    text: Vec<u8>,
-    ends: Vec<usize>,
-    /// Cells of the row that was read last, and whether its line has an end.
-    count: usize,
-    pub(super) is_whole: bool,
 }
 
-/// What a row holds.
-#[derive(Debug)]
-pub(super) enum Row {
-    /// An event, and whether it has an index of its own.
-    Event(Box<Record>, bool),
-    /// An operation: its beginning and, if it has one, its end.
-    Operation(Box<Record>, Option<Box<Record>>),
-    /// The end of the file came before that of the row.
-    CutOff,
-    /// Nothing follows.
-    End,
+/// The lines at the start of a file that could be the header, with their offsets.
+fn first_lines(window: &[u8]) -> impl Iterator<Item = (usize, &[u8])> + Clone {
+    let lines = window.split(|byte| matches!(byte, b'\n' | b'\r')).scan(0, |start, line| {
+        *start += line.len() + 1;
+        Some((*start - line.len() - 1, line))
+    });
+    let is_blank = |line: &[u8]| line.iter().all(|byte| byte.is_ascii_whitespace() || DELIMITERS.contains(byte));
+    lines.filter(move |(_, line)| !is_blank(line)).take(TITLES_MAX + 1)
 }
 
-impl Table {
-    /// Finds the header at the beginning of a file. Returns the bytes up to the end of its line too.
-    pub(super) fn find(window: &[u8]) -> Option<(usize, Table)> {
-        let (mut at, mut titles, mut named) = (0, 0, None);
-        while at < window.len() && titles < TITLES_MAX {
-            let rest = &window[at..];
-            let end = rest.iter().position(|byte| matches!(byte, b'\n' | b'\r')).unwrap_or(rest.len());
-            let line = &rest[..end];
-            at += (end + 1).min(rest.len());
-            if line.trim_ascii().is_empty() {
-                continue;
-            }
-            // Excel's own line says what stands between cells.
-            if let [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', delimiter] = line {
-                named = Some(*delimiter);
-                continue;
-            }
-            let header = |delimiter: u8| Table::of_header(line, delimiter);
-            if let Some(table) = named.into_iter().chain(DELIMITERS).find_map(header) {
-                return Some((at, table));
-            }
-            titles += 1;
-        }
-        None
+/// Splits a line without regard to quoted delimiters, which is enough to recognize a header.
+fn split(line: &[u8], delimiter: u8) -> Vec<&str> {
+    let text = std::str::from_utf8(line).ok().filter(|text| text.len() <= HEADER_BYTES_MAX).unwrap_or_default();
+    text.split(char::from(delimiter)).map(|name| name.trim().trim_matches(['"', '\u{feff}'])).collect()
+}
+
+/// Whether the cells are names of which enough have a role.
+fn names_roles(cells: &[&str], map: &FieldMap) -> bool {
+    let has_role = |name: &&&str| map.role_of(name).is_some() || suggested_role(&normalize(name)).is_some();
+    cells.len() >= COLUMNS_MIN
+        && cells.iter().all(|name| numbers::number(name).is_none())
+        && cells.iter().filter(has_role).count() >= COLUMNS_MIN
+}
+
+impl Header {
+    /// Finds a header by the usual field names and those in `map`.
+    pub(super) fn by_names(window: &[u8], map: &FieldMap) -> Option<Header> {
+        Header::find(window, |cells, _| names_roles(cells, map))
     }
 
-    /// The table, if this line names enough of what an operation has.
-    fn of_header(line: &[u8], delimiter: u8) -> Option<Table> {
-        // What needs three columns has two delimiters, and a reader costs more than a look at the line.
-        memchr::memchr_iter(delimiter, line).nth(1)?;
-        let mut table = Table {
-            delimiter,
-            columns: Vec::new(),
-            names: Vec::new(),
-            has_spans: false,
-            reader: ReaderBuilder::new().delimiter(delimiter).build(),
-            text: Vec::new(),
-            ends: vec![0; CELLS_MAX],
-            count: 0,
-            is_whole: true,
-        };
-        table.cells(line, true).ok()?;
-        let count = table.count;
-        for cell in 0..count {
-            let name = table.cell(cell).ok()?.trim().trim_start_matches('\u{feff}').to_owned();
-            table.columns.push(spelling::field(&name));
-            table.names.push(name);
-        }
-        let has = |columns: &[Option<Meaning>], field: &str| columns.iter().flatten().any(|it| it.field == field);
-        let known = table.columns.iter().flatten().count();
-        table.has_spans = has(&table.columns, "start") && has(&table.columns, "end");
-        if table.has_spans && !has(&table.columns, "f") {
-            // `type` is read or write here.
-            let kind = table.columns.iter_mut().flatten().find(|it| it.field == "type")?;
-            kind.field = "f";
-        }
-        // A column's own name wins over another word for it, and the first of equals over the others.
-        for at in 0..count {
-            let Some(meaning) = table.columns[at] else { continue };
-            let rivals = table
-                .columns
-                .iter()
-                .enumerate()
-                .filter(|(other, it)| *other != at && it.is_some_and(|it| it.field == meaning.field));
-            let loses = |(other, it): (usize, &Option<Meaning>)| {
-                let is_own = it.is_some_and(|it| it.is_own);
-                (is_own && !meaning.is_own) || (is_own == meaning.is_own && other < at)
-            };
-            if rivals.into_iter().any(loses) {
-                table.columns[at] = None;
-            }
-        }
-        (known >= 3 && has(&table.columns, "f")).then_some(table)
-    }
-
-    /// What the table lacks to be a history, as a sentence without its end.
-    pub(super) fn lack(&self) -> Option<&'static str> {
-        let has_kind = self.columns.iter().flatten().any(|it| it.field == "type");
-        (!self.has_spans && !has_kind).then_some(
-            "this table says neither what its rows are nor when they began and ended: it needs a column type (invoke, ok, fail \
-             or info), or the columns start and end",
-        )
-    }
-
-    /// Names of columns that mean nothing here.
-    pub(super) fn unknown(&self) -> impl Iterator<Item = &str> {
-        self.names
-            .iter()
-            .zip(&self.columns)
-            .filter(|(name, it)| it.is_none() && !name.is_empty())
-            .map(|(name, _)| &**name)
-    }
-
-    /// Skips to the next row with something in it.
-    pub(super) fn blank(&self, window: &[u8], ended: bool) -> Parsed<(usize, ())> {
-        let is_blank = |byte: &u8| matches!(byte, b' ' | b'\t' | b'\r' | b'\n') || *byte == self.delimiter;
-        let mut row = 0;
-        for (at, byte) in window.iter().enumerate() {
-            match byte {
-                b'\n' | b'\r' => row = at + 1,
-                byte if is_blank(byte) => {}
-                _ => return Ok((row, ())),
-            }
-        }
-        if ended { Ok((window.len(), ())) } else { Err(Stop::More) }
-    }
-
-    /// The next row.
-    pub(super) fn row(&mut self, window: &[u8], ended: bool, fields: &mut Fields) -> Parsed<(usize, Row)> {
-        if window.is_empty() && ended {
-            return Ok((0, Row::End));
-        }
-        let used = self.cells(window, ended)?;
-        let count = self.count;
-        if !self.is_whole && count < self.columns.len() {
-            return Ok((used, Row::CutOff));
-        }
-        for extra in self.columns.len()..count {
-            if !self.cell(extra).unwrap_or("?").trim().is_empty() {
-                let (cells, names, delimiter) = (count, self.columns.len(), char::from(self.delimiter));
-                return wrong(
-                    self.place(window, extra),
-                    format!(
-                        "this row has {cells} cells, but the header {names}: a value with `{delimiter}` in it must stand in quotes"
-                    ),
-                );
-            }
-        }
-        let row =
-            if self.has_spans { self.operation(window, count, fields) } else { self.event(window, count, fields) };
-        Ok((used, row?))
-    }
-
-    fn event(&self, window: &[u8], count: usize, fields: &mut Fields) -> Parsed<Row> {
-        let mut draft = Draft::default();
-        let kind = (0..count.min(self.columns.len())).find(|at| self.columns[*at].is_some_and(|it| it.field == "type"));
-        let kind = kind.and_then(|at| self.cell(at).ok()).and_then(spelling::kind);
-        // How an operation failed may be said in words; what was asked for and what was returned must be data.
-        let in_words = matches!(kind, Some(EventType::Fail | EventType::Info));
-        for at in 0..count.min(self.columns.len()) {
-            let Some(meaning) = self.columns[at] else { continue };
-            let value = self.value(window, at, meaning, in_words, fields)?;
-            // What was asked for stands in the rows that begin, what came back in those that end.
-            let field = if ["input", "output"].contains(&meaning.field) { "value" } else { meaning.field };
-            if !value.is_nil() || field == "type" {
-                self.set(window, at, fields, &mut draft, field, value)?;
-            }
-        }
-        let (record, indexed) = fields.finish(draft, 0)?;
-        Ok(Row::Event(Box::new(record), indexed))
-    }
-
-    fn operation(&self, window: &[u8], count: usize, fields: &mut Fields) -> Parsed<Row> {
-        let (mut begins, mut ends) = (Draft::default(), Draft::default());
-        let (mut asked, mut returned, mut both) = (Datum::Nil, Datum::Nil, Datum::Nil);
-        let (mut has_start, mut has_end, mut has_kind) = (false, false, false);
-        for at in 0..count.min(self.columns.len()) {
-            let Some(meaning) = self.columns[at] else { continue };
-            let value = self.value(window, at, meaning, false, fields)?;
-            if value.is_nil() {
-                continue;
-            }
-            match meaning.field {
-                "input" => asked = value,
-                "output" => returned = value,
-                "value" => both = value,
-                "start" => {
-                    has_start = true;
-                    self.set(window, at, fields, &mut begins, "time", value)?;
-                }
-                "end" => {
-                    has_end = true;
-                    self.set(window, at, fields, &mut ends, "time", value)?;
-                }
-                "type" => {
-                    has_kind = true;
-                    self.set(window, at, fields, &mut ends, "type", value)?;
-                }
-                // Of operations, not of events: they are in the order of their times.
-                "index" | "time" => {}
-                "error" | "version" => self.set(window, at, fields, &mut ends, meaning.field, value)?,
-                field => {
-                    self.set(window, at, fields, &mut begins, field, value.clone())?;
-                    self.set(window, at, fields, &mut ends, field, value)?;
-                }
-            }
-        }
-        if !has_start {
-            return wrong(0, "this operation has no start: expected a time in that column");
-        }
-        let is_returning = begins.f().is_some_and(|f| RETURNING.contains(&f));
-        if asked.is_nil() && !is_returning {
-            asked = both.clone();
-        }
-        if returned.is_nil() {
-            returned = if both.is_nil() { asked.clone() } else { both };
-        }
-        fields.set(&mut begins, "type", Datum::text("invoke"), 0)?;
-        fields.set(&mut begins, "value", asked, 0)?;
-        fields.set(&mut ends, "value", returned, 0)?;
-        if !has_kind {
-            fields.set(&mut ends, "type", Datum::text("ok"), 0)?;
-        }
-        let (begun, _) = fields.finish(begins, 0)?;
-        if !has_end {
-            return Ok(Row::Operation(Box::new(begun), None));
-        }
-        let (ended, _) = fields.finish(ends, 0)?;
-        if ended.kind == EventType::Invoke {
-            return wrong(
-                0,
-                "this operation has a start and an end, but only begins by its type: expected ok, fail or info",
-            );
-        }
-        if ended.time < begun.time {
-            return wrong(0, "this operation ends before it starts");
-        }
-        Ok(Row::Operation(Box::new(begun), Some(Box::new(ended))))
-    }
-
-    /// The data of a cell, as its column wants it.
-    fn value(&self, window: &[u8], at: usize, meaning: Meaning, in_words: bool, fields: &mut Fields) -> Parsed<Datum> {
-        let text = match self.cell(at) {
-            Ok(text) => text.trim(),
-            Err(problem) => return wrong(self.place(window, at), problem),
-        };
-        let value = match meaning.field {
-            "type" | "f" | "node" => Ok(cell::name(text, fields)),
-            "time" | "start" | "end" => cell::time(text, self.delimiter != b',', meaning.unit),
-            "process" => cell::process(text, fields),
-            "error" => cell::data(text, true, fields),
-            _ => cell::data(text, in_words, fields),
-        };
-        value.or_else(|problem| wrong(self.place(window, at), problem))
-    }
-
-    fn set(
-        &self,
-        window: &[u8],
-        at: usize,
-        fields: &mut Fields,
-        draft: &mut Draft,
-        field: &str,
-        value: Datum,
-    ) -> Parsed<()> {
-        fields.set(draft, field, value, 0).map_err(|stop| match stop {
-            // Where a cell stands is looked for only now.
-            Stop::Wrong { problem, .. } => Stop::Wrong { at: self.place(window, at), problem },
-            Stop::More => Stop::More,
+    /// Finds a header with unknown names: a line of names above a line that has at least as many cells and a digit.
+    pub(super) fn by_shape(window: &[u8]) -> Option<Header> {
+        Header::find(window, |cells, next| {
+            let is_name = |name: &&str| name.starts_with(|first: char| first.is_alphabetic() || first == '_');
+            cells.len() >= COLUMNS_MIN
+                && cells.iter().all(is_name)
+                && next.len() >= cells.len()
+                && next.iter().any(|cell| cell.starts_with(|first: char| first.is_ascii_digit()))
         })
     }
 
-    fn cell(&self, at: usize) -> Result<&str, &'static str> {
-        let start = if at == 0 { 0 } else { self.ends[at - 1] };
-        std::str::from_utf8(&self.text[start..self.ends[at]]).map_err(|_| NO_UTF8)
-    }
-
-    /// Takes the cells of the row that a window begins with. Returns its length.
-    fn cells(&mut self, window: &[u8], ended: bool) -> Parsed<usize> {
-        if self.text.len() < window.len() + 1 {
-            self.text.resize(window.len() + 1, 0);
-        }
-        self.reader.reset();
-        let (result, used, written, cells) = self.reader.read_record(window, &mut self.text, &mut self.ends);
-        let (is_whole, cells) = match result {
-            ReadRecordResult::Record => (true, cells),
-            ReadRecordResult::InputEmpty | ReadRecordResult::OutputFull if !ended => return Err(Stop::More),
-            ReadRecordResult::InputEmpty => {
-                // A line end closes the last cell, unless that is in quotes.
-                let (text, ends) = (&mut self.text[written..], &mut self.ends[cells..]);
-                let (result, _, _, more) = self.reader.read_record(b"\n", text, ends);
-                match result {
-                    ReadRecordResult::Record => (false, cells + more),
-                    // Rows follow, so it is no row that the end of the file cut off.
-                    _ if window.trim_ascii_end().contains(&b'\n') => {
-                        return wrong(
-                            0,
-                            "a quote in this row is not closed, so the rest of the file would be one cell",
-                        );
-                    }
-                    _ => (false, 0),
-                }
+    fn find(window: &[u8], is_header: impl Fn(&[&str], &[&str]) -> bool) -> Option<Header> {
+        let mut declared = None;
+        let mut lines = first_lines(window).peekable();
+        while let Some((start, line)) = lines.next() {
+            // Excel can declare the delimiter on a line of its own.
+            if let [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', delimiter] = line {
+                declared = Some(*delimiter).filter(u8::is_ascii);
             }
-            _ => return wrong(0, format!("this row has more than {CELLS_MAX} cells")),
-        };
-        (self.count, self.is_whole) = (cells, is_whole);
-        Ok(used)
-    }
-
-    /// Where a cell begins in the row that the window begins with.
-    fn place(&self, window: &[u8], cell: usize) -> usize {
-        let mut reader = ReaderBuilder::new().delimiter(self.delimiter).build();
-        let (mut at, mut text) = (0, vec![0; self.text.len()]);
-        for _ in 0..cell {
-            match reader.read_field(&window[at..], &mut text) {
-                (ReadFieldResult::Field { .. }, used, _) => at += used,
-                _ => break,
+            let next = lines.peek().map_or(&[][..], |(_, next)| next);
+            let fits = |delimiter: &u8| is_header(&split(line, *delimiter), &split(next, *delimiter));
+            if let Some(delimiter) = declared.into_iter().chain(DELIMITERS).find(fits) {
+                return Some(Header { start, delimiter });
             }
         }
-        at
+        None
     }
 }
 
-const NO_UTF8: &str = "this is no UTF-8 text: save the file as UTF-8";
+/// What a line of a table holds.
+enum Line {
+    Row,
+    Header,
+    /// A single cell, which is a title if a header follows.
+    Title,
+    CutOff,
+    End,
+}
+
+/// Reads the rows of one file.
+#[derive(Debug)]
+pub(super) struct Table {
+    delimiter: u8,
+    map: FieldMap,
+    reader: Reader,
+    /// The field of each column.
+    columns: Vec<usize>,
+    /// The unquoted text of the current line.
+    text: Vec<u8>,
+    /// For each cell of the current line, its offset in the file's line and its end in `text`.
+    cells: Vec<(usize, usize)>,
+    is_terminated: bool,
+    /// The length of the longest cell in the last column.
+    last_width_max: usize,
+}
+
+impl Table {
+    /// Skips to the header.
+    pub(super) fn open(source: &mut Source<'_>, map: &FieldMap) -> Result<Table, ImportError> {
+        let window = source.window();
+        let Some(Header { start, delimiter }) = Header::by_names(window, map).or_else(|| Header::by_shape(window))
+        else {
+            let problem = "the table has no header\nhelp: add a first line that names the columns, such as \
+                           client,op,key,value,start,end";
+            return Err(source.error(0, problem.to_owned()));
+        };
+        source.consume(start);
+        Ok(Table {
+            delimiter,
+            map: map.clone(),
+            reader: ReaderBuilder::new().delimiter(delimiter).build(),
+            columns: Vec::new(),
+            text: Vec::new(),
+            cells: Vec::new(),
+            is_terminated: true,
+            last_width_max: 0,
+        })
+    }
+
+    /// Reads the next row. Returns `Next::Form(false)` at the end of the file.
+    pub(super) fn next(
+        &mut self,
+        source: &mut Source<'_>,
+        fields: &mut Fields,
+        row: &mut Row,
+    ) -> Result<Next<bool>, ImportError> {
+        let mut title = None;
+        loop {
+            while let Next::Form(false) = source.next(|window, ended| self.blank(window, ended))? {}
+            (row.line, row.column) = (source.line(), 0);
+            let is_comment = source.window().starts_with(b"#");
+            match (source.next(|window, ended| self.line(window, ended, fields, row))?, title) {
+                (Next::Form(Line::Header), _) => title = None,
+                (Next::Form(Line::Title), _) => title = title.or((!is_comment).then_some(row.line)),
+                (_, Some(line)) => {
+                    let problem = format!(
+                        "this row has 1 cell, but the header has {}\nhelp: complete the row, or start it with `#` if it is \
+                         a comment",
+                        self.columns.len()
+                    );
+                    return Err(ImportError::Malformed { line, column: 1, problem });
+                }
+                (Next::Form(Line::Row), None) => return Ok(Next::Form(true)),
+                (Next::Form(Line::End), None) => return Ok(Next::Form(false)),
+                (Next::Form(Line::CutOff) | Next::CutOff, None) => return Ok(Next::CutOff),
+            }
+        }
+    }
+
+    /// Skips empty rows. Returns whether it reached a row with content or the end of the file.
+    fn blank(&self, window: &[u8], ended: bool) -> Parsed<(usize, bool)> {
+        let mut row = 0;
+        for (at, byte) in window.iter().enumerate() {
+            match *byte {
+                b'\n' | b'\r' => row = at + 1,
+                b' ' | b'\t' => {}
+                byte if byte == self.delimiter => {}
+                _ => return Ok((row, true)),
+            }
+        }
+        match row {
+            _ if ended => Ok((window.len(), true)),
+            0 => Err(Stop::More),
+            _ => Ok((row, false)),
+        }
+    }
+
+    fn line(&mut self, window: &[u8], ended: bool, fields: &mut Fields, row: &mut Row) -> Parsed<(usize, Line)> {
+        if window.is_empty() && ended {
+            return Ok((0, Line::End));
+        }
+        let Some(used) = self.split_line(window, ended)? else { return Ok((window.len(), Line::CutOff)) };
+        let mut texts = Vec::with_capacity(self.cells.len());
+        let mut start = 0;
+        for &(at, end) in &self.cells {
+            match std::str::from_utf8(&self.text[start..end]) {
+                Ok(text) => texts.push(text.trim().trim_start_matches('\u{feff}')),
+                Err(_) if !self.is_terminated => return Ok((used, Line::CutOff)),
+                Err(_) => return wrong(at, NOT_UTF8),
+            }
+            start = end;
+        }
+        let is_column = |text: &&str| self.columns.iter().any(|field| *fields.all[*field].name == **text);
+        let is_repeated = texts.len() == self.columns.len() && texts.iter().all(is_column);
+        // The cheap test for digits spares nearly all rows the comparison with the usual names.
+        let has_digits = texts.iter().any(|text| text.starts_with(|first: char| first.is_ascii_digit()));
+        let is_new = !has_digits
+            && !texts.iter().any(|text| spelling::is_function(text))
+            && texts.iter().any(is_column)
+            && names_roles(&texts, &self.map);
+        if self.columns.is_empty() || is_repeated || is_new {
+            let mut columns = Vec::with_capacity(texts.len());
+            for (position, (name, (at, _))) in texts.iter().zip(&self.cells).enumerate() {
+                let mut field = fields.number(name, position, *at)?;
+                if name.is_empty() || columns.contains(&field) {
+                    field = fields.number(format!("{name} column {}", position + 1).trim(), position, *at)?;
+                }
+                columns.push(field);
+            }
+            self.columns = columns;
+            return Ok((used, Line::Header));
+        }
+        if !self.is_terminated && texts.len() < self.columns.len() {
+            return Ok((used, Line::CutOff));
+        }
+        if texts[1..].iter().all(|text| text.is_empty()) || (window[0] == b'#' && texts.len() < self.columns.len()) {
+            return Ok((used, Line::Title));
+        }
+        if let Some(extra) = (self.columns.len()..texts.len()).find(|extra| !texts[*extra].is_empty()) {
+            let (cells, names, delimiter) = (texts.len(), self.columns.len(), char::from(self.delimiter));
+            return wrong(
+                self.cells[extra].0,
+                format!(
+                    "this row has {cells} cells, but the header has {names}\nhelp: put quotes around a value that \
+                     contains `{delimiter}`"
+                ),
+            );
+        }
+        row.cells.clear();
+        for (position, &field) in self.columns.iter().enumerate() {
+            let at = self.cells.get(position).map_or(used - 1, |(at, _)| *at);
+            let value = cell::value(texts.get(position).unwrap_or(&""), &mut fields.names);
+            row.cells.push(Cell { field, at, value });
+        }
+        let width = texts.get(self.columns.len() - 1).map_or(0, |text| text.len());
+        let may_be_cut = !self.is_terminated && texts.len() == self.columns.len() && !window.ends_with(b"\"");
+        row.unterminated = may_be_cut.then_some(Unterminated { is_short: width < self.last_width_max });
+        self.last_width_max = self.last_width_max.max(width);
+        (row.is_text, row.has_decimal_comma) = (true, self.delimiter != b',');
+        row.newlines.clear();
+        row.newlines.extend(memchr::memchr_iter(b'\n', &window[..used - 1]));
+        Ok((used, Line::Row))
+    }
+
+    /// Splits the first line of the window into cells and returns its length. Returns `None` if the file ends in quotes.
+    fn split_line(&mut self, window: &[u8], ended: bool) -> Parsed<Option<usize>> {
+        if self.text.len() < window.len() + 2 {
+            self.text.resize(window.len() + 2, 0);
+        }
+        self.reader.reset();
+        self.cells.clear();
+        self.is_terminated = true;
+        let (mut used, mut written) = (0, 0);
+        while self.cells.len() < FIELDS_MAX {
+            let at = used;
+            let mut result = ReadFieldResult::InputEmpty;
+            // Empty input would tell the reader that the file has ended.
+            if used < window.len() {
+                let (read, text);
+                (result, read, text) = self.reader.read_field(&window[used..], &mut self.text[written..]);
+                (used, written) = (used + read, written + text);
+            }
+            if !matches!(result, ReadFieldResult::Field { .. }) {
+                if !ended {
+                    return Err(Stop::More);
+                }
+                // A line end closes the last cell, unless the cell is in quotes.
+                self.is_terminated = false;
+                (result, ..) = self.reader.read_field(b"\n", &mut self.text[written..]);
+            }
+            self.cells.push((at, written));
+            match result {
+                ReadFieldResult::Field { record_end: true } => return Ok(Some(used)),
+                ReadFieldResult::Field { record_end: false } => {}
+                _ if window.contains(&b'\n') => {
+                    return wrong(
+                        at,
+                        "this quote is never closed\nhelp: close it, and write a quote in a cell as \"\"",
+                    );
+                }
+                _ => return Ok(None),
+            }
+        }
+        wrong(0, format!("this row has more than {FIELDS_MAX} cells"))
+    }
+}
 
 #[cfg(test)]
 mod tests {
-    use super::Table;
+    use super::*;
 
     #[test]
-    fn headers_are_found_by_their_names() {
-        for (text, expected) in [
-            ("process,type,f,value\n0,ok,read,1\n", Some((21, false))),
-            ("\"Type\";\"F\";\"Value\"\r\n", Some((19, false))),
-            ("Run of May\n\n;;;\nclient\top\tstart\tend\n", Some((36, true))),
-            ("sep=|\nprocess|type|f|value\n", Some((27, false))),
-            ("a story, about something else\n", None),
-            ("0,ok,read,1\n", None),
+    fn headers_are_found_by_their_names_or_their_shape() {
+        for (text, by_names, by_shape) in [
+            ("process,type,f,value\n0,ok,read,1\n", Some((0, b',')), Some((0, b','))),
+            ("\"Type\";\"F\";\"Value\"\r\n", Some((0, b';')), None),
+            ("Run of May\n\n;;;\nclient\top\tstart\tend\n", Some((16, b'\t')), None),
+            ("sep=:\nprocess:type:f:value\n", Some((6, b':')), None),
+            ("who,what,when\n1,read,5\n", None, Some((0, b','))),
+            ("a story, about something, else\nand more, of the, same\n", None, None),
+            ("0,ok,read,1\n", None, None),
         ] {
-            assert_eq!(Table::find(text.as_bytes()).map(|(at, table)| (at, table.has_spans)), expected, "{text}");
+            let found = |header: Option<Header>| header.map(|header| (header.start, header.delimiter));
+            assert_eq!(found(Header::by_names(text.as_bytes(), &FieldMap::default())), by_names, "{text}");
+            assert_eq!(found(Header::by_shape(text.as_bytes())), by_shape, "{text}");
         }
     }
 }

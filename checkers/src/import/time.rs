@@ -1,14 +1,10 @@
-//! Times as files write them, as nanoseconds.
+//! Converts the times of a file to nanoseconds.
 //!
-//! | in the file | means |
-//! |---|---|
-//! | a whole number | nanoseconds since some start, which may be 1970 |
-//! | a number with decimals | seconds |
-//! | `2024-05-06T07:08:09.123Z`, `2024-05-06 07:08:09+02:00` | ISO 8601 with its offset |
-//! | `2024-05-06T07:08:09.123` | the same in a zone that the file does not name: one zone for all of them |
-//!
-//! One file has one unit. Whole numbers among decimals are seconds, since many tools write `12` for `12.0`; every other
-//! mixture is a mistake of the file. Left out: names of time zones, and times before 1970.
+//! A time is a number or an ISO 8601 date. The unit of numbers comes from the first source that applies: the user, the
+//! field name (`start_ms`), the magnitude of a Unix time, decimals (seconds), and finally Jepsen's convention
+//! (nanoseconds). Names of time zones and times before 1970 are not supported.
+
+use std::fmt;
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -16,184 +12,283 @@ use jiff::tz::TimeZone;
 
 use crate::record::Datum;
 
-/// Decimals from here on are no seconds of any clock, but nanoseconds that some tool made a decimal of.
-const SECONDS_MAX: f64 = 1e11;
+const BILLION: u64 = 1_000_000_000;
+/// Unix seconds from 2010 to 2039. A wider range would take more monotonic clocks for Unix times.
+const UNIX_SECONDS: std::ops::Range<u64> = 1_262_304_000..2_208_988_800;
+/// The longest span of a sample of Unix times, in seconds. Nanoseconds from the start of a test vary much more.
+const UNIX_SPAN_SECONDS_MAX: u64 = 100 * 86_400;
+/// Decimals from this size on are not seconds, but nanoseconds that a tool wrote as floating-point numbers.
+const SECONDS_MAX: u64 = 100_000_000_000;
 
-/// What all times of a file have in common.
+/// The unit of numeric times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Unit {
-    Nanoseconds,
+#[non_exhaustive]
+pub enum TimeUnit {
+    /// `s`.
     Seconds,
-    Dates,
-    DatesWithoutZone,
+    /// `ms`.
+    Milliseconds,
+    /// `us`.
+    Microseconds,
+    /// `ns`.
+    Nanoseconds,
 }
 
-impl Unit {
-    fn name(self) -> &'static str {
-        match self {
-            Unit::Nanoseconds => "whole numbers (nanoseconds)",
-            Unit::Seconds => "decimals (seconds)",
-            Unit::Dates => "dates with an offset",
-            Unit::DatesWithoutZone => "dates without an offset",
+impl TimeUnit {
+    const ALL: [TimeUnit; 4] =
+        [TimeUnit::Seconds, TimeUnit::Milliseconds, TimeUnit::Microseconds, TimeUnit::Nanoseconds];
+
+    /// The unit with this symbol: `s`, `ms`, `us` or `ns`.
+    pub fn find(symbol: &str) -> Option<TimeUnit> {
+        ["s", "ms", "us", "ns"].iter().position(|known| *known == symbol).map(|position| TimeUnit::ALL[position])
+    }
+
+    fn nanoseconds(self) -> u64 {
+        [BILLION, 1_000_000, 1_000, 1][self as usize]
+    }
+}
+
+impl fmt::Display for TimeUnit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(["seconds", "milliseconds", "microseconds", "nanoseconds"][*self as usize])
+    }
+}
+
+/// A time as the file wrote it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stamp {
+    Number { integer: u64, billionths: u64, is_decimal: bool },
+    Date { nanoseconds: u64, has_zone: bool },
+}
+
+impl Stamp {
+    pub(super) fn parse(value: &Datum) -> Option<Stamp> {
+        match value.untagged() {
+            Datum::Int(time) => {
+                Some(Stamp::Number { integer: u64::try_from(*time).ok()?, billionths: 0, is_decimal: false })
+            }
+            Datum::Float(time) => of_float(*time),
+            Datum::Exact(text) => of_number(text.trim_end_matches(['N', 'M'])),
+            Datum::Str(text) | Datum::Symbol(text) => of_number(text.trim()).or_else(|| of_date(text.trim())),
+            _ => None,
         }
     }
 }
 
-/// The times of one file.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Times {
-    unit: Option<Unit>,
+/// Why a unit was chosen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Basis {
+    User,
+    FieldName,
+    UnixTime,
+    Decimals,
+    /// Jepsen defines its `time` field as nanoseconds.
+    Convention,
+    /// Nothing in the file reveals the unit.
+    Assumed,
 }
 
-impl Times {
-    /// Nanoseconds since the start that the file counts from.
-    ///
-    /// # Errors
-    /// What is wrong with it, as a sentence without its end.
-    pub(super) fn nanoseconds(&mut self, value: &Datum) -> Result<u64, String> {
-        let wrong = || {
-            format!(
-                "{value} is no time: expected nanoseconds since the start (12301000000), seconds with decimals (12.301) or a \
-                 date such as 2024-05-06T07:08:09.123Z"
-            )
+/// How the times of one history are written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Scale {
+    Numbers(TimeUnit, Basis),
+    Dates { has_zone: bool },
+}
+
+impl Scale {
+    /// Chooses the scale from a sample of times. `is_jepsen` says that the field is Jepsen's `time`.
+    pub(super) fn infer(sample: &[Stamp], is_jepsen: bool) -> Option<Scale> {
+        if let Stamp::Date { has_zone, .. } = sample.first()? {
+            return Some(Scale::Dates { has_zone: *has_zone });
+        }
+        let numbers = || {
+            sample.iter().filter_map(|stamp| match stamp {
+                Stamp::Number { integer, is_decimal, .. } => Some((*integer, *is_decimal)),
+                Stamp::Date { .. } => None,
+            })
         };
-        let (time, unit) = read(value).ok_or_else(wrong)?;
-        if time == 0 && unit == Unit::Nanoseconds {
-            // The start is the same in every unit.
-            return Ok(0);
-        }
-        let known = *self.unit.get_or_insert(unit);
-        match (known, unit) {
-            _ if known == unit => Ok(time),
-            (Unit::Seconds, Unit::Nanoseconds) => time.checked_mul(1_000_000_000).ok_or_else(wrong),
-            _ => Err(format!(
-                "{value} is one of {}, and the times before are {}: write all times of a file in one way",
-                unit.name(),
-                known.name()
-            )),
-        }
+        let (least, _) = numbers().min()?;
+        let (greatest, _) = numbers().max()?;
+        let has_decimals = numbers().any(|(_, is_decimal)| is_decimal);
+        let is_unix = |unit: &TimeUnit| {
+            let per_second = BILLION / unit.nanoseconds();
+            // The first operations of a Jepsen test can be 1.7 billion nanoseconds after its start.
+            let is_ambiguous = is_jepsen && *unit == TimeUnit::Seconds && !has_decimals;
+            UNIX_SECONDS.contains(&(least / per_second))
+                && (greatest - least) / per_second <= UNIX_SPAN_SECONDS_MAX
+                && !is_ambiguous
+        };
+        Some(match TimeUnit::ALL.into_iter().find(is_unix) {
+            Some(unit) => Scale::Numbers(unit, Basis::UnixTime),
+            None if has_decimals && greatest < SECONDS_MAX => Scale::Numbers(TimeUnit::Seconds, Basis::Decimals),
+            None => Scale::Numbers(TimeUnit::Nanoseconds, if is_jepsen { Basis::Convention } else { Basis::Assumed }),
+        })
     }
 
-    /// A sentence about what was assumed.
-    pub(super) fn note(self) -> Option<String> {
-        (self.unit == Some(Unit::DatesWithoutZone))
-            .then(|| "The times do not say their zone: all are taken as of one.".to_owned())
+    /// Converts a time to nanoseconds. `unit` is the unit in the field's name. An error is a message with its help.
+    pub(super) fn nanoseconds(self, value: &Datum, unit: Option<TimeUnit>) -> Result<u64, String> {
+        let Some(stamp) = Stamp::parse(value) else {
+            return Err(format!(
+                "{value} is not a time\nhelp: write a number that is not negative, or a date such as 2024-05-06T07:08:09.123Z"
+            ));
+        };
+        let mixed = |problem: &str| format!("{value} {problem}\nhelp: write all times in the same form");
+        match (self, stamp) {
+            (Scale::Dates { has_zone: expected }, Stamp::Date { nanoseconds, has_zone }) if has_zone == expected => {
+                Ok(nanoseconds)
+            }
+            (Scale::Dates { .. }, Stamp::Date { .. }) => Err(mixed("and an earlier date do not both have a time zone")),
+            (Scale::Dates { .. }, Stamp::Number { .. }) => Err(mixed("is a number, but earlier times are dates")),
+            (Scale::Numbers(_, Basis::User), Stamp::Date { .. }) => {
+                Err(format!("{value} is a date, which has no unit\nhelp: remove --time-unit"))
+            }
+            (Scale::Numbers(..), Stamp::Date { .. }) => Err(mixed("is a date, but earlier times are numbers")),
+            (Scale::Numbers(_, Basis::Convention | Basis::Assumed), Stamp::Number { integer, billionths: 1.., .. })
+                if integer < SECONDS_MAX && unit.is_none() =>
+            {
+                Err(format!(
+                    "{value} has decimals, but earlier times are integers and were read as nanoseconds\nhelp: give the unit \
+                     with --time-unit"
+                ))
+            }
+            (Scale::Numbers(default, basis), stamp) => {
+                let unit = unit.filter(|_| basis != Basis::User).unwrap_or(default);
+                in_unit(stamp, unit).ok_or_else(|| {
+                    format!("{value} is too large for a time in {unit}\nhelp: give the right unit with --time-unit")
+                })
+            }
+        }
     }
 }
 
-/// The date of a Unix time, without the part of its second.
+/// A number of the given unit in nanoseconds. Returns `None` for a date and on overflow.
+pub(super) fn in_unit(stamp: Stamp, unit: TimeUnit) -> Option<u64> {
+    let Stamp::Number { integer, billionths, .. } = stamp else { return None };
+    integer.checked_mul(unit.nanoseconds())?.checked_add(billionths * unit.nanoseconds() / BILLION)
+}
+
+impl fmt::Display for Scale {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Scale::Dates { has_zone: true } => f.write_str("dates"),
+            Scale::Dates { has_zone: false } => f.write_str("dates without a time zone, all read as UTC"),
+            Scale::Numbers(unit, Basis::User) => write!(f, "{unit} (from --time-unit)"),
+            Scale::Numbers(unit, Basis::FieldName) => write!(f, "{unit} (from the field name)"),
+            Scale::Numbers(unit, Basis::UnixTime) => write!(f, "Unix {unit} (detected; --time-unit overrides this)"),
+            Scale::Numbers(unit, Basis::Convention) => write!(f, "{unit}"),
+            Scale::Numbers(unit, Basis::Decimals | Basis::Assumed) => {
+                write!(f, "{unit} (assumed; --time-unit overrides this)")
+            }
+        }
+    }
+}
+
+/// The date of a Unix time, to the second.
 pub(super) fn date(nanoseconds: u64) -> Option<String> {
-    let seconds = i64::try_from(nanoseconds / 1_000_000_000).ok()?;
+    let seconds = i64::try_from(nanoseconds / BILLION).ok()?;
     Timestamp::from_second(seconds).ok().map(|date| date.to_string())
 }
 
-fn read(value: &Datum) -> Option<(u64, Unit)> {
-    match value.untagged() {
-        Datum::Int(time) => Some((u64::try_from(*time).ok()?, Unit::Nanoseconds)),
-        Datum::Float(time) => of_decimal(*time),
-        Datum::Exact(text) => of_number(text.trim_end_matches(['N', 'M'])),
-        Datum::Str(text) | Datum::Symbol(text) => of_number(text.trim()).or_else(|| of_date(text.trim())),
+/// Parses the digits directly, because a Unix time with nanoseconds has more digits than a float holds.
+fn of_number(text: &str) -> Option<Stamp> {
+    let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+    match text.split_once('.') {
+        None if is_digits(text) => {
+            Some(Stamp::Number { integer: text.parse().ok()?, billionths: 0, is_decimal: false })
+        }
+        Some((integer, decimals)) if is_digits(integer) && is_digits(decimals) => Some(Stamp::Number {
+            integer: integer.parse().ok()?,
+            billionths: format!("{decimals:0<9.9}").parse().ok()?,
+            is_decimal: true,
+        }),
+        _ if text.starts_with(|first: char| first.is_ascii_digit()) => of_float(text.parse().ok()?),
         _ => None,
     }
 }
 
-fn of_number(text: &str) -> Option<(u64, Unit)> {
-    if text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Some((text.parse().ok()?, Unit::Nanoseconds));
-    }
-    if let Some(time) = text.split_once('.').and_then(of_seconds) {
-        return Some(time);
-    }
-    text.starts_with(|first: char| first.is_ascii_digit()).then(|| text.parse().ok().and_then(of_decimal)).flatten()
-}
-
-/// By its digits: a Unix time with nanoseconds has more of them than a float holds.
-fn of_seconds((seconds, decimals): (&str, &str)) -> Option<(u64, Unit)> {
-    let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    if !is_number(seconds) || !is_number(decimals) || seconds.len() > 11 {
+fn of_float(time: f64) -> Option<Stamp> {
+    if !(0.0..1.8e19).contains(&time) {
         return None;
     }
-    let nanoseconds: u64 = format!("{decimals:0<9.9}").parse().ok()?;
-    let seconds: u64 = seconds.parse().ok()?;
-    Some((seconds.checked_mul(1_000_000_000)?.checked_add(nanoseconds)?, Unit::Seconds))
+    // `abs` turns -0 into 0.
+    let digits = time.abs().to_string();
+    of_number(&if digits.contains('.') { digits } else { digits + ".0" })
 }
 
-fn of_decimal(time: f64) -> Option<(u64, Unit)> {
-    match time {
-        _ if !(0.0..1.8e19).contains(&time) => None,
-        _ if time >= SECONDS_MAX => Some((time as u64, Unit::Nanoseconds)),
-        _ => match format!("{time}").split_once('.') {
-            Some(parts) => of_seconds(parts),
-            None => Some((time as u64 * 1_000_000_000, Unit::Seconds)),
-        },
-    }
-}
-
-fn of_date(text: &str) -> Option<(u64, Unit)> {
+fn of_date(text: &str) -> Option<Stamp> {
     let nanoseconds = |time: Timestamp| u64::try_from(time.as_nanosecond()).ok();
     if let Ok(time) = text.parse::<Timestamp>() {
-        return Some((nanoseconds(time)?, Unit::Dates));
+        return Some(Stamp::Date { nanoseconds: nanoseconds(time)?, has_zone: true });
     }
     // `2024-05-06 07:08:09 +0200`, as some tools write it.
     if let Some((time, offset)) = text.rsplit_once(' ')
         && (offset.starts_with(['+', '-']) || offset == "Z" || offset == "UTC")
     {
         let offset = if offset == "UTC" { "Z" } else { offset };
-        return Some((nanoseconds(format!("{time}{offset}").parse().ok()?)?, Unit::Dates));
+        return Some(Stamp::Date {
+            nanoseconds: nanoseconds(format!("{time}{offset}").parse().ok()?)?,
+            has_zone: true,
+        });
     }
     let time: DateTime = text.parse().ok()?;
-    // A day alone is no time.
+    // A day alone is not precise enough to order operations.
     if text.len() <= "2024-05-06".len() {
         return None;
     }
-    Some((nanoseconds(time.to_zoned(TimeZone::UTC).ok()?.timestamp())?, Unit::DatesWithoutZone))
+    Some(Stamp::Date { nanoseconds: nanoseconds(time.to_zoned(TimeZone::UTC).ok()?.timestamp())?, has_zone: false })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Times;
-    use crate::record::Datum;
+    use super::*;
 
-    fn all(values: &[Datum]) -> Result<Vec<u64>, String> {
-        let mut times = Times::default();
-        values.iter().map(|value| times.nanoseconds(value)).collect()
+    fn convert(values: &[Datum], is_jepsen: bool) -> Result<Vec<u64>, String> {
+        let sample: Vec<Stamp> = values.iter().filter_map(Stamp::parse).collect();
+        let scale = Scale::infer(&sample, is_jepsen).unwrap_or(Scale::Numbers(TimeUnit::Nanoseconds, Basis::Assumed));
+        values.iter().map(|value| scale.nanoseconds(value, None)).collect()
     }
 
     #[test]
-    fn each_way_to_write_a_time_is_nanoseconds() {
+    fn every_form_of_a_time_becomes_nanoseconds() {
         let text = Datum::text;
-        assert_eq!(
-            all(&[Datum::Int(5), Datum::Exact("12345678901234567890N".into())]),
-            Ok(vec![5, 12_345_678_901_234_567_890])
-        );
-        assert_eq!(all(&[Datum::Float(12.301), Datum::Int(13)]), Ok(vec![12_301_000_000, 13_000_000_000]));
-        assert_eq!(
-            all(&[Datum::Int(0), text("0.5"), Datum::Float(1_715_000_000.125)]),
-            Ok(vec![0, 500_000_000, 1_715_000_000_125_000_000])
-        );
-        assert_eq!(all(&[text("1715000000.123456789")]), Ok(vec![1_715_000_000_123_456_789]));
-        let dates = [
-            "1970-01-01T00:00:01.5Z",
-            "1970-01-01 01:00:02+01:00",
-            "1970-01-01 00:00:03 +0000",
-            "1970-01-01T00:00:04,25Z",
-        ];
-        assert_eq!(all(&dates.map(text)), Ok(vec![1_500_000_000, 2_000_000_000, 3_000_000_000, 4_250_000_000]));
-        assert_eq!(all(&[text("1970-01-01 00:00:03,123")]), Ok(vec![3_123_000_000]));
-    }
-
-    #[test]
-    fn units_are_not_mixed_and_words_are_no_times() {
-        let text = Datum::text;
-        for wrong in [
-            vec![Datum::Int(1), Datum::Float(1.5)],
-            vec![text("1970-01-01T00:00:01Z"), text("1970-01-01T00:00:01")],
-            vec![text("1970-01-01T00:00:01Z"), Datum::Int(7)],
+        let unix = 1_715_000_000 * BILLION;
+        for (values, expected) in [
+            (vec![Datum::Int(5), Datum::Exact("12345678901234567890N".into())], vec![5, 12_345_678_901_234_567_890]),
+            (vec![Datum::Int(12), Datum::Float(12.301)], vec![12 * BILLION, 12_301_000_000]),
+            (vec![text("1715000000.123456789")], vec![unix + 123_456_789]),
+            (vec![Datum::Int(1_715_000_000)], vec![unix]),
+            (vec![Datum::Int(1_715_000_000_001)], vec![unix + 1_000_000]),
+            (vec![Datum::Float(1_715_000_000_001.5)], vec![unix + 1_500_000]),
+            (vec![Datum::Int(1_715_000_000_000_001)], vec![unix + 1_000]),
+            (vec![text("1970-01-01T00:00:01.5Z"), text("1970-01-01 01:00:02+01:00")], vec![1_500_000_000, 2 * BILLION]),
+            (
+                vec![text("1970-01-01 00:00:03 +0000"), text("1970-01-01T00:00:04,25Z")],
+                vec![3 * BILLION, 4_250_000_000],
+            ),
+            (vec![text("1970-01-01 00:00:03,123")], vec![3_123_000_000]),
         ] {
-            assert!(all(&wrong).unwrap_err().contains("write all times of a file in one way"), "{wrong:?}");
+            assert_eq!(convert(&values, false), Ok(expected), "{values:?}");
         }
-        for none in [text("soon"), text("2024-05-06"), Datum::Int(-1), Datum::Float(f64::NAN), text("-1.5"), text("")] {
-            assert!(all(std::slice::from_ref(&none)).unwrap_err().contains("is no time"), "{none}");
+    }
+
+    #[test]
+    fn nanoseconds_of_a_jepsen_test_are_not_unix_seconds() {
+        assert_eq!(convert(&[Datum::Int(1_715_000_000)], true), Ok(vec![1_715_000_000]));
+    }
+
+    #[test]
+    fn mixed_forms_and_other_text_are_refused() {
+        let text = Datum::text;
+        for mixed in [
+            [text("1970-01-01T00:00:01Z"), text("1970-01-01T00:00:01")],
+            [text("1970-01-01T00:00:01Z"), Datum::Int(7)],
+            [Datum::Int(7), text("1970-01-01T00:00:01Z")],
+        ] {
+            assert!(convert(&mixed, false).unwrap_err().contains("write all times in the same form"), "{mixed:?}");
+        }
+        for other in [text("soon"), text("2024-05-06"), Datum::Int(-1), Datum::Float(f64::NAN), text("-1.5"), text("")]
+        {
+            assert!(convert(std::slice::from_ref(&other), false).unwrap_err().contains("is not a time"), "{other}");
         }
     }
 }

@@ -144,14 +144,14 @@ impl Transactions {
             return Ok(());
         }
         let start = line.len() - line.trim_ascii_start().len();
-        let expected = "expected w(key,value,session,transaction) or r(..) with four whole numbers";
+        let expected = "expected w(key,value,session,transaction) or r(..) with four integers";
         let write = match text {
             [b'w', b'(', ..] => true,
             [b'r', b'(', ..] => false,
             _ => return wrong(start, expected),
         };
         let Some(inner) = text[2..].strip_suffix(b")") else {
-            return wrong(start + text.len(), format!("no `)` at the end: {expected}"));
+            return wrong(start + text.len(), format!("the closing `)` is missing: {expected}"));
         };
         let mut numbers = [0_i64; 4];
         let mut parts = inner.split(|byte| *byte == b',');
@@ -166,7 +166,7 @@ impl Transactions {
             return wrong(at - 1, expected);
         }
         let [key, value, session, transaction] = numbers;
-        let Ok(process) = u64::try_from(session) else { return wrong(start, "a session is a number from 0 on") };
+        let Ok(process) = u64::try_from(session) else { return wrong(start, "a session number must not be negative") };
         if transaction < 0 && !write {
             return Ok(());
         }
@@ -196,7 +196,7 @@ impl Transactions {
             return Ok(());
         }
         let start = line.len() - line.trim_ascii_start().len();
-        let expected = "expected `w key value` or `r key value` with whole numbers, `---` or `===`";
+        let expected = "expected `w key value` or `r key value` with integers, `---` or `===`";
         let words: Vec<&[u8]> = text.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
         let (f, key, value) = match words.as_slice() {
             [f @ (b"w" | b"r"), key, value] => (f[0], whole(key), whole(value)),
@@ -218,7 +218,7 @@ impl Transactions {
         }
         let mut cursor = Cursor::new(window, true);
         let whole_file = match json::datum(&mut cursor, names, 0) {
-            Err(Stop::More) => return wrong(window.len(), "the file ends in the middle"),
+            Err(Stop::More) => return wrong(window.len(), "the file is incomplete"),
             other => other?,
         };
         let Some(sessions) = whole_file.get("data").unwrap_or(&whole_file).as_list() else { return wrong(0, DBCOP) };
@@ -243,7 +243,7 @@ impl Transactions {
     }
 }
 
-const DBCOP: &str = "this is none of DBCop's histories: expected {\"data\": [[{\"events\": [{\"write\": true, \"variable\": 0, \
+const DBCOP: &str = "this is not a DBCop history\nhelp: expected {\"data\": [[{\"events\": [{\"write\": true, \"variable\": 0, \
                      \"value\": 1, \"success\": true}], \"success\": true}]]}, or its later form";
 
 /// Whether a transaction or an event of DBCop took effect.

@@ -61,7 +61,7 @@ impl<'r> ClientsOf<'r> {
     }
 }
 
-fn is_nemesis(name: &str) -> bool {
+pub(crate) fn is_nemesis(name: &str) -> bool {
     name.get(..7).is_some_and(|beginning| beginning.eq_ignore_ascii_case("nemesis"))
 }
 

@@ -95,8 +95,8 @@ impl Pairs {
     pub(crate) fn doubt(self) -> Option<String> {
         let may_be = !self.others && !self.are_keyed() && self.changes && self.returns;
         may_be.then(|| {
-            "Every write is a pair and reads return pairs, but no read names a key when it begins: the pairs are taken as \
-             values of one object; `--keyed yes` takes them as a key and a value."
+            "Writes and reads have pairs as values, but no read names a key in its invocation, so the pairs count as values \
+             of one register. `--keyed yes` treats them as [key value] pairs."
                 .to_owned()
         })
     }

@@ -67,14 +67,15 @@ impl Known {
             };
             let (Ok(number), Some(took_effect)) = (number.parse::<u64>(), took_effect) else {
                 let problem = format!(
-                    "`{}` says nothing known: expected `op 12 took effect` or `op 12 did not take effect`",
+                    "cannot parse `{}`\nhelp: write `op 12 took effect` or `op 12 did not take effect`",
                     words.join(" ")
                 );
                 return Err(KnownError { line, problem });
             };
             let (before, at) = *known.operations.entry(number).or_insert((took_effect, line));
             if before != took_effect {
-                let problem = format!("line {at} says the contrary of op {number}: leave out the one that is wrong");
+                let problem =
+                    format!("line {at} says the opposite about op {number}\nhelp: remove the line that is wrong");
                 return Err(KnownError { line, problem });
             }
         }
@@ -102,7 +103,7 @@ impl Recording {
         let told = counted(positions.len() as u64, "operation");
         if !positions.is_empty() {
             self.notes.push(format!(
-                "What happened to {told} that failed or stayed open was told afterwards: {took} took effect, {} did not.",
+                "--known gives the outcome of {told} that failed or stayed indeterminate: {took} took effect, and {} did not.",
                 positions.len() as u64 - took
             ));
         }
@@ -129,12 +130,12 @@ impl Recording {
                 return wrong(match by_index.values().find(ends) {
                     Some(operation) => {
                         format!(
-                            "{number} is the end of {}: an operation has the number of its beginning",
+                            "{number} is the completion of {}\nhelp: use the index of the invocation",
                             operation.index()
                         )
                     }
                     None => format!(
-                        "there is no op {number} in the history: expected a number that explanations use, the `index` of an \
+                        "the history has no op {number}\nhelp: use the number that explanations show, which is the `index` of an \
                          invocation"
                     ),
                 });
@@ -142,7 +143,7 @@ impl Recording {
             if operation.is_ok() && !took_effect {
                 let end = operation.completion.map_or(0, |completion| completion.line);
                 return wrong(format!(
-                    "op {number} did take effect, it was acknowledged on line {end} of the history: leave this line out"
+                    "op {number} took effect, because line {end} of the history acknowledges it\nhelp: remove this line"
                 ));
             }
             if let Some(place) = places.get(number).filter(|_| !operation.is_ok()) {

@@ -5,6 +5,8 @@
 //! them), and a completion without an invocation is an operation that began at some moment after the one before of that
 //! process. What can't be paired without guessing is an error.
 
+use std::collections::BTreeMap;
+
 use thiserror::Error;
 
 use super::clients::{ByProcess, CODED, ClientsOf};
@@ -169,7 +171,7 @@ impl<'r> Pairing<'r> {
         let operation = &mut self.all[at as usize];
         if operation.invocation.f != record.f {
             let problem = format!(
-                "{} completes ({}) {}, but its open operation is the {} of line {}",
+                "{} completes ({}) {}, but its operation in flight is the {} from line {}",
                 record.process,
                 record.kind.as_str(),
                 a(&record.f),
@@ -186,6 +188,29 @@ impl<'r> Pairing<'r> {
             EventType::Invoke => unreachable!("completions only"),
         };
         Ok(())
+    }
+
+    /// Takes a record without a process whose index identifies its operation.
+    fn by_index(
+        &mut self,
+        record: &'r Record,
+        position: u32,
+        open: &mut BTreeMap<u64, u32>,
+    ) -> Result<(), PairingError> {
+        let operation = match open.remove(&record.index) {
+            Some(operation) => operation,
+            None => {
+                let is_invocation = record.kind == EventType::Invoke;
+                self.not_begun += u64::from(!is_invocation);
+                let code = self.code();
+                self.begin(record, if is_invocation { position } else { 0 }, code)
+            }
+        };
+        if record.kind == EventType::Invoke {
+            open.insert(record.index, operation);
+            return Ok(());
+        }
+        self.end(operation, record, position)
     }
 
     /// A record without a process.
@@ -226,9 +251,14 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
     let clients = ClientsOf::new(records);
     let mut states: ByProcess<'_, State> = ByProcess::default();
     let mut unnamed = Unnamed::default();
+    let mut open_by_index = BTreeMap::new();
     for (position, record) in records.iter().enumerate().filter(|(_, record)| clients.has(&record.process)) {
         let position = position as u32;
         let Some(state) = states.of(&record.process) else {
+            if recording.reading.paired_by_index {
+                pairing.by_index(record, position, &mut open_by_index)?;
+                continue;
+            }
             pairing.unnamed(record, position, &mut unnamed)?;
             if record.kind != EventType::Invoke {
                 unnamed.ended(position);
@@ -291,7 +321,7 @@ fn a(f: &str) -> String {
 fn overlap(record: &Record, open: &Record) -> String {
     let (process, f) = (&record.process, &record.f);
     format!(
-        "{process} begins {} while its {} of line {} is open: expected the completion of that first",
+        "{process} starts {} while its {} from line {} is still in flight, but a process runs one operation at a time",
         a(f),
         open.f,
         open.line
@@ -304,13 +334,13 @@ fn notes(all: &[RecordedOperation<'_>], reused: u64, not_begun: u64) -> Vec<Stri
     if open > 0 {
         let they = if open == 1 { "it is" } else { "they are" };
         let open = counted(open as u64, "operation was", "operations were");
-        notes.push(format!("{open} still open at the end of the history: {they} taken as indeterminate."));
+        notes.push(format!("{open} still in flight at the end of the history, so {they} indeterminate."));
     }
     notes.extend(reused_note(reused));
     if not_begun > 0 {
         let completions = counted(not_begun, "completion has", "completions have");
         notes.push(format!(
-            "{completions} no invocation: they began at some time after the operation before of the same process."
+            "{completions} no invocation. Such an operation may have started at any time after the previous operation of its process."
         ));
     }
     notes
@@ -320,7 +350,7 @@ fn notes(all: &[RecordedOperation<'_>], reused: u64, not_begun: u64) -> Vec<Stri
 pub(crate) fn reused_note(reused: u64) -> Option<String> {
     let times = counted(reused, "time", "times");
     (reused > 0)
-        .then(|| format!("A process went on after an indeterminate operation {times}: that operation stays open."))
+        .then(|| format!("A process continued after an indeterminate operation {times}. Such an operation may take effect at any later time."))
 }
 
 fn counted(count: u64, one: &str, many: &str) -> String {

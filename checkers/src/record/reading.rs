@@ -31,6 +31,10 @@ pub struct Reading {
     pub(crate) numbered: bool,
     /// Records have one time that may have been in another order.
     pub(crate) tied: bool,
+    /// A completion without a process has the index of its invocation.
+    pub(crate) paired_by_index: bool,
+    /// What a read of nil meant in the format from which the history was converted.
+    pub(crate) nil_reads: Option<crate::NilReads>,
     /// Nanoseconds by which the clocks of two processes may differ.
     pub(crate) clock_error: u64,
     pub(crate) bound: Bound,

@@ -131,8 +131,8 @@ impl<'r> Unnamed<'r> {
             crate::explain::listed(&lines)
         };
         let problem = format!(
-            "it completes one of {count} operations {} that are open (lines {lines}), and nothing says which: give operations a \
-             `process`, or a completion the value of its invocation",
+            "this record could complete any of {count} {} operations in flight (lines {lines}); give each operation a \
+             process, or repeat the invocation's value in its completion",
             record.f
         );
         PairingError { line: record.line, problem }

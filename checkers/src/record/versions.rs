@@ -69,10 +69,7 @@ impl Recording {
                 record.value = pair.pop().unwrap_or(Datum::Nil);
             }
         }
-        self.notes.push(
-            "The values are pairs of a version and a value: the versions are taken as the order of the writes."
-                .to_owned(),
-        );
+        self.notes.push("The values are [version value] pairs. The versions give the order of the writes.".to_owned());
         true
     }
 }

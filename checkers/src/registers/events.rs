@@ -110,7 +110,7 @@ impl Processes {
     pub(crate) fn note(&self) -> Option<String> {
         let open = self.open().count();
         let (was, they) = if open == 1 { ("operation was", "it is") } else { ("operations were", "they are") };
-        (open > 0).then(|| format!("{open} {was} still open at the end of the history: {they} taken as indeterminate."))
+        (open > 0).then(|| format!("{open} {was} still in flight at the end of the history, so {they} indeterminate."))
     }
 
     fn session_of(&mut self, process: ProcessId) -> u32 {
@@ -125,7 +125,7 @@ impl Processes {
     pub(crate) fn begin(&mut self, event: &Said<'_>, key: u32, token: u32) -> Result<(u32, Begun), String> {
         let Said { process, time, f, value, .. } = *event;
         if !f.is_of_register() {
-            return Err(format!("`{}` is no function of a register: expected read, write or delete", f.as_str()));
+            return Err(format!("`{}` is not a register operation: expected read, write or delete", f.as_str()));
         }
         let mut session = self.session_of(process);
         if self.go_on && matches!(self.states[session as usize], State::Retired) {
@@ -135,22 +135,24 @@ impl Processes {
         match self.states[session as usize] {
             State::Busy(at) => {
                 let open = self.open[at as usize].expect("a busy process has an operation").index;
-                return Err(format!("{process} begins a {} while its {open} is open", f.as_str()));
+                return Err(format!("{process} starts a {} while its {open} is still in flight", f.as_str()));
             }
             State::Retired => {
                 return Err(format!(
-                    "{process} is used again after an indeterminate operation: expected a process number of its own"
+                    "{process} is used again after an indeterminate operation: expected a new process number"
                 ));
             }
             State::Idle(since) if time < since => {
-                return Err(format!("{process} begins at {time} ns, before its operation before ended at {since} ns"));
+                return Err(format!(
+                    "{process} starts at {time} ns, before its previous operation ended at {since} ns"
+                ));
             }
             State::Idle(_) => {}
         }
         match (f, value) {
-            (Function::Write, None) => return Err("a write is begun without a value: expected a number".to_owned()),
+            (Function::Write, None) => return Err("a write is invoked without a value: expected a number".to_owned()),
             (Function::Delete, Some(value)) => {
-                return Err(format!("a delete is begun with value {value}: expected null"));
+                return Err(format!("a delete is invoked with the value {value}: expected null"));
             }
             _ => {}
         }
@@ -172,30 +174,33 @@ impl Processes {
         let session = self.session_of(process);
         let kind = event.kind.as_str();
         let State::Busy(at) = self.states[session as usize] else {
-            return Err(format!("{process} completes ({kind}) a {} that it never began", f.as_str()));
+            return Err(format!("{process} completes ({kind}) a {} that it never invoked", f.as_str()));
         };
         let op = self.open[at as usize].expect("a busy process has an operation");
         if (op.f, op.key) != (f, key) {
             return Err(format!(
-                "{process} completes ({kind}) a {} of {}, but its open operation is another ({})",
+                "{process} completes ({kind}) a {} of {}, but it has a different operation in flight ({})",
                 f.as_str(),
                 event.key,
                 op.index
             ));
         }
         if time < op.invoked {
-            return Err(format!("{process} completes {} at {time} ns, before it began at {} ns", op.index, op.invoked));
+            return Err(format!(
+                "{process} completes {} at {time} ns, before it started at {} ns",
+                op.index, op.invoked
+            ));
         }
         match (f, value) {
             (Function::Write, Some(value)) if op.value != Some(value) => {
                 return Err(format!(
-                    "{process} completes a write of {value}, but began to write {} ({})",
+                    "{process} completes a write of {value}, but was invoked to write {} ({})",
                     op.value.unwrap_or_default(),
                     op.index
                 ));
             }
             (Function::Delete, Some(_)) => {
-                return Err("a delete is completed with a value: expected null".to_owned());
+                return Err("a delete completes with a value: expected null".to_owned());
             }
             _ => {}
         }
@@ -250,7 +255,7 @@ pub(crate) fn read_events(
         }
         let complete = buffer.last() == Some(&b'\n');
         if !complete && buffer.len() > LINE_BYTES_MAX {
-            let problem = format!("the line is longer than {LINE_BYTES_MAX} bytes: this is no history");
+            let problem = format!("the line is longer than {LINE_BYTES_MAX} bytes");
             return Err(ReadError::Malformed { line, column: LINE_BYTES_MAX, problem });
         }
         let text = buffer.trim_ascii();
@@ -261,7 +266,7 @@ pub(crate) fn read_events(
         let event: Event = match serde_json::from_slice(text) {
             Ok(event) => event,
             Err(_) if !complete => {
-                notes.push(format!("Line {line}, the last, is cut off and left out: the recording ended there."));
+                notes.push(crate::import::cut_off_warning(line));
                 break;
             }
             Err(error) => return Err(malformed(line, &error)),

@@ -16,7 +16,7 @@ pub enum NotRegisters {
     #[error(transparent)]
     Pairing(#[from] PairingError),
     /// It does something else than reading and writing.
-    #[error("line {line}: `{f}` is no function of a register: expected read, write or delete")]
+    #[error("line {line}: `{f}` is not a register operation: expected read, write or delete")]
     Function {
         /// Line of the record, from 1; 0 where there is no file.
         line: u32,
@@ -36,7 +36,7 @@ pub(crate) fn register_function(f: &str) -> Option<Function> {
 }
 
 /// What is said with a verdict on registers that began as 0.
-pub(crate) const ZERO_AT_FIRST: &str = "The registers held 0 at the beginning, where nobody had written yet.";
+pub(crate) const ZERO_AT_FIRST: &str = "Each register held 0 before its first write.";
 
 /// Whether registers begin as 0 instead of nil, as systems under test often do: 0 was read, and nil never.
 pub(crate) fn begins_as_zero(recording: &Recording) -> bool {

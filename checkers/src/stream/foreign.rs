@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 
 use super::JudgeFileError;
-use crate::import::{Apart, Format, ImportOptions, Order, stream_records_while};
+use crate::import::{Apart, Order, Settings, record_bytes};
 use crate::record::{Datum, Pairs, Process, Record, Recording, Text, reused_note, split_notes};
 use crate::registers::{Clock, Events, Said, register_function};
 use crate::table::Interner;
@@ -43,7 +43,6 @@ impl From<JudgeFileError> for NoStream {
 /// What a file is as a whole.
 #[derive(Debug)]
 pub(super) struct Survey {
-    pub(super) format: Format,
     /// Its first records, keys taken apart.
     pub(super) sample: Recording,
     pub(super) records: u64,
@@ -65,18 +64,18 @@ pub(super) struct Survey {
 /// Goes through a file to find out what it is.
 pub(super) fn survey<R: Read>(
     mut open: impl FnMut() -> io::Result<R>,
-    import: &ImportOptions,
+    settings: &Settings,
     nil_reads: Option<NilReads>,
 ) -> Result<Survey, JudgeFileError> {
-    let mut read = |sink: &mut dyn FnMut(Record) -> bool| {
+    let mut read = |sink: &mut dyn FnMut(Record, bool) -> bool| {
         let mut reader = open().map_err(JudgeFileError::Open)?;
-        stream_records_while(&mut reader, import.format, sink).map_err(JudgeFileError::Import)
+        settings.stream(&mut reader, sink).map_err(JudgeFileError::Import)
     };
     let mut pairs = Pairs::default();
-    let keyed = match import.keyed {
+    let keyed = match settings.options.keyed {
         Some(keyed) => keyed,
         None => {
-            read(&mut |record| !record.process.is_client() || pairs.see(&record))?;
+            read(&mut |record, is_in_order| is_in_order && (!record.process.is_client() || pairs.see(&record)))?;
             pairs.are_keyed()
         }
     };
@@ -88,17 +87,27 @@ pub(super) fn survey<R: Read>(
     let mut unfit = None;
     let is_plain = |value: &Datum| value.is_nil() || value.as_int().is_some_and(|value| value >= 0);
     let (mut order, mut apart) = (Order::default(), Apart::default());
-    let streamed = read(&mut |mut record| {
+    let (mut has_integers, mut has_floats, mut is_complete) = (false, false, true);
+    let mut sample_bytes = 0;
+    let (streamed, facts) = read(&mut |mut record, is_in_order| {
+        if !is_in_order && unfit.is_none() {
+            unfit = Some("A history with one record per operation has to be sorted by time in memory.".to_owned());
+        }
+        has_integers |= matches!(record.value, Datum::Int(_));
+        has_floats |= matches!(record.value, Datum::Float(_));
         if record.process.is_client() {
             order.see(&record);
             apart.see(&record.process);
         }
-        if sample.records.len() < SAMPLE_MAX {
+        let is_sampling = sample.records.len() < SAMPLE_MAX && sample_bytes < settings.memory_bytes_max / 4;
+        if is_sampling {
+            sample_bytes += record_bytes(&record);
             sample.records.push(record.clone());
         }
         if unfit.is_some() {
             pairing.position += 1;
-            return true;
+            is_complete = is_sampling;
+            return is_sampling;
         }
         pairing.split(&mut record);
         is_bare &= !record.process.is_client() || nil_reads::is_bare(&record);
@@ -130,16 +139,23 @@ pub(super) fn survey<R: Read>(
         sample.split_keys();
         sample.notes.clear();
     }
-    if let Some(line) = order.falls(streamed.numbered.is_all()) {
-        unfit = Some(format!(
-            "Line {line}: the records are not in order, and all of them have to be at hand to be sorted."
-        ));
+    if unfit.is_none() {
+        unfit = match order.falls(streamed.numbered.is_all()) {
+            Some(line) => Some(format!("Line {line}: the records are out of order and have to be sorted in memory.")),
+            None if facts.has_unterminated_line => Some(
+                "The last line has no line end and may be cut off. Add a line end if it is complete, or else delete it."
+                    .to_owned(),
+            ),
+            None if facts.has_hints || (facts.is_textual && has_integers && has_floats) => {
+                Some("The meaning of some records depends on the rest of the history.".to_owned())
+            }
+            None => None,
+        };
     }
-    let (format, records) = (streamed.format, pairing.position);
+    let (format, records) = (streamed.format, if is_complete { pairing.position } else { 0 });
     sample.format = Some(format);
     let by_format = || nil_reads::of_format(format, !streamed.numbered.is_empty(), is_bare);
     let survey = Survey {
-        format,
         sample,
         records,
         notes: [apart.note().filter(|_| !order.is_timed() && streamed.numbered.is_empty())]
@@ -237,7 +253,7 @@ impl Pairing {
         self.position += 1;
         let number = match &record.process {
             Process::Named(name) if record.kind != EventType::Info && register_function(&record.f).is_some() => {
-                return Err(format!("Line {}: the process is no number, but has the name {name}.", record.line));
+                return Err(format!("Line {}: the process is the name {name}, not a number.", record.line));
             }
             Process::Named(_) => return Ok(None),
             Process::Client(number) => *number,
@@ -247,11 +263,11 @@ impl Pairing {
         let client = self.processes.entry(number).or_default();
         if record.kind == EventType::Invoke {
             let f = register_function(&record.f).ok_or_else(|| {
-                format!("Line {line}: `{}` is no function of a register: expected read, write or delete.", record.f)
+                format!("Line {line}: `{}` is not a register operation: expected read, write or delete.", record.f)
             })?;
             if let Some(open) = &client.open {
                 return Err(format!(
-                    "Line {line}: process {number} begins {} while its {} of line {} is open.",
+                    "Line {line}: process {number} starts {} while its {} from line {} is in flight.",
                     record.f, open.name, open.line
                 ));
             }
@@ -263,14 +279,14 @@ impl Pairing {
             return Ok(Some(Step::Begins(open)));
         }
         let Some(open) = client.open.take() else {
-            return Err(format!("Line {line}: process {number} completes {}, which it never began.", record.f));
+            return Err(format!("Line {line}: process {number} completes {}, which it never started.", record.f));
         };
         if record.key.is_some() && !open.keyed {
-            return Err(format!("Line {line}: a key, where the operation began without one."));
+            return Err(format!("Line {line}: the completion has a key, but the invocation has none."));
         }
         if open.name != record.f {
             return Err(format!(
-                "Line {line}: process {number} completes {}, but its open operation is the {} of line {}.",
+                "Line {line}: process {number} completes {}, but its operation in flight is the {} from line {}.",
                 record.f, open.name, open.line
             ));
         }
@@ -282,6 +298,7 @@ impl Pairing {
 /// A file as a stream of events.
 pub(super) struct Foreign<F> {
     open: F,
+    settings: Settings,
     pub(super) survey: Survey,
     /// Texts of values that are not whole numbers, the same for each time that it is read; and how many bytes they may take.
     texts: Interner,
@@ -290,8 +307,8 @@ pub(super) struct Foreign<F> {
 }
 
 impl<R: Read, F: FnMut() -> io::Result<R>> Foreign<F> {
-    pub(super) fn new(open: F, survey: Survey, text_bytes_max: u64) -> Foreign<F> {
-        Foreign { open, survey, texts: Interner::default(), text_bytes: 0, text_bytes_max }
+    pub(super) fn new(open: F, settings: Settings, survey: Survey, text_bytes_max: u64) -> Foreign<F> {
+        Foreign { open, settings, survey, texts: Interner::default(), text_bytes: 0, text_bytes_max }
     }
 }
 
@@ -301,7 +318,7 @@ fn number(value: &Datum, plain: bool, texts: &mut Interner, left: &mut u64) -> R
         Datum::Nil => Ok(None),
         value if plain => match value.as_int().map(u64::try_from) {
             Some(Ok(number)) => Ok(Some(number)),
-            _ => Err(format!("{value} is written, which is no whole number from 0.")),
+            _ => Err(format!("The value {value} is not a natural number.")),
         },
         value => {
             let text = value.to_string();
@@ -309,9 +326,7 @@ fn number(value: &Datum, plain: bool, texts: &mut Interner, left: &mut u64) -> R
             let number = texts.number(&text);
             if texts.texts().len() > known {
                 *left = left.checked_sub(text.len() as u64 + TEXT_BYTES).ok_or_else(|| {
-                    format!(
-                        "The values are no whole numbers, and {known} different ones are too many to be remembered."
-                    )
+                    format!("The values are not integers, and {known} different values do not fit into memory.")
                 })?;
             }
             Ok(Some(u64::from(number)))
@@ -323,7 +338,7 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for Foreign<F> {
     type Error = NoStream;
 
     fn read(&mut self, mut sink: impl FnMut(&Said<'_>) -> Result<(), String>) -> Result<Vec<String>, NoStream> {
-        let Foreign { open, survey, texts, text_bytes, text_bytes_max } = self;
+        let Foreign { open, settings, survey, texts, text_bytes, text_bytes_max } = self;
         let mut pairing = Pairing::new(survey.keyed);
         let mut unfit = None;
         let mut left = *text_bytes_max - *text_bytes;
@@ -360,7 +375,7 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for Foreign<F> {
             }
         };
         let mut reader = open().map_err(JudgeFileError::Open)?;
-        let streamed = stream_records_while(&mut reader, Some(survey.format), &mut |mut record| {
+        let streamed = settings.stream(&mut reader, &mut |mut record, _| {
             unfit = take(&mut record).err();
             unfit.is_none()
         });
@@ -368,7 +383,7 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for Foreign<F> {
         match unfit {
             Some(reason) => Err(NoStream::Unfit(reason)),
             None => {
-                let mut notes = streamed.map_err(JudgeFileError::Import)?.notes;
+                let mut notes = streamed.map_err(JudgeFileError::Import)?.0.notes;
                 notes.extend(reused_note(pairing.reused));
                 Ok(notes)
             }

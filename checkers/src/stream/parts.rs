@@ -26,7 +26,7 @@ pub(super) fn together(parts: Vec<Verdict>) -> Verdict {
     if count > 1 && verdict.judgement == Judgement::Holds {
         let number = |name: &str| verdict.evidence.get(name).copied().unwrap_or_default() as u64;
         verdict.explanation = vec![format!(
-            "{} judged, {} of them could have been stale, and none was; the keys were judged in {}.",
+            "Checked {}: {} could have been stale, and none was. The keys were checked in {}.",
             counted(number("reads_judged"), "read"),
             number("reads_possibly_stale"),
             counted(count, "part")

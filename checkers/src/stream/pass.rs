@@ -230,7 +230,7 @@ impl Pass {
         if self.fit == Fit::Linearizable && bytes > self.pace.bytes_max {
             let (keys, versions) = (self.keys.len(), self.versions);
             self.unknown(|| {
-                format!("What is under way at once, {versions} versions of {keys} keys, takes too much memory.")
+                format!("The {versions} versions of {keys} keys that are in flight together do not fit into memory.")
             });
             self.sessions = None;
             self.keys.iter_mut().for_each(|(_, versions)| *versions = Versions::new(0));
@@ -257,7 +257,7 @@ impl Pass {
         }
         match (begun.f, begun.value) {
             (Function::Delete, _) => {
-                self.unknown(|| format!("Something is deleted ({}), and deletes write no value.", begun.index));
+                self.unknown(|| format!("The history has a delete ({}), which writes no unique value.", begun.index));
             }
             (Function::Write, Some(value)) => {
                 let versions = &mut self.keys[begun.key as usize].1;

@@ -111,7 +111,7 @@ pub(super) fn tell<E: Events>(
     verdict.count("operations_judged", passed.reads + passed.changes);
     verdict.count("reads_judged", passed.reads);
     verdict.explanation.push(
-        "This is the first contradiction in the history; others were not counted, since its key does not fit into the memory allowed."
+        "This is the first violation in the history. Others were not counted, because its key does not fit into the memory limit."
             .to_owned(),
     );
     Ok(Some(verdict))

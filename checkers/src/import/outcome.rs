@@ -1,0 +1,163 @@
+//! The words and codes with which logs report the outcome of an operation.
+//!
+//! An operation counts as failed only if the log says that it certainly had no effect. Every other error makes it
+//! indeterminate, because a request that timed out may still have been applied.
+
+use crate::EventType;
+use crate::record::Datum;
+
+/// What one field says about an operation. If fields disagree, the greater signal wins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Signal {
+    /// The operation returned. Other fields may say how.
+    Returned,
+    Ok,
+    /// The operation reported an error and may or may not have taken effect.
+    Error,
+    /// The key did not exist. For a read, that is a result.
+    NotFound,
+    /// The operation certainly had no effect.
+    Failed,
+    /// No answer arrived, so the outcome cannot be known, whatever other fields call it.
+    NoAnswer,
+    Invoked,
+}
+
+impl Signal {
+    pub(super) fn is_success(self) -> bool {
+        matches!(self, Signal::Returned | Signal::Ok)
+    }
+}
+
+/// Parses one of Jepsen's four event types, in any letter case.
+pub(super) fn event_type(name: &str) -> Option<EventType> {
+    Some(match name {
+        "invoke" => EventType::Invoke,
+        "ok" => EventType::Ok,
+        "fail" => EventType::Fail,
+        "info" => EventType::Info,
+        _ => {
+            let all = [EventType::Invoke, EventType::Ok, EventType::Fail, EventType::Info];
+            return all.into_iter().find(|kind| name.eq_ignore_ascii_case(kind.as_str()));
+        }
+    })
+}
+
+/// The letters and digits of a text in lower case. Long texts are cut.
+fn letters(text: &str) -> String {
+    text.chars().filter(|letter| letter.is_alphanumeric()).take(256).map(|letter| letter.to_ascii_lowercase()).collect()
+}
+
+/// The signal of a known status word.
+pub(super) fn of_word(word: &str) -> Option<Signal> {
+    Some(match letters(word).as_str() {
+        "invoke" | "invoked" | "invocation" | "call" | "start" | "started" | "begin" | "request" | "pending"
+        | "inflight" => Signal::Invoked,
+        "return" | "returned" | "response" | "reply" | "end" | "finish" | "finished" | "complete" | "completed"
+        | "done" => Signal::Returned,
+        "ok" | "success" | "succeeded" | "successful" | "ack" | "acked" | "acknowledged" | "committed" | "stored"
+        | "applied" | "found" | "hit" => Signal::Ok,
+        "fail" | "failed" | "failure" | "aborted" | "rejected" | "refused" | "rolledback" | "conflict" => {
+            Signal::Failed
+        }
+        "notfound" | "keynotfound" | "errnotfound" | "errkeynotfound" | "nosuchkey" | "errnokey" | "nonode"
+        | "redisnil" | "miss" => Signal::NotFound,
+        "error" | "err" | "exception" | "unavailable" | "internal" => Signal::Error,
+        "info" | "unknown" | "indeterminate" | "timeout" | "timedout" | "deadlineexceeded" | "canceled"
+        | "cancelled" => Signal::NoAnswer,
+        _ => return None,
+    })
+}
+
+/// The signal of free text that describes an error. Returns `None` if nothing in the text suggests an error.
+pub(super) fn of_message(text: &str) -> Option<Signal> {
+    const NO_ANSWER: [&str; 12] = [
+        "timeout",
+        "timedout",
+        "deadline",
+        "reset",
+        "closed",
+        "brokenpipe",
+        "eof",
+        "cancel",
+        "disconnect",
+        "connectionlo",
+        "indeterminate",
+        "unknown",
+    ];
+    const ERROR: [&str; 7] = ["error", "fail", "exception", "refused", "unavailable", "abort", "noleader"];
+    let squeezed = letters(text);
+    if ["keynotfound", "nosuchkey", "keydoesnotexist"].iter().any(|part| squeezed.contains(part)) {
+        Some(Signal::NotFound)
+    } else if NO_ANSWER.iter().any(|part| squeezed.contains(part)) {
+        Some(Signal::NoAnswer)
+    } else {
+        (text.starts_with("ERR ") || ERROR.iter().any(|part| squeezed.contains(part))).then_some(Signal::Error)
+    }
+}
+
+/// The signal of an HTTP status code.
+pub(super) fn of_http_status(code: i64) -> Option<Signal> {
+    Some(match code {
+        200 | 201 | 204 => Signal::Ok,
+        404 => Signal::NotFound,
+        409 | 412 => Signal::Failed,
+        408 | 499 | 502 | 504 => Signal::NoAnswer,
+        202 | 400 | 401 | 403 | 429 | 500 | 503 | 507 => Signal::Error,
+        _ => return None,
+    })
+}
+
+/// Parses a Boolean, also from `0`, `1`, `yes` and `no`.
+pub(super) fn flag(value: &Datum) -> Option<bool> {
+    match value {
+        Datum::Bool(flag) => Some(*flag),
+        Datum::Int(number @ (0 | 1)) => Some(*number == 1),
+        _ => match letters(value.as_name()?).as_str() {
+            "true" | "t" | "yes" | "y" => Some(true),
+            "false" | "f" | "no" | "n" => Some(false),
+            _ => None,
+        },
+    }
+}
+
+/// The signal of a status word, a status code or an error message in a status field.
+pub(super) fn of_status(value: &Datum) -> Option<Signal> {
+    match value {
+        Datum::Int(code) => of_http_status(*code),
+        _ => value.as_name().and_then(|text| of_word(text).or_else(|| of_message(text))),
+    }
+}
+
+/// The signal of an error field. Returns `None` if the field says that there was no error.
+pub(super) fn of_error(value: &Datum) -> Option<Signal> {
+    match value {
+        Datum::Nil | Datum::Bool(false) | Datum::Int(0) => None,
+        Datum::Int(code) => of_http_status(*code).or(Some(Signal::Error)).filter(|signal| !signal.is_success()),
+        Datum::List(items) if items.is_empty() => None,
+        _ => {
+            let text = value.as_name().map_or_else(|| value.to_string(), str::to_owned);
+            let is_absent = matches!(
+                letters(&text).as_str(),
+                "" | "0" | "nil" | "null" | "none" | "no" | "false" | "na" | "nan" | "noerror" | "ok" | "success"
+            );
+            // An error field never proves that the operation had no effect.
+            let signal = match of_word(&text).or_else(|| of_message(&text)) {
+                Some(signal @ (Signal::NotFound | Signal::NoAnswer)) => signal,
+                _ => Signal::Error,
+            };
+            // An empty object is how Go's `encoding/json` writes most errors.
+            (!is_absent || value.entries().is_some()).then_some(signal)
+        }
+    }
+}
+
+/// The signal of a result that is an error instead of data, as in `timeout` or `(error) ERR ...`.
+pub(super) fn of_error_result(value: &Datum) -> Option<Signal> {
+    let text = value.as_name()?;
+    let prefixes = ["(error)", "ERR ", "error:", "Error:", "ERROR:"];
+    if prefixes.iter().any(|prefix| text.starts_with(prefix)) {
+        return of_error(value);
+    }
+    of_word(text).filter(|signal| !signal.is_success() && *signal != Signal::Invoked)
+}
