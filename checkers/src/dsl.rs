@@ -49,7 +49,7 @@ pub fn case(text: &str) -> Result<Case, String> {
         recorded.push('\n');
         if let Some(of_line) = recorded_as(line) {
             if *format.get_or_insert(of_line) != of_line {
-                return Err(format!("line {}: a recording is either EDN or log lines", at + 1));
+                return Err(format!("line {}: EDN maps and log lines cannot be mixed in one history", at + 1));
             }
             recorded.push_str(line);
             operations.push('\n');
@@ -133,14 +133,14 @@ fn final_line(state: &mut FinalState, words: &[&str]) -> Result<(), String> {
             Some(("converged", "never")) => state.converged_after = None,
             Some(("converged", after)) => state.converged_after = Some(number(after)? * MILLISECOND),
             Some(("deadline", deadline)) => state.deadline = number(deadline)? * MILLISECOND,
-            _ => return Err(format!("`{word}` is not replication=, converged= or deadline=")),
+            _ => return Err(format!("unknown setting `{word}`: expected replication=, converged= or deadline=")),
         }
     }
     Ok(())
 }
 
 fn number(text: &str) -> Result<u64, String> {
-    text.parse().map_err(|_| format!("`{text}` is no number"))
+    text.parse().map_err(|_| format!("`{text}` is not a number"))
 }
 
 /// `[0..10]` or `[5..]`, milliseconds; as nanoseconds.
@@ -174,21 +174,23 @@ pub fn history(text: &str) -> Result<History, String> {
 
 fn operation(line: &str) -> Result<(Event, Option<Event>), String> {
     let mut words = line.split_ascii_whitespace();
-    let mut next = |what: &str| words.next().ok_or_else(|| format!("expected {what} at the end"));
+    let mut next = |what: &str| words.next().ok_or_else(|| format!("expected {what} at the end of the line"));
     let process = next("a process such as p0")?;
     let process = process.strip_prefix('p').and_then(|number| number.parse().ok());
-    let process = ProcessId(process.ok_or("expected a process such as p0 first")?);
+    let process = ProcessId(process.ok_or("expected a process such as p0 at the start of the line")?);
     let f = match next("a function")? {
         "r" => Function::Read,
         "w" => Function::Write,
         "d" => Function::Delete,
-        other => return Err(format!("`{other}` is no function: expected r, w or d")),
+        other => return Err(format!("unknown function `{other}`: expected r, w or d")),
     };
     let register = next("a key")?;
     let (key, value) = register.split_once('=').map_or((register, None), |(key, value)| (key, Some(value)));
     let value = match value {
         None | Some("null") => None,
-        Some(number) => Some(number.parse::<u64>().map_err(|_| format!("`{number}` is no value: a number or null"))?),
+        Some(number) => {
+            Some(number.parse::<u64>().map_err(|_| format!("invalid value `{number}`: expected a number or null"))?)
+        }
     };
     let (begin, end) = between(next("times such as [0..10]")?)?;
     let (mut kind, mut node) = (EventType::Ok, None);
@@ -198,11 +200,11 @@ fn operation(line: &str) -> Result<(Event, Option<Event>), String> {
             ("ok", _) => kind = EventType::Ok,
             ("fail", _) => kind = EventType::Fail,
             ("info", _) => kind = EventType::Info,
-            _ => return Err(format!("`{word}` is no outcome: expected ok, fail, info or a node such as @n1")),
+            _ => return Err(format!("unknown outcome `{word}`: expected ok, fail, info or a node such as @n1")),
         }
     }
     if end.is_none() && kind != EventType::Info {
-        return Err("an operation without an end is info".to_owned());
+        return Err("an operation without an end time must have the outcome info".to_owned());
     }
     let event = |kind, time: u64, value| Event {
         index: 0,

@@ -18,7 +18,7 @@ pub(crate) fn counted(count: u64, noun: &str) -> String {
 /// `n1`, `n1 and n2`, `n1, n2 and n3`.
 pub(crate) fn listed<S: AsRef<str>>(words: &[S]) -> String {
     match words {
-        [] => "nobody".to_owned(),
+        [] => "none".to_owned(),
         [only] => only.as_ref().to_owned(),
         [first @ .., last] => {
             let first: Vec<&str> = first.iter().map(AsRef::as_ref).collect();

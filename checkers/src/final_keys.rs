@@ -46,7 +46,7 @@ impl FinalKey<'_> {
             by_value.entry((entry.value, entry.content.as_deref())).or_default().push(&entry.node);
         }
         if by_value.is_empty() {
-            return "no node holds it".to_owned();
+            return "no node holds the key".to_owned();
         }
         let groups = by_value.iter().rev().map(|((held, content), nodes)| {
             let what = match (held, content) {
@@ -85,7 +85,7 @@ pub(crate) struct Lost {
 impl Lost {
     /// The story, where `held` says what is stored instead, such as `n1 and n2 hold 7`.
     pub(crate) fn tell_held(&self, held: &str) -> Vec<String> {
-        [vec![format!("{}, and {}: {held}.", self.claim, self.gone)], self.proof.clone()].concat()
+        [vec![format!("{}, but {}: {held}.", self.claim, self.gone)], self.proof.clone()].concat()
     }
 
     /// The story, where `read` says what a read returned, such as `process 3 read 5`.
@@ -136,10 +136,13 @@ pub(crate) fn survival(key: &KeyHistory<'_>, held: &[Option<u64>], real_time_wri
         let when = at(operation.acknowledged().unwrap_or_default());
         let (process, index) = (operation.process, operation.index);
         let what = value(operation.value);
-        let did = if is_delete { "deleted it".to_owned() } else { format!("wrote {what}") };
+        let did = if is_delete { "deleted the key".to_owned() } else { format!("wrote {what}") };
         let claim = format!("Key {}: {process} {did}, acknowledged at {when} ({index})", key.key);
-        let (kind, gone) =
-            if is_delete { ("resurrection", "a deleted value is back") } else { ("lost-write", "it is lost") };
+        let (kind, gone) = if is_delete {
+            ("resurrection", "a deleted value reappeared")
+        } else {
+            ("lost-write", "the write was lost")
+        };
         let it = if is_delete { "the delete".to_owned() } else { format!("the write of {what}") };
         let mut operations = vec![index];
         let mut reasons = Vec::new();
@@ -161,7 +164,7 @@ pub(crate) fn survival(key: &KeyHistory<'_>, held: &[Option<u64>], real_time_wri
             proof.push(format!("{reasons}, before {it} began at {}.", at(operation.invoked)));
         }
         if held.contains(&None) && last_delete_end.is_none() {
-            proof.push("Nothing was deleted.".to_owned());
+            proof.push("The key was never deleted.".to_owned());
         }
         survival.lost.push(Lost { kind, claim, gone, proof, operations });
     }

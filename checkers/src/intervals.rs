@@ -104,7 +104,7 @@ pub(crate) fn judge(checker: &str, promise: Promise, registers: &Registers, opti
     let mut verdict = Verdict::new(checker);
     verdict.assume_one_clock(options);
     if registers.clock == Clock::Nothing {
-        return verdict.unknown(Reason::NoRealTime, "The history says nothing about real time.");
+        return verdict.unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
     let mut changes = vec![Vec::new(); registers.keys.len()];
     for (at, op) in registers.ops.iter().enumerate().filter(|(_, op)| op.is_change()) {
@@ -150,11 +150,15 @@ pub(crate) fn judge(checker: &str, promise: Promise, registers: &Registers, opti
     if possibly_stale == 0 {
         let reason = match promise {
             Promise::Regular => {
-                format!("No read could have been stale: of {}, none began after a write.", counted(reads, "read"))
+                format!(
+                    "No read could have been stale ({} checked): none began after a write had completed.",
+                    counted(reads, "read")
+                )
             }
             Promise::Safe => {
                 format!(
-                    "No read could have been stale: of {}, none began after a write and overlapped none.",
+                    "No read could have been stale ({} checked): each one either overlapped a write or began \
+                     before any write had completed.",
                     counted(reads, "read")
                 )
             }
@@ -162,7 +166,7 @@ pub(crate) fn judge(checker: &str, promise: Promise, registers: &Registers, opti
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
     let sentence = format!(
-        "{} of {} judged, {possibly_stale} of them could have been stale, and none was.",
+        "Checked {} of {}: {possibly_stale} could have been stale, and none was.",
         counted(judged, "read"),
         counted(registers.keys.len() as u64, "key"),
     );
@@ -180,11 +184,13 @@ fn explain(
     verdict.explanation.push(format!("Key {key}: {} read {value} ({}).", read.process, read.index));
     verdict.involve(read.index);
     if returned.is_none() && !read.absent {
-        verdict.explanation.push(format!("Nobody had begun to write {value} by then."));
+        verdict
+            .explanation
+            .push(format!("No write of {value} that could have taken effect had begun when that read completed."));
         return;
     }
     let did = |op: &RegisterOp| match op.f {
-        Function::Delete => format!("deleted it ({})", op.index),
+        Function::Delete => format!("deleted the key ({})", op.index),
         _ => format!("wrote {} ({})", registers.text_of(op.value()), op.index),
     };
     if let Some(returned) = returned {
@@ -193,10 +199,14 @@ fn explain(
     }
     if let Some(missed) = missed {
         verdict.involve(missed.index);
-        let after = if returned.is_some() { "after that" } else { "before that read" };
-        let after = if returned.is_some_and(|op| op.completed != OPEN) { "only after that was over" } else { after };
+        let after = if returned.is_some() { " afterward" } else { "" };
+        let after = if returned.is_some_and(|op| op.completed != OPEN) {
+            ", starting after the previous write had completed"
+        } else {
+            after
+        };
         verdict.explanation.push(crate::explain::sentence(&format!(
-            "{} {} {after}, and it was over before the read began: {value} was no longer there.",
+            "{} {}{after}. That operation completed before the read began, so the read of {value} is stale.",
             missed.process,
             did(missed)
         )));

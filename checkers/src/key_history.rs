@@ -131,8 +131,8 @@ impl<'h> KeyHistory<'h> {
         let (first, second) = self.doubled?;
         let (first, second) = (self.operation(first), self.operation(second));
         Some(format!(
-            "Key {}: {} was written twice ({} and {}), so it is not known which write a read saw: values must be unique \
-             per key.",
+            "Key {}: {} was written twice ({} and {}), so a read cannot be matched to its write. This model \
+             requires unique values per key.",
             self.key,
             first.value.unwrap_or_default(),
             first.index,

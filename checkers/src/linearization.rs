@@ -134,7 +134,7 @@ impl Order {
         for at in &self.order {
             let Called { call, began, ended, .. } = &calls[*at as usize];
             state = model.step(&state, call).expect("the order found explains each result");
-            assert!(ended.is_none_or(|ended| ended >= latest), "the order found keeps real time");
+            assert!(ended.is_none_or(|ended| ended >= latest), "the order found respects real time");
             latest = latest.max(*began);
             assert!(!std::mem::replace(&mut is_there[*at as usize], true), "the order found has each operation once");
         }

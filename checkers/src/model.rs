@@ -127,7 +127,7 @@ impl Call {
 /// Such as `did cas [1 2], which returned true`.
 impl fmt::Display for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "did {}", self.f)?;
+        write!(f, "called {}", self.f)?;
         if !self.argument.is_nil() {
             write!(f, " {}", self.argument)?;
         }
@@ -149,7 +149,8 @@ impl<M: Model> SequentialModel for Stepped<'_, M> {
         let after = self.0.step(state, call)?;
         assert!(
             !self.0.only_reads(call) || after == *state,
-            "the model says that `{}` only reads, but its step changes the state: mend `only_reads` or `step`",
+            "`only_reads` returns true for `{}`, but `step` changes the state\nhelp: fix the model's \
+             `only_reads` or `step`",
             call.f
         );
         Some(after)
@@ -174,16 +175,19 @@ pub fn judge_model<M: Model>(name: &str, model: &M, case: &Case, options: &Check
 pub(crate) fn judge_as_recorded<M: Model>(name: &str, model: &M, case: &Case, options: &CheckOptions) -> Verdict {
     let verdict = Verdict::new(name);
     let Some(recording) = &case.recording else {
-        return verdict.unknown(Reason::NotApplicable, "There is no recording whose values are data.");
+        return verdict.unknown(
+            Reason::NotApplicable,
+            "This model needs a history of general operations and values, and the input has none.",
+        );
     };
     if recording.no_real_time {
-        return verdict.unknown(Reason::NoRealTime, "The history says nothing about real time.");
+        return verdict.unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
     let operations = match recording.operations() {
         Ok(operations) => operations,
         Err(error) => {
             let problem = crate::explain::sentence(&error.to_string());
-            return verdict.unknown(Reason::Malformed, format!("{problem}, so nothing can be judged."));
+            return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
         }
     };
     let mut objects: BTreeMap<Option<Datum>, Object<Vec<Called<Call>>>> = BTreeMap::new();
@@ -234,12 +238,12 @@ fn judge_calls<M: Model>(
     let failed = match found {
         Ended::Impossible(failed) => failed,
         Ended::Unknown(why) => return Judged::Unknown(why),
-        Ended::Linearizable => unreachable!("what is linearizable was returned"),
+        Ended::Linearizable => unreachable!("a linearizable result was returned above"),
     };
     if let Some(orders) = orders {
         orders.add_longest(&stepped, &initial[0], object, budget);
     }
-    let end = calls[failed].ended.expect("what is impossible has ended");
+    let end = calls[failed].ended.expect("an operation that cannot be linearized has completed");
     let (needed, others): (Vec<usize>, Vec<usize>) = (0..calls.len())
         .filter(|at| calls[*at].began <= end)
         .partition(|at| calls[*at].ended.is_some_and(|ended| ended <= end));

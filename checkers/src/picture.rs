@@ -52,7 +52,7 @@ pub fn timeline_svg(case: &Case, verdict: &Verdict) -> Option<String> {
     let mut sentences = verdict.explanation.clone();
     let named = named_places(&told, &verdict.operations).len();
     if named > SHOWN_MAX {
-        sentences.push(format!("It names {named} operations, of which the first {SHOWN_MAX} are drawn."));
+        sentences.push(format!("The verdict involves {named} operations; the first {SHOWN_MAX} are shown."));
     }
     sentences.extend(untimed(&told));
     panels.insert(0, heading(&title(verdict), &sentences));
@@ -85,7 +85,8 @@ fn named_places(told: &Told<'_>, named: &[OpIndex]) -> Vec<usize> {
 /// What a picture without a time axis says.
 fn untimed(told: &Told<'_>) -> Option<String> {
     let is_timed = told.spans.iter().any(|span| span.began.time.is_some());
-    (!is_timed).then(|| "The history has no times: further to the right is only later.".to_owned())
+    (!is_timed)
+        .then(|| "The history has no timestamps, so the horizontal axis shows only the order of events.".to_owned())
 }
 
 /// The operations shown, below all of the history if that is long, or faults are known.
@@ -124,13 +125,14 @@ fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Opt
         }
     }
     if let Some((verdict, _)) = &explained {
-        let sentence = "Green: an order in which each operation explains what it returned by those before it";
-        sentences.push(format!("{sentence}, as {} asks for.", verdict.checker));
+        let sentence = "The green numbers show an order in which every result follows from the preceding operations";
+        sentences.push(format!("{sentence}, as {} requires.", verdict.checker));
     }
     if shown.len() < told.spans.len() {
-        let of_key =
-            of_key.and_then(|(key, _)| key.as_ref()).map_or_else(String::new, |key| format!(", the first on {key}"));
-        sentences.push(format!("Drawn are {} of {} operations{of_key}.", shown.len(), told.spans.len()));
+        let of_key = of_key
+            .and_then(|(key, _)| key.as_ref())
+            .map_or_else(String::new, |key| format!(", starting with the first on key {key}"));
+        sentences.push(format!("The diagram shows {} of {} operations{of_key}.", shown.len(), told.spans.len()));
     }
     sentences.extend(untimed(&told));
     let title = match verdicts {

@@ -149,11 +149,14 @@ impl Registers {
     /// As [`Registers::to_history`].
     pub(crate) fn named(&self) -> Result<History, NotKnown> {
         if self.values.is_some() {
-            let sentence = "The values are not all whole numbers from 0, or nil.";
+            let sentence = "This model requires every value to be a non-negative integer or nil.";
             return Err(NotKnown::new(Reason::OtherValues, sentence));
         }
         if self.clock == Clock::Nothing {
-            return Err(NotKnown::new(Reason::NoRealTime, "The history says nothing about real time."));
+            return Err(NotKnown::new(
+                Reason::NoRealTime,
+                "The history has no real-time order, which this model requires.",
+            ));
         }
         // A process that goes on after an indeterminate operation is a session of its own.
         let unit = if self.clock == Clock::Positions { POSITION } else { 1 };

@@ -98,7 +98,7 @@ fn wrapped(sentence: &str, letters_max: usize) -> Vec<String> {
     let indented = |word: String| "\u{a0}".repeat(indent) + &word;
     let mut lines = vec![String::new()];
     for word in sentence.split_whitespace().map(|word| shortened(word, letters_max - 1)) {
-        let line = lines.last_mut().expect("there is one from the beginning");
+        let line = lines.last_mut().expect("the list starts with one line");
         if line.is_empty() {
             *line = indented(word);
         } else if line.chars().count() + 1 + word.chars().count() <= letters_max {

@@ -51,7 +51,7 @@ pub(crate) fn judge(checker: &Checker, case: &Case, options: &CheckOptions) -> V
             return judge_sessions(checker, case, options);
         }
         if checker.order == TimeOrder::Needed {
-            let why = "Nothing is known of the order between processes, and this model asks for it.";
+            let why = "The history has no real-time order between processes, which this model requires.";
             return Verdict::new(checker.name).unknown(Reason::Order, why);
         }
     }
@@ -68,11 +68,12 @@ pub(crate) fn judge(checker: &Checker, case: &Case, options: &CheckOptions) -> V
     let unsure = unnamed.and_then(|recording| recording.operations().ok()).and_then(|operations| operations.unsure);
     let why = match unsure {
         Some(line) => format!(
-            "Line {line} may complete one of several operations that began at different moments, and the verdict depends on which: \
-             give each operation a `process`."
+            "Line {line} could be the completion of any of several operations that began at different times, and \
+             the verdict depends on which one it completes. Give each operation a `process`."
         ),
         None if recording.reading.tied => {
-            "Several records have the same `time`, and the verdict depends on which was first: give each an `index`, or finer times."
+            "Several records have the same `time`, and the verdict depends on their order. Give each record an \
+             `index`, or use more precise timestamps."
                 .to_owned()
         }
         None => return verdict,
@@ -96,7 +97,8 @@ fn without_sessions(checker: &Checker, case: &Case, recording: &Recording, optio
     let operations = || recording.client_records().filter(|record| record.kind != EventType::Info);
     let first = operations().find(|record| is_unnamed(&record.process))?;
     if operations().all(|record| is_unnamed(&record.process)) {
-        let why = "Sessions are not judged: no process is given, so nothing says which operations belong together.";
+        let why = "This model cannot be checked: no operation has a `process`, so the operations cannot be \
+            grouped into sessions.";
         return Some(Verdict::new(checker.name).unknown(Reason::NoSessions, why));
     }
     // What the others broke is broken.
@@ -104,7 +106,11 @@ fn without_sessions(checker: &Checker, case: &Case, recording: &Recording, optio
     if verdict.judgement == Judgement::Violated {
         return Some(verdict);
     }
-    let why = format!("Sessions are not judged: no process is given on line {}, and others like it.", first.line);
+    let why = format!(
+        "This model cannot be checked: some operations have no `process` (the first is on line {}), so they \
+         cannot be assigned to a session.",
+        first.line
+    );
     Some(Verdict::new(checker.name).unknown(Reason::NoSessions, why))
 }
 
@@ -152,14 +158,15 @@ fn with_clock_error(checker: &Checker, case: &Case, options: &CheckOptions) -> V
 
 fn without_times(error: &str) -> String {
     format!(
-        "Clocks that differ by {error} say nothing about a history without times: leave the clock error out if its order is known, or \
-         give each record its `time`."
+        "A clock error of {error} cannot be applied to a history without timestamps. Omit `--clock-error` if the \
+         records are in real-time order, or give each record a `time`."
     )
 }
 
 fn not_surely(error: &str) -> String {
     format!(
-        "That breaks the model if all clocks are equal, and not surely if they differ by {error}: a smaller error may decide it."
+        "This is a violation if the client clocks are synchronized, but it may not be one if they differ by up \
+         to {error}. A smaller `--clock-error` may give a definite verdict."
     )
 }
 
@@ -203,7 +210,7 @@ fn undecided(name: &str, tight: Verdict, why: String) -> Verdict {
 pub(crate) fn assume(mut verdict: Verdict, options: &CheckOptions) -> Verdict {
     if options.clock_error > 0 {
         let error = length(options.clock_error);
-        verdict.assumptions.push(format!("Assuming clocks that differ by at most {error}."));
+        verdict.assumptions.push(format!("Client clocks differ by at most {error}."));
     }
     verdict
 }

@@ -115,7 +115,7 @@ impl Verdict {
     /// Says that all clients have one clock, unless their clocks may differ: then [`crate::uncertain`] says by how much.
     pub(crate) fn assume_one_clock(&mut self, options: &CheckOptions) {
         if options.clock_error == 0 {
-            self.assume("All clients take their times from one clock.");
+            self.assume("All client timestamps come from the same clock.");
         }
     }
 

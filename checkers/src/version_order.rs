@@ -24,13 +24,15 @@ const CONTRADICTION: &str = "contradiction";
 /// A verdict by a promise that says what is assumed, and nothing else yet.
 pub(crate) fn begin(checker: &str, promise: Promise, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(checker);
-    verdict.assumptions.push("Values are unique per key.".to_owned());
+    verdict.assumptions.push("Written values are unique per key.".to_owned());
     let is_linearizable = promise.session == SessionPromise::Everything && promise.real_time;
     if !is_linearizable {
         verdict.assume(if options.real_time_writes {
-            "A write that was acknowledged or read before another one began is older than it (the clocks of the nodes agree)."
+            "A write that was acknowledged or read before another write began is the older of the two (node \
+             clocks are synchronized)."
         } else {
-            "Nothing about the order of writes in time: only what sessions read orders versions."
+            "Writes are not ordered by real time: the version order is inferred only from what the sessions \
+             observed."
         });
     }
     if promise.real_time {
@@ -89,7 +91,7 @@ pub(crate) fn judge(checker: &str, promise: Promise, case: &Case, options: &Chec
     }
     let seen = match (promise.session, promise.real_time) {
         (SessionPromise::Reads, false) => "its session had read",
-        (SessionPromise::Reads, true) => "any read had returned",
+        (SessionPromise::Reads, true) => "another read had returned",
         (SessionPromise::OwnWrites, _) => "its session had written",
         (SessionPromise::Everything, _) => "any client had written or read",
     };
@@ -98,13 +100,14 @@ pub(crate) fn judge(checker: &str, promise: Promise, case: &Case, options: &Chec
     }
     if counts.possibly_stale == 0 {
         let reason = format!(
-            "No read could have been stale: of {}, none began after {seen} a version that had replaced an acknowledged one.",
+            "No read could have been stale ({} checked): none began after {seen} a version that overwrote an \
+             acknowledged write.",
             counted(counts.reads, "read"),
         );
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
     let sentence = format!(
-        "{} of {} judged, {} of them could have been stale ({} during a fault or shortly after), and none was.",
+        "Checked {} of {}: {} could have been stale ({} during or shortly after a fault), and none was.",
         counted(counts.reads, "read"),
         counted(counts.keys, "key"),
         counts.possibly_stale,
@@ -170,8 +173,8 @@ fn judge_key(
         || are_explained_by_moves(&graph, promise, real_time_writes);
     let unsure = (!is_sure).then(|| {
         format!(
-            "Key {}: {} of null could each be of several deletes. Nothing contradicts the model, but no order of the \
-             versions was found in which each of them saw one.",
+            "Key {}: {} of null could have observed any of several deletes. No violation was found, but neither \
+             was a version order that matches each such read to a delete.",
             key.key,
             counted(counts.some_delete, "read"),
         )

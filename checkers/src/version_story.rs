@@ -30,18 +30,19 @@ pub(crate) fn tell_finding(graph: &VersionGraph<'_>, finding: Finding) -> Story 
     let read = graph.history.operation(read);
     if let Finding::Vanished { seen, .. } = finding {
         let seen = graph.history.operation(seen);
-        let before = past(&mut story, seen, key);
+        let (before, seen_index) = (did(graph, seen), story.mention(seen));
         let (seen_by, read_by) = (seen.process, read.process);
         let again = if seen_by == read_by { "later".to_owned() } else { format!("{read_by} later") };
         let (first, second) = (at(seen.completed.unwrap_or(seen.invoked)), at(read.completed.unwrap_or_default()));
         let index = story.mention(read);
-        story
-            .sentences
-            .push(format!("Key {key}: {seen_by} {before} at {first}, {again} read null at {second} ({index})."));
+        story.sentences.push(format!(
+            "Key {key}: {seen_by} {before} at {first} ({seen_index}), and {again} read null at {second} \
+             ({index})."
+        ));
         let gone = value(seen.value);
         story.sentences.push(format!(
-            "No delete of {key} explains that: each one had been acknowledged before {gone} began to be written, or began \
-             only after that read was over."
+            "No delete of {key} can explain the null: every delete either was acknowledged before the write of \
+             {gone} began, or began after the read of null had completed."
         ));
         return story;
     }
@@ -52,15 +53,18 @@ pub(crate) fn tell_finding(graph: &VersionGraph<'_>, finding: Finding) -> Story 
         Finding::FailedWrite { write, .. } => {
             let write = graph.history.operation(write);
             let index = story.mention(write);
-            format!("The only write of {what}, by {} ({index}), had certainly failed.", write.process)
+            format!("The only write of {what}, by {} ({index}), definitely failed.", write.process)
         }
         Finding::LaterWrite { write, .. } => {
             let write = graph.history.operation(write);
             let index = story.mention(write);
             let begun = at(write.invoked);
-            format!("The only write of {what}, by {} ({index}), began after that, at {begun}.", write.process)
+            format!(
+                "The only write of {what}, by {} ({index}), began at {begun}, after that read had completed.",
+                write.process
+            )
         }
-        _ => format!("Nobody wrote {what} to {key}."),
+        _ => format!("No client wrote {what} to {key}."),
     };
     story.sentences.push(reason);
     story
@@ -79,7 +83,7 @@ pub(crate) fn tell_cycle(graph: &VersionGraph<'_>, cycle: &[Edge]) -> Story {
     told.rotate_left(begin.unwrap_or_default());
     let pairs: Vec<String> = told
         .iter()
-        .map(|(edge, _)| format!("{} comes before {}", version_name(graph, edge.from), version_name(graph, edge.to)))
+        .map(|(edge, _)| format!("{} must precede {}", version_name(graph, edge.from), version_name(graph, edge.to)))
         .collect();
     let mut story = Story::default();
     for (_, part) in told {
@@ -90,7 +94,10 @@ pub(crate) fn tell_cycle(graph: &VersionGraph<'_>, cycle: &[Edge]) -> Story {
         story.operations.extend(part.operations);
     }
     tell_inferred(graph, &mut story);
-    story.sentences.push(format!("So {}: no order of the versions allows that.", crate::explain::listed(&pairs)));
+    story.sentences.push(format!(
+        "These constraints form a cycle: {}. No valid version order exists.",
+        crate::explain::listed(&pairs)
+    ));
     story
 }
 
@@ -100,7 +107,10 @@ fn tell_edge(graph: &VersionGraph<'_>, edge: &Edge) -> Story {
     let text = match graph.knowledge[edge.family as usize] {
         Knowledge::Initial => {
             let (key, newer) = (graph.history.key, version_name(graph, edge.to));
-            format!("that null is from before {newer}: no delete of {key} had begun when it was read")
+            format!(
+                "that null is the initial value, which is older than {newer}: no delete of {key} had begun when \
+                 the null was read"
+            )
         }
         Knowledge::Session { from, to } => tell_session(graph, &mut story, edge, from, to),
         Knowledge::RealTimeVisits => tell_real_time_visits(graph, &mut story, edge),
@@ -130,11 +140,11 @@ fn tell_inferred(graph: &VersionGraph<'_>, story: &mut Story) {
                 let index = story.mention(delete);
                 format!("the delete by {} ({index})", delete.process)
             }
-            _ => "a delete that is not older than that".to_owned(),
+            _ => "a delete that is not older than that version".to_owned(),
         };
         let process = seen.process;
         story.sentences.push(format!(
-            "{} {did} before the null of {mentioned} was read, so that null can only come from {comes_from}.",
+            "{} {did} before {mentioned} read null, so that null can only come from {comes_from}.",
             sentence(&process.to_string())
         ));
     }
@@ -156,7 +166,7 @@ fn past(story: &mut Story, operation: &Operation, key: &str) -> String {
         Function::Read => format!("read {what} ({index})"),
         Function::Write => format!("wrote {what} ({index})"),
         Function::Delete => format!("deleted {key} ({index})"),
-        other => unreachable!("{} is of no register", other.as_str()),
+        other => unreachable!("{} is not a register operation", other.as_str()),
     }
 }
 
@@ -174,7 +184,7 @@ fn tell_session(graph: &VersionGraph<'_>, story: &mut Story, edge: &Edge, from: 
             let (first_index, index) = (story.mention(first), story.mention(operation));
             let (first_did, did) = (did(graph, first), did(graph, operation));
             let process = first.process;
-            return format!("{process} {first_did} at {began} ({first_index}), later {did} at {done} ({index})");
+            return format!("{process} {first_did} at {began} ({first_index}), and later {did} at {done} ({index})");
         }
     }
     panic!("a session edge has two visits");
@@ -194,15 +204,15 @@ fn tell_real_time_visits(graph: &VersionGraph<'_>, story: &mut Story, edge: &Edg
     let over = over.max_by_key(|operation| operation.completed).expect("a real-time edge has an earlier operation");
     let (end, begin) = (at(over.completed.unwrap_or(over.invoked)), at(after.invoked));
     let (over_index, after_index) = (story.mention(over), story.mention(after));
-    let who = if over.process == after.process { "it".to_owned() } else { after.process.to_string() };
+    let who = if over.process == after.process { "the same process".to_owned() } else { after.process.to_string() };
     let over_did = match over.f {
         Function::Read => format!("had read {} by {end}", value(over.value)),
         Function::Write => format!("wrote {}, acknowledged at {end}", value(over.value)),
         Function::Delete => format!("deleted {}, acknowledged at {end}", graph.history.key),
-        other => unreachable!("{} is of no register", other.as_str()),
+        other => unreachable!("{} is not a register operation", other.as_str()),
     };
     let did = did(graph, after);
-    format!("{} {over_did} ({over_index}), then {who}, from {begin} on, {did} ({after_index})", over.process)
+    format!("{} {over_did} ({over_index}); then {who} {did}, starting at {begin} ({after_index})", over.process)
 }
 
 /// `read 5`, `wrote 5`, `deleted k1`.
@@ -211,22 +221,22 @@ fn did(graph: &VersionGraph<'_>, operation: &Operation) -> String {
         Function::Read => format!("read {}", value(operation.value)),
         Function::Write => format!("wrote {}", value(operation.value)),
         Function::Delete => format!("deleted {}", graph.history.key),
-        other => unreachable!("{} is of no register", other.as_str()),
+        other => unreachable!("{} is not a register operation", other.as_str()),
     }
 }
 
 fn tell_real_time_writes(graph: &VersionGraph<'_>, story: &mut Story, edge: &Edge) -> String {
     let history = graph.history;
     let (older, newer) = (graph.nodes[edge.from as usize], graph.nodes[edge.to as usize]);
-    let claim =
-        format!("{} was overwritten by {} before", version_name(graph, edge.from), version_name(graph, edge.to));
+    let claim = format!("{} is older than {}", version_name(graph, edge.from), version_name(graph, edge.to));
     let (Version::Written(change) | Version::Deleted(change)) = newer.version else {
         let cause = history.operation(older.settled_by);
         let over = at(older.settled);
         let did = past(story, cause, history.key);
         let begun = at(newer.begun);
         return format!(
-            "{claim}: every delete that this null can come from began at {begun} or later, when {} {did}, over at {over}",
+            "{claim}: every delete that could explain this null began at {begun} or later, and {} {did}, which \
+             completed at {over}",
             cause.process
         );
     };
@@ -250,7 +260,7 @@ fn tell_real_time_writes(graph: &VersionGraph<'_>, story: &mut Story, edge: &Edg
     } else {
         let (over, begun) = (at(witness.completed.unwrap_or(witness.invoked)), at(change.invoked));
         format!(
-            "{claim}: {} {witness_did}, which was over at {over}; {} {change_did}, from {begun} on",
+            "{claim}: {} {witness_did}, which completed at {over}; then {} {change_did}, starting at {begun}",
             witness.process, change.process
         )
     }

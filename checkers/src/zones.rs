@@ -41,7 +41,7 @@ pub(crate) struct Zones {
 
 /// The versions of every key, of the nodes of a history without impossible reads.
 pub(crate) fn zones_by_key(registers: &Registers, nodes: &[Node], impossible: &[Impossible]) -> Vec<Zones> {
-    assert!(impossible.is_empty(), "every read is of a version");
+    assert!(impossible.is_empty(), "every read returned a known version");
     let time = |time: u64| if time == OPEN { NEVER } else { i64::try_from(time).unwrap_or(NEVER) };
     let op = |node: &Node| -> &RegisterOp { &registers.ops[node.op as usize] };
     let mut zone_of = vec![NONE; nodes.len()];

@@ -171,11 +171,11 @@ fn reads_that_are_not_ok_read_nothing() {
 #[test]
 fn the_text_format_names_mistakes() {
     for (text, problem) in [
-        ("p1 w x=5 [0..10]\nq1 w x=5 [0..10]", "line 2: expected a process such as p0 first"),
-        ("p1 x x=5 [0..10]", "line 1: `x` is no function: expected r, w or d"),
+        ("p1 w x=5 [0..10]\nq1 w x=5 [0..10]", "line 2: expected a process such as p0 at the start of the line"),
+        ("p1 x x=5 [0..10]", "line 1: unknown function `x`: expected r, w or d"),
         ("p1 w x=5 0..10", "line 1: expected times such as [0..10] or [5..]"),
-        ("p1 w x=5 [0..]", "line 1: an operation without an end is info"),
-        ("p1 w x=5 [0..1] maybe", "line 1: `maybe` is no outcome: expected ok, fail, info or a node such as @n1"),
+        ("p1 w x=5 [0..]", "line 1: an operation without an end time must have the outcome info"),
+        ("p1 w x=5 [0..1] maybe", "line 1: unknown outcome `maybe`: expected ok, fail, info or a node such as @n1"),
         ("\nfinal n1 x", "line 2: expected key=value, such as x=7 or x=null"),
     ] {
         assert_eq!(dsl::case(text).unwrap_err(), problem);

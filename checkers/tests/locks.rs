@@ -93,7 +93,7 @@ fn changes() -> impl Strategy<Value = Vec<(usize, u8)>> {
 /// another one gone on.
 fn compare(recording: &Recording, model: &str, options: &CheckOptions, fits: bool) {
     let verdict = verdict(recording, model, options);
-    let is_of_processes = verdict.explanation.iter().any(|reason| reason.contains("name the owners"));
+    let is_of_processes = verdict.explanation.iter().any(|reason| reason.contains("name the owner"));
     let acquires = verdict.evidence.get("acquires").copied().unwrap_or(0.0);
     let expected = match fits {
         false if is_of_processes => Judgement::Unknown,
@@ -477,4 +477,17 @@ fn owners_tokens_and_terms_may_stand_beside_the_value() {
     // Elsewhere they mean nothing, and what was read stays as it is.
     let text = "{:process 0, :type :invoke, :f :read}\n{:process 0, :type :ok, :f :read, :term 3, :value nil}\n";
     assert!(read(text).records[1].value.is_nil());
+}
+
+#[test]
+fn a_duration_in_an_explanation_is_not_shifted_like_a_unix_timestamp() {
+    let record = |process: u64, kind: &str, second: u64| {
+        let time = (1_700_000_000 + second) * 1_000_000_000;
+        format!("{{:process {process}, :type :{kind}, :f :acquire, :time {time}}}\n")
+    };
+    let text = [record(0, "invoke", 0), record(0, "ok", 1), record(1, "invoke", 2), record(1, "ok", 4)].concat();
+    let case = hearsay_checkers::dsl::case(&text).unwrap();
+    let verdict = judge(&case, &["mutex"], &CheckOptions::default()).unwrap().remove(0);
+    let explanation = verdict.explanation.join(" ");
+    assert!(explanation.contains("at 4.000 s (op 2), 3.000 seconds after the previous acquire"), "{explanation}");
 }

@@ -568,7 +568,7 @@ fn an_operation_that_is_not_understood_is_named_with_its_line() {
     let verdict = judged("log", read(text));
     assert_eq!(verdict.judgement, Judgement::Unknown);
     let said = &verdict.explanation[0];
-    assert!(said.contains("line 4") && said.contains(":first is no offset"), "{said}");
+    assert!(said.contains("line 4") && said.contains("invalid offset :first"), "{said}");
 }
 
 #[test]

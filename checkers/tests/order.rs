@@ -193,7 +193,7 @@ fn completions_without_a_process_find_their_invocations() {
     for model in ["read-your-writes", "causal", "sequential", "pram", "strong-session-serializable"] {
         let verdict = judged(&good, model);
         assert_eq!(verdict.judgement, Judgement::Unknown);
-        assert!(told(&verdict).contains("not judged: no process"), "{verdict:?}");
+        assert!(told(&verdict).contains("no operation has a `process`"), "{verdict:?}");
     }
     let stale = edn("- invoke write 1\n- ok write 1\n- invoke write 2\n- ok write 2\n- invoke read nil\n- ok read 1");
     let verdict = judged(&stale, "linearizable");
@@ -222,7 +222,7 @@ fn a_completion_that_may_be_of_several_is_refused_where_it_matters() {
     assert_eq!(judged(&reads(1, 2), "linearizable").judgement, Judgement::Holds);
     let unsure = judged(&reads(2, 1), "linearizable");
     assert_eq!(unsure.judgement, Judgement::Unknown, "{unsure:#?}");
-    assert!(told(&unsure).contains("Line 7 may complete one of several"), "{unsure:#?}");
+    assert!(told(&unsure).contains("Line 7 could be the completion of any of several"), "{unsure:#?}");
     assert_eq!(judged(&reads(2, 7), "linearizable").judgement, Judgement::Violated);
 }
 
@@ -241,10 +241,7 @@ fn clocks_that_differ_excuse_what_they_can() {
         assert_eq!(judged(&late(gap), "linearizable").judgement, Judgement::Violated);
         let verdict = judged_with(&recording(&late(gap)), "linearizable", &options);
         assert_eq!(verdict.judgement, judgement, "{gap} {verdict:#?}");
-        assert!(
-            verdict.assumptions.contains(&"Assuming clocks that differ by at most 5 ms.".to_owned()),
-            "{verdict:?}"
-        );
+        assert!(verdict.assumptions.contains(&"Client clocks differ by at most 5 ms.".to_owned()), "{verdict:?}");
     }
     // What one client did in its own order is broken whatever the clocks say.
     let own = edn(
@@ -253,7 +250,7 @@ fn clocks_that_differ_excuse_what_they_can() {
     );
     assert_eq!(judged_with(&recording(&own), "linearizable", &options).judgement, Judgement::Violated);
     let untimed = judged_with(&recording(&own.replace(":time", ":at")), "regular", &options);
-    assert!(untimed.judgement == Judgement::Unknown && told(&untimed).contains("without times"), "{untimed:?}");
+    assert!(untimed.judgement == Judgement::Unknown && told(&untimed).contains("without timestamps"), "{untimed:?}");
 }
 
 #[test]

@@ -39,7 +39,7 @@ fn a_good_history_shows_an_order_of_its_operations() {
     let case = dsl::case(text).unwrap();
     let (verdict, svg) = judged("good", &case, &["linearizable"]);
     assert_eq!(verdict.judgement, Judgement::Holds);
-    assert!(svg.contains("linearizable: holds") && svg.contains("as linearizable asks for"), "{svg}");
+    assert!(svg.contains("linearizable: holds") && svg.contains("as linearizable requires"), "{svg}");
     // Bars come in the order of their beginnings, each with its number in the order that explains them.
     let numbers: Vec<&str> =
         svg.split("text-anchor=\"middle\" fill=\"white\">").skip(1).map(|rest| &rest[..1]).collect();
@@ -73,7 +73,7 @@ fn a_long_history_says_what_it_left_out() {
     let mut case = dsl::case(&run(3_000)).unwrap();
     case.faults = (0..40).map(|at| fault(&format!("f{at}"), "pause", at * 500, at * 500 + 5_000)).collect();
     let (_, svg) = judged("long", &case, &["linearizable"]);
-    assert!(svg.contains("Drawn are 40 of 6000 operations, the first on x."), "{svg}");
+    assert!(svg.contains("shows 40 of 6000 operations, starting with the first on key x."), "{svg}");
     assert!(svg.len() < 100_000, "{} bytes", svg.len());
 }
 
@@ -99,7 +99,7 @@ fn a_history_without_times_has_an_order_and_no_axis() {
     let (verdict, svg) = judged("untimed", &recorded(text), &["linearizable"]);
     assert_eq!(verdict.judgement, Judgement::Violated);
     assert!(svg.contains("read = 2"), "{svg}");
-    assert!(!svg.contains(" s</text>") && svg.contains("no times"), "{svg}");
+    assert!(!svg.contains(" s</text>") && svg.contains("no timestamps"), "{svg}");
 }
 
 #[test]

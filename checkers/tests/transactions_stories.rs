@@ -191,7 +191,7 @@ fn operations_without_a_process_are_no_session() {
                 {:type :ok, :f :txn, :value [{:f \"Read\", :key :x, :value []}]}\n";
     let verdict = said(&recorded(text), "strong-session-serializable", &CheckOptions::default());
     assert_eq!(verdict.judgement, Judgement::Unknown, "{verdict:?}");
-    assert!(verdict.explanation[0].starts_with("Sessions are not judged: no process"), "{verdict:?}");
+    assert!(verdict.explanation[0].contains("no operation has a `process`"), "{verdict:?}");
     let verdict = said(&recorded(text), "strict-serializable", &CheckOptions::default());
     assert_eq!(verdict.explanation[1], "Op 0: append(x, 1).", "{verdict:?}");
 }

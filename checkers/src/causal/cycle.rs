@@ -163,7 +163,7 @@ impl Ways<'_> {
                 }
             }
         }
-        panic!("nodes that are not free hold a cycle");
+        panic!("the remaining nodes contain a cycle");
     }
 }
 
@@ -171,7 +171,7 @@ fn walk(came: &[Option<(u32, Step)>], from: u32, to: u32) -> Vec<Step> {
     let mut way = Vec::new();
     let mut node = to;
     loop {
-        let (before, step) = came[node as usize].expect("a node on the way was come to");
+        let (before, step) = came[node as usize].expect("every node on the path was visited");
         way.push(step);
         node = before;
         if node == from {

@@ -46,8 +46,8 @@ pub(crate) fn judge(checker: &str, model: Model, registers: &Registers, options:
     if let Some((first, second)) = graph.doubled {
         let (first, second) = (&registers.ops[first as usize], &registers.ops[second as usize]);
         let sentence = format!(
-            "Key {}: {} was written twice ({} and {}), so it is not known which write a read saw: values must be unique per \
-             key.",
+            "Key {}: {} was written twice ({} and {}), so a read cannot be matched to its write. This model \
+             requires unique values per key.",
             registers.key_of(first),
             registers.text_of(first.value()),
             first.index,
@@ -75,7 +75,7 @@ pub(crate) fn judge(checker: &str, model: Model, registers: &Registers, options:
         Err(why) => verdict.not_known(why),
         Ok(()) if evidence == 0 => {
             let reason = format!(
-                "No read could have been stale: of {}, none was of a key that its session had {} before.",
+                "No read could have been stale ({} checked): no session read a key that it had {} before.",
                 counted(graph.reads, "read"),
                 if matches!(model, Model::Kept(_)) { "read" } else { "read or written" }
             );
@@ -99,8 +99,12 @@ pub(crate) struct Counts {
 /// A verdict that says what is assumed and how much there is to judge.
 pub(crate) fn begin(checker: &str, counts: &Counts) -> Verdict {
     let mut verdict = Verdict::new(checker);
-    verdict.assumptions.push("Values are unique per key.".to_owned());
-    verdict.assumptions.push("Nothing about real time: only sessions and what they read order operations.".to_owned());
+    verdict.assumptions.push("Written values are unique per key.".to_owned());
+    verdict.assumptions.push(
+        "Real time is ignored: operations are ordered only by session order and by the writes that reads \
+         returned."
+            .to_owned(),
+    );
     verdict.count("operations_judged", counts.operations);
     verdict.count("sessions_judged", counts.sessions);
     verdict.count("reads_judged", counts.reads - counts.unknown_reads);
@@ -112,7 +116,8 @@ pub(crate) fn begin(checker: &str, counts: &Counts) -> Verdict {
 /// Ends such a verdict as `holds`.
 pub(crate) fn held(verdict: Verdict, counts: &Counts) -> Verdict {
     let sentence = format!(
-        "{} of {} in {} judged, {} of them of keys that the session knew already, and all fit.",
+        "Checked {} of {} in {} and found no violation; in {} of the reads, the session had already seen a \
+         version of the key.",
         counted(counts.reads, "read"),
         counted(counts.keys, "key"),
         counted(counts.sessions, "session"),
@@ -190,7 +195,7 @@ impl Judging<'_, '_> {
         let bytes = nodes as u64 * chains.max(1) as u64 * 4;
         if bytes > self.options.budget.memory_bytes_max {
             let sentence = format!(
-                "{} of {} would need {} MB of clocks, more than the {} MB allowed.",
+                "Checking {} in {} would need {} MB for vector clocks, which exceeds the memory limit of {} MB.",
                 counted(nodes as u64, "operation"),
                 counted(chains as u64, "session"),
                 bytes >> 20,
@@ -289,7 +294,7 @@ impl Judging<'_, '_> {
             Some((cycle.len(), edge.older, cycle))
         };
         let shortest = edges.iter().take(HINTS_MAX).filter_map(cycle_of).min_by_key(|(length, _, _)| *length);
-        let (_, start, cycle) = shortest.expect("an overwriting on a cycle leads back to itself");
+        let (_, start, cycle) = shortest.expect("an overwrite edge on a cycle leads back to itself");
         self.story = Some(Teller::new(self.graph).contradiction(before, start, &cycle));
     }
 
@@ -310,7 +315,7 @@ impl Judging<'_, '_> {
             let judged = judge_views(&views, &mut std::iter::once(chain), &mut steps_left);
             let found = judged.map_err(|OutOfSteps| {
                 let sentence = format!(
-                    "The budget of {} steps ended with {} of {} judged.",
+                    "The check reached its limit of {} steps after {} of {}.",
                     self.options.budget.steps_max,
                     chain,
                     counted(steps.chains() as u64, "session")

@@ -33,7 +33,7 @@ impl Teller<'_, '_> {
             Function::Read => format!("read {value} from {key} ({index})"),
             Function::Write => format!("wrote {value} to {key} ({index})"),
             Function::Delete => format!("deleted {key} ({index})"),
-            other => unreachable!("{} is of no register", other.as_str()),
+            other => unreachable!("{} is not a register operation", other.as_str()),
         }
     }
 
@@ -61,7 +61,9 @@ impl Teller<'_, '_> {
             text += &match step.because {
                 Because::Session => format!(", then {}", self.did(op)),
                 Because::ReadFrom => format!("; {} {}", op.process, self.did(op)),
-                Because::Overwrite(_) => format!("; that is older than what {} did: it {}", op.process, self.did(op)),
+                Because::Overwrite(_) => {
+                    format!("; that write must precede the following write: {} {}", op.process, self.did(op))
+                }
             };
         }
         crate::explain::sentence(&text) + "."
@@ -75,16 +77,16 @@ impl Teller<'_, '_> {
         let (did, value) = (self.did(&read), registers.text_of(read.value()));
         self.story.sentences.push(format!("Key {}: {} {did}.", registers.key_of(&read), read.process));
         let reason = match wrong {
-            Impossible::ThinAir { .. } => format!("Nobody wrote {value}."),
+            Impossible::ThinAir { .. } => format!("No client wrote {value}."),
             Impossible::FailedWrite { write, .. } => {
                 let write = registers.ops[write as usize];
                 self.story.operations.push(write.index);
-                format!("The only write of {value}, by {} ({}), had certainly failed.", write.process, write.index)
+                format!("The only write of {value}, by {} ({}), definitely failed.", write.process, write.index)
             }
             Impossible::LaterWrite { write, .. } => {
                 let write = registers.ops[write as usize];
                 self.story.operations.push(write.index);
-                format!("{value} was written only later, by {} ({}).", write.process, write.index)
+                format!("{value} was not written until later, by {} ({}).", write.process, write.index)
             }
         };
         self.story.sentences.push(crate::explain::sentence(&reason));
@@ -95,9 +97,10 @@ impl Teller<'_, '_> {
     pub(crate) fn knot(mut self, from: u32, way: &[Step]) -> Story {
         let text = self.way(from, way);
         self.story.sentences.push(text);
-        self.story
-            .sentences
-            .push("So each of them comes before itself: no order of the operations allows that.".to_owned());
+        self.story.sentences.push(
+            "These operations form a causal cycle: each would have to precede itself, so no valid order exists."
+                .to_owned(),
+        );
         self.story
     }
 
@@ -112,7 +115,8 @@ impl Teller<'_, '_> {
         }
         let version = self.version(change);
         self.story.sentences.push(format!(
-            "So {version} was visible to that last read, but it returned null, the version from before all writes of {key}."
+            "So {version} was visible to the last of these reads, but that read returned null, the initial value \
+             of {key}."
         ));
         self.story
     }
@@ -134,7 +138,8 @@ impl Teller<'_, '_> {
             let (older, newer) = (self.version(edge.older), self.version(edge.newer));
             let key = self.graph.registers.key_of(read);
             self.story.sentences.push(format!(
-                "{text} That read knew of {older} and returned {newer}: {older} comes before {newer} in {key}."
+                "{text} The last read returned {newer} when {older} was already visible to it, so {older} must \
+                 precede {newer} in the version order of {key}."
             ));
         }
     }
@@ -165,10 +170,14 @@ impl Teller<'_, '_> {
         if let (Some(last), Some(first)) = (last, first) {
             let sentence = if overwrites.len() == 1 {
                 let (older, newer) = (self.version(first.older), self.version(first.newer));
-                format!("But {newer} comes before {older} by that: no order of the versions of {key} allows both.")
+                format!(
+                    "But these operations put {newer} before {older}. No version order of {key} satisfies both \
+                     constraints."
+                )
             } else {
                 format!(
-                    "So {} comes before itself: no order of the versions allows that.",
+                    "These constraints form a cycle in which {} must precede itself, so no valid version order \
+                     exists.",
                     self.version(if last.newer == first.older { first.older } else { start })
                 )
             };

@@ -21,7 +21,8 @@ use crate::{Case, CheckOptions, Function, Judgement, OpIndex, Operation, Outcome
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "acknowledged-writes",
-    meaning: "No acknowledged write or delete is lost: what is stored at the end is not older than it.",
+    meaning: "No acknowledged write or delete is lost: the final value of each key is not older than any \
+        acknowledged write or delete of that key.",
     source: "Kingsbury, Jepsen: lost updates",
     about: About::Run,
     order: TimeOrder::Needed,
@@ -39,10 +40,13 @@ struct Observation {
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     verdict.assumptions.push(if options.real_time_writes {
-        "A write that was acknowledged or read before another one began is older than it (the clocks of the nodes agree)."
+        "A write that was acknowledged or read before another write began is the older of the two (node clocks \
+         are synchronized)."
             .to_owned()
     } else {
-        "Nothing about the order of writes in time: only keys that were never deleted and are gone are certain.".to_owned()
+        "Writes are not ordered by real time, so a write counts as lost only if its key is missing and was never \
+         deleted."
+            .to_owned()
     });
     let acknowledged = |f| {
         let of_function = case.history.operations.iter().filter(move |operation| operation.f == f);
@@ -67,18 +71,22 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match &case.final_state {
         Some(state) if !state.unreachable.is_empty() => {
             let nodes = listed(&state.unreachable);
-            let reason = format!("A write may still be where nobody could look: {nodes}.");
+            let reason = format!(
+                "The final state of {nodes} could not be read, and a write that seems lost may be stored there."
+            );
             return verdict.unknown(Reason::NotObserved, reason);
         }
         None if final_reads.is_empty() => {
-            let reason = "Neither the final states nor final reads say what is there at the end.";
+            let reason = "The history has no final reads, and the final state of the nodes was not recorded.";
             return verdict.unknown(Reason::NotObserved, reason);
         }
-        None => verdict.assumptions.push("The final reads of a key see all that is left of it.".to_owned()),
+        None => verdict
+            .assumptions
+            .push("The final reads of a key return every value that is still stored for it.".to_owned()),
         Some(_) => {}
     }
     if writes + deletes == 0 {
-        return verdict.unknown(Reason::TooLittle, "No write was acknowledged: none could be lost.");
+        return verdict.unknown(Reason::TooLittle, "No write was acknowledged, so none could have been lost.");
     }
 
     let histories = by_key(&case.history);
@@ -127,11 +135,11 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     }
     if judged == 0 {
         return verdict
-            .unknown(Reason::NotObserved, "Nothing says what is there at the end under any key that was used.");
+            .unknown(Reason::NotObserved, "No final state or final read covers any key that the clients used.");
     }
     let sentence = format!(
-        "{} and {} were acknowledged on {}, and nothing there at the end is older; {} lost to concurrent ones, as \
-         last-write-wins may.",
+        "No acknowledged write or delete was lost ({} and {} on {}). Writes or deletes replaced by a concurrent \
+         one, which last-write-wins allows: {}.",
         counted(writes, "write"),
         counted(deletes, "delete"),
         counted(judged, "key"),
@@ -165,7 +173,7 @@ fn observations(case: &Case, key: &FinalKey<'_>, final_reads: &[&Operation]) -> 
     if state.converged_after.is_some() {
         observations.extend(reads.map(|read| Observation {
             held: vec![read.value],
-            words: format!("{} read {} at the end ({})", read.process, value(read.value), read.index),
+            words: format!("a final read by {} returned {} ({})", read.process, value(read.value), read.index),
             operation: Some(read.index),
         }));
     }

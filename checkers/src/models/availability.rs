@@ -15,7 +15,8 @@ use crate::{Case, CheckOptions, Judgement, Outcome, Phase, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "availability",
-    meaning: "Enough operations succeed while no fault is in force, and outages stay within bounds.",
+    meaning: "The share of successful operations meets a minimum in each phase (by default 99% in phases without \
+        faults, and no minimum during faults), and no outage exceeds `outage_ms_max`, if that is set.",
     source: "Kingsbury, Jepsen: checker/stats and checker/perf",
     about: About::Run,
     order: TimeOrder::Any,
@@ -56,7 +57,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut told = Vec::new();
     // Tables show the first sentence alone, and the warm-up says nothing of the run.
     if by_phase.len() != 1 && !operations.is_empty() {
-        told.push(format!("In all: {}.", total.describe()));
+        told.push(format!("Overall: {}.", total.describe()));
     }
     let mut phase_names: Vec<&str> = case.phases.iter().map(|phase| phase.name.as_str()).collect();
     phase_names.dedup();
@@ -68,18 +69,18 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         if let (Some(least), true) = (least, share.begun() >= bounds.operations_min) {
             judged += 1;
             if share.share() < least {
-                broken.push(format!("At least {} were expected in phase {name}.", percent(least)));
+                broken.push(format!("The success rate in phase {name} is below the required {}.", percent(least)));
                 verdict.found("low-success", 1);
             }
         }
     }
     if let Some((from, length)) = outage {
-        let text = format!("{} ms, from {}", length / 1_000_000, crate::explain::at(from));
-        told.push(format!("The longest time without a success was {text} on."));
+        let text = format!("{} ms, starting at {}", length / 1_000_000, crate::explain::at(from));
+        told.push(format!("The longest outage (time without a successful operation) lasted {text}."));
         if let (Some(most), true) = (bounds.outage_ms_max, total.begun() >= bounds.operations_min) {
             judged += 1;
             if length > most.saturating_mul(1_000_000) {
-                broken.push(format!("At most {most} ms without a success were expected."));
+                broken.push(format!("The longest outage exceeds the limit of {most} ms."));
                 verdict.found("outage", 1);
             }
         }
@@ -90,7 +91,10 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     verdict.explanation.extend(broken);
     if judged == 0 {
         let least = counted(bounds.operations_min, "operation");
-        let sentence = format!("Nothing can be judged: no phase with a bound began {least} or more.");
+        let sentence = format!(
+            "There are too few operations to check availability: no phase with a required success rate has at \
+             least {least}."
+        );
         return verdict.unknown(Reason::TooLittle, sentence);
     }
     verdict
@@ -200,7 +204,7 @@ impl Share {
         let successes =
             format!("{} of {} succeeded ({})", self.ok, counted(self.begun(), "operation"), percent(self.share()));
         match (self.percentile_ms(50), self.percentile_ms(99)) {
-            (Some(p50), Some(p99)) => format!("{successes}, half within {p50:.1} ms, 99 % within {p99:.1} ms"),
+            (Some(p50), Some(p99)) => format!("{successes}, latency p50 {p50:.1} ms, p99 {p99:.1} ms"),
             _ => successes,
         }
     }
@@ -225,5 +229,5 @@ impl Share {
 /// Rounded down, so that what misses a bound never looks like meeting it.
 fn percent(share: f64) -> String {
     let tenths = (share * 1_000.0 + 1e-9).floor();
-    format!("{} %", tenths / 10.0)
+    format!("{}%", tenths / 10.0)
 }

@@ -27,7 +27,9 @@ use crate::{Case, CheckOptions, EventType, Judgement, Verdict, data};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "broadcast",
-    meaning: "Every message reaches every correct node, once, and none is made up.",
+    meaning: "Reliable broadcast: every node that does not crash delivers its own acknowledged messages and \
+        every message that any other node delivered. No node delivers a message twice, or one that was never \
+        published.",
     source: "Hadzilacos and Toueg, 1994; Cachin, Guerraoui and Rodrigues, 2011, chapter 3",
     about: About::Data(|seen| seen.has("deliver")),
     order: TimeOrder::Needed,
@@ -39,7 +41,10 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let verdict = Verdict::new(CHECKER.name);
     match &case.recording {
         Some(recording) => Broadcast::of(recording).judge(verdict),
-        None => verdict.unknown(Reason::NotApplicable, "There is no recording whose values are data."),
+        None => verdict.unknown(
+            Reason::NotApplicable,
+            "This model needs a history of general operations and values, and the input has none.",
+        ),
     }
 }
 
@@ -188,7 +193,8 @@ impl<'r> Broadcast<'r> {
         if let Some((message, record, published)) = created.first() {
             verdict.found("created", created.len() as u64);
             verdict.involve(record.op_index());
-            let why = if *published { "before anybody began to publish it" } else { "which nobody published" };
+            let why =
+                if *published { "but no client had begun to publish it yet" } else { "which was never published" };
             let index = record.op_index();
             verdict.explanation.push(format!("Node {} delivered {message} ({index}), {why}.", node_of(record)));
         }
@@ -209,9 +215,9 @@ impl<'r> Broadcast<'r> {
             let delivered = self.deliveries.get(message).and_then(|of_message| of_message.first_key_value());
             let why = match (origin, delivered) {
                 (false, Some((other, (_, record)))) => format!("node {other} delivered it ({})", record.op_index()),
-                _ => "it was published there and acknowledged".to_owned(),
+                _ => "it acknowledged the publish request itself".to_owned(),
             };
-            verdict.explanation.push(format!("Node {node} never delivered {message}, though {why}."));
+            verdict.explanation.push(format!("Node {node} never delivered {message}, although {why}."));
         }
         verdict.violations = verdict.kinds.iter().map(|kind| kind.count).sum();
         if verdict.violations > 0 {
@@ -220,15 +226,17 @@ impl<'r> Broadcast<'r> {
             return verdict;
         }
         if self.delivered == 0 || self.nodes.len() < 2 {
-            return verdict
-                .unknown(Reason::NothingToJudge, "Fewer than two nodes took part, or nothing was delivered.");
+            return verdict.unknown(
+                Reason::NothingToJudge,
+                "There is nothing to check: fewer than two nodes took part, or no message was delivered.",
+            );
         }
         let deliveries = sentence(&counted(self.delivered, "delivery").replace("deliverys", "deliveries"));
         let messages = counted(self.messages.len() as u64, "message");
         verdict.because(
             Judgement::Holds,
             format!(
-                "{deliveries} of {messages} at {}: none twice, none made up, none missing.",
+                "{deliveries} of {messages} at {}; none was duplicated, missing or unpublished.",
                 counted(self.nodes.len() as u64, "node")
             ),
         )

@@ -11,7 +11,8 @@ use crate::{Case, CheckOptions, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "causal",
-    meaning: "No read returns a version that is causally before another one that its session knew of (CC).",
+    meaning: "Causal consistency (CC): a read never returns a version that was overwritten by another write in \
+        the read's causal past. Sessions may order concurrent writes differently.",
     source: "Bouajjani, Enea, Guerraoui and Hamza, On verifying causal consistency, 2017",
     about: About::Registers(OfRegisters { one_pass: Some(|seen| seen.knew), ..OfRegisters::ALL_KEYS }),
     order: TimeOrder::Sessions,

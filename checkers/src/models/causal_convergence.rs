@@ -10,7 +10,8 @@ use crate::{Case, CheckOptions, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "causal-convergence",
-    meaning: "Causal consistency, and all sessions order concurrent versions alike (CCv, causal+).",
+    meaning: "Causal convergence (CCv, causal+): the history is causally consistent, and all sessions order \
+        concurrent writes in the same way.",
     source: "Bouajjani, Enea, Guerraoui and Hamza, On verifying causal consistency, 2017",
     about: About::Registers(OfRegisters { one_pass: Some(|seen| seen.knew), ..OfRegisters::ALL_KEYS }),
     order: TimeOrder::Sessions,

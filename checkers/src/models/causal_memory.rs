@@ -10,7 +10,8 @@ use crate::{Case, CheckOptions, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "causal-memory",
-    meaning: "Causal consistency, and each session's reads fit one order of all that it knows of (CM).",
+    meaning: "Causal memory (CM): the history is causally consistent, and all reads of a session are explained \
+        by one order of the writes in its causal past. Different sessions may use different orders.",
     source: "Ahamad et al., Causal memory, 1995; Bouajjani et al., On verifying causal consistency, 2017",
     about: About::Registers(OfRegisters { one_pass: Some(|seen| seen.knew), ..OfRegisters::ALL_KEYS }),
     order: TimeOrder::Sessions,

@@ -15,7 +15,8 @@ use crate::{Case, CheckOptions, FinalState, Judgement, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "convergence",
-    meaning: "After healing all replicas of a key become equal, and equal to something written and not overwritten.",
+    meaning: "After all faults are healed and the workload stops, all replicas of each key converge before the \
+        deadline on a value that was written and not overwritten.",
     source: "Shapiro et al., Conflict-free replicated data types, 2011 (strong eventual consistency)",
     about: About::Run,
     order: TimeOrder::Needed,
@@ -29,10 +30,10 @@ const NAMED_MAX: usize = 5;
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let Some(state) = &case.final_state else {
-        return verdict.unknown(Reason::NotObserved, "What the nodes stored at the end was not looked at.");
+        return verdict.unknown(Reason::NotObserved, "The final state of the nodes was not recorded.");
     };
     if options.real_time_writes {
-        let assumption = "A write that was acknowledged or read before another one began is older than it.";
+        let assumption = "A write that was acknowledged or read before another write began is the older of the two.";
         verdict.assumptions.push(assumption.to_owned());
     }
     let histories = by_key(&case.history);
@@ -55,7 +56,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             let survival = survival(history, &[held], options.real_time_writes);
             if let Some(lost) = survival.lost.first() {
                 let mut sentences = lost.tell_held(&key.holders());
-                sentences.push(format!("So the replicas of {} agree on something overwritten.", key.key));
+                sentences.push(format!("The replicas of {} therefore converged on an overwritten value.", key.key));
                 wrong.push((lost.kind, sentences, lost.operations.clone()));
             }
         }
@@ -79,22 +80,26 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     }
     if !everyone {
         let nodes = listed(&state.unreachable);
-        return verdict.unknown(Reason::NotObserved, format!("Not every node could be looked at: {nodes}."));
+        return verdict.unknown(Reason::NotObserved, format!("The final state of {nodes} could not be read."));
     }
     if let Some(sentence) = doubled {
-        return verdict.unknown(Reason::Malformed, format!("The final state contradicts itself: {sentence}"));
+        return verdict.unknown(Reason::Malformed, format!("The recorded final state is invalid: {sentence}"));
     }
     let differ = differing.iter().take(NAMED_MAX).map(|key| format!("Key {}: {}.", key.key, describe(key, state)));
     let more = differing.len().saturating_sub(NAMED_MAX) as u64;
-    let more = (more > 0).then(|| format!("So it is with {} more.", counted(more, "key")));
+    let more = (more > 0).then(|| format!("The replicas also differ on {}.", counted(more, "more key")));
     match state.converged_after {
         None => {
             verdict.violations = violations.max(1);
             verdict.liveness = true;
             verdict.found("not-equal", violations.max(1));
-            verdict.explanation.push(format!("The replicas were not seen equal within {}.", at(state.deadline)));
+            verdict
+                .explanation
+                .push(format!("The replicas were not observed to converge within {}.", at(state.deadline)));
             if differing.is_empty() {
-                verdict.explanation.push("They were equal when they were looked at last, after that.".to_owned());
+                verdict
+                    .explanation
+                    .push("They were equal in the final state, which was read after that deadline.".to_owned());
             }
             verdict.explanation.extend(differ.chain(more));
             verdict.judgement = Judgement::Violated;
@@ -103,22 +108,22 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         Some(after) if !differing.is_empty() => {
             verdict.violations = violations;
             verdict.found("equal-no-longer", violations);
-            let sentence = format!("The replicas were seen equal after {}, and are not equal at the end.", at(after));
+            let sentence = format!("The replicas converged after {}, but they differ in the final state.", at(after));
             verdict.explanation.push(sentence);
             verdict.explanation.extend(differ.chain(more));
             verdict.judgement = Judgement::Violated;
             verdict
         }
         Some(_) if stored == 0 => {
-            verdict.unknown(Reason::TooLittle, "No node stores anything: there is nothing to compare.")
+            verdict.unknown(Reason::TooLittle, "No node stores any key, so there is nothing to compare.")
         }
         Some(after) => {
             let keys = counted(stored, "key");
             // What replaces what in a set or counter is for other models.
             let collections = state.entries.iter().any(|entry| entry.content.is_some());
-            let end = if collections { "" } else { ", and none holds something overwritten" };
+            let end = if collections { "" } else { ", and none holds an overwritten value" };
             let sentence = format!(
-                "All {} replicas of {keys} are equal, {} after the end of the load{end}.",
+                "All {} replicas of {keys} converged {} after the workload stopped{end}.",
                 state.replication,
                 at(after)
             );
@@ -141,23 +146,23 @@ fn describe(key: &FinalKey<'_>, state: &FinalState) -> String {
     if key.entries.len() as u64 == state.replication {
         return holders;
     }
-    format!("{holders}; that is {} instead of {}", counted(key.entries.len() as u64, "replica"), state.replication)
+    format!("{holders}; the key has {} instead of {}", counted(key.entries.len() as u64, "replica"), state.replication)
 }
 
 /// Why a stored value cannot be there, and the kind of violation.
 fn impossible(key: &FinalKey<'_>) -> Option<(&'static str, Vec<String>)> {
     key.entries.iter().filter(|entry| entry.content.is_none()).find_map(|entry| {
         let held = entry.value?;
-        let claim = format!("Key {}: {} holds {held} at the end.", key.key, entry.node);
+        let claim = format!("Key {}: {} holds {held} in the final state.", key.key, entry.node);
         let (kind, reason) = match key.history.map_or(Origin::Nobody, |history| history.origin(held, u64::MAX)) {
             Origin::Written(_) | Origin::LaterWrite(_) => return None,
             Origin::FailedWrite(write) => {
                 let write = key.history?.operation(write);
                 let failed =
-                    format!("The only write of {held}, by {} ({}), had certainly failed.", write.process, write.index);
+                    format!("The only write of {held}, by {} ({}), definitely failed.", write.process, write.index);
                 ("failed-write-kept", failed)
             }
-            Origin::Nobody => ("unwritten-value", format!("Nobody wrote {held} to {}.", key.key)),
+            Origin::Nobody => ("unwritten-value", format!("No client wrote {held} to {}.", key.key)),
         };
         Some((kind, vec![claim, reason]))
     })

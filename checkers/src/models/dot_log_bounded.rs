@@ -12,7 +12,8 @@ use crate::{Case, CheckOptions, Judgement, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "dot-log-bounded",
-    meaning: "At the end next to nothing is left in the dot logs: they are pruned by what others are known to have.",
+    meaning: "Dot logs (used by dotted causal containers) are pruned: at the end of the run, each log is within \
+        its size limit and holds at most 20 dots or 10% of the dots that its node saw, whichever is more.",
     source: "Goncalves et al., DottedDB, 2017 (bitmap version vectors)",
     about: About::Run,
     order: TimeOrder::Any,
@@ -35,15 +36,15 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         left += log.dots;
         dropped += log.dropped;
         let problem = if log.dots > log.limit {
-            format!("limit is {}", log.limit)
+            format!("which exceeds the limit of {}", log.limit)
         } else if log.dots > (log.seen / KEPT_SHARE).max(KEPT_LEAST) {
-            format!("process saw {} in all: the log was not pruned", log.seen)
+            format!("out of {} that it saw since it last started, so the log was not pruned", log.seen)
         } else {
             continue;
         };
         verdict.violations += 1;
         let dots = counted(log.dots, "dot");
-        verdict.explanation.push(format!("{} logs {dots} at the end, and its {problem}.", node.node));
+        verdict.explanation.push(format!("{} has {dots} in its dot log at the end of the run, {problem}.", node.node));
     }
     verdict.count("dots_seen", seen);
     verdict.count("dots_left", left);
@@ -54,9 +55,10 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         return verdict;
     }
     if seen == 0 {
-        return verdict.unknown(Reason::TooLittle, "No node says that it logged a dot.");
+        return verdict.unknown(Reason::TooLittle, "No node reported any dots, so there is nothing to check.");
     }
-    let at_limit = if dropped > 0 { format!("; {dropped} were dropped at the limit") } else { String::new() };
-    let sentence = format!("Of {seen} dots that the nodes saw, {left} are logged at the end{at_limit}.");
+    let at_limit = if dropped > 0 { format!("; {dropped} were dropped because a log was full") } else { String::new() };
+    let sentence =
+        format!("The nodes saw {seen} dots, and their dot logs hold {left} at the end of the run{at_limit}.");
     verdict.because(Judgement::Holds, sentence)
 }

@@ -11,7 +11,7 @@ use crate::{Case, CheckOptions, Judgement, Verdict, data};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "echo",
-    meaning: "Every answer says what its request said.",
+    meaning: "Every echo response contains the same value as its request.",
     source: "Kingsbury, Maelstrom, 2020: workload echo",
     about: About::Data(|seen| seen.has("echo")),
     order: TimeOrder::Any,
@@ -33,10 +33,14 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         verdict.involve(first.index());
         let who = sentence(&data::who(first));
         return verdict
-            .because(Judgement::Violated, format!("{who} said {} and was told {}.", first.argument(), first.value()));
+            .because(Judgement::Violated, format!("{who} sent {} but received {}.", first.argument(), first.value()));
     }
     match answered.len() {
-        0 => verdict.unknown(Reason::NothingToJudge, "No echo was answered."),
-        all => verdict.because(Judgement::Holds, format!("{}, all what was said.", counted(all as u64, "answer"))),
+        0 => verdict
+            .unknown(Reason::NothingToJudge, "No echo request received a response, so there is nothing to check."),
+        all => verdict.because(
+            Judgement::Holds,
+            format!("Checked {}: every response matches its request.", counted(all as u64, "echo request")),
+        ),
     }
 }

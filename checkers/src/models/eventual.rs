@@ -28,7 +28,8 @@ use crate::{Case, CheckOptions, Judgement, Outcome, Verdict, data};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "eventual",
-    meaning: "Once nothing more is added, every node has all that was, of a set or in the sum of a counter.",
+    meaning: "Eventual consistency of a grow-only set or a counter: after the last add, the final read at every \
+        node includes every acknowledged add exactly once, and nothing that was never added.",
     source: "Vogels, Eventually Consistent, 2009; Kingsbury, Maelstrom, 2020",
     about: About::Data(|_| false),
     order: TimeOrder::Needed,
@@ -65,8 +66,10 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         if acknowledged.is_empty() {
             verdict.count(data::IDLE_KEYS, 1);
         }
-        return verdict
-            .unknown(Reason::NothingToJudge, "No add was acknowledged, or no node was read after the last one.");
+        return verdict.unknown(
+            Reason::NothingToJudge,
+            "There is nothing to check: no add was acknowledged, or no read succeeded after the last add.",
+        );
     }
     let is_counter = last.values().all(|read| read.value().as_int().is_some());
     let odd = last.values().find(|read| read.value().items().is_none());
@@ -74,16 +77,21 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         None => judge_set(&adds, reads(), &last, verdict),
         Some(_) if is_counter => judge_counter(&adds, &last, verdict),
         Some(read) => {
-            let reason = format!("{} read {}: expected elements, or a sum.", sentence(&data::who(read)), read.value());
+            let reason = format!(
+                "{} read {}, but this model expects a collection of elements or an integer total.",
+                sentence(&data::who(read)),
+                read.value()
+            );
             verdict.unknown(Reason::Malformed, reason)
         }
     };
     let asked = operations.iter().filter(|operation| is_read(operation.f()) && operation.began > quiet_from);
     let mut nodes = asked.filter_map(|read| read.invocation.node.as_ref().map(ToString::to_string));
     match nodes.find(|node| !last.contains_key(node)) {
-        Some(silent) if verdict.judgement == Judgement::Holds => {
-            verdict.unknown(Reason::NotObserved, format!("{silent} answered no read after the last add."))
-        }
+        Some(silent) if verdict.judgement == Judgement::Holds => verdict.unknown(
+            Reason::NotObserved,
+            format!("No read at {silent} succeeded after the last add, so its final state is unknown."),
+        ),
         _ => verdict,
     }
 }
@@ -120,24 +128,30 @@ fn judge_set<'o, 'r: 'o>(
     let told = |verdict: &mut Verdict, element: &Datum| {
         let add = by_element[element];
         verdict.involve(add.index());
-        let acknowledged = if add.is_ok() { ", and that was acknowledged" } else { ", and it was read later" };
-        let node = add.invocation.node.as_ref().map_or_else(String::new, |node| format!(" through {node}"));
+        let acknowledged =
+            if add.is_ok() { ", and the add was acknowledged" } else { ", and a later read returned it" };
+        let node = add.invocation.node.as_ref().map_or_else(String::new, |node| format!(" via {node}"));
         verdict.explanation.push(format!("{} added {element}{node}{acknowledged}.", sentence(&data::who(add))));
     };
     if let Some(element) = lost.first() {
         verdict.found("lost", lost.len() as u64);
         told(&mut verdict, element);
-        verdict
-            .explanation
-            .push(format!("At the end no node has it. Lost for good: {}.", data::some(lost.iter().copied())));
+        verdict.explanation.push(format!(
+            "No node has that element in its final read. Lost elements: {}.",
+            data::some(lost.iter().copied())
+        ));
     }
     if !twice.is_empty() {
         verdict.found("duplicated", twice.len() as u64);
-        verdict.explanation.push(format!("Read more than once at the end, by one node: {}.", data::some(twice)));
+        verdict
+            .explanation
+            .push(format!("Elements that appear more than once in a node's final read: {}.", data::some(twice)));
     }
     if !unexpected.is_empty() {
         verdict.found("unexpected", unexpected.len() as u64);
-        verdict.explanation.push(format!("Read at the end, and added by nobody: {}.", data::some(unexpected)));
+        verdict
+            .explanation
+            .push(format!("Elements that appear in a final read but were never added: {}.", data::some(unexpected)));
     }
     verdict.liveness = verdict.kinds.is_empty();
     if let Some(element) = missing.first() {
@@ -151,11 +165,13 @@ fn judge_set<'o, 'r: 'o>(
             crate::explain::listed(&these.iter().map(|(node, ..)| (*node).to_owned()).collect::<Vec<_>>())
         };
         let (with, without) = (nodes(&with), nodes(&without));
-        verdict.explanation.push(format!("At the end it is at {with}, and never reached {without}."));
+        verdict
+            .explanation
+            .push(format!("In the final reads, that element is present at {with} but missing at {without}."));
         for (node, _, held) in &held {
             let lacking: Vec<&Datum> = missing.iter().copied().filter(|element| !held.contains(element)).collect();
             if !lacking.is_empty() {
-                verdict.explanation.push(format!("{node} lacks {}.", data::some(lacking)));
+                verdict.explanation.push(format!("{node} is missing {}.", data::some(lacking)));
             }
         }
     }
@@ -166,13 +182,16 @@ fn judge_set<'o, 'r: 'o>(
     }
     verdict.liveness = false;
     let (elements, nodes) = (counted(known.len() as u64, "element"), counted(held.len() as u64, "node"));
-    verdict.because(Judgement::Holds, format!("At the end {nodes} had all of {elements}, once each."))
+    verdict.because(
+        Judgement::Holds,
+        format!("The final reads at {nodes} contain every expected element exactly once ({elements})."),
+    )
 }
 
 fn judge_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdict: Verdict) -> Verdict {
     let amount = |add: &RecordedOperation<'_>| add.argument().as_int().map(i128::from);
     if let Some(add) = adds.iter().find(|add| amount(add).is_none()) {
-        let reason = format!("{} added {}, which is no whole number.", sentence(&data::who(add)), add.argument());
+        let reason = format!("{} added {}, which is not an integer.", sentence(&data::who(add)), add.argument());
         return verdict.unknown(Reason::Malformed, reason);
     }
     let of = |outcome| adds.iter().filter(move |add| add.outcome == outcome).filter_map(|add| amount(add));
@@ -188,26 +207,29 @@ fn judge_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdi
         |sum: i128| if sums.len() > SUMS_MAX { (least..=greatest).contains(&sum) } else { sums.contains(&sum) };
     let read = |read: &RecordedOperation<'_>| i128::from(read.value().as_int().unwrap_or_default());
     let wrong: Vec<_> = last.iter().filter(|(_, it)| !may_be(read(it))).collect();
-    let expected = if least == greatest { sure.to_string() } else { format!("{least} to {greatest}") };
+    let expected = if least == greatest { sure.to_string() } else { format!("between {least} and {greatest}") };
     verdict.violations = wrong.len() as u64;
     let Some((node, first)) = wrong.first() else {
         let (nodes, adds) = (counted(last.len() as u64, "node"), counted(adds.len() as u64, "add"));
-        return verdict.because(Judgement::Holds, format!("At the end {nodes} had the sum of {adds}, {expected}."));
+        return verdict.because(
+            Judgement::Holds,
+            format!("The final reads at {nodes} match the total of {adds}, which is {expected}."),
+        );
     };
     verdict.found("wrong-sum", wrong.len() as u64);
     verdict.involve(first.index());
     let numbers: BTreeSet<i128> = last.values().map(|it| read(it)).collect();
     verdict.liveness = numbers.len() > 1;
-    verdict.explanation.push(format!("What was added and acknowledged is {expected} in all."));
+    verdict.explanation.push(format!("The expected total of the adds is {expected}."));
     let why = |alone| if adds.iter().any(|add| amount(add) < Some(0)) { "lost or counted twice" } else { alone };
     let how = match read(first) {
-        sum if sum < least => format!("{} too little: adds were {}", least - sum, why("lost")),
-        sum if sum > greatest => format!("{} too much: adds were {}", sum - greatest, why("counted twice")),
-        _ => "which is no sum of them".to_owned(),
+        sum if sum < least => format!("which is {} too low: adds were {}", least - sum, why("lost")),
+        sum if sum > greatest => format!("which is {} too high: adds were {}", sum - greatest, why("counted twice")),
+        _ => "which no combination of the adds can produce".to_owned(),
     };
     let others = match wrong.len() {
         1 => String::new(),
-        all => format!(" {} of {} nodes are wrong.", all, last.len()),
+        all => format!(" The total is wrong at {} of {} nodes.", all, last.len()),
     };
-    verdict.because(Judgement::Violated, format!("At the end {node} reads {}, {how}.{others}", read(first)))
+    verdict.because(Judgement::Violated, format!("The final read at {node} returned {}, {how}.{others}", read(first)))
 }

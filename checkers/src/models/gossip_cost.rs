@@ -13,7 +13,9 @@ use crate::{Case, CheckOptions, Gossip, GossipBounds, Judgement, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "gossip-cost",
-    meaning: "Broadcasts cost no more than the campaign states: duplicates, requests, control messages, what tables keep.",
+    meaning: "Broadcast overhead stays within the campaign's `at_most` limits on duplicates, grafts, control \
+        messages, evictions, incarnation increases and leftover table entries, and each node's broadcast peers \
+        match its neighbors.",
     source: "Leitão et al., Epidemic broadcast trees, 2007; Demers et al., Epidemic algorithms, 1987",
     about: About::Run,
     order: TimeOrder::Any,
@@ -27,12 +29,17 @@ const DELIVERED_LEAST: u64 = 100;
 type Cost = (&'static str, &'static str, fn(&Gossip) -> u64, fn(&GossipBounds) -> Option<u32>);
 
 const COSTS: [Cost; 6] = [
-    ("duplicates", "payloads received that were known", |g| g.duplicates, |b| b.duplicates_percent),
-    ("grafts", "broadcasts asked for that the tree did not bring", |g| g.grafts, |b| b.grafts_percent),
-    ("control", "messages without a payload", |g| g.control, |b| b.control_percent),
-    ("evictions", "neighbours put out for others", |g| g.evictions, |b| b.evictions_percent),
-    ("incarnations", "incarnations raised", |g| g.incarnations, |b| b.incarnations_percent),
-    ("left", "entries left in tables", |g| g.left, |b| b.left_percent),
+    ("duplicates", "duplicate payloads", |g| g.duplicates, |b| b.duplicates_percent),
+    (
+        "grafts",
+        "grafts (requests for a message that the broadcast tree did not deliver)",
+        |g| g.grafts,
+        |b| b.grafts_percent,
+    ),
+    ("control", "control messages", |g| g.control, |b| b.control_percent),
+    ("evictions", "neighbor evictions", |g| g.evictions, |b| b.evictions_percent),
+    ("incarnations", "incarnation number increases", |g| g.incarnations, |b| b.incarnations_percent),
+    ("left", "leftover table entries", |g| g.left, |b| b.left_percent),
 ];
 
 /// Judges a case.
@@ -50,7 +57,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         verdict.found("flawed-tables", 1);
         verdict
             .explanation
-            .push(format!("{node} sends broadcasts to somebody who is not its neighbour, or not to one."));
+            .push(format!("{node} has inconsistent gossip state: its broadcast peers do not match its neighbors."));
     }
     let mut kept = Vec::new();
     for (name, words, of, bound) in COSTS {
@@ -65,9 +72,9 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         if share > f64::from(percent) {
             verdict.violations += 1;
             verdict.found(&format!("too-many-{name}"), 1);
-            verdict.explanation.push(format!("There were {sentence}; the campaign allows {percent}."));
+            verdict.explanation.push(format!("The nodes reported {sentence}; the campaign's limit is {percent}."));
         } else {
-            kept.push(format!("{sentence} (at most {percent})"));
+            kept.push(format!("{sentence} (limit {percent})"));
         }
     }
     if verdict.violations > 0 {
@@ -77,17 +84,25 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let silent: Vec<&str> = nodes().filter(|node| node.gossip.is_none()).map(|node| node.node.as_str()).collect();
     if told.is_empty() || !silent.is_empty() {
         let who = if silent.is_empty() { "any node".to_owned() } else { crate::explain::listed(&silent) };
-        return verdict.unknown(Reason::NotObserved, format!("It is not known what broadcasts cost {who}."));
+        return verdict.unknown(Reason::NotObserved, format!("No gossip counters were collected from {who}."));
     }
     if delivered < DELIVERED_LEAST {
-        let reason = format!("Only {delivered} broadcasts were delivered: too few for a share of them.");
+        let reason = format!(
+            "Percentage limits need at least {DELIVERED_LEAST} deliveries, but the nodes reported only \
+             {delivered}."
+        );
         return verdict.unknown(Reason::TooLittle, reason);
     }
     if kept.is_empty() {
-        return verdict
-            .unknown(Reason::NotApplicable, "The campaign states no bound: write `at_most` into its workload.");
+        return verdict.unknown(
+            Reason::NotApplicable,
+            "The campaign sets no limit on gossip cost. Add `at_most` to its workload.",
+        );
     }
-    verdict.because(Judgement::Holds, format!("Of {delivered} deliveries: {}.", kept.join("; ")))
+    verdict.because(
+        Judgement::Holds,
+        format!("The cost of {delivered} deliveries is within the limits: {}.", kept.join("; ")),
+    )
 }
 
 #[cfg(test)]
@@ -116,7 +131,7 @@ mod tests {
         assert!(holds.explanation[0].contains("10.0 per 100"), "{holds:?}");
         let broken = judged(vec![one(100), one(1)], bounds);
         assert_eq!((broken.judgement, broken.violations), (Judgement::Violated, 1), "{broken:?}");
-        assert!(broken.explanation[0].contains("101 payloads received that were known"), "{broken:?}");
+        assert!(broken.explanation[0].contains("101 duplicate payloads"), "{broken:?}");
     }
 
     #[test]

@@ -11,7 +11,8 @@ use crate::{Case, CheckOptions, Judgement, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "hints-drained",
-    meaning: "At the end no node keeps writes for another any more.",
+    meaning: "Hinted handoff completes: at the end of the run, no node still stores hints (writes held for \
+        another node).",
     source: "DeCandia et al., Dynamo, 2007, section 4.6 (hinted handoff)",
     about: About::Run,
     order: TimeOrder::Any,
@@ -30,8 +31,10 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
             Some(0) => {}
             Some(pending) => {
                 verdict.violations += 1;
-                let writes = counted(pending, "write");
-                verdict.explanation.push(format!("{} keeps {writes} for other nodes at the end.", node.node));
+                let writes = counted(pending, "hint");
+                verdict
+                    .explanation
+                    .push(format!("{} still stores {writes} for other nodes at the end of the run.", node.node));
             }
             None => silent.push(node.node.as_str()),
         }
@@ -44,15 +47,18 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         return verdict;
     }
     if asked == 0 {
-        return verdict.unknown(Reason::NotObserved, "No node was asked what it keeps for others.");
+        return verdict.unknown(Reason::NotObserved, "Hint counts were not collected from any node.");
     }
     if !silent.is_empty() {
-        let reason = format!("It is not known what is kept by {}.", crate::explain::listed(&silent));
+        let reason = format!("No count of pending hints was collected from {}.", crate::explain::listed(&silent));
         return verdict.unknown(Reason::NotObserved, reason);
     }
     if kept == 0 {
-        return verdict.unknown(Reason::TooLittle, "No node that runs at the end ever kept a write for another.");
+        return verdict.unknown(
+            Reason::TooLittle,
+            "No node has stored a hint since it last started, so hinted handoff was not tested.",
+        );
     }
-    let sentence = format!("{} kept for other nodes, and all of them handed over.", counted(kept, "write"));
+    let sentence = format!("The nodes stored {} for other nodes, and none is still pending.", counted(kept, "hint"));
     verdict.because(Judgement::Holds, sentence)
 }

@@ -11,7 +11,8 @@ use crate::{Case, CheckOptions, Verdict, version_order};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "monotonic-quorum-reads",
-    meaning: "A read that begins after another has ended, in any session, returns no older version.",
+    meaning: "A read that begins after another read has completed, in any session, never returns an older \
+        version of the key.",
     source: "Petrov, Database Internals, 2019, chapter 12 (blocking read repair)",
     about: About::Registers(OfRegisters {
         promise: Some(PROMISE),

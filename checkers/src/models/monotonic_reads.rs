@@ -11,7 +11,7 @@ use crate::{Case, CheckOptions, Verdict, version_order};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "monotonic-reads",
-    meaning: "No session reads an older version than it has read before.",
+    meaning: "Within a session, a read never returns an older version of a key than an earlier read did.",
     source: "Terry et al., Session guarantees for weakly consistent replicated data, 1994",
     about: About::Registers(OfRegisters {
         promise: Some(PROMISE),

@@ -13,7 +13,8 @@ use crate::{Case, CheckOptions, Judgement, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "monotonic-revisions",
-    meaning: "Nobody is told a lower revision of the store than somebody was told before.",
+    meaning: "The store's revision number never decreases: no request returns a lower revision than a request \
+        that completed before it began.",
     source: "etcd, issue 17780, 2024: revision decreasing after panic during compaction",
     about: About::Claims { is_about: |seen| seen.has("revision") && !seen.has("read"), beside: &[] },
     order: TimeOrder::Needed,
@@ -30,13 +31,15 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     for operation in operations.iter().filter(|operation| operation.is_ok()) {
         let Some(revision) = operation.value().as_int() else {
             let (who, value) = (sentence(&who(operation)), operation.value());
-            return verdict.unknown(Reason::Malformed, format!("{who} was told {value}: expected a whole number."));
+            return verdict
+                .unknown(Reason::Malformed, format!("{who} received the revision {value}, which is not an integer."));
         };
         told.push((revision, operation));
     }
     let Some(lowest) = told.iter().map(|(revision, _)| *revision).min() else {
         verdict.count(IDLE_KEYS, 1);
-        return verdict.unknown(Reason::NothingToJudge, "No revision was told.");
+        return verdict
+            .unknown(Reason::NothingToJudge, "No operation returned a revision, so there is nothing to check.");
     };
     let mut by_end = told.clone();
     by_end.sort_by_cached_key(|(_, operation)| operation.ended.map(u64::from));
@@ -58,15 +61,22 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         verdict.found("revision-went-back", verdict.violations);
         for (revision, operation) in both {
             verdict.involve(operation.index());
-            verdict.explanation.push(format!("{} was told revision {revision}.", sentence(&who(operation))));
+            verdict.explanation.push(format!("{} received revision {revision}.", sentence(&who(operation))));
         }
-        let back = format!("The first was over before the second began: the revision went back from {from} to {to}.");
+        let back = format!(
+            "The first request completed before the second began, so the revision decreased from {from} to {to}."
+        );
         return verdict.because(Judgement::Violated, back);
     }
     match at_risk {
-        0 => verdict.unknown(Reason::NothingToJudge, "Nobody asked for the revision after it had been seen to grow."),
-        _ => {
-            verdict.because(Judgement::Holds, format!("{} could have gone back; none did.", counted(at_risk, "answer")))
-        }
+        0 => verdict.unknown(
+            Reason::NothingToJudge,
+            "No request for the revision began after an increase had been observed, so a decrease could not be \
+             detected.",
+        ),
+        _ => verdict.because(
+            Judgement::Holds,
+            format!("{} could have returned a decreased revision, and none did.", counted(at_risk, "request")),
+        ),
     }
 }

@@ -12,7 +12,8 @@ use crate::{Case, CheckOptions, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "monotonic-writes",
-    meaning: "Who sees a write of a session also sees that session's writes before it, in their order.",
+    meaning: "A session that sees a write also sees all earlier writes of the writer's session, in the order in \
+        which they were made.",
     source: "Terry et al., Session guarantees for weakly consistent replicated data, 1994",
     about: About::Registers(OfRegisters { one_pass: Some(|seen| seen.knew_by_reading), ..OfRegisters::ALL_KEYS }),
     order: TimeOrder::Sessions,

@@ -10,7 +10,8 @@ use crate::{Case, CheckOptions, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "pram",
-    meaning: "Each session sees the writes of every other session in the order of that session, and its own at once.",
+    meaning: "PRAM (FIFO) consistency: each session sees its own writes immediately, and sees the writes of \
+        every other session in the order in which that session made them.",
     source: "Lipton and Sandberg, PRAM: a scalable shared memory, 1988",
     about: About::Registers(OfRegisters { one_pass: Some(|seen| seen.knew), ..OfRegisters::ALL_KEYS }),
     order: TimeOrder::Sessions,

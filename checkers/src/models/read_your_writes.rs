@@ -8,7 +8,8 @@ use crate::{Case, CheckOptions, Verdict, version_order};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "read-your-writes",
-    meaning: "After its own acknowledged write a session reads that version or a newer one.",
+    meaning: "After a session's write or delete is acknowledged, that session's reads of the key return that \
+        version or a newer one.",
     source: "Terry et al., Session guarantees for weakly consistent replicated data, 1994",
     about: About::Registers(OfRegisters {
         promise: Some(PROMISE),

@@ -11,7 +11,8 @@ use crate::{Case, CheckOptions, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "regular",
-    meaning: "A read returns a version that was written while it ran, or was not overwritten before it began.",
+    meaning: "Regular register: a read returns the value of a concurrent write, or a value that had not been \
+        overwritten when the read began.",
     source: "Lamport, On interprocess communication, 1986; Shao et al., Multiwriter consistency conditions, 2011",
     about: About::Registers(OfRegisters::BY_KEY),
     order: TimeOrder::Known { in_sessions: None },

@@ -11,7 +11,8 @@ use crate::{Case, CheckOptions, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "safe",
-    meaning: "A read that overlaps no write returns a version that was not overwritten before it began.",
+    meaning: "Safe register: a read that overlaps no write returns a value that had not been overwritten when \
+        the read began. A read that overlaps a write may return anything.",
     source: "Lamport, On interprocess communication, 1986",
     about: About::Registers(OfRegisters::BY_KEY),
     order: TimeOrder::Known { in_sessions: None },

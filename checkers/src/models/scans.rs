@@ -24,7 +24,8 @@ use crate::{Case, CheckOptions, Judgement, Outcome, Verdict, data};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "scans",
-    meaning: "A scan returns what reads of each register in its range could have, in order, none left out.",
+    meaning: "A range scan returns its rows in key order, omits no key in its range up to its row limit, and \
+        returns only values that a read of each key could have returned during the scan.",
     source: "Petrov, Database Internals, 2019, chapter 12 (short-read protection); Lamport, On interprocess communication, 1986",
     about: About::Data(|seen| seen.has("scan")),
     order: TimeOrder::Needed,
@@ -62,21 +63,27 @@ struct Wrong<'o, 'r> {
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let Some(recording) = &case.recording else {
-        return verdict.unknown(Reason::NotApplicable, "There is no recording whose values are data.");
+        return verdict.unknown(
+            Reason::NotApplicable,
+            "This model needs a history of general operations and values, and the input has none.",
+        );
     };
     if !options.real_time_writes && !options.siblings {
-        let reason = "What a scan must return follows from real time, and writes are said not to follow it.";
+        let reason = "This model needs writes to be ordered by real time, but `real_time_writes` is off (for \
+            example, because node clocks are skewed).";
         return verdict.unknown(Reason::NotApplicable, reason);
     }
     let operations = match recording.operations() {
         Ok(operations) => operations.all,
         Err(error) => {
             let problem = sentence(&error.to_string());
-            return verdict.unknown(Reason::Malformed, format!("{problem}, so nothing can be judged."));
+            return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
         }
     };
     if !options.siblings {
-        verdict.assumptions.push("A write that was acknowledged before another one began is older than it.".to_owned());
+        verdict
+            .assumptions
+            .push("A write that was acknowledged before another write began is the older of the two.".to_owned());
     }
     let mut registers: BTreeMap<&str, Vec<Change<'_, '_>>> = BTreeMap::new();
     for operation in &operations {
@@ -94,7 +101,12 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut wrong = Vec::new();
     for scan in scans {
         let (Some(prefix), Some(rows)) = (scan.key().and_then(Datum::as_name), rows_of(scan)) else {
-            let reason = format!("{} returned {}: expected rows.", sentence(&data::who(scan)), scan.value());
+            let reason = format!(
+                "{} returned {}, but this model expects a scan to have a key prefix and to return a list of [key \
+                 value] rows.",
+                sentence(&data::who(scan)),
+                scan.value()
+            );
             return verdict.unknown(Reason::Malformed, reason);
         };
         let limit = scan.argument().as_int().and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
@@ -123,7 +135,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
                         kind: "missing",
                         scan,
                         change: Some(write.operation),
-                        did: format!("did not return {key}, which nobody had begun to delete since"),
+                        did: format!("did not return {key}, although no delete could have removed it"),
                     }));
                 }
             }
@@ -133,7 +145,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             kind: "unwritten",
             scan,
             change: None,
-            did: format!("returned {key} = {value}, and nobody wrote {key}"),
+            did: format!("returned {key} = {value}, but no client wrote {key}"),
         }));
     }
     verdict.count("scans", judged);
@@ -147,18 +159,20 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         wrong.iter().for_each(|wrong| *kinds.entry(wrong.kind).or_default() += 1);
         kinds.iter().for_each(|(kind, count)| verdict.found(kind, *count));
         for kind in kinds.keys() {
-            let first = wrong.iter().find(|wrong| wrong.kind == *kind).expect("of a kind that was found");
+            let first = wrong.iter().find(|wrong| wrong.kind == *kind).expect("a violation of this kind was found");
             tell(&mut verdict, first);
         }
         return verdict;
     }
     if due == 0 {
-        return verdict
-            .unknown(Reason::NothingToJudge, format!("{} returned no row.", sentence(&counted(judged, "scan"))));
+        return verdict.unknown(
+            Reason::NothingToJudge,
+            format!("{} returned no rows, so there is nothing to check.", sentence(&counted(judged, "scan"))),
+        );
     }
-    let none = if options.siblings { "none missing" } else { "none missing, stale or back from a delete" };
+    let none = if options.siblings { "none was missing" } else { "none was missing, stale or previously deleted" };
     let sentence = format!(
-        "{} judged, {full} of them up to their limit: {}, {none}.",
+        "Checked {} ({full} reached the row limit) with {}: {none}.",
         counted(judged, "scan"),
         counted(due, "row"),
     );
@@ -184,13 +198,16 @@ fn misplaced<'o, 'r>(
     let mut all = Vec::new();
     let mut wrong = |kind, did| all.push(Wrong { kind, scan, change: None, did });
     if rows.len() > limit {
-        wrong("over-limit", format!("returned {}, and may return {limit}", counted(rows.len() as u64, "row")));
+        wrong(
+            "over-limit",
+            format!("returned {}, which exceeds its limit of {limit}", counted(rows.len() as u64, "row")),
+        );
     }
     if let Some(pair) = rows.windows(2).find(|pair| pair[0].0 >= pair[1].0) {
-        wrong("out-of-order", format!("returned {} behind {}", pair[1].0, pair[0].0));
+        wrong("out-of-order", format!("returned {} after {}, which is out of order", pair[1].0, pair[0].0));
     }
     if let Some((key, _)) = rows.iter().find(|(key, _)| !key.starts_with(prefix)) {
-        wrong("out-of-range", format!("returned {key}, which does not begin with {prefix}"));
+        wrong("out-of-range", format!("returned {key}, which does not have the prefix {prefix}"));
     }
     all
 }
@@ -205,7 +222,7 @@ fn wrong_value<'o, 'r>(
 ) -> Option<Wrong<'o, 'r>> {
     let written = changes.iter().find(|change| change.value == Some(value) && change.operation.began < ended);
     let Some(written) = written else {
-        let did = format!("returned {key} = {value}, which nobody had written there");
+        let did = format!("returned {key} = {value}, but no client had written that value to the key");
         return Some(Wrong { kind: "unwritten", scan, change: None, did });
     };
     if siblings {
@@ -216,7 +233,7 @@ fn wrong_value<'o, 'r>(
         .find(|change| change.is_acknowledged_before(scan.began) && written.is_over_before(change.operation.began))?;
     let gone = newer.value.is_none();
     let (kind, what) = if gone { ("resurrected", "deleted") } else { ("stale", "overwritten") };
-    let did = format!("returned {key} = {value}, which was {what} before it began");
+    let did = format!("returned {key} = {value}, which was {what} before the scan began");
     Some(Wrong { kind, scan, change: Some(newer.operation), did })
 }
 
@@ -229,10 +246,10 @@ fn tell(verdict: &mut Verdict, wrong: &Wrong<'_, '_>) {
             _ => format!("deleted {key}"),
         };
         let who = sentence(&data::who(change));
-        verdict.explanation.push(format!("{who} {did}, and that was acknowledged."));
+        verdict.explanation.push(format!("{who} {did}, and the operation was acknowledged."));
     }
     verdict.involve(wrong.scan.index());
     let prefix = wrong.scan.key().and_then(Datum::as_name).unwrap_or_default();
     let who = sentence(&data::who(wrong.scan));
-    verdict.explanation.push(format!("{who} scanned {prefix}: it {}.", wrong.did));
+    verdict.explanation.push(format!("{who} scanned the prefix {prefix} and {}.", wrong.did));
 }

@@ -12,7 +12,8 @@ use crate::{Case, CheckOptions, Judgement, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "second-exchange-empty",
-    meaning: "Of two comparisons of all replicas in a row, without load, the second finds no difference.",
+    meaning: "Anti-entropy repairs every difference: when all replicas are compared twice in a row after the \
+        workload stops, the second exchange finds no differences and transfers no keys.",
     source: "Demers et al., Epidemic algorithms, 1987; DeCandia et al., Dynamo, 2007, section 4.7 (Merkle trees)",
     about: About::Run,
     order: TimeOrder::Any,
@@ -39,7 +40,8 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
             verdict.violations += 1;
             let (differing, moved) = (counted(second.ranges_differing, "range"), counted(second.keys_moved, "key"));
             verdict.explanation.push(format!(
-                "{} compared itself with its neighbours for the second time: {differing} differed, and {moved} moved.",
+                "In the second anti-entropy exchange between {} and its neighbors, {differing} still differed \
+                 and {moved} had to be transferred.",
                 node.node
             ));
         }
@@ -53,13 +55,18 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         return verdict;
     }
     if asked == 0 || ranges == 0 {
-        return verdict.unknown(Reason::NotObserved, "No node compared itself with another after the load.");
+        return verdict
+            .unknown(Reason::NotObserved, "No anti-entropy exchange was recorded after the workload stopped.");
     }
     if !silent.is_empty() {
-        let reason = format!("Not all of the second comparison was seen: that of {}.", listed(&silent));
+        let reason =
+            format!("The second anti-entropy exchange was incomplete or not recorded for {}.", listed(&silent));
         return verdict.unknown(Reason::NotObserved, reason);
     }
     let (nodes, ranges) = (counted(asked, "node"), counted(ranges, "range"));
-    let sentence = format!("{nodes} compared {ranges} with their neighbours for the second time: none differed.");
+    let sentence = format!(
+        "In the second anti-entropy exchange, {nodes} compared {ranges} with their neighbors and found no \
+         differences."
+    );
     verdict.because(Judgement::Holds, sentence)
 }

@@ -12,7 +12,8 @@ use crate::{Case, CheckOptions, Verdict, version_order};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "sequential",
-    meaning: "Each register by itself has one order of all operations that keeps every session's order.",
+    meaning: "Per-key sequential consistency: the operations on each key have a total order that respects the \
+        order of every session, in which each read returns the latest write. Real time is ignored.",
     source: "Lamport, How to make a multiprocessor computer that correctly executes multiprocess programs, 1979",
     about: About::Registers(OfRegisters {
         promise: Some(PROMISE),

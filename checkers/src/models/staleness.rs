@@ -17,7 +17,9 @@ use crate::{Case, CheckOptions, Function, Judgement, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "staleness",
-    meaning: "What was read is no staler than allowed; how stale is measured in time, versions, and Delta.",
+    meaning: "Bounded staleness: Delta, the time by which reads would have to begin earlier for the history to \
+        be linearizable, does not exceed `staleness_ms_max`, if that is set. Staleness is also measured in time \
+        and in versions.",
     source: "Golab, Li and Shah, Analyzing consistency properties for fun and profit, 2011",
     about: About::Registers(OfRegisters { unasked: false, ..OfRegisters::ALL_KEYS }),
     order: TimeOrder::Known { in_sessions: None },
@@ -42,16 +44,18 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
 fn judge(registers: &Registers, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
-    verdict.assumptions.push("Values are unique per key.".to_owned());
+    verdict.assumptions.push("Written values are unique per key.".to_owned());
     verdict.assume_one_clock(options);
     if registers.clock != Clock::Nanoseconds {
-        return verdict.unknown(Reason::NotApplicable, "The history has no times, so staleness has no length.");
+        return verdict
+            .unknown(Reason::NotApplicable, "The history has no timestamps, so staleness cannot be measured.");
     }
     let graph = Graph::new(registers);
     if let Some((first, second)) = graph.doubled {
         let (first, second) = (&registers.ops[first as usize], &registers.ops[second as usize]);
         let reason = format!(
-            "Key {}: {} was written twice ({} and {}): values must be unique per key.",
+            "Key {}: {} was written twice ({} and {}), so a read cannot be matched to its write. This model \
+             requires unique values per key.",
             registers.key_of(first),
             registers.text_of(first.value()),
             first.index,
@@ -66,13 +70,13 @@ fn judge(registers: &Registers, options: &CheckOptions) -> Verdict {
         verdict.found("thin-air", graph.impossible.len() as u64);
         verdict.involve(read.index);
         verdict.explanation.push(format!(
-            "Key {}: {} read {} ({}), which nobody had begun to write or which certainly was not written.",
+            "Key {}: {} read {} ({}), but no write of that value had begun, or the write definitely failed.",
             registers.key_of(read),
             read.process,
             registers.text_of(read.value()),
             read.index
         ));
-        verdict.explanation.push("No shift of time explains that.".to_owned());
+        verdict.explanation.push("No amount of staleness can explain that read.".to_owned());
         return verdict;
     }
     let zones = zones_by_key(registers, &graph.nodes, &graph.impossible);
@@ -82,7 +86,8 @@ fn judge(registers: &Registers, options: &CheckOptions) -> Verdict {
     verdict.count("reads_stale", stale.len() as u64);
     verdict.measure("delta_ms", delta as f64 / 1e6);
     if reads == 0 {
-        let reason = "No read could have been stale: none began after a version had been overwritten.";
+        let reason = "No read could have been stale: none began after a write to its key had completed. Keys \
+            that were deleted are not measured.";
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
     stale.sort_by_cached_key(|stale| (stale.time, stale.read.index));
@@ -98,7 +103,8 @@ fn judge(registers: &Registers, options: &CheckOptions) -> Verdict {
     }
     let delta_ms = delta as f64 / 1e6;
     let summary = format!(
-        "{} of keys that had been overwritten: {} stale, by up to {:.3} ms and {}; Delta is {delta_ms:.3} ms.",
+        "Of {} that could have been stale, {} returned an overwritten value, up to {:.3} ms and {} behind. Delta \
+         (how much earlier reads would have to begin to be linearizable) is {delta_ms:.3} ms.",
         counted(reads, "read"),
         stale.len(),
         stale.last().map_or(0, |worst| worst.time) as f64 / 1e6,
@@ -109,7 +115,7 @@ fn judge(registers: &Registers, options: &CheckOptions) -> Verdict {
             if let Some(worst) = stale.last() {
                 verdict.involve(worst.read.index);
                 verdict.explanation.push(format!(
-                    "Key {}: {} read {} ({}), {:.3} ms after it had been overwritten.",
+                    "Key {}: {} read {} ({}) {:.3} ms after that value had been overwritten.",
                     registers.key_of(worst.read),
                     worst.read.process,
                     registers.text_of(worst.read.value()),
@@ -120,7 +126,7 @@ fn judge(registers: &Registers, options: &CheckOptions) -> Verdict {
             verdict.violations = 1;
             verdict.found("too-stale", 1);
             verdict.explanation.push(summary);
-            verdict.because(Judgement::Violated, format!("Delta may be {limit} ms at most."))
+            verdict.because(Judgement::Violated, format!("Delta exceeds the limit of {limit} ms."))
         }
         _ => verdict.because(Judgement::Holds, summary),
     }

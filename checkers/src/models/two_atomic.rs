@@ -18,7 +18,8 @@ use crate::{Case, CheckOptions, Function, History, Outcome, Verdict, parallel};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "two-atomic",
-    meaning: "One order of all operations keeps real time, and each read returns one of the last two versions.",
+    meaning: "2-atomicity: the operations on each key have a total order that respects real time, in which each \
+        read returns one of the two most recent versions.",
     source: "Golab, Hurwitz and Li, On the k-atomicity-verification problem, 2013",
     about: About::Registers(OfRegisters::BY_KEY),
     order: TimeOrder::Known { in_sessions: None },

@@ -19,7 +19,9 @@ use crate::{Case, CheckOptions, DataOptions, EventType, Judgement, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "views",
-    meaning: "Partial views are disjoint, bounded, symmetric and connect all nodes.",
+    meaning: "Each node's active and passive membership views are disjoint, within their size limits, and \
+        contain neither duplicates nor the node itself. The final active views are symmetric and connect all \
+        nodes.",
     source: "Leitao, Pereira and Rodrigues, HyParView, 2007",
     about: About::Data(|seen| seen.has("view")),
     order: TimeOrder::Any,
@@ -34,7 +36,10 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let verdict = Verdict::new(CHECKER.name);
     match &case.recording {
         Some(recording) => judge(recording, &options.data, verdict),
-        None => verdict.unknown(Reason::NotApplicable, "There is no recording whose values are data."),
+        None => verdict.unknown(
+            Reason::NotApplicable,
+            "This model needs a history of general operations and values, and the input has none.",
+        ),
     }
 }
 
@@ -109,7 +114,7 @@ fn judge(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> 
         let smallest = components.iter().min_by_key(|component| component.len()).expect("there are components");
         let named: Vec<Datum> = smallest.iter().map(|at| Datum::Symbol(nodes[*at].as_str().into())).collect();
         let told = format!(
-            "The active views fall into {} parts: {} can't be reached from the rest.",
+            "The active views form {} disconnected components: {} cannot be reached from the other nodes.",
             components.len(),
             crate::data::some(&named)
         );
@@ -136,14 +141,18 @@ fn judge(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> 
         return verdict.because(Judgement::Violated, told);
     }
     if nodes.len() < 2 {
-        return verdict.unknown(Reason::NothingToJudge, "Fewer than two nodes have a sample of their views.");
+        return verdict.unknown(
+            Reason::NothingToJudge,
+            "Fewer than two nodes reported their views, so there is nothing to check.",
+        );
     }
     let samples = counted(samples, "sample");
     let nodes = counted(nodes.len() as u64, "node");
     verdict.because(
         Judgement::Holds,
         format!(
-            "{samples} of {nodes}: views disjoint and within bounds, the last active ones symmetric and connected."
+            "Checked {samples} from {nodes}: the views are disjoint and within their size limits, and the final \
+             active views are symmetric and connected."
         ),
     )
 }
@@ -184,7 +193,7 @@ impl Broken<'_> {
             }
             if view.len() as u64 > most {
                 let told = format!(
-                    "Node {node} has {} in its {part} view ({index}); the bound is {most}.",
+                    "Node {node} has {} in its {part} view ({index}), which exceeds the limit of {most}.",
                     counted(view.len() as u64, "peer")
                 );
                 self.found("too-large", &[sample.record], told);

@@ -24,7 +24,8 @@ use crate::{Case, CheckOptions, Function, Judgement, Outcome, ProcessId, Verdict
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "watch",
-    meaning: "Who watches a key sees each change of it once, none left out, and all see them in one order.",
+    meaning: "Every client that watches a key sees each change exactly once and without gaps, and all clients \
+        see the changes in the same order, which respects real time.",
     source: "Kingsbury, Jepsen: etcd, the watch workload",
     about: About::Claims { is_about: |seen| seen.has_any(is_watch), beside: &[] },
     order: TimeOrder::Needed,
@@ -88,16 +89,17 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     let changes_it = |operation: &&RecordedOperation<'_>| operation.outcome != Outcome::Fail;
     let is = |operation: &RecordedOperation<'_>, f| register_function(operation.f()) == Some(f);
     if let Some(delete) = operations.iter().filter(changes_it).find(|operation| is(operation, Function::Delete)) {
-        let reason = format!("{} deleted the key: this model is of values that are written.", sentence(&who(delete)));
+        let reason = format!("{} deleted the key, but this model supports only writes.", sentence(&who(delete)));
         return verdict.unknown(Reason::NotApplicable, reason);
     }
     let mut all: Vec<Change<'_, '_>> = Vec::new();
     let mut numbers: BTreeMap<&Datum, u32> = BTreeMap::new();
     for write in operations.iter().filter(changes_it).filter(|operation| is(operation, Function::Write)) {
         if let Some(before) = numbers.insert(write.argument(), all.len() as u32) {
-            let first = all[before as usize].write.expect("only writes are in yet");
+            let first = all[before as usize].write.expect("only writes have been added so far");
             let reason = format!(
-                "{} was written twice ({} and {}), so it is not known which write was seen: values must be unique.",
+                "{} was written twice ({} and {}), so a watch event cannot be matched to its write. This model \
+                 requires unique values.",
                 write.argument(),
                 first.index(),
                 write.index()
@@ -119,7 +121,10 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     for watch in operations.iter().filter(|operation| is_watch(operation.f()) && operation.is_ok()) {
         let value = watch.value();
         let Some(log) = value.get("log").unwrap_or(value).items().or_else(|| value.is_nil().then_some(&[])) else {
-            let reason = format!("{} returned {value}: expected the values seen, as a list.", sentence(&who(watch)));
+            let reason = format!(
+                "{} returned {value}, but this model expects a list of the values that the watch saw.",
+                sentence(&who(watch))
+            );
             return verdict.unknown(Reason::Malformed, reason);
         };
         watches += 1;
@@ -142,11 +147,12 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             (change.is_seen, change.ended) = (true, change.ended.min(ended));
             if let Some(write) = change.write.filter(|write| ended < write.began) {
                 let saw = format!("{} saw {seen}.", sentence(&who(watch)));
-                let wrote = format!("The only write of {seen}, by {}, began after that.", who(write));
+                let wrote =
+                    format!("The only write of {seen}, by {}, began after that watch had completed.", who(write));
                 broken.push(("read-before-write", vec![saw, wrote], vec![watch, write]));
             }
             if !changes.seen_by.insert((process, at)) {
-                let again = format!("{} saw {seen}, which its process had seen before.", sentence(&who(watch)));
+                let again = format!("{} saw {seen}, which the same process had already seen.", sentence(&who(watch)));
                 broken.push(("repeated", vec![again], vec![watch]));
                 last_seen.remove(&process);
                 continue;
@@ -168,7 +174,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     verdict.count("watches", watches);
     verdict.count("changes_seen", seen);
     verdict.count("steps_seen", changes.steps);
-    verdict.assume("A process that watches again goes on where its last watch ended.");
+    verdict.assume("Each watch resumes where the previous watch of the same process ended.");
     broken.extend(changes.forks.iter().map(|fork| changes.tell_fork(fork)));
     if broken.is_empty() {
         broken = changes.out_of_order();
@@ -184,10 +190,11 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     }
     if changes.steps == 0 {
         verdict.count(data::IDLE_KEYS, 1);
-        return verdict.unknown(Reason::NothingToJudge, "No process saw two changes: there is nothing to compare.");
+        return verdict.unknown(Reason::NothingToJudge, "No process saw two changes, so there is no order to check.");
     }
     let (seen, processes) = (counted(seen, "change"), counted(processes, "watching client"));
-    verdict.because(Judgement::Holds, format!("{seen} seen by {processes}, all in one order, none twice or left out."))
+    verdict
+        .because(Judgement::Holds, format!("{processes} saw {seen} in a consistent order, with no duplicates or gaps."))
 }
 
 /// A value that was seen and surely not written.
@@ -200,10 +207,10 @@ fn unwritten<'o, 'r>(
     let is_it = |operation: &&RecordedOperation<'_>| !is_watch(operation.f()) && operation.argument() == seen;
     match operations.iter().find(|operation| is_it(operation) && operation.outcome == Outcome::Fail) {
         Some(failed) => {
-            let failed_it = format!("The only write of {seen}, by {}, had certainly failed.", who(failed));
+            let failed_it = format!("The only write of {seen}, by {}, definitely failed.", who(failed));
             ("failed-write-read", vec![saw, failed_it], vec![watch, failed])
         }
-        None => ("thin-air", vec![saw, format!("Nobody wrote {seen}.")], vec![watch]),
+        None => ("thin-air", vec![saw, format!("No client wrote {seen}.")], vec![watch]),
     }
 }
 
@@ -251,7 +258,7 @@ impl<'o, 'r> Changes<'o, 'r> {
         let side = if fork.is_after { "after" } else { "before" };
         let saw = |step: &Step<'o, 'r>| {
             let (who, other) = (sentence(&who(step.watch)), self.value(step.other));
-            format!("{who} saw {other} right {side} {}.", self.value(fork.change))
+            format!("{who} saw {other} immediately {side} {}.", self.value(fork.change))
         };
         let mut sentences: Vec<String> = fork.steps.iter().map(saw).collect();
         let [first, second] = fork.steps;
@@ -262,11 +269,13 @@ impl<'o, 'r> Changes<'o, 'r> {
         let kind = match missed {
             Some((short, whole)) => {
                 let (who, value) = (short.watch.process(), self.value(whole.other));
-                sentences.push(sentence(&format!("{who} missed {value} there, since the other saw both.")));
+                sentences.push(sentence(&format!(
+                    "{who} therefore missed {value} at that point: the other process saw both values."
+                )));
                 "missed-change"
             }
             None => {
-                sentences.push("No one order of the changes allows both.".to_owned());
+                sentences.push("No single order of the changes explains both watches.".to_owned());
                 "other-order"
             }
         };
@@ -318,8 +327,8 @@ impl<'o, 'r> Changes<'o, 'r> {
         let step = change.previous.expect("the first of a run is not late");
         let (began, by) = self.tell_began(run);
         let kind = if run.is_watch { "missed-change" } else { "other-order" };
-        let saw = format!("{} saw {value} right after {}.", sentence(&who(step.watch)), self.value(step.other));
-        let over = format!("But {value} was there before {began}.");
+        let saw = format!("{} saw {value} immediately after {}.", sentence(&who(step.watch)), self.value(step.other));
+        let over = format!("But the write of {value} had taken effect before {began}.");
         (kind, vec![saw, over], [Some(step.watch), change.write, by].into_iter().flatten().collect())
     }
 
@@ -328,12 +337,9 @@ impl<'o, 'r> Changes<'o, 'r> {
         let change = &self.all[run.began.1 as usize];
         if run.is_watch {
             let watch = change.last_of.expect("it began last");
-            return (
-                format!("the final watch by {} began, which ended with {}", who(watch), change.value),
-                Some(watch),
-            );
+            return (format!("{} began a final watch whose last value was {}", who(watch), change.value), Some(watch));
         }
-        let write = change.write.map_or_else(|| "somebody".to_owned(), who);
+        let write = change.write.map_or_else(|| "an unknown client".to_owned(), who);
         (format!("{write} began to write {}", change.value), change.write)
     }
 
@@ -341,18 +347,22 @@ impl<'o, 'r> Changes<'o, 'r> {
         let (mut sentences, mut involved, mut at) = (Vec::new(), Vec::new(), first);
         while let Some(step) = self.all[at as usize].next {
             if sentences.len() == NAMED_MAX {
-                sentences.push("And so on.".to_owned());
+                sentences.push("The remaining steps are not shown.".to_owned());
                 break;
             }
             let (who, after) = (sentence(&who(step.watch)), self.value(step.other));
-            sentences.push(format!("{who} saw {after} right after {}.", self.value(at)));
+            sentences.push(format!("{who} saw {after} immediately after {}.", self.value(at)));
             involved.push(step.watch);
             at = step.other;
             if at == first {
                 break;
             }
         }
-        sentences.push(format!("So {} comes before itself: no order of the changes allows that.", self.value(first)));
+        sentences.push(format!(
+            "These observations form a cycle in which {} must precede itself, so no valid order of the changes \
+             exists.",
+            self.value(first)
+        ));
         ("other-order", sentences, involved)
     }
 
@@ -392,9 +402,12 @@ impl<'o, 'r> Changes<'o, 'r> {
         let (began, by) = self.tell_began(run);
         let (ended, until) = self.tell_began(around);
         let sentences = vec![
-            format!("{} was there before {began}.", self.value(first)),
-            format!("{} was there before {ended}.", self.value(missed)),
-            format!("Who watched saw nothing of {} in between: a change was missed.", self.value(missed)),
+            format!("The write of {} had taken effect before {began}.", self.value(first)),
+            format!("The write of {} had taken effect before {ended}.", self.value(missed)),
+            format!(
+                "The watches did not report {} between those two points, so a change was missed.",
+                self.value(missed)
+            ),
         ];
         let steps = [self.all[first as usize].next, self.all[around.began.1 as usize].previous];
         let watches = steps.into_iter().flatten().map(|step| step.watch);

@@ -12,7 +12,8 @@ use crate::{Case, CheckOptions, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "writes-follow-reads",
-    meaning: "Who sees a write also sees what its session had read before, and the write is newer than that.",
+    meaning: "A write is ordered after the versions that its session had already read, and any session that sees \
+        the write also sees those versions.",
     source: "Terry et al., Session guarantees for weakly consistent replicated data, 1994",
     about: About::Registers(OfRegisters { one_pass: Some(|seen| seen.knew_by_reading), ..OfRegisters::ALL_KEYS }),
     order: TimeOrder::Sessions,

@@ -51,7 +51,7 @@ impl Bar {
         let ending = match span.outcome {
             Outcome::Ok => "",
             Outcome::Fail => ", failed",
-            Outcome::Info => ", unknown",
+            Outcome::Info => ", indeterminate",
         };
         let error = error.map_or_else(String::new, |error| format!(": {error}"));
         let (text, note) = (text, format!("{}{ending}{error}", span.index));

@@ -53,7 +53,7 @@ impl Lattice {
         let place = |model: &str| PLACES.iter().find(|(name, ..)| *name == model).expect("every model has a place");
         let lowest = self.standings.iter().map(|standing| place(standing.model).2).fold(0.0, f64::max);
         let is_of_registers = self.standings.iter().any(|standing| standing.model == "linearizable");
-        let of = if is_of_registers { "Models of registers" } else { "Isolation levels of transactions" };
+        let of = if is_of_registers { "Register consistency models" } else { "Transaction isolation levels" };
         let marked = [self.strongest(), self.weakest_broken()].concat();
         let body = html! {
             @for (stronger, weaker) in self.implications() {
@@ -74,10 +74,11 @@ impl Lattice {
                 text x=(x + 22.0) y=(lowest + 59.0) { (judgement) }
             }
             text x="330" y=(lowest + 59.0) fill=(SOFT) {
-                "thick: the strongest that hold, the weakest that are broken; a line: the upper implies the lower"
+                "Thick border: strongest that hold, weakest violated. Line: the upper model implies the lower \
+                 one."
             }
         };
-        let title = format!("{of}: what this history satisfies");
+        let title = format!("{of}: verdicts for this history");
         picture("Which models hold", &[heading(&title, &[]), Panel { width: 1_120.0, height: lowest + 80.0, body }])
     }
 }

@@ -48,7 +48,8 @@ pub(super) fn overview(
         let step = WIDTH / STEPS as f64;
         for (at, count) in counts.iter().map(count_of).enumerate().filter(|(_, count)| *count > 0) {
             let high = px(1.0 + (HEIGHT - 5.0) * f64::from(count) / f64::from(most));
-            write!(path, "M{} {base}v-{high}h{step}v{high}", MARGIN + step * at as f64).expect("a String takes all");
+            write!(path, "M{} {base}v-{high}h{step}v{high}", MARGIN + step * at as f64)
+                .expect("writing to a String cannot fail");
         }
         path
     };
@@ -71,7 +72,8 @@ pub(super) fn overview(
             }
         }
         text x=(MARGIN) y=(base + 29.0) font-size="11" fill=(SOFT) {
-            "All " (told.spans.len()) " operations by the time they began; orange: failed, or nobody knows. Framed: where those below began."
+            "All " (told.spans.len()) " operations by start time. Orange: failed or indeterminate. The frame \
+                marks the operations shown below."
         }
         rect x=(MARGIN) y=(base + 38.0) width=(WIDTH) height="1" fill=(FAINT) {}
     };

@@ -123,7 +123,8 @@ pub(super) fn elements<'o, 'r>(
         let Some(lives) = by_name.get(name) else {
             return Err(Impossible { kind: "unexpected", element: result, operations: vec![operation] });
         };
-        let first = lives.iter().copied().min_by_key(|at| begin(elements.lives[*at].inserted)).expect("there is one");
+        let first =
+            lives.iter().copied().min_by_key(|at| begin(elements.lives[*at].inserted)).expect("the list is not empty");
         let inserted = elements.lives[first].inserted;
         if begin(inserted) > end(operation) {
             return Err(Impossible { kind: "too-early", element: result, operations: vec![operation, inserted] });
@@ -254,14 +255,20 @@ impl Impossible<'_, '_> {
         }
         let who = |at: usize| sentence(&data::who(operations[at]));
         let last = match kind {
-            "unexpected" => format!("{} got {element}, which nobody had put in.", who(0)),
+            "unexpected" => format!("{} received {element}, which was never inserted.", who(0)),
             "too-early" => {
-                verdict.explanation.push(format!("{} got {element}.", who(0)));
-                format!("{} put it in, and began only after that.", who(1))
+                verdict.explanation.push(format!("{} received {element}.", who(0)));
+                format!(
+                    "{} inserted that element, but the insert began only after the element had been returned.",
+                    who(1)
+                )
             }
             _ => {
-                verdict.explanation.push(format!("{} took {element} out.", who(0)));
-                format!("{} took it out again, though it was put in no more often.", who(operations.len() - 1))
+                verdict.explanation.push(format!("{} removed {element}.", who(0)));
+                format!(
+                    "{} removed it again, so it was removed more often than it was inserted.",
+                    who(operations.len() - 1)
+                )
             }
         };
         verdict.because(Judgement::Violated, last)
@@ -279,15 +286,17 @@ pub(super) fn tell_inside(
     for at in in_the_way.iter().take(CORE_MAX) {
         let Life { inserted, removed, .. } = &lives[*at];
         verdict.involve(inserted.index());
-        let taken = removed.map_or_else(|| "nobody".to_owned(), data::who);
+        let taken = removed.map_or_else(|| "no completed operation".to_owned(), data::who);
         if let Some(removed) = removed {
             verdict.involve(removed.index());
         }
         let (who, element) = (sentence(&data::who(inserted)), inserted.argument());
-        verdict.explanation.push(format!("{who} put {element} in; {taken} took it out."));
+        verdict.explanation.push(format!("{who} inserted {element}; {taken} removed it."));
     }
     if in_the_way.len() > CORE_MAX {
-        verdict.explanation.push(format!("So it went on, with {} more.", in_the_way.len() - CORE_MAX));
+        verdict
+            .explanation
+            .push(format!("Further overlapping elements are not shown ({} more).", in_the_way.len() - CORE_MAX));
     }
 }
 
@@ -302,5 +311,8 @@ pub(super) fn tell_not_empty(
     tell_inside(lives, &spans, found, &mut verdict);
     verdict.involve(found.index());
     let who = sentence(&data::who(found));
-    verdict.because(Judgement::Violated, format!("{who} found the {what} empty, which it was at no moment until then."))
+    verdict.because(
+        Judgement::Violated,
+        format!("{who} found the {what} empty, but the {what} held at least one element throughout that operation."),
+    )
 }

@@ -26,7 +26,8 @@ use crate::{Case, CheckOptions, EventType, Judgement, Verdict, data};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "priority-queue",
-    meaning: "Each removal returns an element that no other one in the queue comes before, in one order that keeps real time.",
+    meaning: "The history is linearizable as a priority queue: each removal returns an element with the smallest \
+        priority in the queue (the largest, if a function name ends in `max`).",
     source: "Herlihy and Wing, Linearizability, 1990; Bouajjani, Enea and Wang, Checking linearizability of concurrent \
                  priority queues, 2017",
     about: About::Claims { is_about, beside: &[] },
@@ -38,7 +39,8 @@ pub(crate) const CHECKER: Checker = Checker {
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let Some(recording) = &case.recording else { return data::judge(CHECKER.name, case, |_, verdict| verdict) };
     if recording.no_real_time {
-        return Verdict::new(CHECKER.name).unknown(Reason::NoRealTime, "The history says nothing about real time.");
+        return Verdict::new(CHECKER.name)
+            .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
     let form = Form::of(recording);
     let verdict = data::judge(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, form));
@@ -46,7 +48,8 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         Some(queue) => judge_as_recorded(CHECKER.name, &queue, case, options),
         None => Verdict::new(CHECKER.name).unknown(
             Reason::Ambiguous,
-            "Of elements with equal priority an indeterminate removal may have taken any, and too many ways are left.",
+            "An indeterminate removal may have taken any of several elements with equal priority, which leaves \
+             too many possibilities to check.",
         ),
     })
 }
@@ -177,10 +180,10 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: F
     verdict.count("indeterminate_removals", elements.open.len() as u64);
     if elements.removed + elements.looks + elements.found_empty.len() as u64 == 0 {
         verdict.count(data::IDLE_KEYS, 1);
-        return verdict.unknown(Reason::TooLittle, "Nothing came out of the queue.");
+        return verdict.unknown(Reason::TooLittle, "No removal or peek completed, so there is nothing to check.");
     }
     let first = if form.is_max { "largest" } else { "smallest" };
-    verdict.assumptions.push(format!("The {first} priority comes first."));
+    verdict.assumptions.push(format!("The element with the {first} priority is removed first."));
     let inserted: Vec<&Datum> = elements.lives.iter().map(|life| life.inserted.argument()).collect();
     let places = form.places(&inserted);
     let was_enough = elements.open.is_empty() || {
@@ -193,7 +196,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: F
     if breaches.is_empty() && !is_unclear {
         let removed = counted(elements.removed, "removal");
         return verdict
-            .because(Judgement::Holds, format!("{removed}, each of what came first in one order of all operations."));
+            .because(Judgement::Holds, format!("Checked {removed}: the history is linearizable as a priority queue."));
     }
     // Of equal elements an indeterminate removal may have taken the one that another one is thought to have taken.
     let is_certain = match &elements.repeated {
@@ -211,10 +214,10 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: F
     }
     verdict.count(FOR_SEARCH, 1);
     let why = match elements.repeated {
-        Some(element) => format!("{element} was put in more than once"),
-        None => "indeterminate removals may have taken several elements".to_owned(),
+        Some(element) => format!("{element} was inserted more than once"),
+        None => "indeterminate removals could have taken any of several elements".to_owned(),
     };
-    verdict.unknown(Reason::Undecided, format!("Decided by search, since {why}."))
+    verdict.unknown(Reason::Undecided, format!("A full linearizability search was needed because {why}."))
 }
 
 /// Elements that an indeterminate removal must have taken, and by when.
@@ -300,8 +303,11 @@ fn tell(
     verdict.involve(operation.index());
     let who = sentence(&data::who(operation));
     let order = if form.is_max { "larger" } else { "smaller" };
-    let reason =
-        format!("{who} got {} all the same, though something {order} was there all the time.", operation.value());
+    let reason = format!(
+        "{who} nevertheless received {}, although the queue held an element with a {order} priority throughout \
+         that operation.",
+        operation.value()
+    );
     verdict.because(Judgement::Violated, reason)
 }
 

@@ -21,7 +21,8 @@ use crate::{Budget, Case, CheckOptions, Judgement, Verdict, data};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "stack",
-    meaning: "Each pop returns what was pushed last and is not popped yet, in one order that keeps real time.",
+    meaning: "The history is linearizable as a stack: each pop returns the most recently pushed element that has \
+        not been popped.",
     source: "Herlihy and Wing, Linearizability, 1990; Bouajjani, Emmi, Enea and Hamza, On reducing linearizability to \
                  state reachability, 2015",
     about: About::Claims { is_about, beside: &[] },
@@ -35,7 +36,8 @@ pub(super) const FOR_SEARCH: &str = "left_to_the_search";
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if case.recording.as_ref().is_some_and(|recording| recording.no_real_time) {
-        return Verdict::new(CHECKER.name).unknown(Reason::NoRealTime, "The history says nothing about real time.");
+        return Verdict::new(CHECKER.name)
+            .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
     let verdict =
         data::judge(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, &options.budget));
@@ -85,7 +87,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget:
     verdict.count("indeterminate_pops", elements.open.len() as u64);
     if elements.removed + elements.looks + elements.found_empty.len() as u64 == 0 {
         verdict.count(data::IDLE_KEYS, 1);
-        return verdict.unknown(Reason::TooLittle, "Nothing was popped.");
+        return verdict.unknown(Reason::TooLittle, "No pop or peek completed, so there is nothing to check.");
     }
     let was_enough = elements.open.is_empty() || {
         let overdue = overdue(&elements);
@@ -97,7 +99,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget:
         None if elements.looks == 0 && !elements.is_unmatched => {
             let pops = counted(elements.removed, "pop");
             return verdict
-                .because(Judgement::Holds, format!("{pops}, each of what was on top in one order of all operations."));
+                .because(Judgement::Holds, format!("Checked {pops}: the history is linearizable as a stack."));
         }
         Some(breach) if is_certain && was_enough && !elements.open.is_empty() => {
             let mut lenient = elements.clone();
@@ -112,10 +114,10 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget:
     verdict.count(FOR_SEARCH, 1);
     let why = match elements.repeated {
         Some(element) => format!("{element} was pushed more than once"),
-        None if elements.looks > 0 => "there are peeks".to_owned(),
-        None => "indeterminate pops may have taken several elements".to_owned(),
+        None if elements.looks > 0 => "the history contains peeks".to_owned(),
+        None => "indeterminate pops could have taken any of several elements".to_owned(),
     };
-    verdict.unknown(Reason::Undecided, format!("Decided by search, since {why}."))
+    verdict.unknown(Reason::Undecided, format!("A full linearizability search was needed because {why}."))
 }
 
 /// Elements that an indeterminate pop must have taken, and by when: they were on top of one that was popped, or in a stack that was empty.
@@ -169,7 +171,11 @@ fn tell(elements: &Elements<'_, '_>, breach: Breach, mut verdict: Verdict, budge
     all.sort_by_cached_key(|at| (lives[*at].removal.0, *at));
     let fail = |chosen: &[usize]| !is_nested(&chosen.iter().filter_map(|at| nested(&lives[*at])).collect::<Vec<_>>());
     let Some(mut needed) = fewest(all, budget, fail) else {
-        return verdict.because(Judgement::Violated, "No order of all operations pops what is on top each time.");
+        return verdict.because(
+            Judgement::Violated,
+            "In every order that respects real time, some pop returns an element that is not on top of the \
+             stack.",
+        );
     };
     needed.sort_by_cached_key(|at| begin(lives[*at].inserted));
     for at in &needed {
@@ -187,11 +193,14 @@ fn tell(elements: &Elements<'_, '_>, breach: Breach, mut verdict: Verdict, budge
         let element = lives[*at].inserted.argument();
         verdict.explanation.push(match lives[*at].removed {
             Some(pop) => format!("{} popped {element}.", sentence(&data::who(pop))),
-            None => format!("Nobody popped {element}."),
+            None => format!("No completed pop returned {element}."),
         });
     }
-    verdict
-        .because(Judgement::Violated, "In every order that keeps real time, one of them is popped from under another.")
+    verdict.because(
+        Judgement::Violated,
+        "In every order that respects real time, one of these elements is popped while another is above it on \
+         the stack.",
+    )
 }
 
 /// A stack for the search. Elements are numbers of [`Stack::elements`].

@@ -20,7 +20,8 @@ use crate::{Case, CheckOptions, Judgement, Verdict, data};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "fenced-lock",
-    meaning: "Each acquire returns a higher token than every acquire that had ended before it began.",
+    meaning: "Fencing tokens increase: each acquire returns a higher token than every acquire that completed \
+        before it began, unless the holder re-enters the lock, and no two owners receive the same token.",
     source: "Kleppmann, How to do distributed locking, 2016; Kingsbury, Jepsen: hazelcast (fenced lock), 2019",
     about: About::Claims { is_about, beside: &[] },
     order: TimeOrder::Needed,
@@ -92,14 +93,17 @@ fn check_one(deeds: &Deeds<'_, '_>, mut verdict: Verdict) -> Verdict {
         verdict.involve(got[*after].0.operation.index());
         verdict.explanation.push(format!("{}.", tell(before)));
         let ending = match *kind {
-            "equal-token" => "the same again",
-            _ => "lower, though it began after the other had ended",
+            "equal-token" => "but that token had already been issued",
+            _ => "which is lower, although this acquire began after the first one had completed",
         };
-        return verdict.because(Judgement::Violated, format!("{}: {ending}.", tell(after)));
+        return verdict.because(Judgement::Violated, format!("{}, {ending}.", tell(after)));
     }
     if got.len() < 2 {
         verdict.count(data::IDLE_KEYS, 1);
-        return verdict.unknown(Reason::TooLittle, "Fewer than two acquires returned a token.");
+        return verdict.unknown(
+            Reason::TooLittle,
+            "Fewer than two acquires returned a fencing token, so there is nothing to compare.",
+        );
     }
     let held = find(deeds, Rules { is_exclusive: true, is_reentrant: true, permits: 1 });
     let taken = if held.is_unsure || held.flaws.iter().any(|flaw| !matches!(flaw, Flaw::Taken { .. })) {
@@ -108,10 +112,11 @@ fn check_one(deeds: &Deeds<'_, '_>, mut verdict: Verdict) -> Verdict {
         held.violations
     };
     verdict.count("taken", taken);
-    let mut told = format!("{} with a token, each higher than those before", counted(got.len() as u64, "acquire"));
+    let mut told = format!("Checked {}: the fencing tokens increase", counted(got.len() as u64, "acquire"));
     if taken > 0 {
         told += &format!(
-            "; {taken} of them while another owner held the lock, which tokens are there for (mutex judges that)"
+            ". In {taken} of them, another owner still held the lock. Fencing tokens make that safe; use the \
+             `mutex` model to check mutual exclusion"
         );
     }
     verdict.because(Judgement::Holds, told + ".")

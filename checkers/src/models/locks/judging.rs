@@ -27,7 +27,7 @@ pub(super) fn judge(
             .count("failed", operations.iter().filter(|operation| operation.outcome == Outcome::Fail).count() as u64);
         verdict.count("owners", deeds.owners.len() as u64);
         if !deeds.are_named {
-            verdict.assumptions.push("Each process is an owner of its own.".to_owned());
+            verdict.assumptions.push("Each process is a separate owner.".to_owned());
         }
         let rules = match rules(operations, deeds, &mut verdict) {
             Ok(rules) => rules,
@@ -45,7 +45,8 @@ pub(super) fn each_lock(
 ) -> Verdict {
     let Some(recording) = &case.recording else { return data::judge(name, case, |_, verdict| verdict) };
     if recording.no_real_time {
-        return Verdict::new(name).unknown(Reason::NoRealTime, "The history says nothing about real time.");
+        return Verdict::new(name)
+            .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
     let named = Named::of(recording);
     let judge = |case: &Case| {
@@ -74,12 +75,12 @@ fn judge_one(deeds: &Deeds<'_, '_>, rules: Rules, mut verdict: Verdict, options:
                 verdict.found("no-order", 1);
                 verdict.involve(failed.operation.index());
                 let what = match (failed.acquires, rules.is_exclusive) {
-                    (true, _) => "acquired what was not free",
-                    (false, true) => "released what it did not hold",
-                    (false, false) => "released what nobody held",
+                    (true, _) => "acquired a lock or permit that was not available",
+                    (false, true) => "released a lock that it did not hold",
+                    (false, false) => "released a permit that no owner held",
                 };
                 let who = sentence(&data::who(failed.operation));
-                let reason = format!("{who} {what}, in whatever order the operations before it took effect.");
+                let reason = format!("{who} {what}, in every possible order of the preceding operations.");
                 return verdict.because(Judgement::Violated, reason);
             }
             Ended::Unknown(why) => return verdict.not_known(why),
@@ -99,14 +100,16 @@ fn judge_one(deeds: &Deeds<'_, '_>, rules: Rules, mut verdict: Verdict, options:
     }
     if acquires < 2 {
         verdict.count(data::IDLE_KEYS, 1);
-        return verdict.unknown(Reason::TooLittle, "Fewer than two acquires were ok, so nobody could be in the way.");
+        return verdict.unknown(Reason::TooLittle, "Fewer than two acquires succeeded, so no conflict was possible.");
     }
     let (acquires, owners) = (counted(acquires, "acquire"), counted(deeds.owners.len() as u64, "owner"));
     let never = match (rules.is_exclusive, rules.permits) {
-        (true, _) => "never two owners at once".to_owned(),
-        (false, permits) => format!("never more than {} of {} at once", found.held_max, counted(permits, "permit")),
+        (true, _) => "no two owners held the lock at the same time".to_owned(),
+        (false, permits) => {
+            format!("at most {} of {} were held at the same time", found.held_max, counted(permits, "permit"))
+        }
     };
-    verdict.because(Judgement::Holds, format!("{acquires} by {owners}, {never}."))
+    verdict.because(Judgement::Holds, format!("Checked {acquires} by {owners}: {never}."))
 }
 
 fn has_stranger(found: &Found) -> bool {
@@ -127,8 +130,9 @@ fn went_on(deeds: &Deeds<'_, '_>, release: usize) -> Option<String> {
     let (who, index) = (by.operation.process(), by.operation.index());
     let (of, last) = (retired.process(), retired.index());
     Some(format!(
-        "{} released what it had not acquired ({index}), and may be {of}, which did not go on after an indeterminate \
-         operation ({last}): name the owners in the values.",
+        "{} released a lock or permit that it had not acquired ({index}). It may be the same client as {of}, \
+         which stopped after an indeterminate operation ({last}). To resolve this, name the owner in each \
+         operation's value.",
         sentence(&who.to_string()),
     ))
 }
@@ -147,6 +151,12 @@ fn moment(word: &str, time: Option<u64>, operation: &RecordedOperation<'_>) -> S
     time.map_or_else(|| format!("{word} {index}"), |time| format!("{word} {} ({index})", at(time)))
 }
 
+/// Formats a duration. The unit is spelled out because [`crate::retell`] treats `1.200 s` as a
+/// timestamp and subtracts the start of the history from it.
+fn duration(nanoseconds: u64) -> String {
+    format!("{}.{:03} seconds", nanoseconds / 1_000_000_000, nanoseconds / 1_000_000 % 1_000)
+}
+
 fn tell(deeds: &Deeds<'_, '_>, flaw: &Flaw, rules: Rules, violations: u64, mut verdict: Verdict) -> Verdict {
     verdict.violations = violations;
     let operation = |deed: usize| deeds.all[deed].operation;
@@ -158,24 +168,31 @@ fn tell(deeds: &Deeds<'_, '_>, flaw: &Flaw, rules: Rules, violations: u64, mut v
                 verdict.explanation.push(held(deeds, holder, rules));
             }
             if holders.len() > NAMED_MAX {
-                verdict.explanation.push(format!("{} more held it, too.", holders.len() - NAMED_MAX));
+                verdict
+                    .explanation
+                    .push(format!("Further holders are not shown ({} more).", holders.len() - NAMED_MAX));
             }
             let by_whom = operation(*by);
             verdict.involve(by_whom.index());
             let who = sentence(&name(deeds, *by));
             let what = match (rules.is_exclusive, deeds.all[*by].permits) {
-                (true, _) => "it".to_owned(),
+                (true, _) => "the lock".to_owned(),
                 (false, permits) => format!("{permits} more"),
             };
             let when = moment("at", by_whom.ended_at(), by_whom).replace("at op", "in op");
             let since = holders.iter().filter_map(|holder| operation(holder.since).ended_at()).max();
             let later = match (since, by_whom.ended_at()) {
-                (Some(since), Some(got)) if got > since => format!(", {} later", at(got - since)),
+                (Some(since), Some(got)) if got > since => {
+                    format!(", {} after the previous acquire", duration(got - since))
+                }
                 _ => String::new(),
             };
-            let there =
-                if rules.is_exclusive { String::new() } else { format!(", though there are {}", rules.permits) };
-            verdict.because(Judgement::Violated, format!("{who} got {what} all the same {when}{later}{there}."))
+            let there = if rules.is_exclusive {
+                String::new()
+            } else {
+                format!(", although the semaphore has only {}", rules.permits)
+            };
+            verdict.because(Judgement::Violated, format!("{who} nevertheless acquired {what} {when}{later}{there}."))
         }
         Flaw::Twice { since, again } => {
             verdict.found("acquired-twice", violations);
@@ -184,10 +201,12 @@ fn tell(deeds: &Deeds<'_, '_>, flaw: &Flaw, rules: Rules, violations: u64, mut v
             verdict.involve(second.index());
             let who = sentence(&name(deeds, *since));
             let since = moment("since", first.ended_at(), first);
-            verdict.explanation.push(format!("{who} has held the lock {since}."));
+            verdict.explanation.push(format!("{who} had held the lock {since}."));
             let when = moment("at", second.ended_at(), second).replace("at op", "in op");
-            let reason =
-                format!("It got it again {when} without a release in between, as only a reentrant lock allows.");
+            let reason = format!(
+                "The same owner acquired the lock again {when} without releasing it, which only a reentrant lock \
+                 allows."
+            );
             verdict.because(Judgement::Violated, reason)
         }
         Flaw::NotHeld { release } => {
@@ -202,11 +221,11 @@ fn tell(deeds: &Deeds<'_, '_>, flaw: &Flaw, rules: Rules, violations: u64, mut v
                 Some(last) if !last.acquires => {
                     verdict.involve(last.operation.index());
                     let when = moment("at", last.operation.ended_at(), last.operation).replace("at op", "in op");
-                    format!("It had released {what} before {when}, and not acquired again.")
+                    format!("That owner had already released {what} {when} and had not acquired {what} again.")
                 }
-                _ => format!("It had not acquired {what} before, or not as often."),
+                _ => format!("That owner had not acquired {what}, or released more than it had acquired."),
             };
-            verdict.explanation.push(format!("{who} released {what} {when}, and that was ok."));
+            verdict.explanation.push(format!("{who} successfully released {what} {when}."));
             verdict.because(Judgement::Violated, last)
         }
     }
@@ -221,7 +240,7 @@ fn held(deeds: &Deeds<'_, '_>, holder: &Holder, rules: Rules) -> String {
     let since = operation(holder.since);
     let what = if rules.is_exclusive { "the lock".to_owned() } else { counted(holder.held, "permit") };
     let Some(until) = holder.until.map(operation) else {
-        return format!("{who} has held {what} {} and never released it.", moment("since", since.ended_at(), since));
+        return format!("{who} held {what} {} onward, with no release.", moment("from", since.ended_at(), since));
     };
     let times = [moment("from", since.ended_at(), since), moment("to", until.invoked_at(), until)];
     format!("{who} held {what} {}.", listed(&times).replace(" and to", " to"))

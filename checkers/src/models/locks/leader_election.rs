@@ -22,7 +22,7 @@ use crate::{Case, CheckOptions, EventType, Judgement, Outcome, Verdict, data};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "leader-election",
-    meaning: "No term has two leaders.",
+    meaning: "Election safety: no term has more than one leader.",
     source: "Ongaro and Ousterhout, In search of an understandable consensus algorithm, 2014 (election safety)",
     about: About::Claims { is_about, beside: &[] },
     order: TimeOrder::Needed,
@@ -199,7 +199,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         for testimony in [first[term], *other] {
             verdict.involve(testimony.by.index());
             let who = sentence(&data::who(testimony.by));
-            verdict.explanation.push(format!("{who} had {} as the leader of term {term}.", testimony.leader));
+            verdict.explanation.push(format!("{who} reported {} as the leader of term {term}.", testimony.leader));
         }
         let terms: Vec<Datum> = second.keys().map(|term| Datum::Int(*term)).collect();
         let terms = data::some(&terms);
@@ -209,13 +209,19 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         if told.is_empty() {
             verdict.count(data::IDLE_KEYS, 1);
         }
-        return verdict.unknown(Reason::TooLittle, "Fewer than two operations told a leader with its term.");
+        return verdict.unknown(
+            Reason::TooLittle,
+            "Fewer than two operations reported a leader and its term, so there is nothing to compare.",
+        );
     }
     let terms = counted(first.len() as u64, "term");
-    let mut sentence = format!("{terms} told of {} times, never with two leaders", told.len());
+    let mut sentence = format!("Checked {} leader reports covering {terms}: no term had two leaders", told.len());
     if falling > 0 {
-        sentence +=
-            &format!("; {} an older term than before, which a node that is behind explains", counted(falling, "time"));
+        sentence += &format!(
+            ". In {}, a process saw an older term than before, which is allowed because it may have asked a \
+             lagging node",
+            counted(falling, "report")
+        );
     }
     verdict.because(Judgement::Holds, sentence + ".")
 }

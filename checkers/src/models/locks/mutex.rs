@@ -14,7 +14,8 @@ use crate::{Case, CheckOptions, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "mutex",
-    meaning: "At most one owner holds a lock at any moment, and only its holder releases it.",
+    meaning: "Mutual exclusion: at most one owner holds a lock at any time, the holder cannot acquire it again, \
+        and only the holder releases it.",
     source: "Dijkstra, Solution of a problem in concurrent programming control, 1965; Kingsbury, Knossos: model/mutex",
     about: About::Claims { is_about: |seen| deeds::is_about(seen.recording), beside: &[] },
     order: TimeOrder::Needed,
@@ -24,7 +25,7 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     judge(CHECKER.name, case, options, |_, _, verdict| {
-        verdict.assumptions.push("It is no semaphore: one owner holds it at a time.".to_owned());
+        verdict.assumptions.push("The lock is exclusive, not a semaphore with several permits.".to_owned());
         Ok(Rules { is_exclusive: true, is_reentrant: false, permits: 1 })
     })
 }

@@ -13,7 +13,8 @@ use crate::{Case, CheckOptions, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "reentrant-mutex",
-    meaning: "At most one owner holds a lock at any moment; it may acquire it again, and releases it as often.",
+    meaning: "At most one owner holds a lock at any time. The holder may acquire the lock again, and must \
+        release it once for each acquire.",
     source: "Kingsbury, Jepsen: hazelcast (reentrant CP lock), 2019",
     about: About::Claims { is_about, beside: &[] },
     order: TimeOrder::Needed,

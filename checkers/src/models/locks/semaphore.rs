@@ -16,7 +16,8 @@ use crate::{Case, CheckOptions, Verdict};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "semaphore",
-    meaning: "No more permits are held at any moment than there are.",
+    meaning: "The number of permits held at any time never exceeds the number that the semaphore has, and only \
+        acquired permits are released.",
     source: "Dijkstra, Cooperating sequential processes, 1965; Kingsbury, Jepsen: hazelcast (CP semaphore), 2019",
     about: About::Claims { is_about, beside: &[] },
     order: TimeOrder::Needed,
@@ -39,7 +40,9 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         let held = find(deeds, rules(u64::MAX)).held_max;
         verdict.count("held_max", held);
         Err(format!(
-            "At most {held} of its permits were surely held at once, and nothing says how many there are: name their number."
+            "The history does not state how many permits the semaphore has; the most that were definitely held \
+             at once is {held}. Record the number in an `init` operation, or set `data.semaphore_permits` in \
+             `--options`."
         ))
     })
 }

@@ -26,7 +26,7 @@ use crate::{Case, CheckOptions, EventType, Judgement, Outcome, Verdict, data};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "comments",
-    meaning: "Who sees a write also sees every write that was acknowledged before that one began.",
+    meaning: "A read that sees a write also sees every write that was acknowledged before that write began.",
     source: "Kingsbury, Jepsen: cockroachdb comments, tests.causal-reverse",
     about: About::Claims { is_about, beside: &[set::CHECKER.name, set_full::CHECKER.name] },
     order: TimeOrder::Needed,
@@ -115,7 +115,8 @@ fn elements<'o, 'r>(
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     if let Some(removal) = operations.iter().find(|operation| removes(operation.f())) {
         let (who, f) = (sentence(&data::who(removal)), removal.f());
-        let reason = format!("{who} did a {f}: this model is of elements that are never taken away.");
+        let reason =
+            format!("{who} called `{f}`, but this model applies only if elements are never removed or replaced.");
         return verdict.unknown(Reason::NotApplicable, reason);
     }
     let mut numbers = Numbered::default();
@@ -137,7 +138,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
                 continue;
             }
             let reason = format!(
-                "{} read {}: expected a set or list of all that is there.",
+                "{} read {}, but this model expects a set or list of all elements.",
                 sentence(&data::who(read)),
                 read.value()
             );
@@ -173,7 +174,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     verdict.count("reads_of_later_writes", asked);
     verdict.count("missing", missing);
     verdict.assumptions.push(
-        "A write that was acknowledged before another one began is older than it, and nothing is removed.".into(),
+        "A write that was acknowledged before another write began is the older of the two, and elements are \
+         never removed."
+            .into(),
     );
     verdict.violations = breaking;
     if let Some(told) = told {
@@ -181,7 +184,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         told.tell(&mut verdict);
         if breaking > 1 {
             let others = counted(breaking, "read");
-            verdict.explanation.push(format!("In all, {others} showed a later write without an earlier one."));
+            verdict.explanation.push(format!("In total, {others} saw a later write but missed an earlier one."));
         }
         verdict.judgement = Judgement::Violated;
         return verdict;
@@ -191,11 +194,17 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             verdict.count(data::IDLE_KEYS, 1);
         }
         let reads = counted(reads as u64, "read");
-        let reason = format!("{reads}: none showed a write that began after another one was acknowledged.");
+        let reason = format!(
+            "No read saw a write that began after another write was acknowledged ({reads} checked), so no \
+             violation was possible."
+        );
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
     let reads = counted(reads as u64, "read");
-    let sentence = format!("{reads}: each write was seen with all that were acknowledged before it began.");
+    let sentence = format!(
+        "Checked {reads}: every read that saw a write also saw all writes that were acknowledged before that \
+         write began."
+    );
     verdict.because(Judgement::Holds, sentence)
 }
 
@@ -214,9 +223,9 @@ impl Counterexample<'_, '_> {
             verdict.involve(operation.index());
         }
         verdict.explanation.extend([
-            format!("{} wrote {earlier}, and that was acknowledged.", sentence(&data::who(self.earlier))),
-            format!("{} began to write {later} after that.", sentence(&data::who(self.later))),
-            format!("{} read {later} without {earlier}.", sentence(&data::who(self.read))),
+            format!("{} wrote {earlier}, and the write was acknowledged.", sentence(&data::who(self.earlier))),
+            format!("{} began to write {later} after that acknowledgment.", sentence(&data::who(self.later))),
+            format!("{} read a result that contains {later} but not {earlier}.", sentence(&data::who(self.read))),
         ]);
     }
 }

@@ -39,7 +39,8 @@ use crate::{Case, CheckOptions, EventType, Judgement, Outcome, Verdict, data};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "log",
-    meaning: "Messages keep the offset that they were given, and who polls a log gets all of them in that order.",
+    meaning: "A Kafka-style log: each message has one offset and each offset one message, committed messages are \
+        not lost, and consumers poll them in offset order without skipping any.",
     source: "Kingsbury, Jepsen: tests.kafka; Kreps et al., Kafka, 2011",
     about: About::Claims { is_about, beside: &[] },
     order: TimeOrder::Needed,
@@ -76,13 +77,16 @@ fn is_about(seen: &Seen<'_>) -> bool {
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let verdict = Verdict::new(CHECKER.name);
     let Some(recording) = &case.recording else {
-        return verdict.unknown(Reason::NotApplicable, "There is no recording whose values are data.");
+        return verdict.unknown(
+            Reason::NotApplicable,
+            "This model needs a history of general operations and values, and the input has none.",
+        );
     };
     let operations = match recording.operations() {
         Ok(operations) => operations,
         Err(error) => {
             let problem = sentence(&error.to_string());
-            return verdict.unknown(Reason::Malformed, format!("{problem}, so nothing can be judged."));
+            return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
         }
     };
     match Messages::read(&operations.all) {
@@ -115,7 +119,7 @@ fn judge(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
         ("unseen", unseen, is_awaited),
     ];
     log.evidence(&mut verdict);
-    verdict.assumptions.push("Consumers begin at the start of a log, unless a poll names its offset.".to_owned());
+    verdict.assumptions.push("Consumers start at the beginning of a log unless a poll specifies an offset.".to_owned());
     let mut allowed = Vec::new();
     for (kind, findings, breaks) in findings {
         verdict.count(kind.to_lowercase().replace('-', "_"), findings.count);
@@ -124,10 +128,10 @@ fn judge(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
                 verdict.violations += findings.count;
                 verdict.found(kind, findings.count);
                 told.steps.iter().for_each(|step| verdict.involve(messages.steps[*step].operation.index()));
-                let all = if findings.count > 1 { format!(" ({} in all)", findings.count) } else { String::new() };
+                let all = if findings.count > 1 { format!(" ({} occurrences)", findings.count) } else { String::new() };
                 verdict.explanation.push(format!("{kind}{all}: {}", told.sentence));
             }
-            _ if findings.count > 0 => allowed.push(format!("{} {kind}", findings.count)),
+            _ if findings.count > 0 => allowed.push(format!("{kind} ({})", findings.count)),
             _ => {}
         }
     }
@@ -139,15 +143,21 @@ fn judge(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
     }
     let (polled, compared) = (log.count(|fate| fate.polled), log.moved_twice());
     let mut verdict = match (polled, compared) {
-        (0, _) => verdict.unknown(Reason::TooLittle, "No message was polled."),
-        (_, 0) => verdict.unknown(Reason::TooLittle, "No message was seen twice: there is nothing to compare."),
+        (0, _) => verdict.unknown(Reason::TooLittle, "No message was polled, so there is nothing to check."),
+        (_, 0) => verdict.unknown(
+            Reason::TooLittle,
+            "No message appears in more than one operation, so there is nothing to compare.",
+        ),
         _ => {
             let polled = counted(polled, "message");
-            verdict.because(Judgement::Holds, format!("{polled} polled, none lost, moved or changed."))
+            verdict
+                .because(Judgement::Holds, format!("Consumers polled {polled}; none was lost, reordered or changed."))
         }
     };
     if !allowed.is_empty() {
-        verdict.explanation.push(format!("Counted, and allowed: {}.", crate::explain::listed(&allowed)));
+        verdict
+            .explanation
+            .push(format!("Observed, but not counted as violations: {}.", crate::explain::listed(&allowed)));
     }
     verdict
 }
@@ -255,7 +265,7 @@ impl Log<'_, '_, '_> {
                 let (first, last, count) = self.order.slots_of(message).expect("it has several");
                 let ((one, by), (other, by_other)) = (self.stands(first), self.stands(last));
                 let (value, key) = (self.messages.value(message), self.messages.of_key(first.key));
-                let sentence = format!("{value}{key} stands at {count} offsets: {one}, and {other}.");
+                let sentence = format!("Message {value}{key} appears at {count} offsets: {one}, and {other}.");
                 Told { sentence, steps: by.into_iter().chain(by_other).collect() }
             },
         )
@@ -296,17 +306,17 @@ impl Log<'_, '_, '_> {
             },
             |message| {
                 let (_, last, _) = self.order.slots_of(message).expect("it has a place");
-                let beyond = passed(message).expect("somebody polled beyond it");
+                let beyond = passed(message).expect("a consumer polled a later message");
                 let sent = |step: &Step<'_, '_>, moved: &Moved| {
                     moved.is_send && moved.message == message && step.operation.outcome != Outcome::Fail
                 };
                 let polled = |step: &Step<'_, '_>, moved: &Moved| {
                     !moved.is_send && moved.message == beyond.message && step.operation.is_ok()
                 };
-                let sender = self.witness(sent).expect("what is committed was sent");
+                let sender = self.witness(sent).expect("a committed message was sent");
                 let reader = self.witness(polled).expect("it was polled");
                 let sentence = format!(
-                    "{} sent {}{}, and nobody polled it, though {} polled {}.",
+                    "{} sent {}{}, but no consumer polled it, although {} polled {}.",
                     sentence(&self.who(sender)),
                     self.at(last),
                     self.messages.of_key(last.key),
@@ -335,7 +345,7 @@ impl Log<'_, '_, '_> {
         self.those(is_aborted, |message| {
             let (polled, reader) = self.reader(message);
             let sender = self.witness(|_, moved| moved.is_send && moved.message == message).expect("its send failed");
-            let sentence = format!("{polled}, which {} had failed to send.", self.who(sender));
+            let sentence = format!("{polled}, but the send of that message by {} had failed.", self.who(sender));
             Told { sentence, steps: vec![sender, reader] }
         })
     }
@@ -358,7 +368,7 @@ impl Log<'_, '_, '_> {
         };
         self.those(is_unexpected, |message| {
             let (polled, reader) = self.reader(message);
-            Told { sentence: format!("{polled}, which nobody sent."), steps: vec![reader] }
+            Told { sentence: format!("{polled}, which was never sent."), steps: vec![reader] }
         })
     }
 
@@ -380,7 +390,8 @@ impl Log<'_, '_, '_> {
                     let (value, key) =
                         (self.messages.value(own.message), self.messages.of_key(self.messages.key_of(own.message)));
                     let who = sentence(&self.who(at));
-                    let sentence = format!("{who} polled {value}{key}, which it sent itself and had not committed.");
+                    let sentence =
+                        format!("{who} polled {value}{key}, which the same operation had sent but not yet committed.");
                     Told { sentence, steps: vec![at] }
                 });
             }
@@ -413,7 +424,8 @@ impl Log<'_, '_, '_> {
             |message| {
                 let (sender, reader) = missed_by(message).expect("it was missed");
                 let sentence = format!(
-                    "{} sent {}{}, but {} went to the start after that and polled until nothing came, without it.",
+                    "{} sent {}{}. Later, {} rewound to the beginning and polled to the end of the log, but \
+                     never received that message.",
                     sentence(&self.who(sender)),
                     self.messages.value(message),
                     self.messages.of_key(self.messages.key_of(message)),
@@ -469,11 +481,12 @@ impl Log<'_, '_, '_> {
                     let (key, who) = (self.messages.of_key(key), self.who(next));
                     format!("{who} polled {value}{key}, which {} sent", self.who(steps[at]))
                 }
-                None => format!("{} had ended before {} began", self.who(steps[at]), self.who(next)),
+                None => format!("{} completed before {} began", self.who(steps[at]), self.who(next)),
             }
         };
         let all: Vec<String> = (0..steps.len()).map(polled).collect();
-        let sentence = format!("{}: no order fits.", sentence(&all.join("; ")));
+        let sentence =
+            format!("{}. These dependencies form a cycle, so no valid order exists.", sentence(&all.join("; ")));
         Findings { count, told: Some(Told { sentence, steps }) }
     }
 
@@ -485,9 +498,9 @@ impl Log<'_, '_, '_> {
             let next = if first == then { String::new() } else { format!(" ({index})") };
             let (who, key) = (sentence(&self.who(first)), self.messages.of_key(jump.before.key));
             let between = self.order.between(&jump.before, &jump.after);
-            let passed = between.map_or_else(String::new, |slot| format!(", passing over {}", self.at(slot)));
+            let passed = between.map_or_else(String::new, |slot| format!(", skipping {}", self.at(slot)));
             let (before, after) = (self.at(&jump.before), self.at(&jump.after));
-            let sentence = format!("{who} {did} {before}{key} and next{next} {after}{passed}.");
+            let sentence = format!("{who} {did} {before}{key}, then {did} {after}{next}{passed}.");
             Told { sentence, steps: if first == then { vec![first] } else { vec![first, then] } }
         };
         Findings { count: found.count, told: found.first.as_ref().map(told) }

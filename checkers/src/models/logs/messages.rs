@@ -152,7 +152,7 @@ impl<'o, 'r> Messages<'o, 'r> {
     pub(super) fn of_key(&self, key: u32) -> String {
         match &*self.keys.texts()[key as usize] {
             "" => String::new(),
-            key => format!(" of key {key}"),
+            key => format!(" on key {key}"),
         }
     }
 
@@ -207,7 +207,9 @@ impl<'o, 'r> Messages<'o, 'r> {
                 let invoked = micro_operations(asked);
                 let is_silent = |said: &Datum| said.is_nil() || said.as_list().is_some_and(<[Datum]>::is_empty);
                 if invoked.is_some() && operation.is_ok() && micro_operations(said).is_none() && !is_silent(said) {
-                    return Err(format!("it returned {said}: expected [:send key [offset value]] or [:poll {{..}}]"));
+                    return Err(format!(
+                        "the operation returned {said}; expected [:send key [offset value]] or [:poll {{..}}]"
+                    ));
                 }
                 if let Some(all) = micro_operations(said).or(invoked) {
                     for (at, item) in all.iter().enumerate() {
@@ -250,7 +252,10 @@ impl<'o, 'r> Messages<'o, 'r> {
             }
             [f] if f.as_name() == Some("poll") => Ok(()),
             [f, polled] if f.as_name() == Some("poll") => self.polled(None, polled),
-            _ => Err(format!("{item} is neither [:send key value] nor [:poll {{key [[offset value] ..]}}]")),
+            _ => Err(format!(
+                "invalid micro-operation {item}; expected [:send key value] or [:poll {{key [[offset value] \
+                 ..]}}]"
+            )),
         }
     }
 
@@ -269,7 +274,7 @@ impl<'o, 'r> Messages<'o, 'r> {
             Datum::Int(offset) => Some(*offset),
             Datum::Map(_) => said.get("offset").map_or(Ok(None), offset_of)?,
             Datum::List(pair) if pair.len() == 2 && pair[1] == *asked => offset_of(&pair[0])?,
-            Datum::List(_) => return Err(format!("it sent {asked}, which returned {said}: expected [offset {asked}]")),
+            Datum::List(_) => return Err(format!("the send of {asked} returned {said}; expected [offset {asked}]")),
             _ => None,
         };
         let key = self.key(key);
@@ -291,7 +296,7 @@ impl<'o, 'r> Messages<'o, 'r> {
         match said {
             Datum::Map(_) => self.polled_of(key, said),
             Datum::List(_) | Datum::Nil => self.polled_of(key, said),
-            other => Err(format!("it polled {other}: expected [[offset value] ..]")),
+            other => Err(format!("the poll returned {other}; expected [[offset value] ..]")),
         }
     }
 
@@ -308,7 +313,7 @@ impl<'o, 'r> Messages<'o, 'r> {
                     let key = message.get("key").map_or(key, |of| self.key(Some(of)));
                     self.add(false, key, offset_of(offset)?, value);
                 }
-                _ => return Err(format!("it polled {message}: expected [offset value]")),
+                _ => return Err(format!("the poll returned the entry {message}; expected [offset value]")),
             }
         }
         Ok(())
@@ -349,7 +354,7 @@ fn offset_of(offset: &Datum) -> Result<Option<i64>, String> {
     match offset {
         Datum::Nil => Ok(None),
         Datum::Int(offset) => Ok(Some(*offset)),
-        other => Err(format!("{other} is no offset: expected a number")),
+        other => Err(format!("invalid offset {other}; expected an integer")),
     }
 }
 
