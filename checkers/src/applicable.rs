@@ -1,17 +1,23 @@
-//! Which models a recording is about. Each model of a data type says that of itself ([`About`]), by the functions and the shapes of
-//! values that it sees here; what nobody else knows and fits registers is of registers.
+//! Selects the models for a recording.
+//!
+//! Each model recognizes its workload by characteristic functions and values ([`About`]). A recording that no other model
+//! recognizes is a candidate for the register models. A candidate is selected only if every client operation fits its
+//! vocabulary ([`crate::fit`]) or can be skipped ([`crate::odd`]).
 
+use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use crate::checker::{About, Checker};
 use crate::data::functions;
+use crate::fit::{self, Misfit, Problem, Unfit, Vocabulary, vocabulary};
 use crate::models::{linearizable, long_fork, staleness};
-use crate::record::{Record, Recording};
+use crate::record::{Record, RecordedOperation, Recording};
 use crate::register_models::{REGISTER_MODELS, find_register_model};
 use crate::registers::register_function;
 use crate::returned::{self, is_read, is_write, results};
-use crate::{Case, EventType, checkers, odd};
+use crate::transactions::Level;
+use crate::{Case, CheckOptions, EventType, checkers, find, odd};
 
 /// What models look at to know whether a recording is theirs. What takes a look at all records is found out once.
 pub(crate) struct Seen<'r> {
@@ -99,6 +105,11 @@ pub(crate) fn is_of_registers(model: &str) -> bool {
 
 /// Names of the models that a case is about: those of registers where it has a history of them, else those of its recording.
 pub fn models_of(case: &Case) -> Vec<&'static str> {
+    models_for(case, &CheckOptions::default())
+}
+
+/// Like [`models_of`], but disregards the functions in [`CheckOptions::ignored_functions`].
+pub fn models_for(case: &Case, options: &CheckOptions) -> Vec<&'static str> {
     let names = |is_it: fn(&About) -> bool| {
         checkers().iter().filter(|checker| is_it(&checker.about)).map(|checker| checker.name).collect()
     };
@@ -106,17 +117,75 @@ pub fn models_of(case: &Case) -> Vec<&'static str> {
         None if case.transactions.is_some() && case.history.operations.is_empty() => {
             names(|about| matches!(about, About::Transactions))
         }
-        Some(recording) if case.history.operations.is_empty() => applicable(recording),
+        Some(recording) if case.history.operations.is_empty() => select(recording, &options.ignored_functions),
         _ => names(|about| matches!(about, About::Run | About::Registers(_))),
     }
 }
 
-/// Names of the models that a recording is about. A few operations that no model of the others knows leave the others theirs.
+/// Returns the names of the models that recognize the workload and understand every client operation.
 pub fn applicable(recording: &Recording) -> Vec<&'static str> {
-    match odd::find(recording).as_slice() {
-        [] => of_all(recording),
-        odd => of_all(&odd::without(recording, odd)),
+    select(recording, &[])
+}
+
+fn select(recording: &Recording, ignored: &[String]) -> Vec<&'static str> {
+    // If the records cannot be paired, every candidate reports that error as its verdict.
+    let operations = recording.operations().unwrap_or_default().all;
+    let mut names = of_all(&essential(recording, &operations, ignored));
+    // Consecutive candidates usually share a vocabulary.
+    let mut previous: Option<(&Vocabulary, bool)> = None;
+    names.retain(|name| {
+        let Some(vocabulary) = find(name).and_then(vocabulary::of) else { return true };
+        let fits = match previous {
+            Some((known, fits)) if std::ptr::eq(known, vocabulary) => fits,
+            _ => vocabulary.unfit(&operations).iter().all(|unfit| odd::is_skipped(unfit, ignored)),
+        };
+        previous = Some((vocabulary, fits));
+        fits
+    });
+    names
+}
+
+/// Returns the recording without the operations that say nothing about the workload.
+fn essential<'r>(
+    recording: &'r Recording,
+    operations: &[RecordedOperation<'r>],
+    ignored: &[String],
+) -> Cow<'r, Recording> {
+    let mut incidental =
+        operations.iter().copied().filter(|operation| odd::is_incidental(operation, ignored)).peekable();
+    if incidental.peek().is_none() || (ignored.is_empty() && is_claimed(recording)) {
+        return Cow::Borrowed(recording);
     }
+    Cow::Owned(fit::without(recording, incidental))
+}
+
+/// Explains why no model fits a recording: returns the model that understands most of it, and the first operation that this
+/// model does not understand. Returns `None` if a model fits, or if no single operation is to blame.
+///
+/// ```
+/// use hearsay_checkers::{closest_model, dsl};
+///
+/// let history = "0 :invoke :write 1\n0 :ok :write 1\n0 :invoke :upsert 2\n0 :ok :upsert 2";
+/// let misfit = closest_model(&dsl::case(history).unwrap().recording.unwrap()).unwrap();
+/// assert_eq!((misfit.model, misfit.line), ("linearizable", 3));
+/// ```
+pub fn closest_model(recording: &Recording) -> Option<Misfit> {
+    if !applicable(recording).is_empty() {
+        return None;
+    }
+    let operations = recording.operations().ok()?.all;
+    let recognized = of_all(&essential(recording, &operations, &[]));
+    // These two represent all register models and all isolation levels.
+    let representatives = [linearizable::CHECKER.name, Level::StrictSerializable.name()].into_iter().filter_map(find);
+    let others = checkers().iter().filter(|checker| matches!(checker.about, About::Data(_) | About::Claims { .. }));
+    let ranked = representatives.chain(others).filter_map(|checker| {
+        let mut unfit = vocabulary::of(checker)?.unfit(&operations);
+        unfit.retain(|unfit| !odd::is_skipped(unfit, &[]));
+        let is_unknown = |unfit: &&Unfit<'_>| matches!(unfit.problem, Problem::Function);
+        let unknown = unfit.iter().filter(is_unknown).count();
+        Some(((!recognized.contains(&checker.name), unknown), unfit.first()?.misfit(checker.name)))
+    });
+    ranked.min_by_key(|(distance, _)| *distance).map(|(_, misfit)| misfit)
 }
 
 /// Whether a model knows all functions of a recording, others' too, as its own.
@@ -134,26 +203,19 @@ fn of_all(recording: &Recording) -> Vec<&'static str> {
     };
     let asked = checkers().iter().filter(may_be_asked).filter(|checker| seen.is_about(checker));
     let names: Vec<&str> = asked.map(|checker| checker.name).collect();
-    let is_of_register = |f: &str| register_function(f).is_some() || matches!(f, "append" | "cas" | "compare-and-set");
+    let is_of_register =
+        |f: &str| register_function(f).is_some() || is_read(f) || matches!(f, "append" | "cas" | "compare-and-set");
     if !names.is_empty() || !seen.has_only(is_of_register) {
         return names;
     }
-    let is_plain = seen.has_only(|f| matches!(f, "read" | "write" | "delete")) && !repeats(recording, "write");
+    let is_plain =
+        seen.has_only(|f| matches!(f, "read" | "final-read" | "write" | "delete")) && !repeats(recording, "write");
     let unasked = REGISTER_MODELS.iter().filter(|model| model.unasked).map(|model| model.name);
     unasked.filter(|name| is_plain || *name == linearizable::CHECKER.name).collect()
 }
 
-/// Why the models of registers have nothing to say about a recording, though its functions are theirs.
-pub(crate) fn no_registers(recording: &Recording) -> Option<&'static str> {
-    returned::collects_writes(recording).then_some(
-        "This is no history of registers: single values are written, and reads return collections of them. The models of sets \
-         and of logs judge it.",
-    )
-}
-
 fn is_transaction(record: &Record) -> bool {
-    long_fork::micro_operations(&record.value).is_some_and(|all| !all.is_empty())
-        || crate::transactions::has_micro_operations(&record.value)
+    crate::transactions::has_micro_operations(&record.value)
 }
 
 /// Whether two operations of that function have equal keys and values.

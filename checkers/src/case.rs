@@ -38,7 +38,7 @@ impl NoRegisters {
     }
 
     fn collections() -> NoRegisters {
-        NoRegisters::of_other_data("This is no history of registers, but of sets or counters.")
+        NoRegisters::of_other_data("The history has set or counter operations, not register operations.")
     }
 
     pub(crate) fn verdict(&self, checker: &str) -> Verdict {
@@ -54,9 +54,11 @@ impl Case {
             _ if self.history.has_collections => Err(NoRegisters::collections()),
             (None, Some(recording)) if self.history.operations.is_empty() => {
                 let registers = Registers::from_recording(recording);
-                registers
-                    .map(Cow::Owned)
-                    .map_err(|reason| NoRegisters::of_other_data(format!("This is no history of registers: {reason}.")))
+                registers.map(Cow::Owned).map_err(|reason| {
+                    NoRegisters::of_other_data(format!(
+                        "The history does not consist of register operations: {reason}."
+                    ))
+                })
             }
             (None, _) => Ok(Cow::Owned(Registers::from_history(&self.history))),
         }

@@ -47,13 +47,13 @@ pub(crate) fn judge_only(
 ) -> Verdict {
     let verdict = Verdict::new(name);
     let Some(recording) = &case.recording else {
-        return verdict.unknown(Reason::NotApplicable, "There is no recording whose values are data.");
+        return verdict.unknown(Reason::NotApplicable, "The history has no operations of this data type.");
     };
     let operations = match recording.operations() {
         Ok(operations) => operations,
         Err(error) => {
             let problem = crate::explain::sentence(&error.to_string());
-            return verdict.unknown(Reason::Malformed, format!("{problem}, so nothing can be judged."));
+            return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
         }
     };
     let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
@@ -77,7 +77,7 @@ pub(crate) fn judge_only(
         let keys = counted(idle_keys, "key");
         verdict
             .explanation
-            .push(format!("{keys} had nothing to judge: nothing was acknowledged there that could break."));
+            .push(format!("Skipped {keys} with no acknowledged operation that could violate the model."));
     }
     verdict
 }
@@ -104,7 +104,11 @@ fn combine(mut verdict: Verdict, of_keys: Vec<(Option<&Datum>, Verdict)>) -> Ver
             let key = key.map_or_else(|| "Without a key".to_owned(), |key| format!("Key {key}"));
             verdict.explanation = of_key.explanation;
             if let Some(first) = verdict.explanation.first_mut() {
-                let all = if worst == Judgement::Holds { format!("All {keys} keys hold. ") } else { String::new() };
+                let all = if worst == Judgement::Holds {
+                    format!("The model holds for all {keys} keys. ")
+                } else {
+                    String::new()
+                };
                 *first = format!("{all}{key}: {first}");
             }
             verdict.operations = of_key.operations;
@@ -124,8 +128,10 @@ fn combine(mut verdict: Verdict, of_keys: Vec<(Option<&Datum>, Verdict)>) -> Ver
     }
     let of = |count: u64, what: &str| format!("{count} of {keys} keys {what}.");
     verdict.explanation.extend(match worst {
-        Judgement::Violated => Some(of(violated, if violated == 1 { "breaks the model" } else { "break the model" })),
-        Judgement::Unknown => Some(of(unknown, "can't be judged")),
+        Judgement::Violated => {
+            Some(of(violated, if violated == 1 { "violates the model" } else { "violate the model" }))
+        }
+        Judgement::Unknown => Some(of(unknown, "could not be checked")),
         Judgement::Holds => None,
     });
     verdict.judgement = worst;

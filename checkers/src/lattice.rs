@@ -1,15 +1,16 @@
 //! Which models of registers, or levels of isolation of transactions, a history satisfies, and which it breaks: the strongest
 //! and the weakest of them.
 //!
-//! What isolation levels imply is [`Level::implies`]. Each model of registers is judged by its definition, without assumptions
-//! about clocks ([`CheckOptions::real_time_writes`] is switched off, except for linearizability, which is about real time). What follows from what (Viotti and Vukolic 2016; Bouajjani
-//! et al. 2017): a model that is weaker than one that holds holds too; one that is stronger than a broken one is broken.
+//! Every model is checked with the caller's options, so its verdict is the same as when it is checked alone. A model that is
+//! weaker than one that holds also holds, and a model that is stronger than a violated one is also violated (Viotti and Vukolic
+//! 2016; Bouajjani et al. 2017; [`Level::implies`]). Some options suspend an implication; see [`is_conditional`].
 //! Session guarantees here ask for one order of versions per key, as last-write-wins gives; PRAM, causal consistency and
 //! causal memory do not, so these do not imply those.
 
 use crate::explain::listed;
+use crate::taken::Taken;
 use crate::transactions::{Level, checker::has_transactions};
-use crate::{Case, CheckOptions, Judgement, Verdict, judge};
+use crate::{Case, CheckOptions, Judgement, Verdict, find};
 
 /// Models of registers by strength, and what each implies directly.
 const MODELS: &[(&str, &[&str])] = &[
@@ -79,15 +80,18 @@ pub fn strongest(case: &Case, options: &CheckOptions) -> Lattice {
 
 /// As [`strongest`]; `options` is asked before each model, so that each can have a deadline of its own.
 pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice {
+    let taken = Taken::of(case);
     let ask = |model: &'static str| {
-        // Isolation levels ask for no order of writes in time.
-        let options = CheckOptions { real_time_writes: model == "linearizable", ..options() };
-        let verdict = judge(case, &[model], &options).expect("every model has a checker").remove(0);
+        let mut options = options();
+        options.real_time_writes |= model == "linearizable";
+        let verdict = taken.judge(find(model).expect("every model has a checker"), &options);
         Standing { model, judgement: verdict.judgement, follows_from: None, verdict: Some(verdict) }
     };
     let (models, implied): (Vec<_>, Vec<_>) = models_of(case).into_iter().unzip();
     let top = ask(models[0]);
-    let all_follow = top.judgement == Judgement::Holds;
+    let common = options();
+    let all_follow =
+        top.judgement == Judgement::Holds && models[1..].iter().all(|model| !is_conditional(models[0], model, &common));
     let mut standings = vec![top];
     for &model in &models[1..] {
         standings.push(if all_follow {
@@ -97,11 +101,39 @@ pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice 
         });
     }
     let mut lattice = Lattice { standings, implied };
+    lattice.suspend_implications(&common);
     lattice.follow();
     lattice
 }
 
+/// Whether, with these options, `weaker` can be violated although `stronger` holds.
+///
+/// With [`CheckOptions::real_time_writes`], the session guarantees assume that writes take effect in real-time order, which
+/// sequential and causal consistency do not. An allowed anomaly can have a different name at a weaker isolation level.
+fn is_conditional(stronger: &str, weaker: &str, options: &CheckOptions) -> bool {
+    if Level::find(stronger).is_some() {
+        return !options.transactions.allow.is_empty();
+    }
+    options.real_time_writes
+        && matches!(weaker, "monotonic-reads" | "read-your-writes" | "monotonic-writes" | "writes-follow-reads")
+        && !matches!(stronger, "linearizable" | "monotonic-quorum-reads")
+}
+
 impl Lattice {
+    /// Removes each conditional implication that this history does not satisfy.
+    fn suspend_implications(&mut self, options: &CheckOptions) {
+        for at in 0..self.standings.len() {
+            let Standing { model, judgement, .. } = self.standings[at];
+            let mut implied = self.implied[at].clone();
+            implied.retain(|weaker| {
+                judgement == Judgement::Violated
+                    || self.of(weaker) != Judgement::Violated
+                    || !is_conditional(model, weaker, options)
+            });
+            self.implied[at] = implied;
+        }
+    }
+
     /// Draws conclusions from what was found: broken upward first, which nothing outweighs, then what holds downward.
     fn follow(&mut self) {
         for at in (0..self.standings.len()).rev() {
@@ -142,8 +174,8 @@ impl Lattice {
             let own = standing.verdict.clone().unwrap_or_else(|| Verdict::new(standing.model));
             let Some(from) = standing.follows_from else { return own };
             let why = match standing.judgement {
-                Judgement::Holds => format!("{from} holds and implies it."),
-                _ => format!("It implies {from}, which is violated."),
+                Judgement::Holds => format!("{from} holds and implies this model."),
+                _ => format!("This model implies {from}, which is violated."),
             };
             let (mut operations, mut kinds, mut violations) = (Vec::new(), Vec::new(), 0);
             if standing.judgement == Judgement::Violated
@@ -211,11 +243,13 @@ impl Lattice {
     /// A table, stronger models first, and two sentences.
     pub fn to_text(&self) -> String {
         let width = self.standings.iter().map(|standing| standing.model.len()).max().unwrap_or(0);
-        let mut text = format!("  {:<width$}  found     because\n", "model");
+        let mut text = format!("  {:<width$}  verdict   reason\n", "model");
         for standing in &self.standings {
             let reason = match (standing.follows_from, &standing.verdict) {
-                (Some(from), _) if standing.judgement == Judgement::Holds => format!("{from} holds and implies it"),
-                (Some(from), _) => format!("it implies {from}, which is violated"),
+                (Some(from), _) if standing.judgement == Judgement::Holds => {
+                    format!("{from} holds and implies this model")
+                }
+                (Some(from), _) => format!("this model implies {from}, which is violated"),
                 (None, Some(verdict)) => verdict.explanation.first().cloned().unwrap_or_default(),
                 (None, None) => String::new(),
             };
@@ -224,8 +258,8 @@ impl Lattice {
             text.push('\n');
         }
         let names = |models: Vec<&'static str>| if models.is_empty() { "none".to_owned() } else { listed(&models) };
-        text += &format!("Strongest that hold: {}.\n", names(self.strongest()));
-        text += &format!("Weakest that are broken: {}.\n", names(self.weakest_broken()));
+        text += &format!("Strongest models that hold: {}.\n", names(self.strongest()));
+        text += &format!("Weakest models that are violated: {}.\n", names(self.weakest_broken()));
         text
     }
 }

@@ -47,6 +47,7 @@
 //! assert!(verdicts.iter().all(|verdict| verdict.judgement == Judgement::Violated));
 //! ```
 
+mod aliases;
 mod applicable;
 mod case;
 mod causal;
@@ -58,6 +59,7 @@ mod explain;
 pub mod export;
 mod fast;
 mod final_keys;
+mod fit;
 mod history;
 pub mod import;
 mod intervals;
@@ -97,10 +99,12 @@ mod version_order;
 mod version_story;
 mod zones;
 
-pub use applicable::{applicable, models_of};
+pub use aliases::model_aliases;
+pub use applicable::{applicable, closest_model, models_for, models_of};
 pub use case::{Case, DotLog, FaultWindow, FinalEntry, FinalNode, FinalState, Gossip, Phase, SecondExchange};
 pub use checker::Checker;
 pub use data::has_nothing_to_judge;
+pub use fit::Misfit;
 pub use history::{
     Event, EventType, Function, History, HistoryBuilder, HistoryError, Items, OpIndex, Operation, Outcome, ProcessId,
     ReadError, read_jsonl,

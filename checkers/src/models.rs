@@ -1,6 +1,7 @@
 //! The models, one file each. A file here and a line in [`crate::registry`] make a checker.
 
 pub(crate) mod acknowledged_writes;
+pub(crate) mod adya;
 pub(crate) mod availability;
 pub(crate) mod bank;
 pub(crate) mod broadcast;
@@ -15,6 +16,7 @@ pub(crate) mod echo;
 pub(crate) mod eventual;
 pub(crate) mod gossip_cost;
 pub(crate) mod hints_drained;
+mod increments;
 pub(crate) mod linearizable;
 pub(crate) mod locks;
 pub(crate) mod logs;

@@ -73,10 +73,10 @@ pub(crate) fn judge(checker: &Checker, case: &Case, options: &CheckOptions) -> V
 pub(crate) fn assumption(taken: NilReads) -> &'static str {
     match taken {
         NilReads::Absent => {
-            "A read that returned nil found nothing there; `--nil-reads unknown` takes what it returned as not known."
+            "A read of nil means that the key had no value. Pass `--nil-reads unknown` to treat its result as unknown."
         }
         NilReads::Unknown => {
-            "What a read of nil returned is not known, as Knossos takes it; `--nil-reads absent` says that nothing was there."
+            "A read of nil has an unknown result, as in Knossos. Pass `--nil-reads absent` if it means that the key had no value."
         }
     }
 }

@@ -5,20 +5,17 @@
 
 use thiserror::Error;
 
-use crate::applicable::is_of_registers;
 use crate::checker::Checker;
 use crate::models::{
-    acknowledged_writes, availability, bank, broadcast, causal, causal_convergence, causal_memory, containers,
+    acknowledged_writes, adya, availability, bank, broadcast, causal, causal_convergence, causal_memory, containers,
     convergence, counter, dot_log_bounded, echo, eventual, gossip_cost, hints_drained, linearizable, locks, logs,
     long_fork, monotonic_quorum_reads, monotonic_reads, monotonic_revisions, monotonic_writes, pram, queue,
     read_your_writes, regular, removals, safe, scans, second_exchange_empty, sequential, set, set_full, staleness,
     total_queue, two_atomic, unique_ids, views, watch, writes_follow_reads,
 };
-use crate::record::Recording;
-use crate::registers::{ZERO_AT_FIRST, begins_as_zero};
 use crate::taken::Taken;
 use crate::transactions::{Level, checker::checker};
-use crate::{Case, CheckOptions, Verdict};
+use crate::{Case, CheckOptions, Verdict, aliases};
 
 // A static would be compiled, with all checkers, into unit tests that call none of them.
 pub(crate) const CHECKERS: &[Checker] = &[
@@ -56,6 +53,7 @@ pub(crate) const CHECKERS: &[Checker] = &[
     unique_ids::CHECKER,
     bank::CHECKER,
     long_fork::CHECKER,
+    adya::CHECKER,
     broadcast::CHECKER,
     views::CHECKER,
     watch::CHECKER,
@@ -93,14 +91,14 @@ pub fn checkers() -> &'static [Checker] {
     CHECKERS
 }
 
-/// The checker of that name.
+/// Returns the checker with that name, or with that alias ([`crate::model_aliases`]).
 pub fn find(name: &str) -> Option<&'static Checker> {
-    checkers().iter().find(|checker| checker.name == name)
+    checkers().iter().find(|checker| checker.name == name).or_else(|| aliases::find(name))
 }
 
 /// A name that no checker has.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("there is no checker `{name}`: {instead}", instead = instead_of(name))]
+#[error("unknown model `{name}`\nhelp: {instead}", instead = instead_of(name))]
 pub struct UnknownChecker {
     /// The name.
     pub name: String,
@@ -108,9 +106,9 @@ pub struct UnknownChecker {
 
 fn instead_of(name: &str) -> String {
     let names = || checkers().iter().map(|checker| checker.name);
-    match crate::nearest(name, names()) {
+    match crate::nearest(name, names().chain(aliases::names())) {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None => format!("the checkers are {}", crate::explain::listed(&names().collect::<Vec<_>>())),
+        None => format!("the models are {}", crate::explain::listed(&names().collect::<Vec<_>>())),
     }
 }
 
@@ -124,15 +122,11 @@ pub fn judge<S: AsRef<str>>(case: &Case, names: &[S], options: &CheckOptions) ->
         find(name).ok_or_else(|| UnknownChecker { name: name.to_owned() })
     });
     let checkers = checkers.collect::<Result<Vec<_>, _>>()?;
-    let is_zero = |recording: &Recording| case.history.operations.is_empty() && begins_as_zero(recording);
-    let begins_as_zero = case.recording.as_ref().is_some_and(is_zero);
     let taken = Taken::of(case);
-    let check = |checker: &Checker| {
+    let check = |(checker, name): (&Checker, &S)| {
         let mut verdict = taken.judge(checker, options);
-        if begins_as_zero && is_of_registers(checker.name) {
-            verdict.assume(ZERO_AT_FIRST);
-        }
+        verdict.assumptions.extend(aliases::note(name.as_ref()));
         verdict
     };
-    Ok(checkers.into_iter().map(check).collect())
+    Ok(checkers.into_iter().zip(names).map(check).collect())
 }

@@ -11,7 +11,12 @@ use crate::record::{Datum, Record, Recording};
 
 /// Whether it asks what is there.
 pub(crate) fn is_read(f: &str) -> bool {
-    matches!(f, "read" | "r" | "get")
+    matches!(f, "read" | "r" | "get") || is_final_read(f)
+}
+
+/// Whether it is a read that a test makes after the system has recovered.
+pub(crate) fn is_final_read(f: &str) -> bool {
+    matches!(f, "final-read" | "final_read" | "read-final" | "strong-read")
 }
 
 /// Whether it writes one value.

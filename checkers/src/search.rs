@@ -60,3 +60,11 @@ pub(crate) use judge::{
 };
 pub(crate) use recorded::{Calls, Object, Told, objects, objects_of_history};
 pub use register::{CasRegister, LastVersions, RegisterCall};
+
+/// Returns the advice for a search that ran out of steps. `limit` is the name of the option that sets the number of steps.
+pub(crate) fn steps_help(limit: &str) -> String {
+    format!(
+        "Raise `{limit}` with `--options` (`--budget` only limits the time), or set a shorter `key_life` in the campaign \
+         so that each key has fewer operations."
+    )
+}

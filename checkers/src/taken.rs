@@ -1,30 +1,58 @@
-//! What a recording is taken for before a model sees it: without its odd operations ([`crate::odd`]), and with its reads of nil
-//! as they are meant ([`crate::nil_reads`]). Models of registers judge no recording whose reads return collections of what was
-//! written ([`crate::returned`]).
+//! Prepares an imported recording for a model, and adjusts the verdict afterwards.
 //!
-//! Histories of this program are left as they are.
+//! The model sees only the operations that fit its vocabulary ([`crate::fit`]); [`crate::odd`] accounts for the others.
+//! Register models also get reads of nil in the intended meaning ([`crate::nil_reads`]).
+//!
+//! The history of a run is passed on unchanged. Its campaign chose the workload and the models together, so an unexpected
+//! result is a fault of the system under test and not a sign of another workload.
 
 use std::borrow::Cow;
+use std::cell::OnceCell;
 
-use crate::applicable::no_registers;
 use crate::checker::Checker;
 use crate::explain::counted;
+use crate::fit::{self, Unfit, Vocabulary, vocabulary};
 use crate::models::linearizable;
-use crate::odd::{self, Odd};
-use crate::reason::Reason;
-use crate::record::{Record, Recording};
-use crate::register_models::find_register_model;
-use crate::returned::is_read;
-use crate::{Case, CheckOptions, EventType, Judgement, NilReads, Verdict, has_nothing_to_judge, nil_reads, uncertain};
+use crate::record::{Datum, Record, Recording};
+use crate::registers::{ZERO_AT_FIRST, begins_as_zero};
+use crate::returned::{is_final_read, is_read, is_write};
+use crate::{
+    Case, CheckOptions, EventType, Judgement, NilReads, Verdict, has_nothing_to_judge, nil_reads, odd, uncertain,
+};
 
 /// A case as the models see it.
 pub(crate) struct Taken<'c> {
     case: &'c Case,
-    /// Without its odd operations, where it has some.
-    rest: Option<(Case, &'c Recording, Vec<Odd>)>,
-    /// Why it is no history of registers.
-    no_registers: Option<&'static str>,
-    is_foreign: bool,
+    /// The recording, if the case has no other form of the history.
+    recording: Option<&'c Recording>,
+    /// The preparation for the first model that was checked. Most callers check models that share a vocabulary.
+    first: OnceCell<Prepared<'c>>,
+}
+
+/// A recording divided by a vocabulary.
+struct Prepared<'c> {
+    vocabulary: &'static Vocabulary,
+    unfit: Vec<Unfit<'c>>,
+    /// The case that the model gets, if it differs from the original.
+    rest: Option<Case>,
+}
+
+impl<'c> Prepared<'c> {
+    fn new(recording: &'c Recording, vocabulary: &'static Vocabulary) -> Prepared<'c> {
+        // If the records cannot be paired, the model reports that error itself.
+        let operations = recording.operations().unwrap_or_default().all;
+        let unfit = vocabulary.unfit(&operations);
+        let renames = std::ptr::eq(vocabulary, &linearizable::OPERATIONS)
+            && operations.iter().any(|operation| is_final_read(operation.f()));
+        let rest = (renames || !unfit.is_empty()).then(|| {
+            let mut rest = fit::without(recording, unfit.iter().map(|unfit| unfit.operation));
+            for record in rest.records.iter_mut().filter(|record| renames && is_final_read(&record.f)) {
+                record.f = "read".into();
+            }
+            Case { recording: Some(rest), ..Case::default() }
+        });
+        Prepared { vocabulary, unfit, rest }
+    }
 }
 
 /// A verdict on a history in which no read could have been stale. What was read could still have been something that nobody had
@@ -38,18 +66,17 @@ fn explained(mut verdict: Verdict, recording: &Recording) -> Verdict {
     if seen > 0 && !recording.no_real_time && has_nothing_to_judge(&verdict) {
         let seen = counted(seen, "operation");
         let sentence =
-            format!("{seen} saw what was there, and one order explains all; none could have seen something stale.");
+            format!("{seen} observed a value, and one order explains every result. No read could have been stale.");
         verdict.explanation.clear();
         verdict = verdict.because(Judgement::Holds, sentence);
     }
     verdict
 }
 
-/// A recording as models of registers see it: without its odd operations, and without what its reads of nil returned where that is
-/// not known.
+/// Returns the recording as the register models see it.
 pub(crate) fn as_registers<'r>(recording: &'r Recording, options: &CheckOptions) -> Cow<'r, Recording> {
-    let odd = odd::find(recording);
-    let rest = if odd.is_empty() { Cow::Borrowed(recording) } else { Cow::Owned(odd::without(recording, &odd)) };
+    let rest = Prepared::new(recording, &linearizable::OPERATIONS).rest.and_then(|case| case.recording);
+    let rest = rest.map_or(Cow::Borrowed(recording), Cow::Owned);
     let nil = options.nil_reads.unwrap_or_else(|| nil_reads::by_format(&rest));
     if nil == NilReads::Unknown { Cow::Owned(nil_reads::as_unknown(&rest)) } else { rest }
 }
@@ -57,48 +84,57 @@ pub(crate) fn as_registers<'r>(recording: &'r Recording, options: &CheckOptions)
 impl<'c> Taken<'c> {
     pub(crate) fn of(case: &'c Case) -> Taken<'c> {
         let is_foreign = case.history.operations.is_empty() && case.registers.is_none();
-        let Some(recording) = case.recording.as_ref().filter(|_| is_foreign) else {
-            return Taken { case, rest: None, no_registers: None, is_foreign };
-        };
-        let odd = odd::find(recording);
-        let rest = (!odd.is_empty()).then(|| {
-            let rest = Case { recording: Some(odd::without(recording, &odd)), ..Case::default() };
-            (rest, recording, odd)
-        });
-        Taken { case, rest, no_registers: no_registers(recording), is_foreign }
+        Taken { case, recording: case.recording.as_ref().filter(|_| is_foreign), first: OnceCell::new() }
     }
 
-    /// Whether it is a list built by appends, which is an object that can be linearizable.
-    fn is_appended(&self, checker: &Checker) -> bool {
-        let appends = |recording: &Recording| recording.client_records().any(|record| &*record.f == "append");
-        checker.name == linearizable::CHECKER.name && self.case.recording.as_ref().is_some_and(appends)
-    }
-
-    /// The case without its odd operations.
+    /// Returns the case as the first model that was checked saw it.
     pub(crate) fn case(&self) -> &Case {
-        self.rest.as_ref().map_or(self.case, |(rest, ..)| rest)
+        self.first.get().and_then(|prepared| prepared.rest.as_ref()).unwrap_or(self.case)
     }
 
     pub(crate) fn judge(&self, checker: &Checker, options: &CheckOptions) -> Verdict {
-        let is_of_registers = find_register_model(checker.name).is_some();
-        if let Some(reason) = self.no_registers.filter(|_| is_of_registers && !self.is_appended(checker)) {
-            return Verdict::new(checker.name).unknown(Reason::NotApplicable, reason);
-        }
-        let case = self.case();
-        let verdict = if is_of_registers {
-            nil_reads::judge(checker, case, options)
-        } else {
-            uncertain::judge(checker, case, options)
+        let is_run = !self.case.phases.is_empty();
+        let Some((recording, vocabulary)) = self.recording.zip(vocabulary::of(checker)).filter(|_| !is_run) else {
+            return self.check(checker, self.case, options);
         };
-        let verdict = match &case.recording {
-            Some(recording) if self.is_foreign && checker.name == linearizable::CHECKER.name => {
-                explained(verdict, recording)
-            }
-            _ => verdict,
-        };
-        match &self.rest {
-            Some((_, whole, odd)) => odd::settle(verdict, whole, odd, options),
-            None => verdict,
-        }
+        let first = self.first.get_or_init(|| Prepared::new(recording, vocabulary));
+        let other = (!std::ptr::eq(first.vocabulary, vocabulary)).then(|| Prepared::new(recording, vocabulary));
+        let Prepared { unfit, rest, .. } = other.as_ref().unwrap_or(first);
+        let verdict = self.check(checker, rest.as_ref().unwrap_or(self.case), options);
+        odd::settle(verdict, checker, (recording, vocabulary), unfit, options)
     }
+
+    fn check(&self, checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
+        if checker.of_registers().is_none() {
+            return uncertain::judge(checker, case, options);
+        }
+        let mut verdict = nil_reads::judge(checker, case, options);
+        let Some(recording) = case.recording.as_ref().filter(|_| self.recording.is_some()) else { return verdict };
+        let is_linearizable = checker.name == linearizable::CHECKER.name;
+        if is_linearizable {
+            verdict = explained(verdict, recording);
+        }
+        if crate::applicable::is_of_registers(checker.name) && begins_as_zero(recording) {
+            if !is_linearizable && verdict.judgement == Judgement::Violated {
+                verdict = unless_initial_zero_explains(verdict, case, options);
+            }
+            verdict.assume(ZERO_AT_FIRST);
+        }
+        verdict
+    }
+}
+
+/// If registers start at 0 and a client also writes 0, the weaker models attribute a read of 0 to that write, although it may
+/// have returned the initial value. `linearizable` considers both, and it implies every weaker model.
+fn unless_initial_zero_explains(violated: Verdict, case: &Case, options: &CheckOptions) -> Verdict {
+    let writes_zero = |record: &Record| is_write(&record.f) && record.value == Datum::Int(0);
+    if !case.recording.as_ref().is_some_and(|recording| recording.client_records().any(writes_zero)) {
+        return violated;
+    }
+    let options = CheckOptions { real_time_writes: true, ..options.clone() };
+    let strongest = nil_reads::judge(&linearizable::CHECKER, case, &options);
+    if strongest.judgement != Judgement::Holds && !has_nothing_to_judge(&strongest) {
+        return violated;
+    }
+    Verdict::new(&violated.checker).because(Judgement::Holds, "The history is linearizable, which implies this model.")
 }

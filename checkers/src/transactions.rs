@@ -9,7 +9,7 @@
 //! by allowed cycles); Biswas and Enea 2019 and Moldt et al. 2025 (polynomial levels of registers); Kingsbury and Alvaro,
 //! Elle, 2020 (inferring the order of versions from lists, explanations).
 //!
-//! Invariants: values are unique per key (where they are not, the verdict is unknown); what is violated is violated under
+//! Invariants: values are unique per key (where they are not, `repeated` searches for a serial order); what is violated is violated under
 //! every order of versions that the history allows; what holds has an order of versions that shows it. Predicates are left
 //! out: reads are of single keys, so repeatable read and serializability are the same here.
 //!
@@ -47,6 +47,7 @@ mod places;
 mod precedence;
 mod proof;
 mod registers;
+mod repeated;
 mod schedule;
 mod search;
 pub(crate) mod serial;
@@ -57,7 +58,7 @@ mod versions;
 pub use allow::{Allowed, UnknownAnomaly, anomaly_names};
 pub use analysis::{Analysis, Finding, FindingEdge, LevelVerdict, TransactionOptions, analyse};
 pub use convert::TransactionsError;
-pub(crate) use convert::{Converter, has_micro_operations};
+pub(crate) use convert::{Converter, OPERATIONS, has_micro_operations};
 pub use history::{
     HistoryTooLarge, Key, List, MicroOp, Transaction, TransactionHistory, TransactionHistoryBuilder, TransactionId,
     Value,

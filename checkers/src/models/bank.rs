@@ -2,15 +2,17 @@
 //!
 //! Every `ok` read says what each account holds, in one of the forms of [`balances`]. It may name no other accounts than the
 //! bank has, no balance may be missing, the total never changes, and balances are not negative unless that is allowed. The
-//! total is an option ([`crate::DataOptions`]); the accounts, and without the option the total, are those of the first read,
-//! which the verdict says. What a transfer says of itself is not looked at, so it may have any form. Unknown: no read, only the
-//! one that the expectation comes from, or a balance that is no whole number.
+//! total is an option ([`crate::DataOptions`]); without the option it is the total of the first read, and the verdict says so.
+//! The accounts are those of the first read and those that transfers name, because some databases store no row for an empty
+//! account. The verdict is unknown if there is nothing to compare, or if a balance is not an integer.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use crate::applicable::Seen;
 use crate::checker::{About, Checker, TimeOrder};
 use crate::explain::{counted, sentence};
+use crate::fit::{Shape, Signature, Vocabulary, is_acknowledgement};
 use crate::reason::Reason;
 use crate::record::{Datum, RecordedOperation};
 use crate::returned::{is_read, is_write, results};
@@ -26,10 +28,36 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[
+    // The model explains itself why it cannot use a read as balances.
+    Signature { matches: |it| is_read(it.f()), argument: Shape::Nothing, result: Shape::Any },
+    Signature {
+        matches: |it| it.f() == "transfer",
+        argument: Shape::Any,
+        result: Shape::Custom("an acknowledgment or a description of the transfer", |value, it| {
+            is_acknowledgement(value, it) || (value.get("amount").is_some() && parties(value).is_some())
+        }),
+    },
+]);
+
+/// Returns the two accounts of a transfer: `{:from 0, :to 1, :amount 5}` or `[0 1 5]`.
+fn parties(transfer: &Datum) -> Option<[&Datum; 2]> {
+    match transfer.items() {
+        Some([from, to, _]) => Some([from, to]),
+        _ => Some([transfer.get("from")?, transfer.get("to")?]),
+    }
+}
+
+/// Returns the name of an account as text, because JSON writes the number 3 as "3" when it is the key of a map.
+fn account_name(account: &Datum) -> String {
+    account.as_name().map_or_else(|| account.to_string(), str::to_owned)
+}
+
 /// Whether money is transferred, or reads return balances that nobody writes.
 fn is_about(seen: &Seen<'_>) -> bool {
     let balances = || results(seen.recording);
-    let is_read_only = seen.has("read") && !seen.has_any(is_write);
+    let is_read_only = seen.has_any(is_read) && !seen.has_any(is_write);
     seen.has("transfer") || (is_read_only && balances().next().is_some() && balances().all(are_named_balances))
 }
 
@@ -93,7 +121,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
     for read in ok_reads.filter(|read| !read.value().is_nil()) {
         let Some(balances) = balances(read.value()) else {
             let reason = format!(
-                "{} read {}: expected balances such as {{0 10, 1 10}}, [10 10] or [[0 10] [1 10]].",
+                "{} read {}, but the model expects balances such as {{0 10, 1 10}}, [10 10] or [[0 10] [1 10]].",
                 sentence(&data::who(read)),
                 read.value()
             );
@@ -101,30 +129,40 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
         };
         if let Some((account, balance)) = balances.iter().find(|(_, it)| !it.is_nil() && number(it).is_none()) {
             let who = sentence(&data::who(read));
-            let reason = format!("{who} read {balance} for account {account}, which is no whole number.");
+            let reason = format!("{who} read {balance} for account {account}, which is not an integer.");
             return verdict.unknown(Reason::Malformed, reason);
         }
         reads.push((read, balances));
     }
     let Some((first, accounts)) = reads.first() else {
-        return verdict.unknown(Reason::NothingToJudge, "No read of the accounts was ok.");
+        return verdict.unknown(Reason::NothingToJudge, "No read of the accounts succeeded.");
     };
     let total_of = |entries: &[(Datum, Datum)]| entries.iter().filter_map(|(_, balance)| number(balance)).sum::<i128>();
     let total: i128 = options.bank_total.map_or_else(|| total_of(accounts), i128::from);
     if options.bank_total.is_none() {
         let read = first.index();
         let assumption = format!(
-            "The bank has the {} accounts and the total of {total} of its first read ({read}).",
+            "The correct total is {total}, the sum of the {} accounts in the first read ({read}).",
             accounts.len()
         );
         verdict.assumptions.push(assumption);
     }
+    let transfers = || operations.iter().filter(|it| it.f() == "transfer" && it.outcome != Outcome::Fail);
+    let named = transfers().flat_map(|it| [it.argument(), it.value()]).filter_map(parties).flatten();
+    let named: BTreeSet<String> = named.collect::<BTreeSet<_>>().into_iter().map(account_name).collect();
+    // If a transfer does not name its accounts, it may have opened any account.
+    let names_all = transfers().all(|it| parties(it.argument()).or_else(|| parties(it.value())).is_some());
     let mut counts = [0_u64; 4];
     let mut told: Option<(usize, String)> = None;
     for (read, entries) in &reads {
-        let known = |account: &Datum| accounts.binary_search_by(|(known, _)| known.cmp(account)).is_ok();
+        let is_known = |(account, balance): &&(Datum, Datum)| {
+            accounts.binary_search_by(|(known, _)| known.cmp(account)).is_ok()
+                || !names_all
+                || named.contains(&account_name(account))
+                || (number(balance) == Some(0) && !named.is_empty())
+        };
         let strange: Vec<&Datum> =
-            entries.iter().map(|(account, _)| account).filter(|account| !known(account)).collect();
+            entries.iter().filter(|entry| !is_known(entry)).map(|(account, _)| account).collect();
         let missing: Vec<&Datum> =
             entries.iter().filter(|(_, balance)| balance.is_nil()).map(|(account, _)| account).collect();
         let negative: Vec<&(Datum, Datum)> =
@@ -133,11 +171,18 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
         let who = || sentence(&data::who(read));
         // As in Jepsen, the first of these that applies.
         let found = if !strange.is_empty() {
-            (0, format!("{} read account {}, which the bank does not have.", who(), data::some(strange)))
+            (
+                0,
+                format!(
+                    "{} read account {}, which neither the first read nor any transfer names.",
+                    who(),
+                    data::some(strange)
+                ),
+            )
         } else if !missing.is_empty() {
             (1, format!("{} read no balance for account {}.", who(), data::some(missing)))
         } else if sum != total {
-            (2, format!("{} read a total of {sum}; it should be {total}.", who()))
+            (2, format!("{} read a total of {sum}, but the total must be {total}.", who()))
         } else if let (Some((account, balance)), false) = (negative.first(), options.bank_negative_balances) {
             (3, format!("{} read a balance of {balance} for account {account}.", who()))
         } else {
@@ -172,9 +217,11 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
         return verdict.because(Judgement::Violated, told);
     }
     if reads.len() < 2 && options.bank_total.is_none() {
-        return verdict
-            .unknown(Reason::NothingToJudge, "The accounts were read once: there is nothing to compare with.");
+        return verdict.unknown(
+            Reason::NothingToJudge,
+            "The accounts were read only once, so there is no total to compare with.",
+        );
     }
     let reads = counted(reads.len() as u64, "read");
-    verdict.because(Judgement::Holds, format!("{reads}, each with a total of {total}."))
+    verdict.because(Judgement::Holds, format!("Checked {reads}: each has a total of {total}."))
 }

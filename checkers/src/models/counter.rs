@@ -5,36 +5,69 @@
 //! beginning on. Decrements (negative adds) lower both bounds: the lower one from their beginning on, the upper one only
 //! when they had ended before the read began. A history without reads holds, as in Jepsen: nothing
 //! contradicts it, and the sentence says so. Unknown: no operation was acknowledged, or a value is no whole number.
+//!
+//! If the increments return values, [`super::increments`] checks the history instead.
 
-use super::removals;
+use super::{increments, removals};
 use crate::applicable::Seen;
 use crate::checker::{About, Checker, TimeOrder};
 use crate::explain::{counted, sentence};
+use crate::fit::{Shape, Signature, Vocabulary, is_acknowledgement};
 use crate::reason::Reason;
-use crate::record::RecordedOperation;
+use crate::record::{Datum, RecordedOperation};
 use crate::returned::is_read;
 use crate::{Case, CheckOptions, Judgement, Outcome, Verdict, data};
 
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "counter",
-    meaning: "Each read of a counter lies between what had surely been added and what may have been.",
+    meaning: "Each read of a counter lies between the sum of the acknowledged adds and the sum of all attempted adds.",
     source: "Kingsbury, Jepsen: checker/counter",
     about: About::Data(is_about),
     order: TimeOrder::Needed,
     check,
 };
 
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[
+    Signature { matches: |it| is_read(it.f()), argument: Shape::Nothing, result: INTEGER },
+    Signature {
+        matches: |it| sign(it.f()).is_some(),
+        argument: INTEGER,
+        result: Shape::Custom("an acknowledgment or the value of the counter", |value, it| {
+            value.as_int().is_some() || is_acknowledgement(value, it)
+        }),
+    },
+]);
+
+const INTEGER: Shape = Shape::Custom("an integer", |value, _| matches!(value, Datum::Nil | Datum::Int(_)));
+
 fn is_about(seen: &Seen<'_>) -> bool {
     if seen.has("add") || seen.has("broadcast") {
         return !removals::is_about(seen) && seen.adds_numbers();
     }
-    seen.has_any(|f| matches!(f, "inc" | "increment" | "dec" | "decrement"))
+    seen.has_any(|f| sign(f).is_some())
 }
 
 /// Judges a case.
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    data::judge(CHECKER.name, case, check_one)
+fn check(case: &Case, options: &CheckOptions) -> Verdict {
+    let by_bounds = || data::judge(CHECKER.name, case, check_one);
+    let Some(Ok(operations)) = case.recording.as_ref().map(|recording| recording.operations()) else {
+        return by_bounds();
+    };
+    let results = increments::results(&operations.all);
+    if results.is_empty() {
+        return by_bounds();
+    }
+    let verdict = increments::check(case, &operations.all, &results, options);
+    if verdict.judgement != Judgement::Violated || results.iter().any(|result| *result != results[0]) {
+        return verdict;
+    }
+    // A result that never varies may be a status code or a row count.
+    match by_bounds() {
+        bounds if bounds.judgement == Judgement::Violated => bounds,
+        _ => increments::ambiguous(verdict, "The result is a status code."),
+    }
 }
 
 /// What happens at one position of the recording.
@@ -54,9 +87,18 @@ struct Sums {
     done_down: i128,
 }
 
-/// By how much; without a number by one.
-fn amount(operation: &RecordedOperation<'_>) -> Option<i64> {
-    operation.argument().as_int().or(operation.argument().is_nil().then_some(1))
+/// Returns 1 for a function that increments the counter and -1 for one that decrements it.
+fn sign(f: &str) -> Option<i64> {
+    match f {
+        "add" | "increment" | "inc" | "incr" => Some(1),
+        "decrement" | "dec" | "decr" => Some(-1),
+        _ => None,
+    }
+}
+
+/// Returns the amount by which a call changes the counter. A call without an argument changes it by one.
+pub(super) fn change(f: &str, argument: &Datum) -> Option<i64> {
+    sign(f)?.checked_mul(argument.as_int().or(argument.is_nil().then_some(1))?)
 }
 
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
@@ -65,13 +107,12 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     let (mut adds, mut acknowledged) = (0_u64, 0_u64);
     for operation in operations {
         let adds_what = match operation.f() {
-            "add" | "increment" | "inc" => amount(operation),
-            "decrement" | "dec" => amount(operation).and_then(i64::checked_neg),
+            f if sign(f).is_some() => change(f, operation.argument()),
             // Who read nothing says nothing.
             f if is_read(f) && operation.is_ok() && !operation.value().is_nil() => {
                 let Some(value) = operation.value().as_int() else {
                     let value = operation.value();
-                    let reason = format!("{} read {value}, which is no whole number.", sentence(&data::who(operation)));
+                    let reason = format!("{} read {value}, which is not an integer.", sentence(&data::who(operation)));
                     return verdict.unknown(Reason::Malformed, reason);
                 };
                 acknowledged += 1;
@@ -85,7 +126,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         };
         let Some(amount) = adds_what else {
             let value = operation.argument();
-            let reason = format!("{} added {value}, which is no whole number.", sentence(&data::who(operation)));
+            let reason = format!("{} added {value}, which is not an integer.", sentence(&data::who(operation)));
             return verdict.unknown(Reason::Malformed, reason);
         };
         if operation.outcome == Outcome::Fail {
@@ -143,22 +184,27 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             Judgement::Violated,
             if value < *lowest {
                 format!(
-                    "It can't have been less than {lowest}: that much had been added and acknowledged before it began."
+                    "The value must be at least {lowest}, given the adds that were acknowledged before the read started."
                 )
             } else {
-                format!("It can't have been more than {highest}: no more had been begun to be added when it ended.")
+                format!("The value must be at most {highest}, given the adds that had started when the read completed.")
             },
         );
     }
     if acknowledged == 0 {
         verdict.count(data::IDLE_KEYS, 1);
-        return verdict.unknown(Reason::NothingToJudge, "No add and no read of a counter was acknowledged.");
+        return verdict.unknown(Reason::NothingToJudge, "No add or read of the counter succeeded.");
     }
     if reads.is_empty() {
         let adds = counted(adds, "add");
-        return verdict
-            .because(Judgement::Holds, format!("{adds}, and it was never read: nothing contradicts the model."));
+        return verdict.because(
+            Judgement::Holds,
+            format!("The history has {adds} and no reads, so nothing contradicts the model."),
+        );
     }
     let reads = counted(reads.len() as u64, "read");
-    verdict.because(Judgement::Holds, format!("{reads}, all within what {} allow.", counted(adds, "add")))
+    verdict.because(
+        Judgement::Holds,
+        format!("Checked {reads} against {}: every value is within the bounds.", counted(adds, "add")),
+    )
 }

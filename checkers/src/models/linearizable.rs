@@ -23,10 +23,13 @@ use std::collections::BTreeSet;
 
 use super::sequential;
 use crate::checker::{About, Checker, OfRegisters, TimeOrder};
+use crate::fit::{Conflict, Shape, Signature, Vocabulary, is_acknowledgement, is_composite};
 use crate::key_history::by_key;
 use crate::null_reads::are_explained;
 use crate::reason::Reason;
-use crate::registers::begins_as_zero;
+use crate::record::{Datum, RecordedOperation};
+use crate::registers::{begins_as_zero, register_function};
+use crate::returned::is_read;
 use crate::search::{confirm, judge_equal_values, judge_recording};
 use crate::version_graph::{Promise, SessionPromise, VersionGraph};
 use crate::{Case, CheckOptions, Function, History, Judgement, Verdict, version_order};
@@ -34,7 +37,7 @@ use crate::{Case, CheckOptions, Function, History, Judgement, Verdict, version_o
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "linearizable",
-    meaning: "Each register behaves as one copy: every operation takes effect at one moment while it is under way.",
+    meaning: "Each register behaves like a single copy: every operation takes effect at one instant between its start and its end.",
     source: "Herlihy and Wing, 1990; Gibbons and Korach, Testing shared memories, 1997 (known reads-from)",
     about: About::Registers(OfRegisters {
         promise: Some(PROMISE),
@@ -45,13 +48,71 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
+/// The operations that the register models understand. Only this model can check `cas` and `append`; the others say so.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary {
+    conflicts,
+    ..Vocabulary::of(&[
+        Signature { matches: |it| is_register_read(it.f()), argument: Shape::Nothing, result: Shape::Any },
+        Signature {
+            matches: |it| register_function(it.f()) == Some(Function::Write) || it.f() == "append",
+            argument: Shape::Any,
+            result: Shape::Acknowledgement,
+        },
+        Signature {
+            matches: |it| matches!(it.f(), "cas" | "compare-and-set"),
+            argument: Shape::Custom("a pair of the expected value and the new value", |value, _| {
+                matches!(value.items(), Some([_, _]))
+            }),
+            result: Shape::Custom("an acknowledgment, and the type `fail` if the comparison failed", |value, it| {
+                is_acknowledgement(value, it) || it.argument().items().and_then(<[Datum]>::last) == Some(value)
+            }),
+        },
+        Signature {
+            matches: |it| register_function(it.f()) == Some(Function::Delete),
+            argument: Shape::Nothing,
+            result: Shape::Acknowledgement,
+        },
+    ])
+};
+
+fn is_register_read(f: &str) -> bool {
+    is_read(f) || register_function(f) == Some(Function::Read)
+}
+
+/// Finds reads that return a different kind of value than every write stores.
+fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
+    let (mut writes_scalars, mut writes_collections) = (false, false);
+    let (mut scalar_reads, mut collection_reads) = (false, false);
+    let is_scalar = |value: &Datum| !is_composite(value) && !matches!(value, Datum::Nil | Datum::Int(0));
+    for operation in operations {
+        let written = match operation.f() {
+            f if is_register_read(f) => {
+                scalar_reads |= operation.result().is_some_and(is_scalar);
+                collection_reads |= operation.result().is_some_and(is_composite);
+                continue;
+            }
+            "append" => return Vec::new(),
+            "cas" | "compare-and-set" => operation.argument().items().and_then(<[Datum]>::last),
+            _ => Some(operation.argument()).filter(|value| !value.is_nil()),
+        };
+        writes_scalars |= written.is_some_and(|value| !is_composite(value));
+        writes_collections |= written.is_some_and(is_composite);
+    }
+    let (is_other_kind, clause): (fn(&Datum) -> bool, _) = match (writes_scalars, writes_collections) {
+        (_, false) if collection_reads => (is_composite, "no client writes a collection to the register"),
+        (false, true) if scalar_reads => (is_scalar, "clients only write collections to the register"),
+        _ => return Vec::new(),
+    };
+    let conflicts = |it: &RecordedOperation<'_>| is_register_read(it.f()) && it.result().is_some_and(is_other_kind);
+    operations.iter().enumerate().filter(|(_, it)| conflicts(it)).map(|(at, _)| (at, clause)).collect()
+}
+
 const PROMISE: Promise = Promise { session: SessionPromise::Everything, real_time: true };
 
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if !options.real_time_writes {
-        let reason =
-            "Linearizability is about real time, and writes are said not to follow it (`real_time_writes: false`).";
+        let reason = "Linearizability requires real-time order, but the option `real_time_writes` is false.";
         return Verdict::new(CHECKER.name).unknown(Reason::NotApplicable, reason);
     }
     if let Some(recording) = &case.recording
@@ -82,7 +143,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
                 }
             }
             _ => judge_recording(CHECKER.name, recording, options).unwrap_or_else(|reason| {
-                let reason = format!("This is no history of registers or texts: {reason}.");
+                let reason = format!("The history does not consist of register or append operations: {reason}.");
                 Verdict::new(CHECKER.name).unknown(Reason::NotApplicable, reason)
             }),
         };

@@ -5,37 +5,75 @@
 //! that the other saw. So the reads of a group form a chain; the first two that do not are the long fork. Unknown: a key
 //! is written twice or read with two values, so that nothing orders the reads; or no group was read twice.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::applicable::Seen;
 use crate::checker::{About, Checker, TimeOrder};
 use crate::explain::{counted, sentence};
+use crate::fit::{Shape, Signature, Vocabulary};
 use crate::reason::Reason;
 use crate::record::{Datum, RecordedOperation};
-use crate::{Case, CheckOptions, Judgement, Verdict, data};
+use crate::{Case, CheckOptions, EventType, Judgement, Verdict, data};
 
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "long-fork",
-    meaning: "Of two reads of the same keys one saw all that the other saw.",
+    meaning: "For any two reads of the same keys, one observes every write that the other observes.",
     source: "Kingsbury, Jepsen: tests.long-fork; Sovran et al., Walter, 2011",
     about: About::Data(is_about),
     order: TimeOrder::Known { in_sessions: None },
     check,
 };
 
-/// Whether all values are micro-operations that only read, or write one key, and some read several.
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature {
+    matches: |it| micro_operations(it.value()).or_else(|| micro_operations(it.argument())).is_some(),
+    argument: Shape::Any,
+    result: Shape::Custom("the micro-operations with their results", |value, _| micro_operations(value).is_some()),
+}]);
+
+/// Whether the history is Jepsen's long-fork workload: each key is set to 1 by a single write, and the reads divide the
+/// keys into disjoint groups. Any other history of register transactions is checked against the isolation levels, and so is
+/// a history in which a read returns a value that no write can have stored.
 pub(crate) fn is_about(seen: &Seen<'_>) -> bool {
-    let mut groups = false;
+    let mut groups: BTreeMap<(Option<&Datum>, &Datum), BTreeSet<&Datum>> = BTreeMap::new();
+    let (mut invoked, mut acknowledged, mut failed, mut read) =
+        (BTreeSet::new(), BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let one = Datum::Int(1);
     for record in seen.recording.client_records() {
-        let Some(all) = micro_operations(&record.value).filter(|all| !all.is_empty()) else { return false };
-        let reads = all.iter().all(|(f, ..)| *f == "r");
-        if !reads && !matches!(all.as_slice(), [("w", ..)]) {
+        let Some(all) = micro_operations(&record.value).filter(|all| !all.is_empty()) else {
+            if matches!(record.kind, EventType::Fail | EventType::Info) {
+                continue;
+            }
             return false;
+        };
+        if let [("w", key, value)] = all[..] {
+            let key = (record.key.as_ref(), key);
+            let is_first = match record.kind {
+                EventType::Invoke => invoked.insert(key),
+                EventType::Ok => acknowledged.insert(key),
+                EventType::Fail => failed.insert(key),
+                EventType::Info => true,
+            };
+            if !is_first || *value != one {
+                return false;
+            }
+            continue;
         }
-        groups |= reads && all.len() > 1;
+        let group: BTreeSet<&Datum> = all.iter().map(|(_, key, _)| *key).collect();
+        for (f, key, value) in all {
+            let key = (record.key.as_ref(), key);
+            if f != "r"
+                || !(value.is_nil() || *value == one)
+                || *groups.entry(key).or_insert_with(|| group.clone()) != group
+            {
+                return false;
+            }
+            read.extend((!value.is_nil()).then_some(key));
+        }
     }
-    groups
+    let is_written = |key| !failed.contains(key) && (invoked.is_empty() || invoked.contains(key));
+    groups.values().any(|group| group.len() > 1) && read.iter().all(is_written)
 }
 
 /// Judges a case.
@@ -76,7 +114,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         } else if let [("w" | "write", key, _)] = all.as_slice() {
             if let Some(before) = written.insert(key, operation) {
                 let reason = format!(
-                    "Key {key} is written twice ({} and {}): nothing orders its values.",
+                    "Key {key} is written twice ({} and {}), so the order of its values is unknown.",
                     before.index(),
                     operation.index()
                 );
@@ -91,7 +129,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     verdict.count("groups", groups.len() as u64);
     if others > 0 {
         let reason = format!(
-            "{} neither read a group nor write one key: that is another workload.",
+            "This is not the long-fork workload: {} did something other than read a group of keys or write one key.",
             counted(others, "transaction")
         );
         return verdict.unknown(Reason::NotApplicable, reason);
@@ -107,7 +145,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             let both = || fewer.iter().zip(more.iter()).map(|((key, a), (_, b))| (*key, *a, *b));
             if let Some((key, a, b)) = both().find(|(_, a, b)| !a.is_nil() && !b.is_nil() && a != b) {
                 let reason = format!(
-                    "Key {key} was read as {a} ({}) and as {b} ({}): nothing orders its values.",
+                    "Key {key} was read as {a} ({}) and as {b} ({}), so the order of its values is unknown.",
                     first.index(),
                     second.index()
                 );
@@ -125,11 +163,11 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
                         let who = sentence(&data::who(read));
                         verdict
                             .explanation
-                            .push(format!("{who} read {value} of key {saw} and nothing of key {missed}."));
+                            .push(format!("{who} read {value} from key {saw} but found no value for key {missed}."));
                     }
                     verdict
                         .explanation
-                        .push(format!("So {x} was written before {y}, and {y} before {x}: a long fork."));
+                        .push(format!("The first read puts the write of key {x} before the write of key {y}, and the second read puts it after. This is a long fork."));
                 }
             }
         }
@@ -142,7 +180,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         return verdict.unknown(Reason::NothingToJudge, "No group of keys was read twice.");
     }
     let sentence = format!(
-        "{} of {}: of any two, one saw all that the other saw.",
+        "Checked {} of {}: all reads agree on the order of the writes.",
         counted(reads, "read"),
         counted(groups.len() as u64, "group")
     );

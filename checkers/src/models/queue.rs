@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use crate::applicable::Seen;
 use crate::checker::{About, Checker, TimeOrder};
 use crate::explain::{counted, sentence};
+use crate::fit::{Shape, Signature, Vocabulary};
 use crate::reason::Reason;
 use crate::record::{Datum, RecordedOperation};
 use crate::{Case, CheckOptions, Judgement, Outcome, Verdict, data};
@@ -16,12 +17,30 @@ use crate::{Case, CheckOptions, Judgement, Outcome, Verdict, data};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "queue",
-    meaning: "Every dequeue returns something that was enqueued and is not dequeued yet.",
+    meaning: "Every dequeue returns an element that was enqueued and has not been dequeued yet.",
     source: "Kingsbury, Jepsen: checker/queue",
     about: About::Data(is_about),
     order: TimeOrder::Needed,
     check,
 };
+
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(SIGNATURES);
+
+pub(super) const SIGNATURES: &[Signature] = &[
+    Signature { matches: |it| it.f() == "enqueue", argument: Shape::Value, result: Shape::Acknowledgement },
+    Signature { matches: |it| it.f() == "dequeue", argument: Shape::Nothing, result: Shape::Any },
+    Signature {
+        matches: |it| it.f() == "drain",
+        argument: Shape::Nothing,
+        result: Shape::Custom("a list of elements", |value, _| is_empty(value) || value.items().is_some()),
+    },
+];
+
+/// Whether the result of a dequeue says that the queue was empty.
+pub(super) fn is_empty(result: &Datum) -> bool {
+    result.is_nil() || matches!(result, Datum::Keyword(word) if matches!(&**word, "exhausted" | "empty"))
+}
 
 pub(super) fn is_about(seen: &Seen<'_>) -> bool {
     seen.has("enqueue") || seen.has("dequeue")
@@ -35,7 +54,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 /// The elements that an operation took out. A dequeue that returned nil found none.
 pub(super) fn dequeued<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
     match operation.f() {
-        "dequeue" if operation.value().is_nil() => &[],
+        "dequeue" if is_empty(operation.value()) => &[],
         "dequeue" if operation.is_ok() => std::slice::from_ref(operation.value()),
         "drain" if operation.is_ok() => operation.value().items().unwrap_or_default(),
         _ => &[],
@@ -82,7 +101,10 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             return verdict.unknown(Reason::NothingToJudge, "Nothing was dequeued.");
         }
         let dequeues = counted(dequeues, "dequeue");
-        return verdict.because(Judgement::Holds, format!("{dequeues}, each of something that had been enqueued."));
+        return verdict.because(
+            Judgement::Holds,
+            format!("Checked {dequeues}: each returned an element that had been enqueued."),
+        );
     };
     let twice = broken.iter().filter(|(_, _, before)| before.is_some()).count() as u64;
     let mut kinds = [("duplicated", twice), ("unexpected", broken.len() as u64 - twice)];
@@ -97,8 +119,8 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     verdict.involve(operation.index());
     verdict.explanation.push(format!("{} dequeued {element}.", sentence(&data::who(operation))));
     let sentence = match before {
-        Some(_) => "It had not been enqueued again, so it was in the queue once at most.",
-        None => "Nobody had begun to enqueue it until then.",
+        Some(_) => "The element was dequeued more often than it was enqueued.",
+        None => "No client had started to enqueue the element, except in operations that failed.",
     };
     verdict.because(Judgement::Violated, sentence)
 }

@@ -10,22 +10,34 @@
 
 use std::collections::BTreeMap;
 
-use super::set::is_add;
+use super::set::{self, is_add};
 use crate::applicable::Seen;
 use crate::checker::{About, Checker, TimeOrder};
 use crate::explain::{counted, sentence};
+use crate::fit::{Shape, Signature, Vocabulary};
 use crate::reason::Reason;
 use crate::record::{Datum, RecordedOperation};
+use crate::returned::is_read;
 use crate::{Case, CheckOptions, Judgement, Outcome, Verdict, data};
 
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "removals",
-    meaning: "What was added to a set is there until its removal begins, and never again after that was acknowledged.",
+    meaning: "An added element stays in the set until its removal starts, and never returns after the removal is acknowledged.",
     source: "Shapiro et al., Conflict-free replicated data types, 2011 (observed-remove set)",
     about: About::Data(is_about),
     order: TimeOrder::Needed,
     check,
+};
+
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary {
+    conflicts: set::conflicts,
+    ..Vocabulary::of(&[
+        set::ADD,
+        set::READ,
+        Signature { matches: |it| it.f() == "remove", argument: Shape::Collection, result: Shape::Acknowledgement },
+    ])
 };
 
 pub(super) fn is_about(seen: &Seen<'_>) -> bool {
@@ -72,7 +84,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             }
         }
     }
-    let reads = operations.iter().filter(|operation| operation.f() == "read" && operation.is_ok());
+    let reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
     let reads: Vec<_> = reads.filter_map(|read| Some((read, read.value().items()?))).collect();
     let (mut missed, mut avoided) = (0_u64, 0_u64);
     let mut wrong: Vec<(Wrong, &Datum, &RecordedOperation<'_>)> = Vec::new();
@@ -123,12 +135,15 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             verdict.count(data::IDLE_KEYS, 1);
         }
         let removals = counted(removals, "removal");
-        return verdict
-            .unknown(Reason::NothingToJudge, format!("After {removals} nothing was read that could have come back."));
+        return verdict.unknown(
+            Reason::NothingToJudge,
+            format!("The history has {removals}, but no later read could have shown a removed element."),
+        );
     }
     let reads = counted(reads.len() as u64, "read");
-    let sentence =
-        format!("{reads}: removed elements stayed away {avoided} times, others were there {missed} times, as was due.");
+    let sentence = format!(
+        "Checked {reads}: removed elements were correctly absent {avoided} times, and other elements correctly present {missed} times."
+    );
     verdict.because(Judgement::Holds, sentence)
 }
 
@@ -142,8 +157,8 @@ fn tell(
     let add = known.and_then(|known| known.add);
     if let Some(add) = add {
         let how = match add.outcome {
-            Outcome::Ok => ", and that was acknowledged",
-            Outcome::Fail => ", and that certainly failed",
+            Outcome::Ok => ", and the add was acknowledged",
+            Outcome::Fail => ", but the add failed",
             Outcome::Info => "",
         };
         verdict.involve(add.index());
@@ -152,14 +167,14 @@ fn tell(
     if let Some(removal) = known.and_then(|known| known.removed).filter(|_| wrong == Wrong::Resurrected) {
         verdict.involve(removal.index());
         let who = sentence(&data::who(removal));
-        verdict.explanation.push(format!("{who} removed it, and that was acknowledged."));
+        verdict.explanation.push(format!("{who} removed the element, and the removal was acknowledged."));
     }
     verdict.involve(read.index());
     let who = sentence(&data::who(read));
     verdict.explanation.push(match wrong {
-        Wrong::Resurrected => format!("{who} read it after that: it is back."),
-        Wrong::Lost => format!("{who} did not read it, and nobody had begun to remove it."),
-        Wrong::Unexpected if add.is_some() => format!("{who} read it nevertheless."),
-        Wrong::Unexpected => format!("{who} read {element}, which nobody added."),
+        Wrong::Resurrected => format!("{who} read the element after the removal."),
+        Wrong::Lost => format!("{who} did not see the element, although no client had started to remove it."),
+        Wrong::Unexpected if add.is_some() => format!("{who} read the element anyway."),
+        Wrong::Unexpected => format!("{who} read {element}, which no client added."),
     });
 }

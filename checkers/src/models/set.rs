@@ -4,27 +4,75 @@
 //! that nobody tried to add (*unexpected*). An element of an indeterminate add that is there is *recovered*. Stricter than
 //! Jepsen in one point: an add that was still under way when the read began loses nothing. Elements that stand in the
 //! read twice are counted; they break only [`super::set_full`]. Never read: unknown.
+//!
+//! An element whose adds all failed must not be present either (*revived*, as in Jepsen's tests of CockroachDB). If the
+//! history marks reads as final (`final-read`), each of them must pass.
 
 use std::collections::BTreeMap;
 
 use super::removals;
 use crate::applicable::Seen;
 use crate::checker::{About, Checker, TimeOrder};
-use crate::explain::counted;
+use crate::explain::{counted, sentence};
+use crate::fit::{Conflict, Shape, Signature, Vocabulary, is_composite};
 use crate::reason::Reason;
 use crate::record::{Datum, RecordedOperation};
-use crate::returned::is_read;
+use crate::returned::{is_final_read, is_read, is_write};
 use crate::{Case, CheckOptions, Judgement, Outcome, Verdict, data};
 
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "set",
-    meaning: "At the end a set holds every element whose add was acknowledged, and nothing that nobody added.",
+    meaning: "The final read of a set contains every element whose add was acknowledged, and only elements that may have been added.",
     source: "Kingsbury, Jepsen: checker/set",
     about: About::Data(is_about),
     order: TimeOrder::Needed,
     check,
 };
+
+/// The signature of an operation that adds one element.
+pub(crate) const ADD: Signature = Signature { matches: is_add, argument: Shape::Value, result: Shape::Acknowledgement };
+
+/// The signature of a read of the entire set.
+pub(crate) const READ: Signature =
+    Signature { matches: |it| is_read(it.f()), argument: Shape::Nothing, result: Shape::Collection };
+
+/// The operations that `set` and `set-full` understand.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary { signatures: &[ADD, READ], conflicts, depends_on_end: true };
+
+/// Finds reads that return something other than a collection of the added elements.
+pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflict> {
+    let adds = || operations.iter().filter(|operation| is_add(operation));
+    let items = |operation: &RecordedOperation<'r>| -> Option<&'r [Datum]> {
+        operation.result().filter(|_| is_read(operation.f()))?.items().filter(|items| !items.is_empty())
+    };
+    let reads = || operations.iter().enumerate().filter_map(|(at, operation)| Some((at, items(operation)?)));
+    let (Some(_), Some((_, first))) = (adds().next(), reads().next()) else { return Vec::new() };
+    // A pair without a separate key is one element for Jepsen's checker, even if the reads do not return pairs.
+    let is_batch = |add: &RecordedOperation<'_>| {
+        is_composite(add.argument()) && (add.key().is_some() || add.argument().items().is_none_or(|it| it.len() != 2))
+    };
+    // In the dirty-reads workloads, a write updates every row of a table, and a read returns one value per row.
+    let is_table = |(_, rows): (usize, &[Datum])| {
+        rows.len() > 1
+            && rows.iter().all(|row| *row == rows[0])
+            && adds().filter(|add| *add.argument() == rows[0]).count() < rows.len()
+    };
+    let clause =
+        if adds().all(|add| !is_composite(add.argument())) && reads().all(|(_, it)| it.iter().any(is_composite)) {
+            "clients add single values, not rows"
+        } else if adds().all(is_batch) && reads().all(|(_, items)| !items.iter().any(is_composite)) {
+            "clients add collections, not single values"
+        } else if adds().all(|add| is_write(add.f()) && add.f() != "append")
+            && reads().all(|(_, rows)| rows.len() == first.len())
+            && reads().any(is_table)
+        {
+            "that looks like the rows of a table that each write updates together, not like a set"
+        } else {
+            return Vec::new();
+        };
+    reads().map(|(at, _)| (at, clause)).collect()
+}
 
 /// Whether elements are added to what is read as a whole, or written one by one.
 pub(super) fn is_about(seen: &Seen<'_>) -> bool {
@@ -54,17 +102,21 @@ fn certainty(operation: &RecordedOperation<'_>) -> u8 {
     }
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
-    let reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
-    let Some(read) = reads.max_by_key(|read| read.ended) else {
+fn check_one(operations: &[RecordedOperation<'_>], verdict: Verdict) -> Verdict {
+    let reads = || operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
+    let Some(last) = reads().max_by_key(|read| read.ended) else {
         return verdict.unknown(Reason::NothingToJudge, "The set was never read.");
     };
+    let finals = reads().filter(|read| is_final_read(read.f()));
+    let mut of_finals = finals.map(|read| check_read(operations, read, verdict.clone()));
+    let violated = of_finals.find(|verdict| verdict.judgement == Judgement::Violated);
+    violated.unwrap_or_else(|| check_read(operations, last, verdict))
+}
+
+fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>, mut verdict: Verdict) -> Verdict {
+    let reader = format!("The final read, by {},", data::who(read));
     let Some(elements) = read.value().items() else {
-        let reason = format!(
-            "The last read, by {}, returned {}: expected the elements of the set.",
-            data::who(read),
-            read.value()
-        );
+        let reason = format!("{reader} returned {} instead of the elements of the set.", read.value());
         return verdict.unknown(Reason::Malformed, reason);
     };
     // The first add that may have brought each element; several adds of one element bring it once.
@@ -98,45 +150,48 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     verdict.count("failed_but_read", there(Outcome::Fail));
     verdict.count("lost", lost.len() as u64);
     verdict.count("unexpected", unexpected.len() as u64);
-    verdict.violations = (lost.len() + unexpected.len()) as u64;
+    let revived: Vec<_> =
+        adds.iter().filter(|(element, add)| add.outcome == Outcome::Fail && found.contains_key(*element)).collect();
+    verdict.violations = (lost.len() + unexpected.len() + revived.len()) as u64;
+    let mut problems = Vec::new();
     if let Some((element, add)) = lost.first() {
         verdict.found("lost", lost.len() as u64);
         verdict.involve(add.index());
-        verdict.explanation.push(format!("{} added {element}, and that was acknowledged.", cap(&data::who(add))));
+        verdict
+            .explanation
+            .push(format!("{} added {element}, and the add was acknowledged.", sentence(&data::who(add))));
+        let elements = data::some(lost.iter().map(|(element, _)| **element));
+        problems.push(format!("is missing {elements} (acknowledged before the read started)"));
     }
     if !unexpected.is_empty() {
         verdict.found("unexpected", unexpected.len() as u64);
+        problems.push(format!("contains {}, which no client added", data::some(unexpected)));
+    }
+    if let Some((element, add)) = revived.first() {
+        verdict.found("revived", revived.len() as u64);
+        verdict.involve(add.index());
+        verdict.explanation.push(format!("{} tried to add {element}, and the add failed.", sentence(&data::who(add))));
+        let elements = data::some(revived.iter().map(|(element, _)| **element));
+        problems.push(format!("contains {elements}, which only failed operations added"));
     }
     verdict.involve(read.index());
-    let reader = format!("The last read, by {},", data::who(read));
     if verdict.violations > 0 {
-        let lost_words = (!lost.is_empty()).then(|| {
-            let elements = data::some(lost.iter().map(|(element, _)| **element));
-            format!("lacks {elements} though acknowledged before it began")
-        });
-        let unexpected_words =
-            (!unexpected.is_empty()).then(|| format!("holds {} that nobody added", data::some(unexpected)));
-        let words: Vec<String> = lost_words.into_iter().chain(unexpected_words).collect();
-        return verdict.because(Judgement::Violated, format!("{reader} {}.", words.join(" and ")));
+        return verdict.because(Judgement::Violated, format!("{reader} {}.", problems.join(" and ")));
     }
     if before == 0 {
         if acknowledged == 0 {
             verdict.count(data::IDLE_KEYS, 1);
         }
-        return verdict
-            .unknown(Reason::NothingToJudge, "No add was acknowledged before the last read, so none could be lost.");
+        let reason = "No add was acknowledged before the final read, so no element could have been lost.";
+        return verdict.unknown(Reason::NothingToJudge, reason);
     }
-    let mut sentence = format!(
-        "{reader} holds {} whose add was acknowledged before it began{} and nothing that nobody added",
+    let mut summary = format!(
+        "{reader} contains {} acknowledged before it started{}, and no unexpected element.",
         if before == 1 { "the 1 element".to_owned() } else { format!("all {before} elements") },
-        if recovered > 0 { format!(", {recovered} of indeterminate adds") } else { String::new() }
+        if recovered > 0 { format!(", {recovered} from indeterminate adds") } else { String::new() }
     );
     if duplicated > 0 {
-        sentence += &format!("; {} in it more than once", counted(duplicated, "element"));
+        summary += &format!(" It contains {} more than once.", counted(duplicated, "element"));
     }
-    verdict.because(Judgement::Holds, sentence + ".")
-}
-
-fn cap(text: &str) -> String {
-    crate::explain::sentence(text)
+    verdict.because(Judgement::Holds, summary)
 }

@@ -7,6 +7,8 @@
 //! breaks the model, and so does one that nobody added, but in Jepsen's formats, whose checker looks only at what was added
 //! ([`crate::DataOptions::set_full_unexpected`] says otherwise). Stale elements break it only where the set is expected to be
 //! linearizable ([`crate::DataOptions::set_linearizable`]). No stable element and nothing broken: unknown.
+//!
+//! An element that is read although all its adds failed is *revived*, which violates the model.
 
 use std::collections::BTreeMap;
 
@@ -17,12 +19,12 @@ use crate::import::Format;
 use crate::reason::Reason;
 use crate::record::{Datum, RecordedOperation};
 use crate::returned::is_read;
-use crate::{Case, CheckOptions, Judgement, Verdict, data};
+use crate::{Case, CheckOptions, Judgement, Outcome, Verdict, data};
 
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "set-full",
-    meaning: "An element that is known to be in a set stays there, once.",
+    meaning: "Once an element is known to be in a set, it is never lost or duplicated.",
     source: "Kingsbury, Jepsen: checker/set-full",
     about: About::Data(set::is_about),
     order: TimeOrder::Needed,
@@ -60,6 +62,8 @@ struct Element<'o, 'r> {
     times: u64,
     /// Operations that may each have appended it once more: writes, where reads return a list of all of them.
     writes: u64,
+    /// Whether any add of the element may have taken effect.
+    may_exist: bool,
 }
 
 impl<'o, 'r> Element<'o, 'r> {
@@ -89,6 +93,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
             states.len() - 1
         });
         states[at].add.get_or_insert(add);
+        states[at].may_exist |= add.outcome != Outcome::Fail;
         states[at].writes += u64::from(!matches!(add.f(), "add" | "broadcast"));
         if add.is_ok() {
             states[at].known_at(add.ended, add.ended_at());
@@ -156,7 +161,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
     if !only_added && !unexpected.is_empty() {
         if broken_without == 0 {
             verdict.assumptions.push(format!(
-                "{} read that nobody added, which is no mistake for Jepsen's checker; `set_full_unexpected: true` says that it is.",
+                "{} read that no client added. Jepsen's checker allows this; set `set_full_unexpected: true` to forbid it.",
                 match unexpected.len() {
                     1 => "1 element was".to_owned(),
                     many => format!("{many} elements were"),
@@ -172,16 +177,19 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
         let state = &states[at];
         let Some(absent) = state.last_absent else { return };
         if let Some(add) = state.add {
-            let acknowledged = if add.is_ok() { ", and that was acknowledged" } else { "" };
+            let acknowledged = if add.is_ok() { ", and the add was acknowledged" } else { "" };
             verdict.involve(add.index());
             verdict.explanation.push(format!("{} added {}{acknowledged}.", sentence(&data::who(add)), values[at]));
         }
         if let Some(present) = state.last_present {
             verdict.involve(present.index());
-            verdict.explanation.push(format!("{} read it.", sentence(&data::who(present))));
+            verdict.explanation.push(format!("{} read the element.", sentence(&data::who(present))));
         }
         verdict.involve(absent.index());
-        verdict.explanation.push(format!("{} did not read it, though it was known.", sentence(&data::who(absent))));
+        verdict.explanation.push(format!(
+            "{} did not see the element, although it was known to be in the set.",
+            sentence(&data::who(absent))
+        ));
     };
     let elements_of = |these: &[usize]| data::some(these.iter().map(|at| values[*at]));
     verdict.violations = (lost.len() + duplicated.len() + unexpected.len()) as u64;
@@ -189,14 +197,14 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
     if let Some(first) = lost.first() {
         verdict.found("lost", lost.len() as u64);
         told(&mut verdict, *first);
-        verdict.explanation.push(format!("Lost for good: {}.", elements_of(&lost)));
+        verdict.explanation.push(format!("Permanently lost: {}.", elements_of(&lost)));
     }
     if let Some((element, (read, times))) = duplicated.first_key_value() {
         verdict.found("duplicated", duplicated.len() as u64);
         verdict.involve(read.index());
         let others = data::some(duplicated.keys().copied());
         verdict.explanation.push(format!(
-            "{} read {element} {times} times at once; duplicated at some time: {others}.",
+            "{} saw {element} {times} times in one read. Duplicated elements: {others}.",
             sentence(&data::who(read))
         ));
     }
@@ -205,12 +213,25 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
         verdict.involve(read.index());
         let others = data::some(unexpected.keys().copied());
         let reader = sentence(&data::who(read));
-        verdict.explanation.push(format!("{reader} read {element}, which nobody added; in all: {others}."));
+        verdict
+            .explanation
+            .push(format!("{reader} read {element}, which no client added. Unexpected elements: {others}."));
+    }
+    let revived = states.iter().filter(|state| !state.may_exist);
+    let revived: Vec<_> = revived.filter_map(|state| state.add.zip(state.last_present)).collect();
+    if let Some((add, read)) = revived.first() {
+        verdict.violations += revived.len() as u64;
+        verdict.found("revived", revived.len() as u64);
+        verdict.involve(add.index());
+        verdict.involve(read.index());
+        let (adder, reader, element) = (sentence(&data::who(add)), sentence(&data::who(read)), add.argument());
+        verdict.explanation.push(format!("{adder} tried to add {element}, and the add failed."));
+        verdict.explanation.push(format!("{reader} read {element} anyway."));
     }
     if linearizable && let Some(first) = stale.first() {
         verdict.found("stale", stale.len() as u64);
         told(&mut verdict, *first);
-        verdict.explanation.push(format!("Stale for a while: {}.", elements_of(&stale)));
+        verdict.explanation.push(format!("Temporarily missing: {}.", elements_of(&stale)));
     }
     if verdict.violations > 0 {
         verdict.judgement = Judgement::Violated;
@@ -220,21 +241,24 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
         if !operations.iter().any(|operation| is_add(operation) && operation.is_ok()) {
             verdict.count(data::IDLE_KEYS, 1);
         }
-        let reason = format!("No element of {} was read after it was known.", counted(states.len() as u64, "add"));
+        let reason = format!(
+            "The history has {}, but no element was read after it was known to be in the set.",
+            counted(states.len() as u64, "add")
+        );
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
     let latency = |name: &str| verdict.evidence.get(name).copied().unwrap_or_default();
     let latencies = match (latency("stable_latency_p50_ms"), latency("stable_latency_max_ms")) {
         // A history without times.
         (_, 0.0) => String::new(),
-        (half, all) => format!(" (half of all elements were stable after {half:.0} ms, the last after {all:.0} ms)"),
+        (half, all) => format!(" (median time until stable {half:.0} ms, maximum {all:.0} ms)"),
     };
     let staleness = match stale.len() {
         0 => String::new(),
-        stale => format!("; stale for a while, as the model allows: {stale}{latencies}"),
+        stale => format!(". Temporarily missing, which the model allows: {stale}{latencies}"),
     };
     let reads = counted(reads.len() as u64, "read");
     let elements = counted(states.len() as u64, "element");
-    let sentence = format!("{reads}: {stable} of {elements} stable at the end, none lost{staleness}.");
+    let sentence = format!("Checked {reads}: {stable} of {elements} stable at the end, and none lost{staleness}.");
     verdict.because(Judgement::Holds, sentence)
 }

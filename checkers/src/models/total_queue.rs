@@ -11,60 +11,75 @@ use std::collections::BTreeMap;
 use super::queue::{self, dequeued};
 use crate::checker::{About, Checker, TimeOrder};
 use crate::explain::{counted, sentence};
+use crate::fit::Vocabulary;
 use crate::reason::Reason;
-use crate::record::{Datum, Record, RecordedOperation, Recording};
-use crate::{Case, CheckOptions, EventType, Judgement, Outcome, Verdict, data};
+use crate::record::{Datum, RecordedOperation, Recording};
+use crate::{Case, CheckOptions, Judgement, Outcome, Verdict, data};
 
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "total-queue",
-    meaning: "What goes into a queue comes out of it.",
+    meaning: "Every element whose enqueue was acknowledged is eventually dequeued.",
     source: "Kingsbury, Jepsen: checker/total-queue",
     about: About::Data(|seen| queue::is_about(seen) && is_drained(seen.recording)),
     order: TimeOrder::Known { in_sessions: None },
     check,
 };
 
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary { depends_on_end: true, ..Vocabulary::of(queue::SIGNATURES) };
+
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    data::judge(CHECKER.name, case, check_one)
+    // If the history never shows an empty queue, the user who chose this model vouches that it was drained.
+    let shows_draining = case.recording.as_ref().is_some_and(is_drained);
+    data::judge(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, shows_draining))
 }
 
-/// Whether a queue was found empty at the end, so that what has not come out is lost: by a drain, or by a dequeue that found
-/// nothing after the last element had been put in.
-pub(crate) fn is_drained(recording: &Recording) -> bool {
-    let empty = |record: &Record| {
-        let says_so = |error: &Datum| {
-            let words = error.to_string().to_lowercase();
-            ["empty", "exhausted", "not-found", "none"].iter().any(|word| words.contains(word))
-        };
-        match record.kind {
-            EventType::Ok => record.value.is_nil(),
-            EventType::Fail => record.error.as_deref().is_none_or(says_so) && record.value.is_nil(),
-            EventType::Invoke | EventType::Info => false,
-        }
-    };
-    let mut drained = false;
-    for record in recording.client_records() {
-        match &*record.f {
-            "enqueue" => drained = false,
-            "dequeue" => drained |= empty(record),
-            "drain" if record.kind == EventType::Ok => return true,
-            _ => {}
-        }
+/// Whether the history drains a queue, or finds one empty after its last acknowledged enqueue.
+fn is_drained(recording: &Recording) -> bool {
+    let mut queues: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
+    for operation in recording.operations().unwrap_or_default().all {
+        queues.entry(operation.key()).or_default().push(operation);
     }
-    drained
+    queues.values().any(|operations| {
+        let enqueues = operations.iter().filter(|operation| operation.f() == "enqueue" && operation.is_ok());
+        operations.iter().any(|operation| operation.f() == "drain" && operation.is_ok())
+            || last_found_empty(operations) > enqueues.filter_map(|enqueue| enqueue.ended).max()
+    })
+}
+
+/// Returns the start of the last operation that emptied the queue or found it empty.
+fn last_found_empty(operations: &[RecordedOperation<'_>]) -> Option<u32> {
+    let says_empty = |value: &Datum| {
+        let words = value.to_string().to_lowercase();
+        ["empty", "exhausted", "not-found", "none"].iter().any(|word| words.contains(word))
+    };
+    let found_empty =
+        |operation: &&RecordedOperation<'_>| match (operation.f(), operation.outcome, operation.completion) {
+            ("drain", Outcome::Ok, _) => true,
+            ("dequeue", Outcome::Ok, _) => queue::is_empty(operation.value()),
+            ("dequeue" | "drain", Outcome::Fail, Some(record)) => match record.error.as_deref() {
+                Some(error) => says_empty(error) || says_empty(&record.value),
+                None => (record.value.is_nil() && operation.f() == "dequeue") || says_empty(&record.value),
+            },
+            _ => false,
+        };
+    operations.iter().filter(found_empty).map(|operation| operation.began).max()
 }
 
 #[derive(Default)]
 struct Element<'o, 'r> {
     attempts: u64,
     acknowledged: u64,
+    /// Acknowledged enqueues that completed early enough for the element to be dequeued.
+    due: u64,
     dequeued: u64,
     first: Option<&'o RecordedOperation<'r>>,
 }
 
-fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_draining: bool) -> Verdict {
+    let emptied = last_found_empty(operations);
     let mut elements: BTreeMap<&Datum, Element<'_, '_>> = BTreeMap::new();
     let (mut open_dequeues, mut open_drain) = (0_u64, false);
     for operation in operations {
@@ -74,6 +89,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
                 element.attempts += 1;
                 if outcome == Outcome::Ok {
                     element.acknowledged += 1;
+                    element.due += u64::from(!shows_draining || operation.ended < emptied);
                     element.first.get_or_insert(operation);
                 }
             }
@@ -91,7 +107,8 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     }
     let sum = |count: fn(&Element<'_, '_>) -> u64| elements.values().map(count).sum::<u64>();
     let (attempts, acknowledged, taken) = (sum(|e| e.attempts), sum(|e| e.acknowledged), sum(|e| e.dequeued));
-    let lost = sum(|e| e.acknowledged.saturating_sub(e.dequeued));
+    let lost = sum(|e| e.due.saturating_sub(e.dequeued));
+    let remaining = sum(|e| e.acknowledged.saturating_sub(e.dequeued)) - lost;
     let unexpected = sum(|e| if e.attempts == 0 { e.dequeued } else { 0 });
     let duplicated = sum(|e| if e.attempts == 0 { 0 } else { e.dequeued.saturating_sub(e.attempts) });
     let recovered = sum(|e| e.dequeued.min(e.attempts).saturating_sub(e.acknowledged));
@@ -107,7 +124,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     ] {
         verdict.count(name, count);
     }
-    let lost_ones = || elements.iter().filter(|(_, element)| element.acknowledged > element.dequeued);
+    let lost_ones = || elements.iter().filter(|(_, element)| element.due > element.dequeued);
     let lost_surely = lost > 0 && !open_drain && lost > open_dequeues;
     if lost_surely && let Some((element, Element { first: Some(enqueue), .. })) = lost_ones().next() {
         verdict.found("lost", lost);
@@ -115,7 +132,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         verdict.involve(enqueue.index());
         verdict
             .explanation
-            .push(format!("{} enqueued {element}, and that was acknowledged.", sentence(&data::who(enqueue))));
+            .push(format!("{} enqueued {element}, and the enqueue was acknowledged.", sentence(&data::who(enqueue))));
         let others = data::some(lost_ones().map(|(element, _)| *element));
         verdict.explanation.push(format!("Enqueued and never dequeued: {others}."));
     }
@@ -126,7 +143,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         if let Some((element, Element { first: Some(dequeue), .. })) = strange.next() {
             verdict.involve(dequeue.index());
             let who = sentence(&data::who(dequeue));
-            verdict.explanation.push(format!("{who} dequeued {element}, which nobody enqueued."));
+            verdict.explanation.push(format!("{who} dequeued {element}, which no client enqueued."));
         }
     }
     if verdict.violations > 0 {
@@ -134,21 +151,27 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         return verdict;
     }
     if lost > 0 {
-        let lost = format!("{} acknowledged and never dequeued", counted(lost, "element"));
+        let lost = format!("Clients never dequeued {}", counted(lost, "acknowledged element"));
         let reason = if open_drain {
-            format!("{lost}, but a drain is indeterminate and may have taken them.")
+            format!("{lost}, but an indeterminate drain may account for the loss.")
         } else {
-            format!("{lost}, but {} may have taken them.", counted(open_dequeues, "indeterminate dequeue"))
+            format!("{lost}, but {} may account for the loss.", counted(open_dequeues, "indeterminate dequeue"))
         };
         return verdict.unknown(Reason::Ambiguous, reason);
     }
+    if remaining > 0 {
+        let remaining = counted(remaining, "element");
+        let reason = format!("{remaining} may still be in the queue, which was not drained after the last enqueue.");
+        return verdict.unknown(Reason::NotObserved, reason);
+    }
     if acknowledged == 0 || taken == 0 {
-        return verdict.unknown(Reason::NothingToJudge, "Nothing was enqueued with an acknowledgement and dequeued.");
+        return verdict
+            .unknown(Reason::NothingToJudge, "The history has no acknowledged enqueue or no successful dequeue.");
     }
     let also = match (duplicated, recovered) {
         (0, 0) => String::new(),
-        _ => format!("; {duplicated} came out more than once, {recovered} without an acknowledgement"),
+        _ => format!(" ({duplicated} more than once, and {recovered} more whose enqueue was not acknowledged)"),
     };
     let all = counted(acknowledged, "acknowledged element");
-    verdict.because(Judgement::Holds, format!("{all}, and every one came out{also}."))
+    verdict.because(Judgement::Holds, format!("Checked {all}: all were dequeued{also}."))
 }

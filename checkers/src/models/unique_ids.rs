@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use crate::checker::{About, Checker, TimeOrder};
 use crate::explain::sentence;
+use crate::fit::{Shape, Signature, Vocabulary};
 use crate::reason::Reason;
 use crate::record::{Datum, RecordedOperation};
 use crate::{Case, CheckOptions, Judgement, Verdict, data};
@@ -13,12 +14,16 @@ use crate::{Case, CheckOptions, Judgement, Verdict, data};
 /// The checker.
 pub(crate) const CHECKER: Checker = Checker {
     name: "unique-ids",
-    meaning: "No id is given out twice.",
+    meaning: "No ID is generated twice.",
     source: "Kingsbury, Jepsen: checker/unique-ids",
     about: About::Data(|seen| seen.has("generate")),
     order: TimeOrder::Any,
     check,
 };
+
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary =
+    Vocabulary::of(&[Signature { matches: |it| it.f() == "generate", argument: Shape::Nothing, result: Shape::Value }]);
 
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
@@ -44,17 +49,17 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         verdict.found("duplicated", given_twice as u64);
         for operation in [first[id], others[0]] {
             verdict.involve(operation.index());
-            verdict.explanation.push(format!("{} was given {id}.", sentence(&data::who(operation))));
+            verdict.explanation.push(format!("{} received {id}.", sentence(&data::who(operation))));
         }
         let ids = data::some(again.keys().copied());
-        return verdict.because(Judgement::Violated, format!("Ids that were given out more than once: {ids}."));
+        return verdict.because(Judgement::Violated, format!("IDs generated more than once: {ids}."));
     }
     if first.len() < 2 {
-        return verdict.unknown(Reason::NothingToJudge, "Fewer than two ids were given out.");
+        return verdict.unknown(Reason::NothingToJudge, "Fewer than two IDs were generated.");
     }
     let (Some((lowest, _)), Some((highest, _))) = (first.first_key_value(), first.last_key_value()) else {
         unreachable!("there are two ids")
     };
-    let sentence = format!("{} ids from {lowest} to {highest}, all different.", first.len());
+    let sentence = format!("All {} IDs, from {lowest} to {highest}, are different.", first.len());
     verdict.because(Judgement::Holds, sentence)
 }

@@ -205,7 +205,7 @@ impl Appended<'_, '_> {
                 Ok(end) => end + 1,
                 Err(_) => {
                     let sentence =
-                        "The longer of them goes on after the end of the other with what no appends make up.";
+                        "The longer result extends the shorter result with data that no sequence of appends produces.";
                     return Some(Decided::violated("contradiction", vec![*at, longest.0], sentence));
                 }
             };
@@ -226,17 +226,17 @@ impl Appended<'_, '_> {
             (true, false) => Decided::violated(
                 if is_lost { "lost-append" } else { "stale-read" },
                 vec![late.call, early.call],
-                "The append was acknowledged before the read began, and what it added is missing there.",
+                "The append was acknowledged before the read started, but the read does not contain the appended value.",
             ),
             (true, true) => Decided::violated(
                 "stale-read",
                 vec![late.call, early.call],
-                "The first read was over before the second began, which lacks the end of what the first returned.",
+                "The first read completed before the second started, but the second is missing the end of the first result.",
             ),
             (false, true) => Decided::violated(
                 "read-before-write",
                 vec![late.call, early.call],
-                "The read holds what that append added, and was over before the append began.",
+                "The read contains the appended value, but it completed before the append started.",
             ),
             (false, false) => {
                 let shows = self.reads.iter().filter(|(_, text)| text.len() >= self.shown_from(early.place));
@@ -268,9 +268,12 @@ impl Appended<'_, '_> {
         }
         let from = parsed.farthest();
         let what = (self.show)(&text[from..]);
-        let after =
-            if from == 0 { "It begins with".to_owned() } else { "After what can be told apart it holds".to_owned() };
-        let sentence = format!("{after} {what}, and no appends make that up.");
+        let after = if from == 0 {
+            "The result starts with".to_owned()
+        } else {
+            "After the appends that can be identified, the result contains".to_owned()
+        };
+        let sentence = format!("{after} {what}, which no sequence of appends produces.");
         Some(Decided::violated("thin-air", vec![read], sentence))
     }
 
@@ -284,7 +287,7 @@ impl Appended<'_, '_> {
             .min_by_key(|(_, text)| text.len())
             .expect("the longest does");
         let appended = crate::explain::counted(of_text.len() as u64, "time");
-        let sentence = format!("The read holds {} more often than it was appended: {appended}.", (self.show)(text));
+        let sentence = format!("The read contains {} more often than it was appended: {appended}.", (self.show)(text));
         Decided::violated("duplicate", of_text.iter().rev().take(3).rev().chain([read]).copied().collect(), sentence)
     }
 
@@ -303,7 +306,7 @@ impl Appended<'_, '_> {
             Decided::violated(
                 "contradiction",
                 reads.to_vec(),
-                "Neither begins as the other, and what is only appended to keeps its beginning.",
+                "Neither read is a prefix of the other, which is impossible for an append-only value.",
             )
         }))
     }
@@ -320,7 +323,7 @@ impl Appended<'_, '_> {
         Some(Decided::violated(
             "lost-append",
             vec![missing, read],
-            "The append was acknowledged before the read began, and what it added is missing there.",
+            "The append was acknowledged before the read started, but the read does not contain the appended value.",
         ))
     }
 
@@ -359,14 +362,14 @@ impl Appended<'_, '_> {
             let appends = |count: usize| crate::explain::counted(count as u64, "append");
             if (text.len() as u64) < before.1 {
                 let sentence = format!(
-                    "It is shorter than the {} together that had been acknowledged before it began: one is missing.",
+                    "The result is shorter than the combined length of the {} acknowledged before the read started, so an append is missing.",
                     appends(before.0)
                 );
                 return Some(Decided::violated("lost-append", vec![*read], sentence));
             }
             if text.len() as u64 > until.1 {
                 let sentence = format!(
-                    "It is longer than the {} together that had begun before it was over: one is there twice.",
+                    "The result is longer than the combined length of the {} that started before the read completed, so an append is duplicated.",
                     appends(until.0)
                 );
                 return Some(Decided::violated("duplicate", vec![*read], sentence));
@@ -401,7 +404,7 @@ impl Appended<'_, '_> {
             starts.push(0);
             let parsed = self.parts.parse(text, &starts, work)?;
             if parsed.ways[text.len()] == 0 {
-                let sentence = "No put and no appends after it make that up.";
+                let sentence = "No put followed by appends produces this result.";
                 return Some(Decided::violated("thin-air", vec![*read], sentence));
             }
             let call = &self.calls[*read];

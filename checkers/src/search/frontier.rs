@@ -343,12 +343,16 @@ pub(crate) fn explore<M: SequentialModel>(
 
 /// The end of a search that the caller wanted no more of.
 pub(crate) fn time_ended() -> NotKnown {
-    NotKnown::new(Reason::Time, "The time for judging ended.")
+    NotKnown::new(
+        Reason::Time,
+        "The check reached its time limit. Allow more time with `--budget`, or set a shorter `key_life` in the campaign so that each key has fewer operations.",
+    )
 }
 
 /// The end of a search that may take no more steps.
 pub(super) fn steps_ended(budget: &Budget) -> NotKnown {
-    NotKnown::new(Reason::Steps, format!("The budget of {} steps ended.", budget.steps_max))
+    let help = super::steps_help("budget.steps_max");
+    NotKnown::new(Reason::Steps, format!("The search reached its limit of {} steps. {help}", budget.steps_max))
 }
 
 struct Search<'s, M: SequentialModel> {
@@ -446,7 +450,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
                     return Ended::Unknown(NotKnown::new(
                         Reason::Undecided,
                         format!(
-                            "More than {SLOTS} operations were under way or indeterminate at once, and some were left out."
+                            "More than {SLOTS} operations were in flight or indeterminate at once, so the search omitted some. In a campaign, set a shorter `key_life`."
                         ),
                     ));
                 }
@@ -482,7 +486,10 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         }
         (self.work, self.states.made) = (0, 0);
         if self.states.bytes + room(&self.frontier) + open.bytes() + ended.bytes() > budget.memory_bytes_max {
-            let sentence = format!("The budget of {} MB of memory ended.", budget.memory_bytes_max >> 20);
+            let sentence = format!(
+                "The search reached its memory limit of {} MB. Raise `--memory`, or set a shorter `key_life` in the campaign.",
+                budget.memory_bytes_max >> 20
+            );
             return Err(NotKnown::new(Reason::Memory, sentence));
         }
         if budget.is_over() { Err(time_ended()) } else { Ok(()) }
@@ -501,7 +508,9 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             return Ok(true);
         }
         if self.live == u128::MAX {
-            let sentence = format!("More than {SLOTS} operations were under way or indeterminate at once.");
+            let sentence = format!(
+                "More than {SLOTS} operations were in flight or indeterminate at once. In a campaign, use fewer clients or set a shorter `key_life`."
+            );
             return Err(NotKnown::new(Reason::Undecided, sentence));
         }
         let slot = (!self.live).trailing_zeros() as usize;

@@ -68,9 +68,9 @@ where
 pub(crate) fn judge_recording(checker: &str, recording: &Recording, options: &CheckOptions) -> Result<Verdict, String> {
     let objects = objects(recording)?;
     let mut verdict = Verdict::new(checker);
-    verdict.assumptions.push("The order of the records is their order in real time.".to_owned());
+    verdict.assumptions.push("The records are in real-time order.".to_owned());
     if recording.no_real_time {
-        return Ok(verdict.unknown(Reason::NoRealTime, "The history says nothing about real time."));
+        return Ok(verdict.unknown(Reason::NoRealTime, "The history has no real-time order."));
     }
     Ok(judge_objects(&objects, options, verdict))
 }
@@ -140,7 +140,9 @@ pub(crate) fn judge_last_two(checker: &str, history: &History, options: &CheckOp
             let judged = judge_last_two_of(calls, touching.as_ref(), &options.budget);
             (judged, count_observations(&CasRegister, calls), None)
         }
-        Calls::Text { .. } => (Judged::Unknown(NotKnown::new(Reason::NotApplicable, "It is no register.")), 0, None),
+        Calls::Text { .. } => {
+            (Judged::Unknown(NotKnown::new(Reason::NotApplicable, "The key is not a register.")), 0, None)
+        }
     })
 }
 
@@ -244,18 +246,18 @@ enum How {
 /// Says how keys were decided.
 fn tell_how([by_version, by_time, by_search]: [u64; 3]) -> Option<String> {
     let how = [
-        (by_version, "by the versions or reads that show the order of the changes"),
-        (by_time, "by time, which says what each read saw"),
-        (by_search, "by a search through the orders of the operations"),
+        (by_version, "from the versions or reads that show the order of the writes"),
+        (by_time, "from the timing, which identifies the write that each read observed"),
+        (by_search, "by a search of the possible orders"),
     ];
     let how: Vec<&(u64, &str)> = how.iter().filter(|(count, _)| *count > 0).collect();
     match how[..] {
         [] => None,
-        [(_, how)] => Some(format!("That was decided {how}.")),
+        [(_, how)] => Some(format!("The verdict was reached {how}.")),
         _ => {
             let parts: Vec<String> =
                 how.iter().map(|(count, how)| format!("{} {how}", counted(*count, "key"))).collect();
-            Some(format!("That was decided for {}.", crate::explain::listed(&parts)))
+            Some(format!("The verdict was reached for {}.", crate::explain::listed(&parts)))
         }
     }
 }
@@ -358,13 +360,13 @@ fn conclude<C>(
     }
     if observations == 0 {
         let reason = format!(
-            "No operation could have returned anything else: of {}, none saw the object after a change of it.",
+            "The history has {}, but none observed a key after it changed, so no result could have been wrong.",
             counted(operations, "operation")
         );
         return verdict.unknown(Reason::NothingToJudge, reason);
     }
     let sentence = format!(
-        "{} on {} judged, {observations} of them saw what was there after a change, and one order explains all.",
+        "Checked {} on {}; {observations} observed a key after it changed. One order explains every result.",
         counted(operations, "operation"),
         counted(keys, "key"),
     );

@@ -95,7 +95,7 @@ fn brief(value: &Datum) -> String {
             let letters = text.chars().count();
             let begin: String = text.chars().take(LETTERS_SHOWN / 2).collect();
             let end: String = text.chars().skip(letters.saturating_sub(LETTERS_SHOWN / 4)).collect();
-            format!("{} ... {} ({letters} letters)", Datum::text(&begin), Datum::text(&end))
+            format!("{} ... {} ({letters} characters)", Datum::text(&begin), Datum::text(&end))
         }
         Datum::List(items) if items.len() > ITEMS_SHOWN => {
             let (begin, end) = (&items[..ITEMS_SHOWN / 2], &items[items.len() - ITEMS_SHOWN / 4..]);
@@ -206,7 +206,7 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
             let did = match operation.f {
                 Function::Read => format!("read {}", crate::explain::value(operation.value)),
                 Function::Write => format!("wrote {}", crate::explain::value(operation.value)),
-                Function::Delete => "deleted it".to_owned(),
+                Function::Delete => "deleted the key".to_owned(),
                 other => unreachable!("{} is of no register", other.as_str()),
             };
             told.push(Told { index: operation.index, process: operation.process.to_string(), did });
@@ -225,7 +225,7 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
 fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned: bool) -> Result<Object, String> {
     let is_text = operations.iter().any(|operation| operation.f() == "append");
     let mut list = (is_text && is_list(operations)).then(Letters::default);
-    let expected = if list.is_some() { "a list" } else { "a text" };
+    let expected = if list.is_some() { "a list" } else { "a string" };
     let (mut told, mut versions) = (Vec::new(), Vec::new());
     let mut tell = |operation: &RecordedOperation<'_>, mut did: String| {
         if versioned {
@@ -245,7 +245,11 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
         let (began, ended) = (u64::from(operation.began), operation.ended.map(u64::from));
         let problem = |expected: &str| {
             let line = operation.invocation.line;
-            Err(format!("line {line}: a {} of {}: expected {expected}", operation.f(), operation.value()))
+            Err(format!(
+                "line {line}: `{}` has the value {}, but the model expects {expected}",
+                operation.f(),
+                operation.value()
+            ))
         };
         let mut number = |value: &Datum| {
             let known = numbers.len() as u32;
@@ -289,20 +293,20 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
             }
             "cas" | "compare-and-set" if !is_text => {
                 let Some([from, to]) = operation.argument().items() else {
-                    return problem("a pair of the value expected and the new one");
+                    return problem("a pair of the expected value and the new value");
                 };
-                tell(operation, format!("set {to} in place of {from}"));
+                tell(operation, format!("changed {from} to {to}"));
                 let call = RegisterCall::CompareAndSet(number(from), number(to));
                 register.push(Called { call, began, ended, optional: false });
             }
             "delete" | "d" if !is_text => {
-                tell(operation, "deleted it".to_owned());
+                tell(operation, "deleted the key".to_owned());
                 register.push(Called { call: RegisterCall::Write(0), began, ended, optional: false });
             }
             other => {
                 let line = operation.invocation.line;
                 return Err(format!(
-                    "line {line}: `{other}` is no function of a register or text: expected read, write, cas, append or delete"
+                    "line {line}: unknown function `{other}`; expected read, write, cas, append or delete"
                 ));
             }
         }

@@ -40,11 +40,11 @@ pub(super) fn tell_core(key: Option<&str>, told: &[Told], failed: usize, core: &
     let left = core.needed.len().saturating_sub(named.len());
     if core.is_cut_short && left > 0 {
         sentences.push(format!(
-            "No order of that and the {} up to there, each between its beginning and its end, gives that result.",
+            "No real-time order of this operation and the {} up to that point gives this result.",
             counted((left + core.others.len()) as u64, "operation")
         ));
         sentences.push(
-            "The budget ended before the few of them were found that contradict it: a larger one explains it better."
+            "The search for a minimal counterexample exceeded its budget. A larger `--budget` may give a shorter explanation."
                 .to_owned(),
         );
         return sentences;
@@ -52,18 +52,18 @@ pub(super) fn tell_core(key: Option<&str>, told: &[Told], failed: usize, core: &
     let more = if left > 0 { format!(" and {} before them", counted(left as u64, "operation")) } else { String::new() };
     let others = match core.others.len() {
         0 => String::new(),
-        count => format!(", whether or not {} happened", counted(count as u64, "other")),
+        count => format!(", whether or not {} took effect", counted(count as u64, "other")),
     };
     let these = format!("these{more}");
     sentences.push(match (named.len() + left, core.from_any_state) {
-        (1, _) => "Nothing else that happened, or may have happened, leads to that.".to_owned(),
-        (_, true) => format!(
-            "Whatever was there before, no order of {these}, each between its beginning and its end, gives that result{others}."
-        ),
-        (_, false) => format!("No order of {these}, each between its beginning and its end, gives that result{others}."),
+        (1, _) => "No other operation, completed or indeterminate, can produce this result.".to_owned(),
+        (_, true) => {
+            format!("Regardless of the earlier state, no real-time order of {these} gives this result{others}.")
+        }
+        (_, false) => format!("No real-time order of {these} gives this result{others}."),
     });
     if core.is_cut_short {
-        sentences.push("The budget ended before it was known whether fewer of them contradict each other.".to_owned());
+        sentences.push("The search exceeded its budget, so this counterexample may not be minimal.".to_owned());
     }
     sentences
 }

@@ -120,11 +120,11 @@ fn values_of_versions(register: Register<'_>, line: &[Versioned]) -> Result<(), 
         return Err(Decided::Open);
     }
     if let Some(calls) = twice {
-        let sentence = "Two writes can't have become the same version.";
+        let sentence = "Two writes cannot have the same version.";
         return Err(Decided::violated("version-written-twice", calls.to_vec(), sentence));
     }
     if let Some(calls) = first {
-        let sentence = "They say the same version, and not the same value: one version has one value.";
+        let sentence = "The operations report different values for the same version.";
         return Err(Decided::violated("version-of-two-values", calls.to_vec(), sentence));
     }
     Ok(())
@@ -155,15 +155,20 @@ fn against_time(register: Register<'_>, line: &[Versioned]) -> Option<Decided> {
     let (kind, sentence) = match (early.is_read, late.is_read) {
         (true, _) if is_nothing => (
             "stale-read",
-            "The first was over before the second began, which found nothing there although nobody deleted it.",
+            "The first operation completed before the second started, but the second found no value, and no client deleted the key.",
         ),
-        (true, _) => ("stale-read", "The first was over before the second began, which returned an older version."),
-        (false, true) => {
-            ("read-before-write", "The read was over before the write began, and yet its version is not the older one.")
-        }
-        (false, false) => {
-            ("version-order", "The first was over before the second began, and yet its version is the higher one.")
-        }
+        (true, _) => (
+            "stale-read",
+            "The first operation completed before the second started, but the second returned an older version.",
+        ),
+        (false, true) => (
+            "read-before-write",
+            "The read completed before the write started, but the read does not have an older version.",
+        ),
+        (false, false) => (
+            "version-order",
+            "The first operation completed before the second started, but the first has the higher version.",
+        ),
     };
     Some(Decided::violated(kind, vec![late.call, early.call], sentence))
 }
@@ -245,7 +250,7 @@ impl<'c> Line<'c> {
                         Some(before) if !any => Decided::violated(
                             "version-of-two-values",
                             vec![before, *call],
-                            "Between those two versions nobody can have written the value that the second found.",
+                            "No write between these two versions can have stored the value that the second operation found.",
                         ),
                         _ => Decided::Open,
                     });

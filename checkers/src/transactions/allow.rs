@@ -18,7 +18,7 @@ pub struct Allowed(BTreeSet<Anomaly>);
 
 /// A name that no anomaly has.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("there is no anomaly `{name}`: {instead}", instead = instead_of(name))]
+#[error("unknown anomaly `{name}`\nhelp: {instead}", instead = instead_of(name))]
 pub struct UnknownAnomaly {
     /// The name.
     pub name: String,
@@ -85,7 +85,7 @@ pub fn anomaly_names() -> Vec<String> {
 fn known() -> String {
     let families = Anomaly::all().into_iter().filter(|anomaly| anomaly.scope() == Scope::Plain);
     let families: Vec<String> = families.map(|anomaly| anomaly.to_string()).collect();
-    format!("{}, most of them also with -process or -realtime", families.join(", "))
+    format!("{}; most also accept the suffix -process or -realtime", families.join(", "))
 }
 
 fn instead_of(name: &str) -> String {

@@ -76,7 +76,7 @@ pub(crate) fn judge(study: &Study<'_>, level: Level, options: &CheckOptions) -> 
     }
     let has_reads = again.is_none_or(|again| !again.observed.reads.all().is_empty());
     if verdict.judgement == Judgement::Unknown && !has_reads {
-        let sentence = "Every read of others' writes is a part of something that is allowed.";
+        let sentence = "Every external read is part of an allowed anomaly, so nothing is left to check.";
         verdict = verdict.not_known(NotKnown::new(Reason::TooLittle, sentence));
     }
     Allowing { verdict, seen }
@@ -86,15 +86,17 @@ pub(crate) fn judge(study: &Study<'_>, level: Level, options: &CheckOptions) -> 
 fn undecided(mut verdict: LevelVerdict, anomaly: Anomaly, is_over: bool) -> LevelVerdict {
     let is_all = verdict.level == Level::ReadUncommitted || matches!(anomaly, Anomaly::NoOrder(_));
     if is_over {
-        let sentence = format!("The time ended while more and more of {anomaly}, which is allowed, was found.");
+        let sentence = format!(
+            "The check reached its limit while it was still finding cases of the allowed anomaly {anomaly}. If you set `--budget`, raise it; otherwise check a shorter history."
+        );
         return verdict.not_known(NotKnown::new(Reason::Time, sentence));
     }
     if !is_all {
-        let sentence = format!("{anomaly} is allowed, and what else would be wrong can't be told apart from it.");
+        let sentence = format!("{anomaly} is allowed, and other anomalies cannot be distinguished from it.");
         return verdict.not_known(NotKnown::new(Reason::Ambiguous, sentence));
     }
     verdict.judgement = Judgement::Holds;
-    verdict.reason = format!("Nothing but {anomaly} was found, which is allowed.");
+    verdict.reason = format!("The only anomaly is {anomaly}, which is allowed.");
     verdict.broken_by = None;
     verdict
 }

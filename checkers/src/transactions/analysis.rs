@@ -143,6 +143,10 @@ pub fn analyse(history: &TransactionHistory, options: &CheckOptions) -> Analysis
     let study = Study::new(history, &options.transactions);
     let mut levels: Vec<LevelVerdict> =
         Level::ALL.into_iter().map(|level| judge(&study, level, options).verdict).collect();
+    if let Some(skipped) = &history.skipped {
+        let unknown = |verdict: LevelVerdict| verdict.not_known(NotKnown::new(Reason::Ambiguous, skipped));
+        return Analysis { findings: Vec::new(), levels: levels.into_iter().map(unknown).collect() };
+    }
     spread(&mut levels, !options.transactions.allow.is_empty());
     let mut findings: BTreeMap<Anomaly, Finding> = study.findings.clone();
     study.named_cycles(&mut findings, options);
@@ -164,7 +168,7 @@ fn spread(levels: &mut [LevelVerdict], is_something_allowed: bool) {
         let level = levels[at].level;
         let below = level.implies().iter().find(|below| levels[place(**below)].judgement == Judgement::Violated);
         if let (Judgement::Unknown, Some(below)) = (levels[at].judgement, below) {
-            levels[at].follows(Judgement::Violated, format!("It implies {}, which is violated.", below.name()));
+            levels[at].follows(Judgement::Violated, format!("This level implies {}, which is violated.", below.name()));
         }
     }
     if is_something_allowed {
@@ -182,7 +186,7 @@ fn spread(levels: &mut [LevelVerdict], is_something_allowed: bool) {
                     below.level.name()
                 );
                 if below.judgement == Judgement::Unknown {
-                    below.follows(Judgement::Holds, format!("{} holds and implies it.", level.name()));
+                    below.follows(Judgement::Holds, format!("{} holds and implies this level.", level.name()));
                 }
             }
         }

@@ -59,6 +59,9 @@ fn check(level: Level, case: &Case, options: &CheckOptions) -> Verdict {
         Ok(history) => history,
         Err(why) => return verdict.not_known(why),
     };
+    if let Some(skipped) = &history.skipped {
+        return verdict.unknown(Reason::Ambiguous, skipped);
+    }
     let study = Study::new(&history, &options.transactions);
     let Allowing { verdict: found, seen } = judge(&study, level, options);
     let (transactions, indeterminate) = study.counts();
@@ -68,19 +71,19 @@ fn check(level: Level, case: &Case, options: &CheckOptions) -> Verdict {
     verdict.count("reads", reads);
     verdict.count("writes", writes);
     if level.is_real_time() {
-        verdict.assumptions.push("A transaction that had completed when another was invoked came first.".to_owned());
+        verdict.assumptions.push("A transaction that completed before another was invoked comes first.".to_owned());
     } else if level.keeps_sessions() && history.has_no_sessions() {
-        let sentence = "No operation has a process: there are no sessions, and what this level says of their order was not judged.";
+        let sentence = "No operation has a process, so the session guarantees of this level were not checked.";
         verdict.assumptions.push(sentence.to_owned());
     } else if level.keeps_sessions() {
         verdict.assumptions.push("Each process is a session.".to_owned());
     }
     if history.has_versions() && options.transactions.versions {
-        verdict.assumptions.push("Versions are commit numbers: greater ones are of later commits.".to_owned());
+        verdict.assumptions.push("Versions are commit numbers, and a later commit has a higher number.".to_owned());
     }
     for anomaly in options.transactions.allow.iter() {
         let count = seen.iter().filter(|(seen, _)| anomaly.is_kind_of(**seen)).map(|(_, count)| count).sum();
-        let times = if count == 0 { "it was not seen".to_owned() } else { format!("seen {}", counted(count, "time")) };
+        let times = if count == 0 { "not found".to_owned() } else { format!("found {}", counted(count, "time")) };
         verdict.assumptions.push(format!("Allowed: {anomaly} ({}), {times}.", anomaly.meaning()));
         verdict.count(format!("allowed {anomaly}"), count);
     }
@@ -97,7 +100,7 @@ fn check(level: Level, case: &Case, options: &CheckOptions) -> Verdict {
     };
     verdict.explanation.push(format!("{} ({}){among}:", finding.anomaly, finding.anomaly.meaning()));
     if finding.count > 1 {
-        verdict.explanation.push(format!("This is the first of {}.", counted(finding.count, "such case")));
+        verdict.explanation.push(format!("This is the first of {}.", counted(finding.count, "occurrence")));
     }
     verdict.explanation.extend(finding.sentences);
     verdict.violations = finding.count;

@@ -2,12 +2,13 @@
 //!
 //! An operation is a transaction if its value is a list of micro-operations, each a list of a function (`append`, `r`, `w`,
 //! `read`, `write`, in any letter case), a key and a value, or a map of them (`{:f :append, :key 1, :value 2}`). What an ok transaction did is in its completion; of others the writes are in the
-//! invocation. Times are positions in the recording.
+//! invocation. If operations have a key of their own, as in Jepsen's independent tests, each has its own key space. Times are positions in the recording.
 
 use thiserror::Error;
 
 use super::history::{HistoryTooLarge, Key, MicroOp, TransactionHistory, TransactionHistoryBuilder, Value};
 use crate::Outcome;
+use crate::fit::{Conflict, Signature, Vocabulary, is_acknowledgement, is_composite};
 use crate::record::{Datum, PairingError, Process, RecordedOperation, Recording};
 
 /// A recording that is no history of transactions as it should be.
@@ -18,7 +19,7 @@ pub enum TransactionsError {
     Pairing(#[from] PairingError),
     /// A transaction with something in it that is no micro-operation.
     #[error(
-        "line {line}: `{found}` is no operation of a transaction: expected [:append key value], [:w key value] or [:r key value]"
+        "line {line}: unknown micro-operation `{found}`; expected [:append key value], [:w key value] or [:r key value]"
     )]
     NotUnderstood {
         /// Line of the record, from 1; 0 where there is no file.
@@ -47,6 +48,10 @@ impl TransactionHistory {
                 found += 1;
             } else {
                 others += 1;
+                if operation.outcome != Outcome::Fail && !crate::odd::is_harmless(operation) {
+                    let (line, f) = (operation.invocation.line, operation.f());
+                    converter.builder.skip(|| format!("Line {line} does not fit: `{f}` is not a transaction."));
+                }
             }
         }
         if found == 0 {
@@ -61,26 +66,67 @@ impl TransactionHistory {
         }
         if others > 0 {
             let others = crate::explain::counted(others, "operation");
-            builder.note(format!("{others} that are no transactions were left out."));
+            builder.note(format!("Skipped {others} without micro-operations."));
         }
         Ok(Some(builder.finish()?))
     }
 }
 
-/// Whether a value is a list of micro-operations, in any form that is understood here.
-pub(crate) fn has_micro_operations(value: &Datum) -> bool {
-    let all = value.untagged().as_list().unwrap_or_default();
-    !all.is_empty() && all.iter().all(|micro| function(micro).is_some())
+/// The operations that the isolation levels understand. The name of the function does not matter.
+pub(crate) static OPERATIONS: Vocabulary =
+    Vocabulary { conflicts, ..Vocabulary::of(&[Signature::any(is_transaction)]) };
+
+/// Finds the transactions that contain anything other than reads, writes and appends of single keys.
+fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
+    let writes_collections = std::cell::LazyCell::new(|| {
+        let all = operations.iter().flat_map(micro_operations).filter_map(function);
+        all.into_iter().any(|(f, _, value)| matches!(f, Function::Write) && is_composite(value))
+    });
+    let conflict = |operation: &RecordedOperation<'_>| {
+        let all = micro_operations(operation);
+        let has_results = operation.result().is_none_or(|result| list(result).len() == all.len());
+        if !has_results && !is_acknowledgement(operation.value(), operation) {
+            return Some("the model expects the micro-operations with their results");
+        }
+        if all.len() < list(operation.argument()).len() {
+            return Some("the transaction was invoked with more micro-operations");
+        }
+        all.iter().find_map(|micro| match function(micro) {
+            None => Some("the model only knows the micro-operations `r`, `w` and `append`, each with one key"),
+            Some((Function::Read, ..)) if !has_results => Some("the results of its reads are missing"),
+            Some((Function::Read, _, Datum::Map(_) | Datum::Set(_))) if !*writes_collections => {
+                Some("the model expects each read to return one value or a list")
+            }
+            Some((Function::Write, _, Datum::Nil)) if operation.outcome != Outcome::Fail => {
+                Some("the model cannot check a write of nil")
+            }
+            Some(_) => None,
+        })
+    };
+    operations.iter().enumerate().filter_map(|(at, operation)| Some((at, conflict(operation)?))).collect()
 }
 
-/// Whether the invocation or the completion is a list of micro-operations.
+fn list(value: &Datum) -> &[Datum] {
+    value.untagged().as_list().unwrap_or_default()
+}
+
+/// Returns the micro-operations of the result, or those of the invocation if the result has none.
+fn micro_operations<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
+    match list(operation.value()) {
+        [] => list(operation.argument()),
+        all => all,
+    }
+}
+
+/// Whether a value is a list that contains a micro-operation, in any form that is understood here.
+pub(crate) fn has_micro_operations(value: &Datum) -> bool {
+    list(value).iter().any(|micro| function(micro).is_some())
+}
+
+/// Whether the operation is a transaction, even if some of its micro-operations are unknown.
 fn is_transaction(operation: &RecordedOperation<'_>) -> bool {
-    let looks_like_one = |datum: &Datum| match datum.untagged().as_list() {
-        Some([]) => operation.f() == "txn",
-        Some([first, ..]) => function(first).is_some(),
-        None => false,
-    };
-    looks_like_one(operation.argument()) || looks_like_one(operation.value())
+    let is_named = |value: &Datum| operation.f() == "txn" && value.untagged().as_list().is_some();
+    [operation.argument(), operation.value()].into_iter().any(|value| is_named(value) || has_micro_operations(value))
 }
 
 #[derive(Clone, Copy)]
@@ -134,11 +180,15 @@ impl Converter {
         version.into_iter().for_each(|version| self.builder.version(version));
         let is_ok = operation.outcome == Outcome::Ok;
         let line = operation.completion.unwrap_or(operation.invocation).line;
-        for micro in operation.value().untagged().as_list().unwrap_or_default() {
+        let has_results = is_ok && !list(operation.value()).is_empty();
+        for micro in micro_operations(operation) {
             let Some((f, key, value)) = function(micro) else {
                 return Err(TransactionsError::NotUnderstood { line, found: format!("{micro}") });
             };
-            let key = self.key(key);
+            let key = match operation.key() {
+                Some(outer) => self.builder.key(&format!("{}/{}", text(outer), text(key))),
+                None => self.key(key),
+            };
             match (f, value.untagged()) {
                 (Function::Append, value) => {
                     let value = self.value(value);
@@ -148,7 +198,7 @@ impl Converter {
                     let value = self.value(value);
                     self.builder.push(MicroOp::Write(key, value));
                 }
-                (Function::Read, _) if !is_ok => self.builder.push(MicroOp::Unread(key)),
+                (Function::Read, _) if !has_results => self.builder.push(MicroOp::Unread(key)),
                 (Function::Read, Datum::Nil) => self.builder.push(MicroOp::Read(key, None)),
                 (Function::Read, Datum::List(elements)) => {
                     let elements: Vec<Value> = elements.iter().map(|element| self.value(element)).collect();

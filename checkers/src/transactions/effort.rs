@@ -3,10 +3,22 @@
 //! A loop that can explode tells how many steps it took and ends when it may not go on. Whoever calls it says what is known
 //! then: a verdict that is sure stands, with a shorter explanation; one that is not is `unknown`.
 
-use crate::options::Budget;
+use crate::options::{Budget, CheckOptions};
+use crate::reason::{NotKnown, Reason};
+use crate::search::{steps_help, time_ended};
 
 /// Steps between two looks at the caller's clock.
 const STEPS_PER_QUESTION: u64 = 1 << 16;
+
+/// Explains why the search for an order of the transactions stopped, and what helps.
+pub(crate) fn out_of_budget(options: &CheckOptions) -> NotKnown {
+    if options.budget.is_over() {
+        return time_ended();
+    }
+    let is_general = options.budget.steps_max < options.transactions.search_steps_max;
+    let help = steps_help(if is_general { "budget.steps_max" } else { "transactions.search_steps_max" });
+    NotKnown::new(Reason::Steps, format!("The search for an order of the transactions reached its step limit. {help}"))
+}
 
 /// Work that is left.
 #[derive(Debug)]

@@ -113,6 +113,8 @@ pub struct TransactionHistory {
     untimed: bool,
     /// Commit numbers by transaction; empty: there are none.
     versions: Vec<Option<u64>>,
+    /// A sentence that names the first operation that was skipped although it may affect the verdict.
+    pub(super) skipped: Option<String>,
     /// What a reader of the verdict should know about the recording, in sentences.
     pub notes: Vec<String>,
 }
@@ -199,7 +201,7 @@ impl TransactionHistory {
 
 /// The history has more operations or elements than can be numbered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("the history has more than {max} operations or list elements: judge a part of it", max = u32::MAX - 1)]
+#[error("the history has more than {max} operations or list elements\nhelp: split the history and check each part", max = u32::MAX - 1)]
 pub struct HistoryTooLarge;
 
 /// Builds a [`TransactionHistory`], transaction by transaction, in any order of invocations.
@@ -296,6 +298,11 @@ impl TransactionHistoryBuilder {
     /// Says that times mean nothing between processes.
     pub fn untimed(&mut self) {
         self.history.untimed = true;
+    }
+
+    /// Records that the history lacks an operation that may affect the verdict.
+    pub(super) fn skip(&mut self, sentence: impl FnOnce() -> String) {
+        self.history.skipped.get_or_insert_with(sentence);
     }
 
     /// Adds a note for the reader of the verdict.

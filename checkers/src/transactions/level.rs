@@ -172,28 +172,28 @@ impl Anomaly {
     /// What it is, in a few words.
     pub fn meaning(self) -> &'static str {
         match self {
-            Anomaly::GarbageRead => "a read of what nobody wrote",
-            Anomaly::FutureRead => "a read of what the transaction wrote only afterwards",
-            Anomaly::DuplicateElements => "an element twice in a list",
-            Anomaly::IncompatibleOrder => "two lists of one key that contradict each other",
-            Anomaly::CyclicVersions => "an order of versions that contradicts itself",
-            Anomaly::G1a => "a read of what was aborted",
-            Anomaly::G1b => "a read of what its writer overwrote itself",
-            Anomaly::DirtyUpdate => "a write on top of what was aborted",
+            Anomaly::GarbageRead => "a read of a value that was never written",
+            Anomaly::FutureRead => "a read of a value that the same transaction wrote later",
+            Anomaly::DuplicateElements => "a duplicate element in a list",
+            Anomaly::IncompatibleOrder => "two reads of a list that contradict each other",
+            Anomaly::CyclicVersions => "a cycle in the version order",
+            Anomaly::G1a => "an aborted read",
+            Anomaly::G1b => "an intermediate read",
+            Anomaly::DirtyUpdate => "a write based on an aborted write",
             Anomaly::Internal => "a transaction that does not see its own writes",
-            Anomaly::UnrepeatableRead => "two versions of a key in one transaction",
-            Anomaly::LostUpdate => "an update made from a version that another one replaced",
-            Anomaly::NonMonotonicRead(_) => "a read older than an earlier one of the same transaction allows",
-            Anomaly::FracturedRead(_) => "a transaction seen in part",
-            Anomaly::CausalityViolation => "a read older than what the reader causally follows",
+            Anomaly::UnrepeatableRead => "a transaction that reads two versions of a key",
+            Anomaly::LostUpdate => "two updates based on the same version",
+            Anomaly::NonMonotonicRead(_) => "a read that goes back in time within a transaction",
+            Anomaly::FracturedRead(_) => "a partially visible transaction",
+            Anomaly::CausalityViolation => "a read that misses a causally earlier write",
             Anomaly::G0(_) => "dirty writes",
             Anomaly::G1c(_) => "circular information flow",
             Anomaly::GSingle(Scope::Plain) => "read skew",
             Anomaly::GSingle(_) => "a stale read",
-            Anomaly::GNonadjacent(_) => "skew that snapshots forbid",
+            Anomaly::GNonadjacent(_) => "a cycle with nonadjacent anti-dependencies",
             Anomaly::G2Item(_) => "write skew",
-            Anomaly::NoOrder(_) => "no order explains all reads",
-            Anomaly::VersionOrder(_) => "commit numbers that contradict what was seen",
+            Anomaly::NoOrder(_) => "no order of the transactions explains every read",
+            Anomaly::VersionOrder(_) => "commit numbers that contradict the observed order",
         }
     }
 }
@@ -291,39 +291,45 @@ impl Level {
     /// What holds when the level holds, in one sentence.
     pub const fn meaning(self) -> &'static str {
         match self {
-            Level::ReadUncommitted => "Transactions write in one order: no cycle of overwrites (G0).",
+            Level::ReadUncommitted => {
+                "The writes of all transactions follow one order: there are no write cycles (G0)."
+            }
             Level::ReadCommitted => {
-                "Reads are of committed, final versions, and information flows in one direction (no G1a, G1b, G1c)."
+                "Transactions read only committed, final versions, and information flow has no cycles (no G1a, G1b or G1c)."
             }
             Level::SessionReadCommitted => {
-                "Read committed, sessions in order, and later reads of a transaction are not older than earlier ones."
+                "Read committed with session order; in addition, the reads within a transaction never go back in time."
             }
-            Level::ReadAtomic => "A transaction that sees one write of another sees all of them (no fractured reads).",
-            Level::SessionReadAtomic => "Read atomic, and transactions see all that their session has done before.",
-            Level::Causal => "Transactions see all that they causally follow, by reads and by sessions.",
+            Level::ReadAtomic => {
+                "A transaction that sees one write of another transaction sees all its writes (no fractured reads)."
+            }
+            Level::SessionReadAtomic => {
+                "Read atomic; in addition, a transaction sees all earlier transactions of its session."
+            }
+            Level::Causal => "A transaction sees every transaction that precedes it through reads or session order.",
             Level::ConsistentView => {
-                "Each transaction sees a consistent view: no cycle with at most one rw edge (PL-2+)."
+                "Each transaction sees a consistent view: no dependency cycle has fewer than two rw edges (PL-2+)."
             }
             Level::ParallelSnapshotIsolation => {
-                "Causal, and no update is lost: snapshots that may be taken in different orders at different sites."
+                "Transactions are causally consistent and lose no updates, but different sites may see commits in different orders."
             }
             Level::Prefix => {
-                "Snapshots, sessions in order, of a prefix of one order of all commits; updates may get lost."
+                "Each transaction reads a prefix of one commit order that respects sessions. Lost updates are allowed."
             }
             Level::SnapshotIsolation => {
-                "Snapshots of a prefix of all commits, and of two concurrent writers of a key only one commits (write skew may happen)."
+                "Each transaction reads a prefix of one commit order, and concurrent writers of a key do not both commit. Write skew is allowed."
             }
             Level::SessionSnapshotIsolation => {
-                "Snapshot isolation, and snapshots contain what the session has done before."
+                "Snapshot isolation; in addition, each snapshot includes the earlier transactions of its session."
             }
             Level::StrongSnapshotIsolation => {
-                "Snapshot isolation, and snapshots contain all that had completed when the transaction began."
+                "Snapshot isolation; in addition, each snapshot includes every transaction that completed before it started."
             }
-            Level::Serializable => "Transactions behave as if executed one after the other, in any order.",
-            Level::SessionSerializable => "Serializable, in an order that keeps the order of each session.",
-            Level::StrictSerializable => {
-                "Serializable, in an order that keeps real time: one copy, one transaction at a time."
+            Level::Serializable => "Transactions behave as if they ran one at a time, in some order.",
+            Level::SessionSerializable => {
+                "Transactions are serializable in an order that respects the order of each session."
             }
+            Level::StrictSerializable => "Transactions are serializable in an order that respects real time.",
         }
     }
 

@@ -101,7 +101,7 @@ fn incompatible(history: &TransactionHistory, longest: ListRead, read: ListRead)
     let (long, short) = (history.list(longest.list), history.list(read.list));
     let at = long.iter().zip(short).position(|(one, other)| one != other).expect("none is a prefix of the other");
     format!(
-        "{} read {key} = {} and {} read {}: they differ from element {} on.",
+        "{} read {key} = {} and {} read {}. The lists differ at element {}.",
         name(history, TransactionId(longest.reader)),
         list_text(history, long),
         name(history, TransactionId(read.reader)),
@@ -133,7 +133,7 @@ fn element_writers(
                 observed.odd.push((Anomaly::DuplicateElements, read.reader, read.key));
                 findings.add(Anomaly::DuplicateElements, &[reader], || {
                     let element = history.value_text(*element);
-                    format!("{} read {}, with {element} in it twice.", name(history, reader), shown())
+                    format!("{} read {}, which contains {element} twice.", name(history, reader), shown())
                 });
             }
             if writer.transaction == read.reader {
@@ -147,7 +147,7 @@ fn element_writers(
                     let previous = previous.map_or_else(|| "element".to_owned(), |value| history.value_text(value));
                     let reader = name(history, reader);
                     format!(
-                        "{reader} read {}, with the {element} of {writer} but without the {previous} that {writer} appended before it.",
+                        "{reader} read {}, which contains {element} from {writer} but not {previous}, which {writer} appended first.",
                         shown()
                     )
                 });
@@ -162,7 +162,7 @@ fn element_writers(
                     findings.add(Anomaly::DirtyUpdate, &[aborted, writer, reader], || {
                         let (element, value) = (history.value_text(*element), history.value_text(value));
                         format!(
-                            "{} appended {element} after the {value} of {}, which was aborted: {} read {}.",
+                            "{} appended {element} after {value} from {}, which aborted: {} read {}.",
                             name(history, writer),
                             name(history, aborted),
                             name(history, reader),
@@ -267,6 +267,23 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
             _ => {}
         }
     }
+}
+
+/// Orders appends that no other transaction read, for the levels that forbid cycles with one rw edge.
+///
+/// If a transaction read the longest list of a key and appended to that key, its element comes directly after that list.
+/// Otherwise it would have both missed and followed another append, which is such a cycle.
+pub(crate) fn first_unseen(history: &TransactionHistory, observed: &Observed, lists: &Lists) -> Vec<Edge> {
+    let mut edges = Vec::new();
+    for read in &observed.list_reads {
+        let unseen = &lists.unseen[read.key as usize];
+        let unseen = &unseen[..unseen.len().min(UNSEEN_MAX)];
+        if unseen.contains(&read.reader) && history.list(read.list) == history.list(lists.longest[read.key as usize]) {
+            let others = unseen.iter().filter(|other| **other != read.reader);
+            edges.extend(others.map(|to| Edge { from: read.reader, to: *to, kind: WW, origin: read.key }));
+        }
+    }
+    edges
 }
 
 /// Who appended the last element of a list that was read, if it is another one that took part.

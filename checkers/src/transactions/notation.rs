@@ -72,7 +72,11 @@ fn line(
 ) -> Result<(), String> {
     let mut words = code.split_ascii_whitespace();
     let process = words.next().and_then(|word| word.strip_prefix('p')).and_then(|number| number.parse().ok());
-    builder.begin(OpIndex(index), ProcessId(process.ok_or("expected a process such as p0 first")?), from);
+    builder.begin(
+        OpIndex(index),
+        ProcessId(process.ok_or("expected the line to start with a process, such as p0")?),
+        from,
+    );
     if words.next() != Some("txn") {
         return Err("expected `txn` after the process".to_owned());
     }
@@ -85,11 +89,11 @@ fn line(
             "ok" => Outcome::Ok,
             "fail" => Outcome::Fail,
             "info" => Outcome::Info,
-            _ => return Err(format!("`{word}` is no outcome: expected ok, fail or info")),
+            _ => return Err(format!("unknown outcome `{word}`; expected ok, fail or info")),
         };
     }
     if to.is_none() && outcome != Outcome::Info {
-        return Err("a transaction without an end is info".to_owned());
+        return Err("a transaction without an end time must have the outcome info".to_owned());
     }
     builder.end(outcome, to);
     Ok(())
@@ -97,7 +101,7 @@ fn line(
 
 fn operation(builder: &mut TransactionHistoryBuilder, word: &str) -> Result<(), String> {
     let not_understood =
-        || format!("`{word}` is no operation: append(x,1), w(x,1), r(x)=[1,2], r(x)=1, r(x)=null or r(x)");
+        || format!("unknown operation `{word}`; expected append(x,1), w(x,1), r(x)=[1,2], r(x)=1, r(x)=null or r(x)");
     let (name, rest) = word.split_once('(').ok_or_else(not_understood)?;
     let (arguments, result) = rest.split_once(')').ok_or_else(not_understood)?;
     match (name, arguments.split_once(','), result.strip_prefix('=')) {

@@ -128,6 +128,8 @@ pub(crate) struct Observed {
     pub(crate) is_ordered: Vec<bool>,
     /// Why the history can't be judged at all: a value that was written twice.
     pub(crate) ambiguous: Option<String>,
+    /// Whether a key is used both as a list and as a register, which no search can interpret.
+    pub(crate) mixes_types: bool,
     /// Readers and keys whose reads say nothing of others if that anomaly is allowed.
     pub(crate) odd: Vec<(Anomaly, u32, u32)>,
 }
@@ -182,6 +184,7 @@ pub(crate) fn observe(history: &TransactionHistory, allowed: &Allowed, findings:
         is_list: vec![false; history.key_count()],
         is_ordered: Vec::new(),
         ambiguous: None,
+        mixes_types: false,
         odd: Vec::new(),
     };
     collect_writes(history, &mut observed);
@@ -240,14 +243,14 @@ fn collect_writes(history: &TransactionHistory, observed: &mut Observed) {
                     let (is_list, value) = (observed.is_list[key.0 as usize], history.value_text(value));
                     let key = key_text(history, key);
                     let what = if is_list {
-                        format!("{value} is appended to {key}")
+                        format!("The value {value} is appended to {key}")
                     } else {
-                        format!("{key} = {value} is written")
+                        format!("The value {value} is written to {key}")
                     };
                     let first = TransactionId(observed.writers.by_number[number as usize].transaction);
                     let (first, second) = (name(history, first), name(history, id));
                     observed.ambiguous.get_or_insert_with(|| {
-                        format!("{what} twice, by {first} and by {second}, so nobody can tell which of them was read.")
+                        format!("{what} twice, by {first} and by {second}, so a read does not identify its writer.")
                     });
                     continue;
                 }
@@ -261,7 +264,8 @@ fn collect_writes(history: &TransactionHistory, observed: &mut Observed) {
     let both = (0..history.key_count()).find(|key| observed.is_list[*key] && is_register[*key]);
     if let Some(key) = both {
         let key = key_text(history, Key(key as u32));
-        observed.ambiguous.get_or_insert_with(|| format!("{key} is used as a list and as a register."));
+        observed.ambiguous = Some(format!("The history uses {key} both as a list and as a register."));
+        observed.mixes_types = true;
     }
 }
 
@@ -374,7 +378,7 @@ pub(crate) fn source(
     let Some(number) = observed.writers.number(key.0, value) else {
         findings.add(Anomaly::GarbageRead, &[reader], || {
             let (value, key) = (history.value_text(value), key_text(history, key));
-            format!("{} read {}, but nobody ever {wrote} {value} to {key}.", name(history, reader), shown())
+            format!("{} read {}, but no transaction {wrote} {value} to {key}.", name(history, reader), shown())
         });
         return None;
     };
@@ -385,14 +389,14 @@ pub(crate) fn source(
     if from == reader {
         findings.add(Anomaly::FutureRead, &[reader], || {
             let value = history.value_text(value);
-            format!("{} read {} before it {wrote} the {value} itself.", name(history, reader), shown())
+            format!("{} read {} before it {wrote} {value} itself.", name(history, reader), shown())
         });
         return None;
     }
     if history.transaction(from).outcome == Outcome::Fail {
         findings.add(Anomaly::G1a, &[from, reader], || {
             let (value, from) = (history.value_text(value), name(history, from));
-            format!("{} read {}, but {from}, which {wrote} the {value}, was aborted.", name(history, reader), shown())
+            format!("{} read {}, but {from}, which {wrote} {value}, aborted.", name(history, reader), shown())
         });
         return None;
     }
@@ -405,12 +409,12 @@ pub(crate) fn source(
             let next = next.map_or_else(|| "more".to_owned(), |next| history.value_text(next));
             let (reader, key) = (name(history, reader), key_text(history, key));
             let went_on = if is_list {
-                format!("{from} appended {next} to {key} after the {value}")
+                format!("{from} appended {next} to {key} after {value}")
             } else {
-                format!("{from} wrote {next} to {key} after the {value}")
+                format!("{from} wrote {next} to {key} after {value}")
             };
             format!(
-                "{reader} read {}, but {went_on}, in the same transaction: that state was never committed.",
+                "{reader} read {}, but {went_on} in the same transaction, so that state was never committed.",
                 shown()
             )
         });

@@ -165,9 +165,7 @@ pub(crate) fn lost_updates(
         findings.add(Anomaly::LostUpdate, &[first, second], || {
             let key = key_text(history, Key(group[0].0));
             let (first, second) = (name(history, first), name(history, second));
-            format!(
-                "{first} and {second} read the same version of {key}, and both wrote {key}: one did not see the other."
-            )
+            format!("{first} and {second} read the same version of {key}, and both wrote {key}, so one update is lost.")
         });
     }
     lost

@@ -8,6 +8,7 @@
 use super::checker::transactions;
 use super::history::{MicroOp, TransactionHistory, TransactionId, Value};
 use super::level::{Cycles, Level, Scope};
+use super::repeated::{self, Searched};
 use super::search::Outcome::Order;
 use super::study::Study;
 use crate::{Case, CheckOptions, OpIndex, Outcome};
@@ -21,7 +22,13 @@ pub(crate) fn is_serial(level: Level) -> bool {
 pub(crate) fn order(case: &Case, level: Level, options: &CheckOptions) -> Option<Vec<OpIndex>> {
     let history = transactions(case).ok()?;
     let study = Study::new(&history, &options.transactions);
-    let Order(order) = study.serial(level.scope(), options).run(options) else { return None };
+    let order = if study.observed.ambiguous.is_some() {
+        let Searched::Order(order) = repeated::order(&history, level.scope(), options) else { return None };
+        order
+    } else {
+        let Order(order) = study.serial(level.scope(), options).run(options) else { return None };
+        order
+    };
     let index = |id: &u32| history.transaction(TransactionId(*id)).index;
     explains(&history, &order, level.scope()).then(|| order.iter().map(index).collect())
 }

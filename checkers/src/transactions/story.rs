@@ -126,7 +126,7 @@ impl Reasons<'_> {
             let why = self.why(*step);
             if at > 0 && !is_told(at - 1) {
                 let between = cycle.len() - 2 * STEPS_TOLD;
-                sentences.push(format!("And so on, over {between} more transactions, to {from}."));
+                sentences.push(format!("The chain continues through {between} more transactions to {from}."));
             }
             sentences.push(if at + 1 == cycle.len() {
                 format!("But {from} must come before {to}, because {why}: a contradiction.")
@@ -190,9 +190,9 @@ impl Reasons<'_> {
         match step.base() {
             SESSION => {
                 let process = self.history.transaction(TransactionId(step.from)).process;
-                format!("{process} finished {from} before it began {to}")
+                format!("{process} finished {from} before it started {to}")
             }
-            TIME => format!("{from} had completed before {to} began"),
+            TIME => format!("{from} completed before {to} started"),
             WR => {
                 // Of several writes of one transaction the last one that was seen.
                 let writes = self.writes(step.from, step.origin);
@@ -200,7 +200,7 @@ impl Reasons<'_> {
                 let seen = seen.or(writes.last()).copied();
                 let read = self.read(step.to, step.origin, seen, true);
                 let verb = if is_list { "appended" } else { "wrote" };
-                format!("{to} read {read}, and {from} {verb} the {}", self.value(seen))
+                format!("{to} read {read}, and {from} {verb} {}", self.value(seen))
             }
             RW => {
                 let writes = self.writes(step.to, step.origin);
@@ -208,9 +208,9 @@ impl Reasons<'_> {
                 let read = self.read(step.from, step.origin, missed, false);
                 let value = self.value(missed);
                 if is_list {
-                    format!("{from} read {read}, without the {value} that {to} appended")
+                    format!("{from} read {read}, which lacks the element {value} that {to} appended")
                 } else {
-                    format!("{from} read {read}, and {to} wrote {value} over it")
+                    format!("{from} read {read}, and {to} overwrote it with {value}")
                 }
             }
             _ => {
@@ -224,16 +224,20 @@ impl Reasons<'_> {
                     return format!("{from} {first} in commit {earlier}, and {to} {second} in commit {later}");
                 }
                 if self.lists.disputed.contains(&step.origin) {
+                    return format!("{first} from {from} precedes {second} from {to} in every read of {key}");
+                }
+                let unseen = &self.lists.unseen[step.origin as usize];
+                if unseen.contains(&step.from) && unseen.contains(&step.to) {
                     return format!(
-                        "the {first} of {from} comes before the {second} of {to} in whatever was read of {key}"
+                        "{from} appended {first} to {key} and read {key} without {second} from {to}, so {second} comes later"
                     );
                 }
-                if self.lists.unseen[step.origin as usize].contains(&step.to) {
+                if unseen.contains(&step.to) {
                     return format!(
-                        "{from} appended {first} to {key}, and the {second} of {to} comes later, as no read of {key} has it"
+                        "{from} appended {first} to {key}, and {second} from {to} comes later, since no read of {key} contains it"
                     );
                 }
-                format!("{to} appended {second} to {key} after the {first} of {from}")
+                format!("{to} appended {second} to {key} after {from} appended {first}")
             }
         }
     }
@@ -252,7 +256,7 @@ impl Reasons<'_> {
             format!("{later} {second} and follows {earlier}, which {first}")
         } else {
             let read = self.read(one.reader, one.key, of_later, true);
-            format!("{reader} follows {earlier}, which {first}, and reads {read} of {later}")
+            format!("{reader} follows {earlier}, which {first}, but read {read} from {later}")
         };
         if step.base() == WW {
             return order;
@@ -261,9 +265,9 @@ impl Reasons<'_> {
         let read = self.read(step.from, one.key, of_later, false);
         let value = self.value(of_later);
         if one.reader == one.later {
-            format!("{from} read {read}, and {later} wrote {value} over it, as it follows {earlier}")
+            format!("{from} read {read}, and {later}, which follows {earlier}, overwrote it with {value}")
         } else {
-            format!("{from} read {read} of {earlier}, and {later} wrote {value} after it: {order}")
+            format!("{from} read {read} from {earlier}, and {later} wrote {value} later: {order}")
         }
     }
 

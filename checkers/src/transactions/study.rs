@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use super::analysis::{Finding, FindingEdge, LevelVerdict, TransactionOptions};
 use super::axioms::{self, Extent, Inferred};
 use super::cycles::{self, OneRw, Step, class_mask, scope_mask};
-use super::effort::Effort;
+use super::effort::{Effort, out_of_budget};
 use super::graph::{Edge, Graph, INFERRED, RW, Rule, SESSION, WR, WW};
 use super::history::{TransactionHistory, TransactionId};
 use super::level::{Anomaly, Cycles, Level, Scope};
@@ -24,7 +24,7 @@ use super::registers::{self, Derived};
 use super::schedule::schedule;
 use super::search::{self, Search};
 use super::story::{Findings, Reasons, key_text};
-use super::{precedence, versions};
+use super::{precedence, repeated, versions};
 use crate::explain::counted;
 use crate::reason::{NotKnown, Reason};
 use crate::{CheckOptions, Judgement, Outcome};
@@ -129,7 +129,10 @@ impl<'a> Study<'a> {
         let without_reads = |verdict| (verdict, Vec::new());
         let not_known = |why| (verdict(Judgement::Unknown, String::new(), None).not_known(why), Vec::new());
         if let Some(sentence) = &self.observed.ambiguous {
-            return not_known(NotKnown::new(Reason::Ambiguous, sentence));
+            if self.observed.mixes_types {
+                return not_known(NotKnown::new(Reason::Ambiguous, sentence));
+            }
+            return without_reads(repeated::judge(self.history, (level, scope), sentence, options));
         }
         let allowed = &options.transactions.allow;
         let mut forbidden = self.findings.values().filter(|finding| level.forbids(finding.anomaly));
@@ -137,7 +140,7 @@ impl<'a> Study<'a> {
             return without_reads(verdict(Judgement::Violated, finding.reason(), Some(finding.clone())));
         }
         if self.observed.reads.all().is_empty() {
-            let sentence = "No committed transaction read anything that others could have written.";
+            let sentence = "No committed transaction read a key that another transaction could have written.";
             return not_known(NotKnown::new(Reason::NothingToJudge, sentence));
         }
         let is_timed = scope != Scope::RealTime || self.history.is_timed();
@@ -152,13 +155,14 @@ impl<'a> Study<'a> {
             Found::NoOrder => {
                 let mut finding = Finding::new(Anomaly::NoOrder(scope));
                 let (all, _) = self.counts();
-                finding.sentences =
-                    vec![format!("Every order of the {all} transactions was tried, and none explains all reads.")];
+                finding.sentences = vec![format!(
+                    "The search tried every order of the {all} transactions, and none explains every read."
+                )];
                 broken(finding, Vec::new())
             }
             Found::Unknown(why) => not_known(why),
             Found::Nothing if !is_timed => {
-                let sentence = "The recording does not say which transactions had ended when others began.";
+                let sentence = "The history does not record the real-time order of the transactions.";
                 not_known(NotKnown::new(Reason::NoRealTime, sentence))
             }
             Found::Nothing => without_reads(verdict(Judgement::Holds, self.holds(level), None)),
@@ -167,16 +171,16 @@ impl<'a> Study<'a> {
 
     fn holds(&self, level: Level) -> String {
         let ((all, open), (reads, writes)) = (self.counts(), self.operations());
-        let open = if open > 0 { format!(" ({open} of them indeterminate, but seen)") } else { String::new() };
+        let open = if open > 0 { format!(" ({open} indeterminate but observed)") } else { String::new() };
         let shown = if level.cycles() >= Cycles::OneRw && self.needs_search(level).is_some() {
-            "an order of all of them explains every read"
+            "one order of the transactions explains every read"
         } else {
-            "no forbidden cycle is among them"
+            "there is no forbidden cycle"
         };
         format!(
-            "{}{open} with {} of others' writes and {} of {} were judged: {shown}.",
+            "Checked {}{open} with {} and {} on {}: {shown}.",
             counted(all, "transaction"),
-            counted(reads, "read"),
+            counted(reads, "external read"),
             counted(writes, "write"),
             counted(self.history.key_count() as u64, "key"),
         )
@@ -185,10 +189,10 @@ impl<'a> Study<'a> {
     /// A key whose order of versions is open, where the level depends on it.
     fn needs_search(&self, level: Level) -> Option<String> {
         if self.has_registers {
-            return Some("the order of the versions of registers is not known".to_owned());
+            return Some("the version order of the registers is unknown".to_owned());
         }
         let open = if level.cycles() == Cycles::Any { self.lists.left_out } else { self.lists.open_key() };
-        open.map(|key| format!("nobody read what several transactions appended to {}", key_text(self.history, key)))
+        open.map(|key| format!("no read shows the order of several appends to {}", key_text(self.history, key)))
     }
 
     fn look(&self, level: Level, scope: Scope, options: &CheckOptions) -> Found {
@@ -226,9 +230,14 @@ impl<'a> Study<'a> {
                 let (history, observed) = (self.history, &self.observed);
                 if !axioms::closure(history, observed, &deps, mask, extent, max, &mut inferred, &mut effort) {
                     return Found::Unknown(if effort.is_over() {
-                        NotKnown::new(Reason::Time, "The time ended before it was known who follows whom.")
+                        crate::search::time_ended()
                     } else {
-                        NotKnown::new(Reason::Memory, format!("More than {max} orders of versions follow: too many."))
+                        NotKnown::new(
+                            Reason::Memory,
+                            format!(
+                                "The history implies more than {max} version dependencies, which exceeds the memory limit. Raise `--memory` or check a shorter history."
+                            ),
+                        )
                     });
                 }
             }
@@ -296,7 +305,7 @@ impl<'a> Study<'a> {
             match cycles::one_rw(graph, &components, Effort::new(&options.budget, cycles::ONE_RW_STEPS_MAX)) {
                 OneRw::Found(cycle) => return self.proven(class, scope, cycle, derived, options),
                 OneRw::Unknown => {
-                    let reason = "There are cycles, and whether one has a single rw edge was not found out in time.";
+                    let reason = "The history has cycles, and the search for a cycle with a single rw edge exceeded its budget. If you set `--budget`, raise it; otherwise check a shorter history, or set a shorter `key_life` in the campaign.";
                     return Found::Unknown(NotKnown::new(Reason::Steps, reason));
                 }
                 OneRw::None => {}
@@ -309,6 +318,12 @@ impl<'a> Study<'a> {
         if !self.has_registers && self.lists.left_out.is_none() && self.is_fine_as_completed(level, scope, options) {
             return Found::Nothing;
         }
+        if class == Cycles::OneRw
+            && options.transactions.allow.is_empty()
+            && let Some(found) = self.look_after_read_prefixes(scope, &derived, options)
+        {
+            return found;
+        }
         let search = Search::new(self.history, &self.observed, graph, scope_mask(scope), class);
         match search.run(options) {
             search::Outcome::Order(_) => Found::Nothing,
@@ -316,17 +331,40 @@ impl<'a> Study<'a> {
             search::Outcome::None => Found::Unknown(NotKnown::new(
                 Reason::Undecided,
                 format!(
-                    "No forbidden cycle follows from the reads, but {open}, and no order was found that would show that it holds."
+                    "The reads imply no forbidden cycle, but {open}, and the search found no order that proves that the level holds."
                 ),
             )),
-            search::Outcome::Budget => Found::Unknown(NotKnown::new(
-                Reason::Steps,
-                format!(
-                    "No forbidden cycle follows from the reads, but {open}, and no order that explains all reads was found in {} steps.",
-                    options.transactions.search_steps_max.min(options.budget.steps_max)
-                ),
-            )),
+            search::Outcome::Budget => {
+                let NotKnown { reason, sentence } = out_of_budget(options);
+                Found::Unknown(NotKnown::new(
+                    reason,
+                    format!("The reads imply no forbidden cycle, but {open}. {sentence}"),
+                ))
+            }
         }
+    }
+
+    /// Looks for a cycle with at most one rw edge, using the order in [`lists::first_unseen`].
+    fn look_after_read_prefixes(&self, scope: Scope, derived: &Derived, options: &CheckOptions) -> Option<Found> {
+        let mut edges = lists::first_unseen(self.history, &self.observed, &self.lists);
+        if edges.is_empty() {
+            return None;
+        }
+        edges.extend(&derived.edges);
+        let (of_scope, nodes) = self.scope_edges(scope);
+        let transactions = self.history.transactions().len() as u32;
+        let graph = Graph::new(transactions, nodes, &[&self.lists.edges, &self.reads_from, &of_scope, &edges]);
+        let without_rw = graph.components(class_mask(Cycles::Deps, scope), Rule::Any);
+        let cycle = if without_rw.are_none() {
+            let components = graph.components(class_mask(Cycles::OneRw, scope), cycles::rule(Cycles::OneRw));
+            match cycles::one_rw(&graph, &components, Effort::new(&options.budget, cycles::ONE_RW_STEPS_MAX)) {
+                OneRw::Found(cycle) => cycle,
+                OneRw::None | OneRw::Unknown => return None,
+            }
+        } else {
+            cycles::some(&graph, &without_rw, Cycles::Deps)
+        };
+        Some(self.proven(Cycles::OneRw, scope, cycle, Derived { inferred: derived.inferred.clone(), edges }, options))
     }
 
     /// The search for an order of all transactions, one after the other.
@@ -362,7 +400,7 @@ impl<'a> Study<'a> {
     fn unless_left_out(&self) -> Found {
         self.lists.left_out.map_or(Found::Nothing, |key| {
             let key = key_text(self.history, key);
-            let sentence = format!("Nobody read what most transactions appended to {key}: their order is not known.");
+            let sentence = format!("Most appends to {key} were never read, so their order is unknown.");
             Found::Unknown(NotKnown::new(Reason::Ambiguous, sentence))
         })
     }
@@ -455,7 +493,7 @@ impl<'a> Study<'a> {
         finding.edges = cycle.iter().map(edge).collect();
         finding.sentences = reasons.cycle(&cycle);
         if *is_cut {
-            let sentence = "That it is violated is sure; the search for a shorter explanation had to end.";
+            let sentence = "The violation is certain, but the search for a shorter cycle exceeded its budget.";
             finding.sentences.insert(finding.sentences.len() - 1, sentence.to_owned());
         }
         finding

@@ -110,8 +110,8 @@ fn check_lists(history: &TransactionHistory, lists: &Lists, findings: &mut Findi
             findings.add(Anomaly::VersionOrder(Scope::Plain), &[TransactionId(before), TransactionId(commit.1)], || {
                 let (first, second) = (numbered(history, before), numbered(history, commit.1));
                 let key = key_text(history, Key(key));
-                let place = if is_shown { "before that" } else { "without that" };
-                format!("a read of {key} has the element of {first} {place} of {second}: the commit numbers say the opposite.")
+                let place = if is_shown { "before the element" } else { "without the element" };
+                format!("a read of {key} contains the element from {first} {place} from {second}, which contradicts the commit numbers.")
             });
         }
     }
@@ -138,10 +138,7 @@ fn check_reads(
                 let ids = [TransactionId(read.from), id];
                 findings.add(Anomaly::VersionOrder(Scope::Plain), &ids, || {
                     let (reader, writer) = (numbered(history, id.0), numbered(history, read.from));
-                    format!(
-                        "{reader} read {} as {writer} had written it, which the commit numbers say came later.",
-                        key()
-                    )
+                    format!("{reader} read {} from {writer}, but {writer} has a later commit number.", key())
                 });
                 continue;
             }
@@ -156,7 +153,10 @@ fn check_reads(
                 is_wrong[read.key as usize] = true;
                 findings.add(Anomaly::VersionOrder(Scope::Plain), &[TransactionId(missed), id], || {
                     let (reader, writer) = (numbered(history, id.0), numbered(history, missed));
-                    format!("{reader} read {} without what {writer} had written to it, which the commit numbers say came before.", key())
+                    format!(
+                        "{reader} read {} without the write of {writer}, but {writer} has an earlier commit number.",
+                        key()
+                    )
                 });
             }
         }
@@ -196,12 +196,11 @@ fn check_time(history: &TransactionHistory, key: Key, commits: &[Commit], findin
 fn tell(history: &TransactionHistory, key: Key, scope: Scope, before: u32, after: u32, findings: &mut Findings) {
     findings.add(Anomaly::VersionOrder(scope), &[TransactionId(before), TransactionId(after)], || {
         let (first, second, key) = (numbered(history, before), numbered(history, after), key_text(history, key));
-        let ended = if scope == Scope::Session {
-            "was finished by the process that then began"
-        } else {
-            "had completed before"
-        };
+        let ended =
+            if scope == Scope::Session { "completed before the same process started" } else { "completed before" };
         let began = if scope == Scope::Session { "" } else { " began" };
-        format!("{first} {ended} {second}{began}, and both wrote {key}: the commit numbers say the opposite.")
+        format!(
+            "{first} {ended} {second}{began}, and both wrote {key}, but their commit numbers are in the opposite order."
+        )
     });
 }
