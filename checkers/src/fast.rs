@@ -13,7 +13,7 @@ use crate::{Judgement, Outcome, Verdict};
 
 /// The verdict `holds`, if zones show it and there is evidence.
 pub(crate) fn holds(verdict: Verdict, promise: Promise, registers: &Registers) -> Option<Verdict> {
-    if registers.clock == Clock::Nothing || registers.values.is_some() {
+    if registers.clock == Clock::Nothing {
         return None;
     }
     let graph = Graph::new(registers);

@@ -26,6 +26,10 @@ pub const OPEN: u64 = u64::MAX;
 
 /// With the number of a session: the process, in a history with names, of a session whose process had another one before.
 pub(crate) const SESSIONS: u64 = 1 << 62;
+/// In a [`History`], which has only numbers, the values that are text are numbered from here on.
+const TEXT_VALUES: u64 = 1_234_000_000_000_000_000;
+/// The digits with which all those numbers start.
+pub(crate) const TEXT_VALUE_DIGITS: &str = "123400000";
 
 /// Nanoseconds for each position in a recording, in a history with names: so a position can be told again from what
 /// explanations write for a time.
@@ -143,15 +147,15 @@ impl Registers {
     /// # Errors
     /// The values are not whole numbers from 0, or there is no real time, as a sentence.
     pub fn to_history(&self) -> Result<History, String> {
+        if self.values.is_some() {
+            return Err("This model requires every value to be a non-negative integer or nil.".to_owned());
+        }
         self.named().map_err(|why| why.sentence)
     }
 
-    /// As [`Registers::to_history`].
+    /// As [`Registers::to_history`], but a value that is text becomes a number from [`TEXT_VALUES`] on.
     pub(crate) fn named(&self) -> Result<History, NotKnown> {
-        if self.values.is_some() {
-            let sentence = "This model requires every value to be a non-negative integer or nil.";
-            return Err(NotKnown::new(Reason::OtherValues, sentence));
-        }
+        let first_value = if self.values.is_some() { TEXT_VALUES } else { 0 };
         if self.clock == Clock::Nothing {
             return Err(NotKnown::new(
                 Reason::NoRealTime,
@@ -171,7 +175,7 @@ impl Registers {
                 process,
                 f: op.f,
                 key: self.key_of(op).to_owned(),
-                value: op.value(),
+                value: op.value().map(|value| first_value + value),
                 invoked: op.invoked * unit,
                 completed: (op.completed != OPEN).then(|| op.completed * unit),
                 outcome: op.outcome,
@@ -181,6 +185,22 @@ impl Registers {
         });
         let operations = operations.collect();
         Ok(History { operations, has_collections: false, notes: self.notes.clone() })
+    }
+
+    /// Replaces the numbers that [`Registers::named`] gave to text values in a sentence with those texts.
+    pub(crate) fn restore_texts(&self, sentence: &str) -> String {
+        let is_digit = |letter: char| letter.is_ascii_digit();
+        let mut restored = String::with_capacity(sentence.len());
+        let mut rest = sentence;
+        while let Some(start) = rest.find(is_digit) {
+            let end = rest[start..].find(|letter| !is_digit(letter)).map_or(rest.len(), |length| start + length);
+            let number = rest[start..end].parse::<u64>().ok().and_then(|number| number.checked_sub(TEXT_VALUES));
+            let text = number.and_then(|number| self.values.as_ref()?.get(usize::try_from(number).ok()?));
+            restored.push_str(&rest[..start]);
+            restored.push_str(text.map_or(&rest[start..end], |text| text));
+            rest = &rest[end..];
+        }
+        restored + rest
     }
 
     /// Name of the key of an operation.

@@ -7,7 +7,7 @@
 
 use crate::record::{CODED, RecordedOperation};
 use crate::register_models::find_register_model;
-use crate::registers::{Clock, SESSIONS};
+use crate::registers::{Clock, SESSIONS, TEXT_VALUE_DIGITS};
 use crate::{Case, History, OpIndex, Operation, ProcessId, Verdict};
 
 /// Times from here on are no times since a start: three years.
@@ -73,13 +73,18 @@ impl<'c> Retelling<'c> {
     pub(crate) fn verdict(mut self, verdict: &mut Verdict) {
         let is_time = |letters: &[u8]| letters[0].is_ascii_digit() && letters[1..] == *b" s";
         let is_coded = |sentence: &String| sentence.contains("rocess ") || sentence.as_bytes().windows(3).any(is_time);
-        if !verdict.explanation.iter().any(is_coded) {
-            return;
+        if verdict.explanation.iter().any(is_coded) {
+            self.start = start_of(self.case, self.history);
+            for sentence in &mut verdict.explanation {
+                let named = self.names(sentence);
+                *sentence = self.times(&named, &verdict.operations);
+            }
         }
-        self.start = start_of(self.case, self.history);
-        for sentence in &mut verdict.explanation {
-            let named = self.names(sentence);
-            *sentence = self.times(&named, &verdict.operations);
+        // Values come last, because their text could look like a process or a time.
+        if verdict.explanation.iter().any(|sentence| sentence.contains(TEXT_VALUE_DIGITS))
+            && let Ok(registers) = self.case.registers()
+        {
+            verdict.explanation.iter_mut().for_each(|sentence| *sentence = registers.restore_texts(sentence));
         }
     }
 

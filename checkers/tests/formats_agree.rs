@@ -153,3 +153,39 @@ fn verdicts_do_not_depend_on_the_form() {
         assert!(soak::is_quick() || holds > 25 && violated > 25, "{model} says hardly ever one of both: {said:?}");
     }
 }
+
+#[test]
+fn a_converted_history_gets_the_same_verdicts() {
+    for text in [
+        // Names that are not keywords.
+        "client,op,key,value,start,end\nclient 1,write,a b,007,1,2\nclient 1,write,a b,7,3,4\nc;2,read,a b,007,5,6\n",
+        // Equal times whose order decides the verdict.
+        "client,op,value,start,end\n0,write,1,1,2\n0,write,2,3,4\n1,read,1,4,4\n2,read,2,4,4\n2,read,1,4,5\n",
+        // Overlapping reads without a process.
+        "op,value,start,end\nwrite,1,10,20\nread,2,21,70\nwrite,2,30,40\nread,1,50,60\n",
+        // Only some operations have a key.
+        "client,op,key,value,start,end\n0,write,x,1,1,2\n0,write,,2,3,4\n1,read,x,1,5,6\n",
+        // Versions that contradict real time.
+        "client,op,value,version,start,end\n0,write,1,9,1,2\n0,write,2,5,3,4\n1,read,2,5,5,6\n",
+        // Knossos treats the result of this read as unknown.
+        "{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1}\n\
+         {:process 1 :type :invoke :f :read :value nil}\n{:process 1 :type :ok :f :read :value nil}\n",
+        // No order between sessions.
+        "r(1,5,1,0)\nw(1,5,0,1)\nw(1,6,0,2)\nr(1,5,2,3)\n",
+    ] {
+        let verdicts = |bytes: &[u8]| {
+            let recording = read_recording(bytes, &ImportOptions::default()).unwrap();
+            let models = hearsay_checkers::applicable(&recording);
+            let case = Case { recording: Some(recording.clone()), ..Case::default() };
+            let verdicts = judge(&case, &models, &CheckOptions::default()).unwrap();
+            (recording, verdicts.into_iter().map(|verdict| (verdict.checker, verdict.judgement)).collect::<Vec<_>>())
+        };
+        let (recording, expected) = verdicts(text.as_bytes());
+        assert!(!expected.is_empty(), "{text}");
+        for format in ExportFormat::ALL {
+            let mut converted = Vec::new();
+            write_recording(&recording, format, &mut converted).unwrap();
+            assert_eq!(verdicts(&converted).1, expected, "{}", String::from_utf8_lossy(&converted));
+        }
+    }
+}

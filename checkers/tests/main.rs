@@ -1,5 +1,6 @@
 //! All tests of the checkers in one binary: linking one for each file would take longer than most of them run.
 
+mod application_logs;
 mod common;
 mod containers;
 mod data_models;
@@ -18,6 +19,7 @@ mod order;
 mod order_reference;
 mod own_model;
 mod pictures;
+mod random_logs;
 mod reference;
 mod scale;
 mod search;

@@ -8,10 +8,11 @@
 //!
 //! Invariants: every reader gives the same text, also of a file that still grows: it ends where it ended when it was opened.
 //! The temporary file has no name, so nothing is left of it after any end. What a packed file unpacks to is bounded by its
-//! own size. What can't be a history is refused here, in one sentence with the mend. Left out: archives of several files,
+//! own size. What can't be a history is refused here, with an error that says how to fix it. Left out: archives of several files,
 //! and legacy code pages, which nothing in a file marks.
 
 mod encoding;
+mod memory;
 mod refusal;
 #[cfg(test)]
 mod tests;
@@ -27,6 +28,7 @@ use std::path::Path;
 use crate::store::plain_or_packed;
 
 use encoding::Encoding;
+pub(crate) use memory::default_memory_bytes;
 use text::{Kept, Writer};
 use unpack::{Counted, Packing};
 
@@ -47,23 +49,23 @@ pub struct HistoryFile {
 }
 
 impl HistoryFile {
-    /// Opens a file, `-` (the standard input), or anything else that can be read: a device, a named pipe, `<(...)`. What can't be
-    /// read twice is kept in memory up to `memory_max` bytes of text, and beyond that in a temporary file. The history of a run is
-    /// found by its name after it was packed, too.
+    /// Opens a file, `-` (the standard input), or anything else that can be read: a device, a named pipe, `<(...)`. Text that
+    /// cannot be read twice is held in memory up to a small part of `memory_max`, and beyond that in a temporary file. The history
+    /// of a run is found under its plain name even if it was compressed.
     ///
     /// # Errors
     /// A sentence with the name of the file: it can't be read, or is certainly no history.
     pub fn open(path: &Path, memory_max: u64) -> Result<HistoryFile, String> {
         let shown = || if is_standard_input(path) { "standard input".to_owned() } else { path.display().to_string() };
-        let (file, from) = named(path).map_err(|error| format!("can't read {}: {error}", shown()))?;
+        let (file, from) = named(path).map_err(|error| format!("cannot read {}: {error}", shown()))?;
         HistoryFile::of(file, from, memory_max).map_err(|problem| format!("{}: {problem}", shown()))
     }
 
     fn of(file: File, from: u64, memory_max: u64) -> Result<HistoryFile, String> {
-        let directory = |error: io::Error| format!("it can't be read: {error}");
+        let directory = |error: io::Error| format!("cannot read the file: {error}");
         let about = file.metadata().map_err(directory)?;
         if about.is_dir() {
-            return Err("it is a directory: give a file in it".to_owned());
+            return Err("this is a directory\nhelp: name a file in it".to_owned());
         }
         // Files of the system say that they are empty, and are not.
         let is_plain = about.is_file() && about.len() > from;

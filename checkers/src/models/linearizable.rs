@@ -154,7 +154,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     {
         let verdict = version_order::judge(CHECKER.name, PROMISE, case, options);
         let is_deleted = || registers.ops.iter().any(|op| op.f == Function::Delete && op.is_change());
-        if registers.values.is_some() || (verdict.judgement == Judgement::Holds && !is_deleted()) {
+        if verdict.judgement == Judgement::Holds && !is_deleted() {
             return verdict;
         }
     }

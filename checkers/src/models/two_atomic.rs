@@ -30,7 +30,6 @@ pub(crate) const CHECKER: Checker = Checker {
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let (mut held, mut counted) = (BTreeSet::new(), Counted::default());
     if let Ok(registers) = case.registers()
-        && registers.values.is_none()
         && registers.clock != Clock::Nothing
     {
         (held, counted) = keys_that_hold(&registers, options);

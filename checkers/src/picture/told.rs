@@ -106,7 +106,8 @@ impl<'c> Told<'c> {
     }
 
     fn registers(case: &'c Case) -> Option<Told<'c>> {
-        let history = case.named_history().ok()?;
+        let history =
+            case.named_history().ok().filter(|_| case.registers.as_ref().is_none_or(|it| it.values.is_none()))?;
         let start = start_of(case, &history);
         let moment = |time: u64| Moment { order: time, time: Some(time.saturating_sub(start)) };
         let span = |operation: &Operation| Span {

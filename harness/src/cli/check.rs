@@ -23,26 +23,27 @@ use super::{check_history, directory, misused, print_json, print_result, stronge
 /// What to judge.
 #[derive(Clone, Debug, Args)]
 pub(super) struct CheckArgs {
-    /// A run's directory, such as store/latest, or a history, of any system: a file, packed or not, or - for the standard input
-    #[arg(value_parser = directory::named_or_planned)]
-    pub(super) path: PathBuf,
+    /// A run directory such as store/latest, or a history of any system: a file (plain, gzip or zstd), several files (one
+    /// per client), a Jepsen store directory, or - for standard input
+    #[arg(value_name = "PATH", required = true, value_parser = directory::named_or_planned)]
+    pub(super) paths: Vec<PathBuf>,
     #[command(flatten)]
     pub(super) history: HistoryArgs,
     #[command(flatten)]
     pub(super) models: ModelArgs,
-    /// Judge by these models only, each expected to hold unless the run's plan expects it to be violated
+    /// Check only these models. Each is expected to hold, unless the run's plan expects a violation
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     pub(super) model: Vec<String>,
-    /// What became of failed and open operations, found out afterwards: a file of lines such as `op 12 took effect`
+    /// File with the true outcomes of failed and indeterminate operations, in lines such as `op 12 took effect`
     #[arg(long, value_name = "FILE")]
     pub(super) known: Option<PathBuf>,
-    /// Judge by a model of one's own: a program that speaks JSON lines, such as 'python3 harness/models/stack.py'
+    /// Check against your own model, a program that exchanges JSON lines, such as 'python3 harness/models/stack.py'
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["model", "strongest"])]
     pub(super) model_program: Option<String>,
-    /// Write the judgement as a page with a timeline to this file
+    /// Write the verdicts and a timeline to this HTML file
     #[arg(long, value_name = "FILE", conflicts_with = "strongest")]
     pub(super) html: Option<PathBuf>,
-    /// Print the judgement as one JSON object
+    /// Print the result as one JSON object
     #[arg(long)]
     pub(super) json: bool,
 }
@@ -60,23 +61,25 @@ struct Judged {
 
 /// Judges and prints.
 pub(super) fn run(args: &CheckArgs) -> ExitCode {
-    let path = &args.path;
-    if !path.is_dir() {
-        return check_history::run(args);
-    }
-    if !plain_or_packed(&RunDirectory::open(path).history()).exists() {
-        return misused(&format!("{}: {}", path.display(), directory::meant(path)));
+    let is_run = |path: &&PathBuf| path.is_dir() && plain_or_packed(&RunDirectory::open(path).history()).exists();
+    let Some(path) = args.paths.iter().find(is_run) else { return check_history::run(args) };
+    if args.paths.len() > 1 {
+        return misused(&format!("{} is a complete run\nhelp: check each run separately", path.display()));
     }
     if args.history.is_any() || args.known.is_some() || args.model_program.is_some() {
         let history = RunDirectory::open(path).history();
         return misused(&format!(
-            "{}: a run's directory has its own format, outcomes and models; give its {} instead",
+            "{}: --format, --map, --time-unit, --keyed, --known and --model-program do not apply to a run directory\n\
+             help: check its history instead: {}",
             path.display(),
             history.display()
         ));
     }
     if args.html.is_some() {
-        return misused(&format!("--html is for histories by themselves; give `hearsay report {}`", path.display()));
+        return misused(&format!(
+            "--html does not apply to a run directory\nhelp: use `hearsay report {}`",
+            path.display()
+        ));
     }
     if args.models.strongest {
         return match load_case(path) {
@@ -88,7 +91,7 @@ pub(super) fn run(args: &CheckArgs) -> ExitCode {
             Err(error) => misused(&error),
         };
     }
-    let judged = match judge(args) {
+    let judged = match judge(path, args) {
         Ok(judged) => judged,
         Err(error) => return misused(&error),
     };
@@ -101,8 +104,7 @@ pub(super) fn run(args: &CheckArgs) -> ExitCode {
     ExitCode::from(judged.exit_code)
 }
 
-fn judge(args: &CheckArgs) -> Result<Judged, String> {
-    let path = &args.path;
+fn judge(path: &Path, args: &CheckArgs) -> Result<Judged, String> {
     let case = load_case(path).map_err(|error| error.to_string())?;
     let plan = load_plan(path)?;
     let ended = case.phases.last().map_or(0, |phase| phase.to);
@@ -178,7 +180,7 @@ fn earlier(path: &Path) -> Result<(Vec<Problem>, Vec<JudgedVerdict>), String> {
             (report.problems, report.verdicts.into_iter().filter(is_kept).collect())
         }
         None => {
-            let message = "the run did not come to its end: it has no verdict.json".to_owned();
+            let message = "the run did not finish: it has no verdict.json".to_owned();
             (vec![Problem { kind: ProblemKind::DidNotEnd, message }], Vec::new())
         }
     })

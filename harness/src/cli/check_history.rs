@@ -3,14 +3,13 @@
 use std::path::Path;
 use std::process::ExitCode;
 
-use hearsay_checkers::import::{Format, ImportOptions};
+use hearsay_checkers::import::Format;
 use hearsay_checkers::linearization::Orders;
-use hearsay_checkers::record::Recording;
-use hearsay_checkers::stream::{self, ForeignFile, JudgeFileError, judge_jsonl, judge_records, whole_bytes};
+use hearsay_checkers::stream::{self, JudgeFileError, check_stream, judge_jsonl, whole_bytes};
 use hearsay_checkers::transactions::Level;
 use hearsay_checkers::{
-    Case, CheckOptions, Judgement, Lattice, Linearization, REGISTER_MODELS, ReadError, Verdict, judge, linearizations,
-    models_of, strongest_by,
+    Case, CheckOptions, Judgement, Lattice, Linearization, REGISTER_MODELS, ReadError, Reason, Verdict, closest_model,
+    judge, linearizations, models_for, strongest_by,
 };
 use serde::Serialize;
 
@@ -21,7 +20,7 @@ use crate::model_program::{ProgramLimits, judge_by_program};
 use crate::report::{JudgedVerdict, Problem, render_digest, render_verdicts, required_outcome, worst_of};
 
 use super::check::CheckArgs;
-use super::history::{self, Loaded, about};
+use super::history::{self, Input, Loaded};
 use super::report::write_history_page;
 use super::{Verbosity, misused, print_json, print_result, strongest, verbosity};
 
@@ -91,7 +90,7 @@ impl Judged {
             ExpectedWithOrder { judged, linearizations: Vec::new() }
         };
         Judged {
-            path: args.path.display().to_string(),
+            path: args.paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(" "),
             format: Some(format.map_or("json", Format::name)),
             found,
             outcome,
@@ -136,29 +135,123 @@ pub(super) fn run(args: &CheckArgs) -> ExitCode {
 }
 
 fn judge_file(args: &CheckArgs) -> Result<ExitCode, String> {
-    let file = HistoryFile::open(&args.path, args.models.options().budget.memory_bytes_max)?;
-    let is_own = history::is_own(&file, &args.history);
-    let streamed = if is_own { stream_own(args, &file)? } else { stream_foreign(args, &file)? };
+    let mut input = Input::open(&args.paths, &args.history, args.models.memory_bytes())?;
+    let streamed = match (input.own_file(), input.single()) {
+        (Some(file), _) => stream_own(args, &input, file)?,
+        (_, Some(file)) => stream_foreign(args, &input, file)?,
+        _ => None,
+    };
     if let Some(judged) = streamed {
         return Ok(judged.show(args));
     }
-    let loaded = history::load(&args.path, &file, &args.history, args.known.as_deref())?;
+    let mut loaded = input.load(args.known.as_deref())?;
+    require_time_unit(args, &input, &loaded)?;
+    let mut doubt = None;
+    if let Some(reason) = loaded.description.doubt.clone() {
+        // If a violation disappears without the doubtful records, neither that violation nor `holds` is certain.
+        let violated = violated_models(args, &input, &loaded.case, args.models.options())?;
+        if !violated.is_empty() {
+            input.settings.drops_doubtful = true;
+            loaded = input.load(args.known.as_deref())?;
+            doubt = Some(Doubt { reason, violated });
+        }
+    }
     if args.models.strongest {
-        let title = format!("hearsay check {}, commit {}", args.path.display(), crate::COMMIT);
+        if let Some(doubt) = doubt {
+            return Err(input.error(&format!("{}\nhelp: {}", doubt.reason, Doubt::HELP.to_lowercase())));
+        }
+        let title = format!("hearsay check {}, commit {}", input.name(), crate::COMMIT);
         let (options, svg) = (args.models.options(), args.models.svg.as_deref());
         return Ok(strongest::check(&title, &loaded.notes, &loaded.case, &options, svg, args.json));
     }
-    let recorded = || history::load_recording(&args.path, &file, &args.history);
-    judge_loaded(args, loaded, recorded).map(|judged| judged.show(args))
+    judge_loaded(args, &input, loaded, doubt.as_ref()).map(|judged| judged.show(args))
 }
 
-/// `recorded` reads the history again, with its values as data.
-fn judge_loaded(
-    args: &CheckArgs,
-    loaded: Loaded,
-    recorded: impl Fn() -> Result<Recording, String>,
-) -> Result<Judged, String> {
-    let Loaded { mut case, format, notes } = loaded;
+/// Violations that may be artifacts of a file that a crash cut off.
+struct Doubt {
+    reason: String,
+    /// The models that are violated if the doubtful records are taken as they are.
+    violated: Vec<String>,
+}
+
+impl Doubt {
+    const HELP: &str = "Add a line end if the last line is complete, or else repair or delete it.";
+
+    /// Makes the verdicts on the history without the doubtful records `unknown` where these records decide them.
+    fn apply(&self, verdicts: &mut [Verdict]) -> bool {
+        let is_decided = |it: &&mut Verdict| it.judgement != Judgement::Violated && self.violated.contains(&it.checker);
+        let mut has_changed = false;
+        for verdict in verdicts.iter_mut().filter(is_decided) {
+            let reason = format!("{} The verdict depends on it. {}", self.reason, Doubt::HELP);
+            verdict.judgement = Judgement::Unknown;
+            verdict.evidence = [(Reason::Ambiguous.name().to_owned(), 1.0)].into();
+            (verdict.explanation, verdict.operations) = (vec![reason], Vec::new());
+            has_changed = true;
+        }
+        has_changed
+    }
+}
+
+fn violated_models(args: &CheckArgs, input: &Input, case: &Case, options: CheckOptions) -> Result<Vec<String>, String> {
+    let verdicts = match &args.model_program {
+        Some(command) => vec![judge_by_program(command, case, &options, ProgramLimits::default())?],
+        None if args.model.is_empty() && is_of_lattice(case, &options) => {
+            strongest_by(case, || options.clone()).verdicts()
+        }
+        None => judge(case, &model_names(args, input, case)?, &options).map_err(|error| error.to_string())?,
+    };
+    let violated = verdicts.into_iter().filter(|verdict| verdict.judgement == Judgement::Violated);
+    Ok(violated.map(|verdict| verdict.checker).collect())
+}
+
+/// Refuses `--clock-error` if the verdict depends on a time unit that was only assumed.
+///
+/// Nanoseconds, the assumed unit, make the error cover the most operations, and no error covers the fewest. If both give
+/// the same violations, so does every other unit.
+fn require_time_unit(args: &CheckArgs, input: &Input, loaded: &Loaded) -> Result<(), String> {
+    let options = args.models.options();
+    if options.clock_error == 0 || !loaded.description.is_time_unit_assumed {
+        return Ok(());
+    }
+    let exact = violated_models(args, input, &loaded.case, CheckOptions { clock_error: 0, ..options })?;
+    if exact.is_empty() || exact == violated_models(args, input, &loaded.case, args.models.options())? {
+        return Ok(());
+    }
+    Err(input.error(
+        &"with --clock-error, the verdict depends on the unit of the times, which the history does not reveal\nhelp: add \
+          --time-unit s, ms, us or ns",
+    ))
+}
+
+/// The models that the user named, or else those that fit the history.
+fn model_names(args: &CheckArgs, input: &Input, case: &Case) -> Result<Vec<String>, String> {
+    if !args.model.is_empty() {
+        return Ok(args.model.clone());
+    }
+    let names = models_for(case, &args.models.options());
+    if names.is_empty() {
+        return Err(input.error(&no_model(case)));
+    }
+    Ok(names.into_iter().map(str::to_owned).collect())
+}
+
+/// The error for a history that no model fits.
+pub(super) fn no_model(case: &Case) -> String {
+    let recording = case.recording.as_ref();
+    let why = match recording.map(|recording| recording.operations().map(|_| closest_model(recording))) {
+        Some(Err(error)) => return error.to_string(),
+        Some(Ok(Some(misfit))) => format!("\n{misfit}"),
+        _ => String::new(),
+    };
+    format!(
+        "no model fits this history{why}\nhelp: `hearsay inspect` shows how the operations were read; --ignore skips a \
+         function, --model names a model, and --model-program runs your own"
+    )
+}
+
+fn judge_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&Doubt>) -> Result<Judged, String> {
+    let recorded = || input.read().1;
+    let Loaded { mut case, format, notes, .. } = loaded;
     let mut lattice = None;
     let mut verdicts = Vec::new();
     // Those of a program's model are found while it is asked: it does not run again for them.
@@ -170,19 +263,17 @@ fn judge_loaded(
         let orders = args.json.then(|| by_program.clone());
         let options = CheckOptions { orders, ..args.models.options() };
         verdicts.push(judge_by_program(command, &case, &options, ProgramLimits::default())?);
-    } else if args.model.is_empty() && is_of_lattice(&case) {
+    } else if args.model.is_empty() && is_of_lattice(&case, &args.models.options()) {
         let found = strongest_by(&case, || args.models.options());
         verdicts = found.verdicts();
         lattice = Some(found);
     } else {
-        let about = || models_of(&case).into_iter().map(str::to_owned).collect();
-        let names: Vec<String> = if args.model.is_empty() { about() } else { args.model.clone() };
-        if names.is_empty() {
-            return Err(format!("{}: {NO_MODEL}", args.path.display()));
-        }
-        for name in &names {
+        for name in &model_names(args, input, &case)? {
             verdicts.extend(judge(&case, &[name], &args.models.options()).map_err(|error| error.to_string())?);
         }
+    }
+    if doubt.is_some_and(|doubt| doubt.apply(&mut verdicts)) {
+        lattice = None;
     }
     if let Some(path) = &args.models.svg {
         // What is told is what is drawn.
@@ -196,7 +287,7 @@ fn judge_loaded(
         let recording = case.recording.as_ref().or(read.as_ref()).expect("it was read if it was not there");
         let words = std::env::args_os().skip(1).map(|word| shell_word(Path::new(&word)));
         let again = format!("hearsay {}", words.collect::<Vec<_>>().join(" "));
-        write_history_page(page, (&args.path, again), recording, (&verdicts, outcome_of(worst_of(&verdicts))))?;
+        write_history_page(page, (&args.paths[0], again), recording, (&verdicts, outcome_of(worst_of(&verdicts))))?;
     }
     let orders: Vec<Vec<Linearization>> = match args.json {
         true if args.model_program.is_some() => vec![by_program.take()],
@@ -214,11 +305,11 @@ fn judge_loaded(
 }
 
 /// Whether all models that a history is about stand in one order of strength.
-fn is_of_lattice(case: &Case) -> bool {
+pub(super) fn is_of_lattice(case: &Case, options: &CheckOptions) -> bool {
     if !case.history.operations.is_empty() {
         return true;
     }
-    let models = models_of(case);
+    let models = models_for(case, options);
     let is_known = |model: &&str| {
         Level::find(model).is_some() || REGISTER_MODELS.iter().any(|known| known.name == *model && known.unasked)
     };
@@ -234,25 +325,22 @@ fn needs_whole(args: &CheckArgs) -> bool {
         || args.html.is_some()
 }
 
-const NO_MODEL: &str =
-    "no model fits the functions of this history: name one with --model; `hearsay list` has them all";
-
 /// Judges a history of this program while it is read, if it is large, or memory was limited, and the models allow it.
-fn stream_own(args: &CheckArgs, file: &HistoryFile) -> Result<Option<Judged>, String> {
-    let wrong = |error: &dyn std::fmt::Display| format!("{}: {error}", args.path.display());
+fn stream_own(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Option<Judged>, String> {
+    let wrong = |error: &dyn std::fmt::Display| input.error(error);
     let bytes = file.bytes();
     let needed = bytes.saturating_mul(MEMORY_PER_BYTE);
     if needs_whole(args) {
-        return args.models.needs_whole(needed).map(|()| None).map_err(|error| wrong(&error));
+        return args.models.check_fits(needed).map(|()| None).map_err(|error| wrong(&error));
     }
-    let is_asked = bytes >= STREAM_BYTES_MIN || args.models.memory.is_some();
+    let is_asked = bytes >= STREAM_BYTES_MIN || needed > args.models.memory_bytes() || args.models.memory.is_some();
     let is_too_large = needed > args.models.options().budget.memory_bytes_max;
     let models: Vec<String> = match args.model.as_slice() {
         [] if is_too_large => REGISTER_MODELS.iter().map(|model| model.name.to_owned()).collect(),
         asked => asked.to_vec(),
     };
     // A limit that was set is kept: what can't be judged so is unknown.
-    let is_limited = args.models.memory.is_some() && is_too_large;
+    let is_limited = needed > args.models.memory_bytes();
     if !is_asked || models.is_empty() || !(is_limited || models.iter().all(|model| stream::can_judge(model))) {
         return Ok(None);
     }
@@ -263,38 +351,39 @@ fn stream_own(args: &CheckArgs, file: &HistoryFile) -> Result<Option<Judged>, St
     };
     let passes = if judged.passes == 1 { "1 pass".to_owned() } else { format!("{} passes", judged.passes) };
     let mut notes = file.notes().to_vec();
-    notes.push(format!("Judged as it was read: {} operations, {passes} of the file.", judged.operations));
+    notes.push(format!("Checked {} operations while reading, in {passes} over the file.", judged.operations));
     notes.extend(judged.notes);
     Ok(Some(Judged::new(args, None, notes, judged.verdicts)))
 }
 
-/// Judges a history of another system that does not fit the memory allowed while it is read; `None`: it fits. Where nobody set a
-/// limit, what can't be judged so is left to those who hold all of it.
-fn stream_foreign(args: &CheckArgs, file: &HistoryFile) -> Result<Option<Judged>, String> {
-    let wrong = |error: &dyn std::fmt::Display| format!("{}: {error}", args.path.display());
-    let format = stream::format_of(file.reader(), args.history.format).map_err(|error| wrong(&error))?;
+/// Checks a large history of another system while it is read. Returns `None` if the history should be loaded instead.
+fn stream_foreign(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Option<Judged>, String> {
+    // The importer reports an unknown format, and it also finds a header by the names in --map.
+    let format = stream::format_of(file.reader(), args.history.format).unwrap_or(Format::Csv);
     let options = args.models.options();
     let needed = whole_bytes(file.bytes(), format);
     if needed <= options.budget.memory_bytes_max {
         return Ok(None);
     }
-    if needs_whole(args) {
-        return args.models.needs_whole(needed).map(|()| None).map_err(|error| wrong(&error));
+    // The importer measures records while it reads them and stops at the limit. For other formats, the estimate decides.
+    let is_measured = matches!(format, Format::Json | Format::Edn | Format::Csv | Format::Log);
+    let is_loadable = args.models.memory.is_none() && (is_measured || needed <= args.models.memory_bytes());
+    if needs_whole(args) || (args.models.memory.is_none() && !is_measured) {
+        let fits = if is_loadable { Ok(()) } else { args.models.check_fits(needed) };
+        return fits.map(|()| None).map_err(|error| input.error(&error));
     }
-    let import = ImportOptions { format: Some(format), keyed: args.history.keyed };
-    let foreign = ForeignFile { open: || Ok(file.reader()), import, bytes: file.bytes() };
-    let judged = judge_records(foreign, &args.model, &options).map_err(|error| wrong(&error))?;
-    if judged.needs_whole && args.models.memory.is_none() {
+    let open = &mut || Ok(Box::new(file.reader()) as Box<dyn std::io::Read>);
+    let judged = check_stream(open, file.bytes(), &input.settings, &args.model, &options)
+        .map_err(|error| input.error(&error))?;
+    if (judged.needs_whole && is_loadable) || judged.judged.verdicts.is_empty() {
         return Ok(None);
     }
-    let mut notes = [file.notes(), &[about(format, args.history.format.is_none(), judged.records)]].concat();
+    let mut notes = input.notes();
+    notes.push(input.format_note(judged.format, judged.records));
     if !judged.needs_whole {
         let (operations, passes) = (judged.judged.operations, judged.judged.passes);
-        notes.push(format!("Judged as it was read: {operations} operations, {passes} passes of the file."));
+        notes.push(format!("Checked {operations} operations while reading, in {passes} passes over the file."));
     }
     notes.extend(judged.judged.notes);
-    if judged.judged.verdicts.is_empty() {
-        return Err(wrong(&NO_MODEL));
-    }
-    Ok(Some(Judged::new(args, Some(format), notes, judged.judged.verdicts)))
+    Ok(Some(Judged::new(args, Some(judged.format), notes, judged.judged.verdicts)))
 }

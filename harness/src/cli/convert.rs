@@ -5,22 +5,22 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use hearsay_checkers::CheckOptions;
 use hearsay_checkers::export::{ExportFormat, write_recording};
 
-use super::history::{HistoryArgs, load_recording};
+use super::history::{HistoryArgs, Input};
 use super::{failed, misused};
 
-use crate::history_file::HistoryFile;
+use crate::history_file::default_memory_bytes;
 
 /// What to write.
 #[derive(Clone, Debug, Args)]
 pub(super) struct ConvertArgs {
-    /// A history, of this program or of another system: a file, packed or not, or - for the standard input
-    path: PathBuf,
+    /// The history: a file, several files (one per client), a Jepsen store directory, or - for standard input
+    #[arg(value_name = "PATH", required = true)]
+    paths: Vec<PathBuf>,
     #[command(flatten)]
     history: HistoryArgs,
-    /// The format to write: jsonl, edn or text
+    /// Output format: jsonl, edn or text
     #[arg(long, value_name = "FORMAT", value_parser = export_format)]
     to: ExportFormat,
 }
@@ -28,21 +28,29 @@ pub(super) struct ConvertArgs {
 fn export_format(name: &str) -> Result<ExportFormat, String> {
     ExportFormat::find(name).ok_or_else(|| {
         let known = ExportFormat::ALL.map(ExportFormat::name);
-        format!("there is no format `{name}`: the formats are {}", known.join(", "))
+        format!("unknown format `{name}`; the formats are {}", known.join(", "))
     })
 }
 
-/// Reads, and writes to the standard output; what the reader of the history should know goes to the standard error.
+/// Writes the history to standard output, and notes about it to standard error.
 pub(super) fn run(args: &ConvertArgs) -> ExitCode {
-    let memory_max = CheckOptions::default().budget.memory_bytes_max;
-    let read =
-        HistoryFile::open(&args.path, memory_max).and_then(|file| load_recording(&args.path, &file, &args.history));
-    let recording = match read {
-        Ok(recording) => recording,
+    let read = Input::open(&args.paths, &args.history, default_memory_bytes()).and_then(|input| {
+        let (description, recording) = input.read();
+        let recording = recording?;
+        // The output has no way to express this doubt, so it could get a different verdict.
+        if let Some(doubt) = description.doubt {
+            return Err(
+                input.error(&format!("{doubt}\nhelp: add a line end if the last line is complete, or else delete it"))
+            );
+        }
+        Ok((input.notes(), recording))
+    });
+    let (notes, recording) = match read {
+        Ok(read) => read,
         Err(error) => return misused(&error),
     };
-    for note in &recording.notes {
-        eprintln!("hearsay: {note}");
+    for note in notes.iter().chain(&recording.notes) {
+        eprintln!("{}{note}", if note.starts_with("warning: ") { "" } else { "note: " });
     }
     let out = BufWriter::new(std::io::stdout().lock());
     match write_recording(&recording, args.to, out) {

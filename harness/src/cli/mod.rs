@@ -11,6 +11,7 @@ mod directory;
 mod doctor;
 mod findings;
 mod history;
+mod inspect;
 mod list;
 mod maelstrom;
 mod manual;
@@ -127,6 +128,8 @@ enum Command {
     Check(Box<check::CheckArgs>),
     /// Write a history in another format: JSON lines, Jepsen's EDN or text
     Convert(convert::ConvertArgs),
+    /// Show how a history is read: its format, fields, time unit, first operations and models
+    Inspect(inspect::InspectArgs),
     /// Show what happened around an operation, message by message, in the simulator
     Trace(trace::TraceArgs),
     /// Shrink the plan of a run that was not as expected to the few faults and operations that matter
@@ -220,6 +223,7 @@ fn dispatch() -> ExitCode {
         Command::Merge(args) => night::merge(&args),
         Command::Check(args) => check::run(&args),
         Command::Convert(args) => convert::run(&args),
+        Command::Inspect(args) => inspect::run(&args),
         Command::Trace(args) => trace::run(&args),
         Command::Shrink(args) => shrink::run(&args),
         Command::Runs(args) => runs::run(&args),

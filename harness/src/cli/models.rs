@@ -1,4 +1,4 @@
-//! How models judge: the flags that `hearsay check` has for them.
+//! The flags of `hearsay check` that configure the models.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -8,35 +8,39 @@ use hearsay_checkers::transactions::{Allowed, UnknownAnomaly};
 use hearsay_checkers::{CheckOptions, NilReads, StopFn};
 use hearsay_node::cli::parse_time;
 
+use crate::history_file::default_memory_bytes;
+
 /// How models judge.
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct ModelArgs {
-    /// Options of the models, as JSON, such as {"data":{"bank_total":100}}
+    /// Model options as JSON, such as {"data":{"bank_total":100}}
     #[arg(long, value_name = "JSON", value_parser = options)]
     options: Option<CheckOptions>,
-    /// Longest time for each model whose work can explode, such as 30s; then its verdict is unknown
+    /// Time limit for each model that has to search, such as 30s. Beyond it, the verdict is unknown
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     budget: Option<Duration>,
-    /// Most memory for the history and its judging, such as 500MB: more is judged as it is read, or unknown
+    /// Memory limit, such as 500MB. A larger history is checked while it is read, if its models allow that
+    /// [default: half of the memory that the process may use]
     #[arg(long, value_name = "SIZE", value_parser = size)]
     pub(super) memory: Option<u64>,
-    /// By how much the clocks of the clients may differ, such as 5ms: what overlaps within that has no order in time
+    /// Maximum difference between the clients' clocks, such as 5ms. Operations closer than that count as concurrent
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     clock_error: Option<Duration>,
-    /// What an ok read of nil says: absent (nothing was there) or unknown [default: as the tool that wrote the history takes it]
+    /// Meaning of a successful read of nil: absent (the key had no value) or unknown [default: unknown for Knossos's
+    /// format, otherwise absent]
     #[arg(long, value_name = "MEANING", value_parser = nil_reads)]
     nil_reads: Option<NilReads>,
-    /// Anomalies that the database makes on purpose, such as internal: levels of transactions are judged without them
+    /// Anomalies that the database allows by design, such as internal. Isolation levels ignore them
     #[arg(long, value_name = "ANOMALY,...", value_parser = allowed)]
     allow: Option<Allowed>,
-    /// Functions that change no data, among operations that no model knows: then a violation beside them counts
+    /// Functions to skip because they neither read nor change the data
     #[arg(long, value_name = "FUNCTION", value_delimiter = ',')]
     ignore: Vec<String>,
-    /// Judge by every model of registers, or isolation level of transactions: the strongest that hold, the weakest that are broken
+    /// Check every register model or isolation level, and show the strongest that hold and the weakest that are violated
     #[arg(long, conflicts_with = "model")]
     pub(super) strongest: bool,
-    /// Draw the clearest violation, else an order that explains the history, over time and under its faults; with --strongest which
-    /// models hold
+    /// Write a timeline of the clearest violation, or of a valid order of the operations. With --strongest, write a
+    /// diagram of the models that hold
     #[arg(long, value_name = "FILE")]
     pub(super) svg: Option<PathBuf>,
 }
@@ -45,9 +49,8 @@ impl ModelArgs {
     /// `options` with what was asked for; the time runs from now on.
     pub(super) fn limit(&self, mut options: CheckOptions) -> CheckOptions {
         options.threads = crate::cores::cores() as u64;
-        if let Some(memory) = self.memory {
-            options.budget.memory_bytes_max = memory;
-        }
+        options.budget.memory_bytes_max =
+            self.memory.unwrap_or_else(|| options.budget.memory_bytes_max.min(default_memory_bytes()));
         if let Some(budget) = self.budget {
             let begun = Instant::now();
             options.budget.stop = Some(StopFn::new(move || begun.elapsed() >= budget));
@@ -63,17 +66,22 @@ impl ModelArgs {
         options
     }
 
-    /// Refuses what needs a whole history in memory that does not fit into what was allowed.
-    pub(super) fn needs_whole(&self, bytes: u64) -> Result<(), String> {
-        match self.memory {
-            Some(memory) if bytes > memory => Err(format!(
-                "--strongest, --svg, --known and --model-program hold all of a history in memory, here about {} MB, more than the {} MB of --memory: \
-                 allow more, or name models with --model instead",
-                bytes / 1_000_000,
-                memory / 1_000_000
-            )),
-            _ => Ok(()),
+    /// The memory limit for a history and for checking it.
+    pub(super) fn memory_bytes(&self) -> u64 {
+        self.memory.unwrap_or_else(default_memory_bytes)
+    }
+
+    /// Refuses a history that needs about `bytes` in memory, if that exceeds the limit.
+    pub(super) fn check_fits(&self, bytes: u64) -> Result<(), String> {
+        if bytes <= self.memory_bytes() {
+            return Ok(());
         }
+        Err(format!(
+            "the complete history has to be in memory and needs about {} MB, but the limit is {} MB\nhelp: raise --memory; \
+             a history of registers needs less memory without --strongest, --svg, --html, --known and --model-program",
+            bytes / 1_000_000,
+            self.memory_bytes() / 1_000_000
+        ))
     }
 
     /// The options of a history without a plan.
@@ -84,7 +92,7 @@ impl ModelArgs {
 
 /// `500MB`, `2GB`, `1000000`: bytes.
 fn size(text: &str) -> Result<u64, String> {
-    let expected = || format!("`{text}` is no size: expected such as 500MB or 2GB");
+    let expected = || format!("`{text}` is not a size; write a size such as 500MB or 2GB");
     let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
     let unit: u64 = match &text[digits.len()..] {
         "" | "B" => 1,

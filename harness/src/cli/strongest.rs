@@ -53,10 +53,15 @@ pub(super) fn check(
 pub(super) fn draw(path: &Path, case: &Case, options: &CheckOptions, verdicts: &[Verdict]) -> Result<(), String> {
     match verdicts_svg(case, verdicts, options) {
         Some(svg) => write(path, &svg),
-        None => Err("cannot draw a diagram: the history has no operations to show\nhelp: run the command without --svg".to_owned()),
+        None => {
+            Err("cannot draw a diagram: the history has no operations to show\nhelp: run the command without --svg"
+                .to_owned())
+        }
     }
 }
 
 fn write(path: &Path, svg: &str) -> Result<(), String> {
-    std::fs::write(path, svg).map_err(|error| format!("cannot write {}: {error}\nhelp: check that the directory exists and is writable", path.display()))
+    std::fs::write(path, svg).map_err(|error| {
+        format!("cannot write {}: {error}\nhelp: check that the directory exists and is writable", path.display())
+    })
 }

@@ -1,23 +1,25 @@
-//! What is certainly no history, by the first bytes of its text: said in words of its own, with the mend, before any format is
+//! What is certainly no history, by the first bytes of its text: said in words of its own, with a fix, before any format is
 //! tried.
 
 /// What every message ends in.
-pub(super) const EXPECTED: &str = "expected a history, such as a run's history.jsonl or Jepsen's history.edn";
+pub(super) const EXPECTED: &str = "help: give a history, such as a run's history.jsonl or Jepsen's history.edn";
 
 /// Why a text that begins so can't be a history; `None`: it may be one. `is_all`: nothing follows the beginning.
 pub(super) fn refusal(beginning: &[u8], is_all: bool) -> Option<String> {
     if beginning.is_empty() && is_all {
-        return Some(format!("the file is empty: {EXPECTED}"));
+        return Some(format!("the file is empty\n{EXPECTED}"));
     }
     if let Some((what, command)) = packed(beginning) {
         return Some(format!(
-            "it is packed by {what}: unpack it with `{command}`, and give the history that comes out"
+            "the file is compressed or archived with {what}\nhelp: extract the history with `{command}`"
         ));
     }
     let is_control = |byte: &u8| matches!(byte, 0..=8 | 14..=26 | 28..=31);
-    if let Some(at) = beginning.iter().position(is_control) {
+    // A power cut can leave NUL bytes after the last record. The importer checks that nothing else follows them.
+    let text_end = beginning.iter().rposition(|byte| *byte != 0 && !byte.is_ascii_whitespace());
+    if let Some(at) = beginning[..text_end.map_or(beginning.len(), |end| end + 1)].iter().position(is_control) {
         let byte = beginning[at];
-        return Some(format!("it is no text: byte 0x{byte:02x} at offset {at}; {EXPECTED}"));
+        return Some(format!("the file is not text: it has the byte 0x{byte:02x} at offset {at}\n{EXPECTED}"));
     }
     let is_nothing = |line: &[u8]| match line.trim_ascii_start() {
         [] | [b';', ..] | [b'/', b'/', ..] => true,
@@ -25,8 +27,7 @@ pub(super) fn refusal(beginning: &[u8], is_all: bool) -> Option<String> {
         _ => false,
     };
     if is_all && beginning.split(|byte| *byte == b'\n').all(is_nothing) {
-        let lines = beginning.iter().filter(|byte| **byte == b'\n').count().max(1);
-        return Some(format!("there is no event in its {lines} lines, only blanks and comments: {EXPECTED}"));
+        return Some(format!("the file has only blank lines and comments\n{EXPECTED}"));
     }
     None
 }

@@ -100,36 +100,36 @@ fn packed_files_that_are_cut_off_give_what_is_there() {
             assert!(numbers.starts_with(&text) && text.len() > numbers.len() / 4, "{name}: {}", text.len());
             assert_eq!(
                 opened.notes(),
-                [format!("The {name} file is cut off at its end: what could be unpacked was read.")]
+                [format!("warning: the {name} file is cut off, so only its first part was read.")]
             );
         }
         let mut damaged = packed.clone();
         let middle = packed.len() / 2;
         damaged[middle..middle + 8].iter_mut().for_each(|byte| *byte ^= 0x55);
         let problem = open(&damaged, 1 << 20).expect_err("it is damaged");
-        assert!(problem.contains(&format!("its {name} data is damaged after")), "{problem}");
+        assert!(problem.contains(&format!("the {name} data is corrupt after")), "{problem}");
         let more = [packed.as_slice(), b"something else"].concat();
         let opened = open(&more, 1 << 20).expect("it is read");
-        assert_eq!(opened.notes(), [format!("What follows the {name} data at the end of the file was left out.")]);
+        assert_eq!(opened.notes(), [format!("warning: skipped the bytes after the end of the {name} data.")]);
     }
 }
 
 #[test]
-fn what_is_no_history_is_named_with_the_mend() {
+fn other_files_are_refused_with_a_fix() {
     let tar = [vec![b'a'; 257], b"ustar".to_vec(), vec![b'0'; 250]].concat();
     for (content, expected) in [
-        (&b""[..], "the file is empty: expected a history"),
-        (b"\xef\xbb\xbf", "the file is empty: expected a history"),
-        (b"\n \n\n", "no event in its 3 lines, only blanks and comments"),
-        (b"; nothing\n# either\n// nor here\n", "no event in its 3 lines"),
-        (b"PK\x03\x04rest", "packed by zip: unpack it with `unzip FILE`"),
-        (b"ab\x00\x01", "it is no text: byte 0x00 at offset 2"),
-        (b"\xff\xfe\x00\x00{\x00\x00\x00", "it is no text: byte 0x00 at offset 2"),
-        (b"\xff\xfe{\x00:\x00\x00\xd8}\x00 \x00", "it begins as UTF-16, but what stands before byte"),
+        (&b""[..], "the file is empty\nhelp: give a history"),
+        (b"\xef\xbb\xbf", "the file is empty\nhelp: give a history"),
+        (b"\n \n\n", "only blank lines and comments"),
+        (b"; nothing\n# either\n// nor here\n", "only blank lines and comments"),
+        (b"PK\x03\x04rest", "with zip\nhelp: extract the history with `unzip FILE`"),
+        (b"ab\x00\x01", "not text: it has the byte 0x00 at offset 2"),
+        (b"\xff\xfe\x00\x00{\x00\x00\x00", "not text: it has the byte 0x00 at offset 2"),
+        (b"\xff\xfe{\x00:\x00\x00\xd8}\x00 \x00", "starts as UTF-16, but has an invalid character before byte"),
         (&gzip(b""), "the file is empty"),
-        (&gzip(b"; nothing\n"), "no event in its 1 lines"),
-        (&gzip(&tar), "packed by tar"),
-        (&gzip(&gzip(TEXT.as_bytes())), "packed by gzip twice"),
+        (&gzip(b"; nothing\n"), "only blank lines and comments"),
+        (&gzip(&tar), "archived with tar"),
+        (&gzip(&gzip(TEXT.as_bytes())), "archived with gzip twice"),
     ] {
         let told = open(content, 1 << 20).expect_err("it is refused");
         assert!(told.contains(expected) && told.starts_with('/'), "{told}");
@@ -137,8 +137,8 @@ fn what_is_no_history_is_named_with_the_mend() {
     for good in [&b"{:type :ok}\n"[..], b"#{1}", b"; a comment\n0\t:invoke\t:read\tnil\n", "caf\u{e9}".as_bytes()] {
         assert!(open(good, 1 << 20).is_ok());
     }
-    assert!(HistoryFile::open("/no/such/file".as_ref(), 0).unwrap_err().starts_with("can't read /no/such/file: "));
-    assert!(HistoryFile::open("/".as_ref(), 0).unwrap_err().contains("it is a directory"));
+    assert!(HistoryFile::open("/no/such/file".as_ref(), 0).unwrap_err().starts_with("cannot read /no/such/file: "));
+    assert!(HistoryFile::open("/".as_ref(), 0).unwrap_err().contains("this is a directory"));
 }
 
 /// What a file of zeros packs to, a thousandth, is no history; the work ends where that is plain.

@@ -12,6 +12,9 @@ use super::encoding::Encoding;
 /// Bytes that are decoded at a time.
 const DECODED_BYTES: usize = 64 << 10;
 
+/// The most text that is held in memory. The page cache serves a temporary file nearly as fast, and can be reclaimed.
+const IN_MEMORY_BYTES_MAX: u64 = 16 << 20;
+
 /// Where a text is.
 #[derive(Debug)]
 pub(super) enum Kept {
@@ -29,6 +32,8 @@ pub(super) struct Writer {
     taken: u64,
     written: u64,
     out: SpooledTempFile,
+    /// The memory available for checking the history.
+    pub(super) memory_max: u64,
 }
 
 impl Writer {
@@ -39,7 +44,8 @@ impl Writer {
             decoder: None,
             taken: 0,
             written: 0,
-            out: SpooledTempFile::new(usize::try_from(memory_max).unwrap_or(usize::MAX)),
+            out: SpooledTempFile::new((memory_max / 16).min(IN_MEMORY_BYTES_MAX) as usize),
+            memory_max,
         }
     }
 
@@ -97,7 +103,7 @@ impl Writer {
                 DecoderResult::Malformed(..) => {
                     let at = self.taken - piece.len() as u64;
                     return Err(format!(
-                        "it begins as UTF-16, but what stands before byte {at} is none: save the file as UTF-8"
+                        "the file starts as UTF-16, but has an invalid character before byte {at}\nhelp: save the file as UTF-8"
                     ));
                 }
             }
@@ -111,7 +117,7 @@ impl Writer {
         self.out.write_all(text).map_err(|error| {
             let folder = std::env::temp_dir();
             format!(
-                "its text can't be kept in a temporary file in {}: {error}; set TMPDIR to a folder with more room",
+                "cannot write the text to a temporary file in {}: {error}\nhelp: set TMPDIR to a directory with more free space",
                 folder.display()
             )
         })

@@ -12,12 +12,12 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
 use super::text::Writer;
 
-/// Any file may unpack to this much.
-const UNPACKED_BYTES_MIN: u64 = if cfg!(test) { 4 << 20 } else { 1 << 30 };
+/// Any file may decompress to a sixteenth of the memory limit, which is what can be checked in memory, within this range.
+const ALWAYS_ALLOWED_BYTES: (u64, u64) = (4 << 20, 1 << 30);
 /// Beyond that, a file may unpack to so many times its size: histories pack to a tenth, the dullest to a hundredth.
 const RATIO_MAX: u64 = 300;
-/// Most memory that a frame may ask for: what the highest levels of `zstd` need.
-const WINDOW_BYTES_MAX: u64 = 128 << 20;
+/// The range of the largest accepted window: what `zstd -19` needs, and what `zstd --long` needs.
+const WINDOW_BYTES: (u64, u64) = (8 << 20, 128 << 20);
 /// Bytes that are unpacked at a time.
 const PIECE_BYTES: usize = 64 << 10;
 
@@ -96,11 +96,13 @@ pub(super) fn unpack<R: Read>(
         match end {
             End::Whole => members += 1,
             End::CutOff => {
-                return Ok(Some(format!("The {name} file is cut off at its end: what could be unpacked was read.")));
+                return Ok(Some(format!("warning: the {name} file is cut off, so only its first part was read.")));
             }
-            End::Other if members == 0 => return Err(format!("it begins as a {name} file, but is none")),
+            End::Other if members == 0 => {
+                return Err(format!("the file starts like {name} data but has an invalid header"));
+            }
             End::Other => {
-                return Ok(Some(format!("What follows the {name} data at the end of the file was left out.")));
+                return Ok(Some(format!("warning: skipped the bytes after the end of the {name} data.")));
             }
         }
         // Zeros fill up the last block of a tape or a disk.
@@ -119,7 +121,7 @@ pub(super) fn unpack<R: Read>(
 }
 
 fn directory(error: io::Error) -> String {
-    format!("it can't be read: {error}")
+    format!("cannot read the file: {error}")
 }
 
 fn copy(source: &mut impl Read, text: &mut Writer) -> Result<(), String> {
@@ -137,12 +139,13 @@ fn copy(source: &mut impl Read, text: &mut Writer) -> Result<(), String> {
 /// Refuses a file that unpacks to far more than a history does.
 fn bound<R>(source: &Packed<R>, text: &Writer) -> Result<(), String> {
     let packed = source.get_ref().read;
-    if text.taken() <= UNPACKED_BYTES_MIN.max(packed.saturating_mul(RATIO_MAX)) {
+    let always_allowed = (text.memory_max / 16).clamp(ALWAYS_ALLOWED_BYTES.0, ALWAYS_ALLOWED_BYTES.1);
+    if text.taken() <= always_allowed.max(packed.saturating_mul(RATIO_MAX)) {
         return Ok(());
     }
     Err(format!(
-        "it unpacks to more than {} MB, over {RATIO_MAX} times its size: if it is a history all the same, unpack it and give what \
-         comes out",
+        "the file decompresses to more than {} MB, over {RATIO_MAX} times its size\nhelp: if it is a history, decompress it \
+         first",
         text.taken() / 1_000_000
     ))
 }
@@ -170,14 +173,15 @@ fn gzip<R: Read>(source: &mut Packed<R>, text: &mut Writer) -> Result<End, Strin
 
 fn damaged(name: &str, text: &Writer, error: &dyn std::fmt::Display) -> String {
     format!(
-        "its {name} data is damaged after {} bytes of text ({error}): get the file again from where it came",
+        "the {name} data is corrupt after {} bytes of text ({error})\nhelp: copy the file again from its source",
         text.taken()
     )
 }
 
 fn zstd<R: Read>(source: &mut Packed<R>, text: &mut Writer) -> Result<End, String> {
     let mut frame = FrameDecoder::new();
-    frame.set_max_window_size(WINDOW_BYTES_MAX);
+    // The decoder's buffer can be twice the size of the window, and more while it grows.
+    frame.set_max_window_size((text.memory_max / 4).clamp(WINDOW_BYTES.0, WINDOW_BYTES.1));
     match frame.init(&mut *source) {
         Ok(()) => {}
         Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame { length, .. })) => {
@@ -186,6 +190,11 @@ fn zstd<R: Read>(source: &mut Packed<R>, text: &mut Writer) -> Result<End, Strin
         }
         Err(_) if source.get_ref().ended => return Ok(End::CutOff),
         Err(FrameDecoderError::ReadFrameHeaderError(_)) => return Ok(End::Other),
+        Err(FrameDecoderError::WindowSizeTooBig { .. }) => {
+            return Err(
+                "decompressing this zstd file needs more memory than allowed\nhelp: decompress it first".to_owned()
+            );
+        }
         Err(error) => return Err(damaged("zstd", text, &error)),
     }
     let mut is_cut_off = false;
@@ -213,7 +222,7 @@ fn zstd<R: Read>(source: &mut Packed<R>, text: &mut Writer) -> Result<End, Strin
     }
     let expected = frame.get_checksum_from_data();
     if expected.is_some() && expected != frame.get_calculated_checksum() {
-        return Err(damaged("zstd", text, &"its checksum differs"));
+        return Err(damaged("zstd", text, &"the checksum does not match"));
     }
     Ok(End::Whole)
 }
@@ -230,7 +239,7 @@ impl Write for Sink<'_> {
             Ok(()) => Ok(piece.len()),
             Err(problem) => {
                 *self.problem = Some(problem);
-                Err(io::Error::other("the text can't be kept"))
+                Err(io::Error::other("cannot store the text"))
             }
         }
     }

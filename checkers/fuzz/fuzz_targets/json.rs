@@ -1,0 +1,7 @@
+//! Fuzzes the reader for JSON.
+
+#![no_main]
+
+use hearsay_checkers::import::Format;
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| hearsay_fuzz::read(bytes, Format::Json));
