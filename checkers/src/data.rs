@@ -47,7 +47,10 @@ pub(crate) fn judge_only(
 ) -> Verdict {
     let verdict = Verdict::new(name);
     let Some(recording) = &case.recording else {
-        return verdict.unknown(Reason::NotApplicable, "The history has no operations of this data type.");
+        return verdict.unknown(
+            Reason::NotApplicable,
+            "This model needs a history of general operations and values, and the input has none.",
+        );
     };
     let operations = match recording.operations() {
         Ok(operations) => operations,

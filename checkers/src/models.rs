@@ -1,7 +1,7 @@
 //! The models, one file each. A file here and a line in [`crate::registry`] make a checker.
 
 pub(crate) mod acknowledged_writes;
-pub(crate) mod adya;
+pub(crate) mod adya_g2;
 pub(crate) mod availability;
 pub(crate) mod bank;
 pub(crate) mod broadcast;

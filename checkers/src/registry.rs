@@ -7,7 +7,7 @@ use thiserror::Error;
 
 use crate::checker::Checker;
 use crate::models::{
-    acknowledged_writes, adya, availability, bank, broadcast, causal, causal_convergence, causal_memory, containers,
+    acknowledged_writes, adya_g2, availability, bank, broadcast, causal, causal_convergence, causal_memory, containers,
     convergence, counter, dot_log_bounded, echo, eventual, gossip_cost, hints_drained, linearizable, locks, logs,
     long_fork, monotonic_quorum_reads, monotonic_reads, monotonic_revisions, monotonic_writes, pram, queue,
     read_your_writes, regular, removals, safe, scans, second_exchange_empty, sequential, set, set_full, staleness,
@@ -53,7 +53,7 @@ pub(crate) const CHECKERS: &[Checker] = &[
     unique_ids::CHECKER,
     bank::CHECKER,
     long_fork::CHECKER,
-    adya::CHECKER,
+    adya_g2::CHECKER,
     broadcast::CHECKER,
     views::CHECKER,
     watch::CHECKER,

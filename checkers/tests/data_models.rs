@@ -105,6 +105,10 @@ fn set_operation() -> impl Strategy<Value = Planned> {
     ]
 }
 
+fn may_be_added(operations: &[RecordedOperation<'_>], element: &Datum) -> bool {
+    of(operations, "add").any(|add| add.argument() == element && add.outcome != Outcome::Fail)
+}
+
 fn naive_set(recording: &Recording) -> Judgement {
     let operations = all(recording);
     let last = of(&operations, "read").filter(|read| read.is_ok()).max_by_key(|read| read.ended);
@@ -112,7 +116,7 @@ fn naive_set(recording: &Recording) -> Judgement {
     let found: BTreeSet<&Datum> = last.value().items().unwrap().iter().collect();
     let before = |add: &&RecordedOperation<'_>| add.is_ok() && add.ended.unwrap() < last.began;
     let lost = of(&operations, "add").filter(before).any(|add| !found.contains(add.argument()));
-    let unexpected = found.iter().any(|element| of(&operations, "add").all(|add| add.argument() != *element));
+    let unexpected = found.iter().any(|element| !may_be_added(&operations, element));
     judgement(lost || unexpected, of(&operations, "add").filter(before).count() == 0)
 }
 
@@ -139,7 +143,7 @@ fn naive_set_full(recording: &Recording, linearizable: bool) -> Judgement {
     }
     for read in &reads {
         let items = read.value().items().unwrap();
-        let added: Vec<&Datum> = items.iter().filter(|item| elements.contains(item)).collect();
+        let added: Vec<&Datum> = items.iter().filter(|item| may_be_added(&operations, item)).collect();
         broken |= added.len() < items.len();
         broken |= added.iter().collect::<BTreeSet<_>>().len() < added.len();
     }
@@ -213,10 +217,21 @@ fn naive_total_queue(recording: &Recording) -> Judgement {
     let operations = all(recording);
     let taken: Vec<Datum> = taken(&operations).into_iter().map(|(_, element)| element).collect();
     let mut left = taken.clone();
-    let mut lost = 0;
-    for enqueue in of(&operations, "enqueue").filter(|enqueue| enqueue.is_ok()) {
+    let found_empty = |it: &&RecordedOperation<'_>| match it.f() {
+        "drain" => it.is_ok(),
+        "dequeue" => it.outcome != Outcome::Info && it.completion.unwrap().value.is_nil(),
+        _ => false,
+    };
+    let emptied = operations.iter().filter(found_empty).map(|operation| operation.began).max();
+    let mut enqueues: Vec<_> = of(&operations, "enqueue").filter(|enqueue| enqueue.is_ok()).collect();
+    enqueues.sort_by_key(|enqueue| enqueue.ended);
+    // An element that was enqueued after a drain may still be in the queue.
+    let has_drain = of(&operations, "drain").any(RecordedOperation::is_ok);
+    let (mut lost, mut remaining) = (0, 0);
+    for enqueue in enqueues {
         match left.iter().position(|element| element == enqueue.argument()) {
             Some(at) => drop(left.swap_remove(at)),
+            None if has_drain && enqueue.ended >= emptied => remaining += 1,
             None => lost += 1,
         }
     }
@@ -224,7 +239,7 @@ fn naive_total_queue(recording: &Recording) -> Judgement {
     let open = |f| of(&operations, f).filter(|operation| operation.outcome == Outcome::Info).count();
     let surely_lost = lost > open("dequeue") && open("drain") == 0;
     let acknowledged = of(&operations, "enqueue").any(RecordedOperation::is_ok);
-    judgement(surely_lost || unexpected, lost > 0 || !acknowledged || taken.is_empty())
+    judgement(surely_lost || unexpected, lost + remaining > 0 || !acknowledged || taken.is_empty())
 }
 
 fn id_operation() -> impl Strategy<Value = Planned> {
@@ -291,9 +306,12 @@ fn naive_bank(recording: &Recording) -> Judgement {
     let reads: Vec<&[(Datum, Datum)]> = of(&operations, "read").filter_map(|read| read.result()?.entries()).collect();
     let Some(first) = reads.first() else { return Judgement::Unknown };
     let total = |read: &[(Datum, Datum)]| read.iter().filter_map(|(_, balance)| balance.as_int()).sum::<i64>();
+    // These transfers name no accounts, so they may have opened any account.
+    let may_open = of(&operations, "transfer").any(|transfer| transfer.outcome != Outcome::Fail);
     let broken = |read: &&[(Datum, Datum)]| {
         read.iter().any(|(account, balance)| {
-            !first.iter().any(|(known, _)| known == account) || balance.as_int().is_none_or(|balance| balance < 0)
+            !(may_open || first.iter().any(|(known, _)| known == account))
+                || balance.as_int().is_none_or(|balance| balance < 0)
         }) || total(read) != total(first)
     };
     judgement(reads.iter().any(broken), reads.len() < 2)

@@ -346,7 +346,7 @@ fn the_verdict_stands_when_the_time_for_explaining_it_ends() {
         } else {
             assert_eq!(verdict.judgement, Judgement::Violated, "{text}");
             was_violated = true;
-            said_so += u32::from(text.contains("The budget ended before"));
+            said_so += u32::from(text.contains("exceeded its budget"));
         }
     }
     assert!(was_violated && said_so > 0, "{said_so}");
@@ -377,9 +377,9 @@ fn large_states_keep_time_and_memory() {
         verdict(&file, &CheckOptions { budget, ..CheckOptions::default() })
     };
     let verdict = within(u64::MAX, 3);
-    assert!(verdict.explanation.join(" ").contains("time for judging ended"), "{:?}", verdict.judgement);
+    assert!(verdict.explanation.join(" ").contains("reached its time limit"), "{:?}", verdict.judgement);
     let verdict = within(5_000_000, u64::MAX);
-    assert!(verdict.explanation.join(" ").contains("The budget of 4 MB of memory ended"), "{:?}", verdict.judgement);
+    assert!(verdict.explanation.join(" ").contains("reached its memory limit of 4 MB"), "{:?}", verdict.judgement);
 }
 
 /// A text that counts how often it is asked.
@@ -423,7 +423,7 @@ fn the_search_asks_for_the_time_more_often_the_larger_its_states_are() {
         });
         let budget = Budget { stop: Some(stop), ..Budget::default() };
         let ended = linearize(&Counting(steps), &["".into()], &calls, Limits { budget: &budget });
-        assert_eq!(ended, Ended::Unknown("The time for judging ended.".to_owned()));
+        assert!(matches!(&ended, Ended::Unknown(why) if why.contains("reached its time limit")), "{ended:?}");
         let longest = longest.load(Ordering::Relaxed);
         assert!((1..=steps_max).contains(&longest), "{longest} steps without a question, {letters} letters each");
     }
@@ -520,7 +520,7 @@ fn the_register_workload_of_jepsens_etcd_tests_is_recognised() {
     let stale = judged("[7 [1 3]]");
     assert_eq!((stale.judgement, stale.kinds[0].kind.as_str()), (Judgement::Violated, "stale-read"), "{stale:#?}");
     assert_eq!(stale.operations.len(), 2);
-    assert!(stale.explanation[0].starts_with("Key 7: process 1 set 4 in place of 3 as version 2"), "{stale:#?}");
+    assert!(stale.explanation[0].starts_with("Key 7: process 1 changed 3 to 4 as version 2"), "{stale:#?}");
     let wrong = judged("[7 [2 3]]");
     assert_eq!(wrong.kinds[0].kind, "version-of-two-values", "{wrong:#?}");
 }

@@ -44,7 +44,7 @@ fn every_model_of_the_lattice_has_a_checker_and_a_line_in_table_and_picture() {
         assert!(checkers().iter().any(|checker| checker.name == standing.model));
         assert!(text.contains(standing.model) && svg.contains(standing.model), "{}", standing.model);
     }
-    assert!(text.contains("Weakest that are broken:"), "{text}");
+    assert!(text.contains("Weakest models that are violated:"), "{text}");
     println!("{text}");
     // To be looked at.
     std::fs::write(concat!(env!("CARGO_TARGET_TMPDIR"), "/lattice.svg"), svg).unwrap();
@@ -80,7 +80,7 @@ fn histories_of_transactions_stand_among_isolation_levels() {
     // One saw the other: in that order, it is as if they had followed each other.
     let lattice = of(&skew.replacen("[:r x []]", "[:r x [1]]", 1));
     assert_eq!((lattice.strongest(), lattice.weakest_broken()), (vec!["strict-serializable"], vec![]));
-    assert!(lattice.to_text().contains("strict-serializable holds and implies it"));
+    assert!(lattice.to_text().contains("strict-serializable holds and implies this model"));
 }
 
 #[test]

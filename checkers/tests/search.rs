@@ -289,11 +289,12 @@ fn a_budget_that_ends_is_unknown_and_says_why() {
         .collect();
     let ended = |budget: &Budget| linearize(&CasRegister, &[0], &calls, Limits { budget });
     let steps = Budget { steps_max: 1_000, ..Budget::default() };
-    assert_eq!(ended(&steps), Ended::Unknown("The budget of 1000 steps ended.".to_owned()));
+    let says = |budget: &Budget, text: &str| matches!(ended(budget), Ended::Unknown(why) if why.contains(text));
+    assert!(says(&steps, "its limit of 1000 steps. Raise `budget.steps_max`"));
     let memory = Budget { memory_bytes_max: 1_000, ..Budget::default() };
-    assert_eq!(ended(&memory), Ended::Unknown("The budget of 0 MB of memory ended.".to_owned()));
+    assert!(says(&memory, "its memory limit of 0 MB. Raise `--memory`"));
     let stopped = Budget { stop: Some(hearsay_checkers::StopFn::new(|| true)), ..Budget::default() };
-    assert_eq!(ended(&stopped), Ended::Unknown("The time for judging ended.".to_owned()));
+    assert!(says(&stopped, "its time limit. Allow more time with `--budget`"));
 }
 
 #[test]

@@ -13,7 +13,7 @@ fn a_cycle_has_a_box_for_each_transaction_and_an_arrow_for_each_reason() {
     let skew = analysis.findings.iter().find(|finding| finding.anomaly == Anomaly::G2Item(Scope::Plain)).unwrap();
     let svg = anomaly_svg(&history, skew);
     assert_eq!((svg.matches("<rect x=").count(), svg.matches("<polygon").count()), (2, 2));
-    assert!(svg.contains("rw: op 0 read x = [], without the 1 that op 1 appended"), "{svg}");
+    assert!(svg.contains("rw: op 0 read x = [], which lacks the element 1 that op 1 appended"), "{svg}");
 }
 
 #[test]

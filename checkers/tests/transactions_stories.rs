@@ -50,7 +50,8 @@ fn a_stale_read_takes_two_transactions_however_much_came_between() {
                 let what = format!("{level}, lists {lists}, {seen} of {count}: {verdict:?}");
                 assert_eq!(verdict.judgement, Judgement::Violated, "{what}");
                 assert!(verdict.explanation[0].starts_with("G-single-realtime (a stale read), in 2 trans"), "{what}");
-                let missed = if lists { format!("without the {} that", seen + 1) } else { "over it".to_owned() };
+                let missed =
+                    if lists { format!("lacks the element {} that", seen + 1) } else { "overwrote it".to_owned() };
                 assert!(verdict.explanation.last().unwrap().contains(&missed), "{what}");
             }
             assert_eq!(told(&text, "serializable").judgement, Judgement::Holds, "{count}, {seen}, {lists}");
@@ -66,7 +67,7 @@ fn of_all_that_a_read_misses_the_append_that_had_been_acknowledged_is_told() {
     writeln!(text, "p22 txn r(7)={} [950..960]", state(20, true)).unwrap();
     let verdict = told(&text, "strict-serializable");
     assert!(verdict.explanation[0].starts_with("G-single-realtime (a stale read), in 2 transactions"), "{verdict:?}");
-    assert!(verdict.explanation.last().unwrap().contains("without the 20 that"), "{verdict:?}");
+    assert!(verdict.explanation.last().unwrap().contains("lacks the element 20 that"), "{verdict:?}");
 }
 
 #[test]
@@ -89,7 +90,7 @@ fn a_read_is_intermediate_only_between_two_appends_of_one_transaction() {
         assert_eq!(of(fine).judgement, Judgement::Holds, "{fine}");
     }
     let verdict = of("[1]");
-    let expected = "Op 4 read key 7 = [1], but op 0 appended 2 to key 7 after the 1, in the same transaction: that state was never committed.";
+    let expected = "Op 4 read key 7 = [1], but op 0 appended 2 to key 7 after 1 in the same transaction, so that state was never committed.";
     assert_eq!((verdict.judgement, verdict.explanation.last().unwrap().as_str()), (Judgement::Violated, expected));
 }
 
@@ -101,7 +102,7 @@ fn what_is_allowed_is_left_out_of_the_level_and_counted() {
     assert_eq!(said(&case, "serializable", &CheckOptions::default()).judgement, Judgement::Violated);
     let verdict = said(&case, "strict-serializable", &allowing(&["internal"]));
     assert_eq!(verdict.judgement, Judgement::Holds, "{verdict:?}");
-    let note = "Allowed: internal (a transaction that does not see its own writes), seen 1 time.";
+    let note = "Allowed: internal (a transaction that does not see its own writes), found 1 time.";
     assert!(verdict.assumptions.iter().any(|assumption| assumption == note), "{verdict:?}");
     // The same read proves that what had been acknowledged is missing.
     let text = text.replace("r(x)=[1] ", "r(x)=[] ");
@@ -123,7 +124,7 @@ fn stale_reads_may_be_allowed_and_what_is_worse_is_still_found() {
         let options = allowing(&["G-single"]);
         let verdict = said(&dsl::case(&text).unwrap(), "strict-serializable", &options);
         assert_eq!(verdict.judgement, Judgement::Holds, "{verdict:?}");
-        assert!(verdict.assumptions.iter().any(|one| one.ends_with("seen 40 times.")), "{verdict:?}");
+        assert!(verdict.assumptions.iter().any(|one| one.ends_with("found 40 times.")), "{verdict:?}");
         let skew = "p1 txn r(a)=null w(b,1) [0..1]\np2 txn r(b)=null w(a,1) [0..1]\n";
         let verdict = said(&dsl::case(&(text + skew)).unwrap(), "strict-serializable", &options);
         assert!(verdict.explanation[0].starts_with("G2-item (write skew), in 2"), "{verdict:?}");
@@ -207,9 +208,6 @@ fn when_the_time_ends_a_sure_violation_stands_with_what_is_at_hand() {
     let verdict = said(&dsl::case(&text).unwrap(), "serializable", &options);
     assert_eq!(verdict.judgement, Judgement::Violated);
     assert!(verdict.explanation[0].starts_with("G1c (circular information flow), in 300"), "{verdict:?}");
-    assert!(
-        verdict.explanation.iter().any(|sentence| sentence.starts_with("That it is violated is sure")),
-        "{verdict:?}"
-    );
+    assert!(verdict.explanation.iter().any(|sentence| sentence.starts_with("The violation is certain")), "{verdict:?}");
     assert!(verdict.explanation.len() < 40, "{} sentences", verdict.explanation.len());
 }

@@ -209,7 +209,19 @@ fn a_budget_that_ends_is_unknown_and_says_why() {
     assert_eq!(judged(Budget { steps_max: 3, ..Budget::default() }).0, Judgement::Holds);
     let unknown = |why: &str| (Judgement::Unknown, format!("Key x: {why}"));
     let steps = Budget { steps_max: 2, ..Budget::default() };
-    assert_eq!(judged(steps), unknown("The budget of 2 steps ended."));
+    assert_eq!(
+        judged(steps),
+        unknown(
+            "The search reached its limit of 2 steps. Raise `budget.steps_max` with `--options` (`--budget` only limits \
+         the time), or set a shorter `key_life` in the campaign so that each key has fewer operations."
+        )
+    );
     let stop = Budget { stop: Some(StopFn::new(|| true)), ..Budget::default() };
-    assert_eq!(judged(stop), unknown("The time for judging ended."));
+    assert_eq!(
+        judged(stop),
+        unknown(
+            "The check reached its time limit. Allow more time with `--budget`, or set a shorter `key_life` in the \
+         campaign so that each key has fewer operations."
+        )
+    );
 }

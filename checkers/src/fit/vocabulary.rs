@@ -5,7 +5,7 @@
 
 use super::{Signature, Vocabulary};
 use crate::checker::{About, Checker};
-use crate::models::{adya, bank, counter, linearizable, long_fork, queue, removals, set, total_queue, unique_ids};
+use crate::models::{adya_g2, bank, counter, linearizable, long_fork, queue, removals, set, total_queue, unique_ids};
 use crate::record::RecordedOperation;
 use crate::registers::register_function;
 use crate::returned::is_read;
@@ -26,7 +26,7 @@ pub(crate) fn of(checker: &Checker) -> Option<&'static Vocabulary> {
         (_, "unique-ids") => &unique_ids::OPERATIONS,
         (_, "bank") => &bank::OPERATIONS,
         (_, "long-fork") => &long_fork::OPERATIONS,
-        (_, "adya-g2") => &adya::OPERATIONS,
+        (_, "adya-g2") => &adya_g2::OPERATIONS,
         (_, "eventual") => &EVENTUAL,
         (_, "echo") => &ECHO,
         (_, "scans") => &SCANS,

@@ -59,8 +59,9 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if results.is_empty() {
         return by_bounds();
     }
+    let is_constant = results.len() > 1 && results.iter().all(|result| *result == results[0]);
     let verdict = increments::check(case, &operations.all, &results, options);
-    if verdict.judgement != Judgement::Violated || results.iter().any(|result| *result != results[0]) {
+    if verdict.judgement != Judgement::Violated || !is_constant {
         return verdict;
     }
     // A result that never varies may be a status code or a row count.

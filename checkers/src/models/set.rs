@@ -37,8 +37,16 @@ pub(crate) const ADD: Signature = Signature { matches: is_add, argument: Shape::
 pub(crate) const READ: Signature =
     Signature { matches: |it| is_read(it.f()), argument: Shape::Nothing, result: Shape::Collection };
 
+/// A read that is invoked as `[key nil]` but returns no such pair. As in Jepsen, the added pairs are then the elements.
+const READ_OF_PAIRS: Signature = Signature {
+    matches: |it| is_read(it.f()) && it.key().is_none() && matches!(it.argument().items(), Some([_, Datum::Nil])),
+    argument: Shape::Any,
+    ..READ
+};
+
 /// The operations that `set` and `set-full` understand.
-pub(crate) static OPERATIONS: Vocabulary = Vocabulary { signatures: &[ADD, READ], conflicts, depends_on_end: true };
+pub(crate) static OPERATIONS: Vocabulary =
+    Vocabulary { signatures: &[ADD, READ_OF_PAIRS, READ], conflicts, depends_on_end: true };
 
 /// Finds reads that return something other than a collection of the added elements.
 pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflict> {
@@ -54,7 +62,7 @@ pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflic
     };
     // In the dirty-reads workloads, a write updates every row of a table, and a read returns one value per row.
     let is_table = |(_, rows): (usize, &[Datum])| {
-        rows.len() > 1
+        (rows.len() > 2 || (rows.len() == 2 && reads().nth(1).is_some()))
             && rows.iter().all(|row| *row == rows[0])
             && adds().filter(|add| *add.argument() == rows[0]).count() < rows.len()
     };

@@ -70,7 +70,9 @@ pub(crate) fn judge_recording(checker: &str, recording: &Recording, options: &Ch
     let mut verdict = Verdict::new(checker);
     verdict.assumptions.push("The records are in real-time order.".to_owned());
     if recording.no_real_time {
-        return Ok(verdict.unknown(Reason::NoRealTime, "The history has no real-time order."));
+        return Ok(
+            verdict.unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.")
+        );
     }
     Ok(judge_objects(&objects, options, verdict))
 }
@@ -360,7 +362,7 @@ fn conclude<C>(
     }
     if observations == 0 {
         let reason = format!(
-            "The history has {}, but none observed a key after it changed, so no result could have been wrong.",
+            "No operation could have returned anything else: the history has {}, and none observed a key after it changed.",
             counted(operations, "operation")
         );
         return verdict.unknown(Reason::NothingToJudge, reason);

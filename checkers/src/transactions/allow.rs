@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn unknown_names_are_refused_with_the_nearest_one_also_in_options() {
         let error = Allowed::parse(["internal", "g-singel"]).unwrap_err();
-        assert!(error.to_string().starts_with("there is no anomaly `g-singel`: did you mean `G-single`?"), "{error}");
+        assert!(error.to_string().starts_with("unknown anomaly `g-singel`\nhelp: did you mean `G-single`?"), "{error}");
         let options: TransactionOptions = serde_json::from_str(r#"{"allow": ["internal"]}"#).unwrap();
         assert!(options.allow.covers(Anomaly::Internal));
         let error = serde_json::from_str::<TransactionOptions>(r#"{"allow": ["internl"]}"#).unwrap_err();

@@ -198,7 +198,7 @@ fn tell(history: &TransactionHistory, key: Key, scope: Scope, before: u32, after
         let (first, second, key) = (numbered(history, before), numbered(history, after), key_text(history, key));
         let ended =
             if scope == Scope::Session { "completed before the same process started" } else { "completed before" };
-        let began = if scope == Scope::Session { "" } else { " began" };
+        let began = if scope == Scope::Session { "" } else { " started" };
         format!(
             "{first} {ended} {second}{began}, and both wrote {key}, but their commit numbers are in the opposite order."
         )
