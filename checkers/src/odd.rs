@@ -70,11 +70,15 @@ pub(crate) fn is_skipped(unfit: &Unfit<'_>, ignored: &[String]) -> bool {
 
 /// Whether the operation says nothing about the kind of workload, so that model selection can disregard it.
 pub(crate) fn is_incidental(operation: &RecordedOperation<'_>, ignored: &[String]) -> bool {
-    let is_known = || checkers().iter().filter_map(vocabulary::of).any(|it| it.knows(operation));
     let is_common = || matches!(operation.f(), "read" | "write" | "cas" | "txn");
     is_harmless(operation)
         || is_ignored(operation, ignored)
-        || (operation.outcome == Outcome::Fail && !is_common() && !is_known())
+        || (operation.outcome == Outcome::Fail && !is_common() && !is_known(operation))
+}
+
+/// Whether any model knows the function of the operation.
+fn is_known(operation: &RecordedOperation<'_>) -> bool {
+    checkers().iter().filter_map(vocabulary::of).any(|vocabulary| vocabulary.knows(operation))
 }
 
 /// Returns a note for each function that is skipped because of its name.
@@ -150,9 +154,10 @@ fn may_explain(
 ) -> bool {
     let involved: Vec<&RecordedOperation<'_>> =
         operations.iter().filter(|operation| verdict.operations.contains(&operation.index())).collect();
-    // A known function with an unexpected value suggests a different workload, in which the violation may be legal.
-    let is_other_workload = |unfit: &&Unfit<'_>| {
-        !matches!(unfit.problem, Problem::Function) && !matches!(checker.about, About::Transactions)
+    // An unexpected value, or a function of another model, suggests a different workload, in which the violation may be legal.
+    let is_other_workload = |unfit: &&Unfit<'_>| match unfit.problem {
+        Problem::Function => is_known(&unfit.operation),
+        _ => !matches!(checker.about, About::Transactions),
     };
     if involved.is_empty() || vocabulary.depends_on_end || unsure.iter().any(is_other_workload) {
         return true;

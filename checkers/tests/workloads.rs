@@ -207,7 +207,7 @@ fn increments_may_return_the_value() {
         ("inc -> 1; inc -> fail; inc -> 3", Violated),
         ("inc -> 1; inc -> info; read -> 2; read -> 1", Violated),
         ("inc -> 0; inc -> 1; inc -> 1", Violated),
-        ("add 5 -> 5; add 2 -> 7; add 4 -> 9", Violated),
+        ("add 5 -> 5; add 2 -> 7; add 4 -> 9; read -> 11", Violated),
         ("inc -> 1; inc -> 1; read -> 1", Violated),
         // A counter that is created as 0, and a result that may be a row count.
         ("inc -> 0; inc -> 1; read -> 1", Unknown),

@@ -93,7 +93,8 @@ fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
             }
             "append" => return Vec::new(),
             "cas" | "compare-and-set" => operation.argument().items().and_then(<[Datum]>::last),
-            _ => Some(operation.argument()).filter(|value| !value.is_nil()),
+            f if register_function(f).is_some() => Some(operation.argument()).filter(|value| !value.is_nil()),
+            _ => None,
         };
         writes_scalars |= written.is_some_and(|value| !is_composite(value));
         writes_collections |= written.is_some_and(is_composite);

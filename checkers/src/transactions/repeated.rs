@@ -16,10 +16,12 @@ use super::notation::operation_text;
 use super::story::name;
 use crate::explain::counted;
 use crate::reason::{NotKnown, Reason};
-use crate::{CheckOptions, Judgement, Outcome};
+use crate::{Budget, CheckOptions, Judgement, Outcome};
 
 /// The steps that each transaction adds to the budget, so that a long history without much backtracking is decided.
 const STEPS_PER_TRANSACTION: u64 = 200;
+/// The factor by which the budget is smaller for a level below serializability.
+const WEAKER_LEVEL_DIVISOR: u64 = 16;
 /// An upper estimate of the memory that one step can allocate.
 const BYTES_PER_STEP: u64 = 32;
 
@@ -52,7 +54,9 @@ pub(super) fn judge(
     }
     let is_timed = scope != Scope::RealTime || history.is_timed();
     let scope = if is_timed { scope } else { Scope::Session };
-    match order(history, scope, options) {
+    // For a weaker level, the search can only find a proof that it holds, which is not worth the full budget.
+    let steps = steps(history, options) / if level.cycles() == Cycles::Any { 1 } else { WEAKER_LEVEL_DIVISOR };
+    match search(history, scope, steps, &options.budget) {
         Searched::Order(_) if !is_timed => unknown(Reason::NoRealTime, " The history has no real-time order."),
         Searched::Order(_) if history.has_versions() && options.transactions.versions => {
             unknown(Reason::Ambiguous, " The commit numbers cannot be checked without unique values.")
@@ -101,23 +105,27 @@ fn finding(history: &TransactionHistory, scope: Scope, blocked: TransactionId) -
 
 /// Searches for a serial order that respects `scope`.
 pub(super) fn order(history: &TransactionHistory, scope: Scope, options: &CheckOptions) -> Searched {
-    // A real-time order is the quickest to find, and it satisfies every scope.
-    if scope != Scope::RealTime
-        && history.is_timed()
-        && let found @ Searched::Order(_) = order(history, Scope::RealTime, options)
-    {
-        return found;
-    }
-    let steps = options
-        .transactions
-        .search_steps_max
-        .saturating_add(STEPS_PER_TRANSACTION * history.transactions().len() as u64);
-    let steps = steps.min(options.budget.memory_bytes_max / BYTES_PER_STEP);
-    let mut state =
-        State { values: vec![Vec::new(); history.key_count()], hashes: vec![0; history.key_count()], hash: 0 };
+    search(history, scope, steps(history, options), &options.budget)
+}
+
+fn steps(history: &TransactionHistory, options: &CheckOptions) -> u64 {
+    let extra = STEPS_PER_TRANSACTION * history.transactions().len() as u64;
+    options.transactions.search_steps_max.saturating_add(extra).min(options.budget.memory_bytes_max / BYTES_PER_STEP)
+}
+
+/// Each group gets `steps` for a real-time order, which is the quickest to find and satisfies every scope. All groups share
+/// another `steps` for the orders of a weaker scope.
+fn search(history: &TransactionHistory, scope: Scope, steps: u64, budget: &Budget) -> Searched {
+    let keys = history.key_count();
+    let mut state = State { values: vec![Vec::new(); keys], hashes: vec![0; keys], hash: 0 };
+    let mut shared = Effort::new(budget, steps);
     let (mut all, mut is_complete) = (Vec::new(), true);
     for members in groups(history, scope) {
-        match Search::new(history, scope, &members).run(&mut state, &mut Effort::new(&options.budget, steps)) {
+        let in_real_time = history
+            .is_timed()
+            .then(|| Search::new(history, Scope::RealTime, &members).run(&mut state, &mut Effort::new(budget, steps)));
+        let found = in_real_time.filter(|found| scope == Scope::RealTime || matches!(found, Searched::Order(_)));
+        match found.unwrap_or_else(|| Search::new(history, scope, &members).run(&mut state, &mut shared)) {
             Searched::Order(order) => {
                 // Each transaction takes effect once it and all its predecessors have been invoked.
                 let mut instant = 0;
@@ -328,6 +336,7 @@ impl<'h> Search<'h> {
         while let Some(&next) = self.required.first() {
             furthest = furthest.max(next);
             if !effort.spend(1) {
+                path.into_iter().rev().for_each(|(_, undo, _)| state.undo(undo));
                 return Searched::OutOfBudget;
             }
             let Some(id) = candidates.pop() else {
