@@ -175,8 +175,9 @@ pub fn closest_model(recording: &Recording) -> Option<Misfit> {
     }
     let operations = recording.operations().ok()?.all;
     let recognized = of_all(&essential(recording, &operations, &[]));
-    // These two represent all register models and all isolation levels.
-    let representatives = [linearizable::CHECKER.name, Level::StrictSerializable.name()].into_iter().filter_map(find);
+    // These represent all register models, all isolation levels and all locks.
+    let representatives =
+        [linearizable::CHECKER.name, Level::StrictSerializable.name(), "mutex"].into_iter().filter_map(find);
     let others = checkers().iter().filter(|checker| matches!(checker.about, About::Data(_) | About::Claims { .. }));
     let ranked = representatives.chain(others).filter_map(|checker| {
         let mut unfit = vocabulary::of(checker)?.unfit(&operations);

@@ -37,7 +37,7 @@ pub struct CheckOptions {
     /// it ended more than that before that one began. 0: all clients have one clock.
     #[serde(skip_serializing_if = "is_zero")]
     pub clock_error: u64,
-    /// Functions that changed nothing, of operations that no model knows: then a violation beside them stands.
+    /// Functions that the model does not know and that neither change nor read the data. Their operations are skipped.
     pub ignored_functions: Vec<String>,
     /// Where models that order operations put the orders that they find; [`crate::linearizations`] sets it.
     #[serde(skip)]

@@ -1,7 +1,7 @@
 //! Every checker, a line each. `list`, campaigns and `check --model` read this.
 //!
 //! A further checker is a file in the folder `models` with its constant [`Checker`] and its cases in `tests/golden`, and its line
-//! here. Of several that a history is about, those further up are asked first.
+//! here. A model of a data type also needs a vocabulary in `fit::vocabulary`. Of several that a history is about, those further up are asked first.
 
 use thiserror::Error;
 

@@ -74,6 +74,7 @@ fn other_workloads_are_refused_with_the_closest_model_and_the_line() {
         ("upsert [0 nil]; read [0 nil] -> [0 [\"0x1\"]]", "linearizable", 1),
         // MongoDB's transfers.
         ("read -> {0 5, 1 5}; transfer [0 1 1]; partial-read -> {0 4}; read -> {0 4, 1 6}", "bank", 5),
+        ("read [0 1 2] -> [5 5 5]; transfer [0 1 1]; read [0 2] -> [4 5]", "bank", 6),
         // Results that the model would ignore.
         ("write 1 -> nil; write 2 -> 1; read -> 2", "linearizable", 4),
         ("write 1; cas [1 2] -> false; read -> 1", "linearizable", 4),
@@ -93,10 +94,7 @@ fn other_workloads_are_refused_with_the_closest_model_and_the_line() {
         let case = case(operations);
         assert_eq!(by_default(&case), None, "{operations}: {:?}", models_of(&case));
         let misfit = closest_model(case.recording.as_ref().unwrap()).unwrap();
-        if (misfit.model, misfit.line) != (model, line) {
-            println!("XXX {operations}: {misfit}");
-            continue;
-        }
+        assert_eq!((misfit.model, misfit.line), (model, line), "{operations}: {misfit}");
         let named = verdict(&case, model);
         assert_eq!(named.judgement, Unknown, "{operations}: {named:#?}");
         assert!(named.explanation[0].starts_with(&format!("Line {line} does not fit")), "{named:#?}");
@@ -161,6 +159,7 @@ fn bank_accounts_appear_and_disappear() {
         (&format!("{opened}; read -> {{\"3\" 10}}"), Holds),
         (&format!("{opened}; read -> {{0 10, 3 10}}"), Violated),
         (&format!("{opened}; read -> {{4 10}}"), Violated),
+        ("read [:a :b] -> [5 5]; transfer [:a :b 1]; read [:a :b] -> [4 6]", Holds),
         (&format!("{opened} -> fail; read -> {{3 10}}"), Violated),
     ]);
 }

@@ -7,12 +7,12 @@
 //! account. The verdict is unknown if there is nothing to compare, or if a balance is not an integer.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::applicable::Seen;
 use crate::checker::{About, Checker, TimeOrder};
 use crate::explain::{counted, sentence};
-use crate::fit::{Shape, Signature, Vocabulary, is_acknowledgement};
+use crate::fit::{Conflict, Shape, Signature, Vocabulary, has_invocation, is_acknowledgement};
 use crate::reason::Reason;
 use crate::record::{Datum, RecordedOperation};
 use crate::returned::{is_read, is_write, results};
@@ -29,7 +29,10 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 /// The operations that the model understands.
-pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary { conflicts, ..Vocabulary::of(SIGNATURES) };
+
+const SIGNATURES: &[Signature] = &[
+    Signature::any(names_accounts),
     // The model explains itself why it cannot use a read as balances.
     Signature { matches: |it| is_read(it.f()), argument: Shape::Nothing, result: Shape::Any },
     Signature {
@@ -39,7 +42,33 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[
             is_acknowledgement(value, it) || (value.get("amount").is_some() && parties(value).is_some())
         }),
     },
-]);
+];
+
+/// Whether the operation is a read that lists the accounts to return.
+fn names_accounts(operation: &RecordedOperation<'_>) -> bool {
+    is_read(operation.f())
+        && has_invocation(operation)
+        && operation.argument().items().is_some_and(|accounts| accounts.iter().any(|account| !account.is_nil()))
+}
+
+/// Finds reads that list other accounts than the first such read of their bank. Their totals are not comparable.
+fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
+    if !operations.iter().any(names_accounts) {
+        return Vec::new();
+    }
+    let mut accounts: BTreeMap<Option<&Datum>, &Datum> = BTreeMap::new();
+    let reads = operations.iter().enumerate().filter(|(_, it)| is_read(it.f()) && it.is_ok() && has_invocation(it));
+    let mut found = Vec::new();
+    for (at, read) in reads {
+        if *accounts.entry(read.key()).or_insert(read.argument()) != read.argument() {
+            found.push((
+                at,
+                "it asks for other accounts than the first read, and the model expects reads of all accounts",
+            ));
+        }
+    }
+    found
+}
 
 /// Returns the two accounts of a transfer: `{:from 0, :to 1, :amount 5}` or `[0 1 5]`.
 fn parties(transfer: &Datum) -> Option<[&Datum; 2]> {
