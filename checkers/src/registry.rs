@@ -1,13 +1,13 @@
 //! Every checker, a line each. `list`, campaigns and `check --model` read this.
 //!
 //! A further checker is a file in the folder `models` with its constant [`Checker`] and its cases in `tests/golden`, and its line
-//! here. Of several that a history is about, those further up are asked first.
+//! here. A model of a data type also needs a vocabulary in `fit::vocabulary`. Of several that a history is about, those further up are asked first.
 
 use thiserror::Error;
 
 use crate::checker::Checker;
 use crate::models::{
-    acknowledged_writes, adya, availability, bank, broadcast, causal, causal_convergence, causal_memory, containers,
+    acknowledged_writes, adya_g2, availability, bank, broadcast, causal, causal_convergence, causal_memory, containers,
     convergence, counter, dot_log_bounded, echo, eventual, gossip_cost, hints_drained, linearizable, locks, logs,
     long_fork, monotonic_quorum_reads, monotonic_reads, monotonic_revisions, monotonic_writes, pram, queue,
     read_your_writes, regular, removals, safe, scans, second_exchange_empty, sequential, set, set_full, staleness,
@@ -53,7 +53,7 @@ pub(crate) const CHECKERS: &[Checker] = &[
     unique_ids::CHECKER,
     bank::CHECKER,
     long_fork::CHECKER,
-    adya::CHECKER,
+    adya_g2::CHECKER,
     broadcast::CHECKER,
     views::CHECKER,
     watch::CHECKER,

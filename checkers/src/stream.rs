@@ -240,6 +240,9 @@ pub fn check_stream<'r>(
     if let Some(why) = &survey.unfit {
         return Ok(unknown(models, why, records, notes));
     }
+    if !applicable(&survey.sample).iter().any(|model| can_judge(model)) {
+        return Ok(unknown(models, "The operations are not plain reads and writes of registers.", records, notes));
+    }
     let is_zero_first = survey.zeros.is_some();
     let is_zero_written = survey.zeros.as_ref().is_some_and(|zeros| !zeros.is_empty());
     let mut file = Foreign::new(open, settings.clone(), survey, memory_max / 4);

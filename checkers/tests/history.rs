@@ -52,7 +52,7 @@ fn a_run_that_ended_anywhere_is_readable() {
     let half = read_jsonl(GOOD.split_inclusive('\n').take(2).collect::<String>().as_bytes()).unwrap();
     assert_eq!(
         half.notes,
-        ["2 operations were still open at the end of the history: they are taken as indeterminate."]
+        ["2 operations were still in flight at the end of the history, so they are indeterminate."]
     );
 }
 
@@ -82,7 +82,7 @@ fn malformed_lines_have_line_and_column() {
     refused("not json\n", &format!("line 1, column 2: expected ident{expected}"));
     refused("{\"index\":0}\n", &format!("line 1, column 11: missing field `time`{expected}"));
     let endless = "x".repeat(3 << 20);
-    refused(&endless, "line 1, column 1048576: the line is longer than 1048576 bytes: this is no history");
+    refused(&endless, "line 1, column 1048576: the line is longer than 1048576 bytes");
     let mut bytes = GOOD.as_bytes().to_vec();
     bytes[70] = 0xff;
     assert!(read_jsonl(bytes.as_slice()).unwrap_err().to_string().starts_with("line 1, column "));
@@ -94,7 +94,7 @@ fn impossible_sequences_name_the_event() {
         (
             "\"index\":3",
             "\"index\":9",
-            "line 4: event 9: its index should be 3: an event is missing, doubled or out of order",
+            "line 4: event 9: its index should be 3: an event is missing, duplicated or out of order",
         ),
         (
             "\"type\":\"invoke\",\"process\":4,\"f\":\"read\"",
@@ -104,7 +104,7 @@ fn impossible_sequences_name_the_event() {
         (
             "\"type\":\"invoke\",\"process\":4,\"f\":\"read\"",
             "\"type\":\"ok\",\"process\":4,\"f\":\"read\"",
-            "line 2: event 1: process 4 completes (ok) a read that it never began",
+            "line 2: event 1: process 4 completes (ok) a read that it never invoked",
         ),
         (
             "\"type\":\"ok\",\"process\":4,\"f\":\"read\"",
@@ -159,7 +159,7 @@ fn events_alone_are_checked_too() {
         error: None,
     };
     let error = History::from_events(vec![event]).unwrap_err();
-    assert_eq!(error.to_string(), "event 0: process 1 completes (ok) a read that it never began");
+    assert_eq!(error.to_string(), "event 0: process 1 completes (ok) a read that it never invoked");
 }
 
 #[test]
@@ -212,6 +212,6 @@ fn every_model_file_is_registered_once() {
 fn an_unknown_checker_is_named_with_the_known_ones() {
     let case = dsl::case("p1 w x=5 [0..10]").unwrap();
     let told = |name| judge(&case, &["monotonic-reads", name], &Default::default()).unwrap_err().to_string();
-    assert_eq!(told("monotone-reads"), "there is no checker `monotone-reads`: did you mean `monotonic-reads`?");
-    assert!(told("atomic").starts_with("there is no checker `atomic`: the checkers are read-your-writes, "));
+    assert_eq!(told("monotone-reads"), "unknown model `monotone-reads`\nhelp: did you mean `monotonic-reads`?");
+    assert!(told("atomic").starts_with("unknown model `atomic`\nhelp: the models are read-your-writes, "));
 }

@@ -145,7 +145,7 @@ fn json_comes_in_lines_and_arrays() {
     let lines = read(text);
     assert_eq!(lines.format, Some(Format::Json));
     let expected =
-        [r#"[["append" 3 1] ["r" 3 nil]]"#, r#"[["append" 3 1] ["r" 3 [1 25.0 -7]]]"#, r#"{"a" "😀\n", "b" true}"#];
+        [r#"[["append" 3 1] ["r" 3 nil]]"#, r#"[["append" 3 1] ["r" 3 [1 2.5e1 -7]]]"#, r#"{"a" "😀\n", "b" true}"#];
     assert_eq!(values(&lines), expected);
     assert_eq!((lines.records[0].index, lines.records[0].time, lines.records[2].index), (4, Some(9), 2));
     assert_eq!(lines.records[2].f.as_ref(), "start");
@@ -167,7 +167,7 @@ fn log_lines_have_prefixes_errors_and_the_nemesis() {
     let recording = read(text);
     assert_eq!(recording.format, Some(Format::Log));
     assert_eq!(values(&recording), ["nil", "[1 2]", "\"Cut off {n1 [n2]}\"", "nil", "\"#<IOException: no>\"", "4"]);
-    assert_eq!(recording.notes, ["1 line holds no operation, and nothing was taken from there."]);
+    assert_eq!(recording.notes, ["Skipped 1 line without an operation."]);
     assert_eq!(recording.records[3].error.as_deref(), Some(&Datum::keyword("timed-out")));
     assert_eq!(recording.records[5].error.as_deref(), Some(&Datum::text("indeterminate: yes")));
     let operations = recording.operations().unwrap();
@@ -237,44 +237,44 @@ fn mistakes_have_line_and_column() {
     let mut wrong = Vec::new();
     let mut check = |text: &str, format: Option<Format>, expected: &str| wrong.extend(refused(text, format, expected));
     let edn = Some(Format::Edn);
-    check(&MAPS.replace(":ok", ":okay"), None, "line 2, column 21: :okay is no type of an event: expected invoke, ok");
-    check(&MAPS.replace(":type :ok", ""), None, "line 2, column 1: this event has no type");
+    check(&MAPS.replace(":ok", ":okay"), None, "line 2, column 21: :okay is not an event type\nhelp: write invoke, ok");
+    check(&MAPS.replace(":type :ok", ""), None, "line 2, column 1: this record has no event type");
     check(
         &MAPS.replace("[2 3] :type", "[2 3} :type"),
         None,
-        "line 2, column 13: `}` where the `[` before is not closed",
+        "line 2, column 13: found `}`, but the preceding `[` is still open",
     );
     check(&MAPS.replace(":process 3}", ":process}"), None, "line 2, column 33: :process has no value");
-    check(&MAPS.replace(":process 3}", ":process 3.5}"), None, "line 2, column 42: 3.5 is no process");
-    check("{:type :ok :value 12x}\n", None, "line 1, column 19: `12x` is no number");
-    check("{:type :ok :value #)}\n", None, "line 1, column 19: this `#` begins nothing");
+    check(&MAPS.replace(":process 3}", ":process 3.5}"), None, "line 2, column 42: 3.5 is not a process");
+    check("{:type :ok :value 12x}\n", None, "line 1, column 19: `12x` is not a number");
+    check("{:type :ok :value #)}\n", None, "line 1, column 19: this `#` does not start");
     check("{:type :ok :value #<Foo\n}\n{:type :ok}\n", None, "line 1, column 19: this `#<` has no `>` on its line");
-    check("{:type :ok :value 089}\n", None, "line 1, column 19: `089` is no number: 017 is octal");
+    check("{:type :ok :value 089}\n", None, "line 1, column 19: `089` is not a number\nhelp: in EDN, 017 is octal");
     check("{:type :ok :value \"\\q\"}\n", None, "line 1, column 20: unknown escape in a string");
-    check("{:type :ok :value \"\\ud800 \"}\n", None, "line 1, column 20: half of a surrogate pair");
-    check("{:type :ok :time -5}\n", None, "line 1, column 18: -5 is no time");
-    check("{:type :ok}\n7\n", None, "line 2, column 1: `7` where an operation was expected");
-    check("{:type :ok :value [1 2}\n{:type :ok}\n", None, "line 1, column 23: `}` where the `[`");
-    check("{:type :ok :value \"open}\n{:type :ok}\n{:type :ok}", None, "line 1, column 1: what begins here has no end");
-    check(&format!("{{:type :ok :value {}}}", "[".repeat(200)), edn, "line 1, column 147: it is nested more than 128");
-    check("{\"type\":\"ok\",}\n", None, "line 1, column 14: `}`: expected a name in quotes");
-    check("{\"type\":\"ok\" \"f\":1}\n", None, "line 1, column 14: `\"`: expected `,` or `}`");
-    check("{\"type\":\"ok\",\"value\":[1 2]}\n", None, "line 1, column 25: `2`: expected `,` or `]`");
-    check("{\"type\":\"ok\",\"value\":[,1]}\n", None, "line 1, column 23: `,`: expected a value");
-    check("{\"type\":\"ok\",\"value\":01}\n", None, "line 1, column 22: `01` is no number");
+    check("{:type :ok :value \"\\ud800 \"}\n", None, "line 1, column 20: this surrogate pair is incomplete");
+    check("{:type :ok :time -5}\n", None, "line 1, column 18: -5 is not a time");
+    check("{:type :ok}\n7\n", None, "line 2, column 1: expected an operation, but found `7`");
+    check("{:type :ok :value [1 2}\n{:type :ok}\n", None, "line 1, column 23: found `}`, but the preceding `[`");
+    check("{:type :ok :value \"open}\n{:type :ok}\n{:type :ok}", None, "line 1, column 1: this record never ends");
+    check(&format!("{{:type :ok :value {}}}", "[".repeat(200)), edn, "line 1, column 147: this value is nested more than 128");
+    check("{\"type\":\"ok\",}\n", None, "line 1, column 14: expected a name in quotes, but found `}`");
+    check("{\"type\":\"ok\" \"f\":1}\n", None, "line 1, column 14: expected `,` or `}`, but found `\"`");
+    check("{\"type\":\"ok\",\"value\":[1 2]}\n", None, "line 1, column 25: expected `,` or `]`, but found `2`");
+    check("{\"type\":\"ok\",\"value\":[,1]}\n", None, "line 1, column 23: expected a value, but found `,`");
+    check("{\"type\":\"ok\",\"value\":01}\n", None, "line 1, column 22: `01` is not a JSON number");
     check("{\"type\":\"ok\",\"value\":nil}\n", None, "line 1, column 22: expected a value: null");
     check(
         "{\"log\":\"{\\\"type\\\":\\\"ok\\\"}\",\"stream\":\"stdout\"}\n",
         None,
-        "line 1, column 1: this event has no type, but a field log",
+        "line 1, column 1: the records are not operations, but their field `log` contains JSON",
     );
     check(
         "started\n2024-05-06 F {\"type\":\"ok\"}\n",
         None,
-        "line 2, column 14: the operation stands behind other text",
+        "line 2, column 14: other text precedes this operation",
     );
-    check("0\t:begin\t:read\tnil\n", Some(Format::Log), "line 1, column 3: :begin is no type");
-    check("0\t:ok\t:read\t[1\n", None, "line 1, column 15: the value ends in the middle");
+    check("0\t:begin\t:read\tnil\n", Some(Format::Log), "line 1, column 3: :begin is not an event type");
+    check("0\t:ok\t:read\t[1\n", None, "line 1, column 15: the value is incomplete");
     check("0\t:ok\n", None, "line 1, column 6: expected a function");
     check("w(1,2,3)\n", None, "line 1, column 9: expected w(key,value,session,transaction)");
     check("w(1,2,3,4)\nx(1,2,3,4)\n", None, "line 2, column 1: expected w(");
@@ -282,7 +282,7 @@ fn mistakes_have_line_and_column() {
     check(
         "a story\nabout something else\n",
         None,
-        "it is none of the known formats (json, edn, log, plume, awdit, dbcop, csv)",
+        "the format of the file was not recognized",
     );
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
@@ -329,7 +329,7 @@ fn keys_are_taken_from_pairs() {
     assert_eq!(
         recording.notes,
         [
-            "The values are pairs of a key and a value, so each key is judged by itself; `--keyed no` takes them as they are."
+            "The values are [key value] pairs, so each key is checked separately. `--keyed no` turns this off."
         ]
     );
     let whole = read_recording(text.as_bytes(), &ImportOptions { format: None, keyed: Some(false) }).unwrap();
@@ -349,7 +349,7 @@ fn operations_are_paired_as_jepsen_does() {
     assert_eq!((done.outcome, done.began, done.ended), (Outcome::Ok, 2, Some(3)));
     assert_eq!(
         operations.notes,
-        ["A process went on after an indeterminate operation 1 time: that operation stays open."]
+        ["A process continued after an indeterminate operation 1 time. Such an operation may take effect at any later time."]
     );
 
     let bare = one("{:type :ok :process 0 :f :txn :value 1}\n{:type :ok :process 1 :f :txn :value 2}\n\
@@ -369,15 +369,15 @@ fn operations_are_paired_as_jepsen_does() {
     for (text, problem) in [
         (
             "0 :invoke :read nil\n0 :invoke :read nil\n",
-            "line 2: process 0 begins a read while its read of line 1 is open",
+            "line 2: process 0 starts a read while its read from line 1 is still in flight",
         ),
         (
             "0 :invoke :read nil\n0 :ok :write 1\n",
-            "line 2: process 0 completes (ok) a write, but its open operation is the read",
+            "line 2: process 0 completes (ok) a write, but its operation in flight is the read",
         ),
         (
             "{:type :invoke :f :write :value 1}\n{:type :invoke :f :write :value 2}\n{:type :ok :f :write}\n",
-            "line 3: it completes one of 2 operations write that are open",
+            "line 3: this record could complete any of 2 write operations in flight",
         ),
     ] {
         let error = one(text).operations().expect_err("a mistake").to_string();
@@ -633,11 +633,11 @@ fn the_last_row_may_be_cut_off() {
     let second = whole.len() - "ok,read,\"[1,2]\",25\n".len();
     for end in second + 1..whole.len() {
         let cut = read(&whole[..end]);
-        // From the last comma on, it has all its cells.
-        let is_taken = end >= whole.len() - 3;
-        let expected = if is_taken { (2, "has no end") } else { (1, "is cut off and left out") };
+        let is_complete = end == whole.len() - 1;
+        // With one digit of the time missing, the row is kept, but a violation must not depend on it.
+        let expected = if is_complete || end == whole.len() - 2 { (2, "has no line end") } else { (1, "is cut off") };
         assert_eq!(cut.records.len(), expected.0, "{}", &whole[..end]);
-        assert!(cut.notes[0].starts_with("Line 3, the last, ") && cut.notes[0].contains(expected.1), "{:?}", cut.notes);
+        assert!(cut.notes[0].contains("(line 3)") && cut.notes[0].contains(expected.1), "{:?}", cut.notes);
     }
     assert!(read(whole).notes.is_empty());
 }
@@ -653,12 +653,13 @@ fn a_row_may_be_a_whole_operation() {
             "invoke read nil Some(20)",
             "ok read 1 Some(25)",
             "ok write 1 Some(30)",
-            "invoke write 2 Some(40)"
+            "invoke write 2 Some(40)",
+            "info write 2 Some(40)"
         ]
     );
     assert_eq!(
         recording.records.iter().map(|it| (it.index, it.line)).collect::<Vec<_>>(),
-        [(0, 2), (1, 3), (2, 3), (3, 2), (4, 4)]
+        [(0, 2), (1, 3), (2, 3), (3, 2), (4, 4), (5, 4)]
     );
 }
 
@@ -668,15 +669,15 @@ fn tables_that_would_be_misread_are_refused() {
     let mut check = |rows: &str, expected: &str| {
         wrong.extend(refused(&format!("process,type,f,value,time\n{rows}"), None, expected));
     };
-    check("0,ok,read,1,5\n0,yes,read,1,5\n", "line 3, column 3: \"yes\" is no type of an event");
-    check("0,ok,read,[1,2],5\n", "line 2, column 17: this row has 6 cells, but the header 5: a value with `,`");
-    check("0,ok,read,\"1,5\",5\n", "line 2, column 11: `1,5` may be one number or a list");
-    check("0,ok,read,1.23457E+12,5\n", "line 2, column 11: a spreadsheet has rounded this number");
-    check("0,ok,read,1,soon\n", "line 2, column 13: \"soon\" is no time");
-    check("0,ok,read,[1 2,5\n", "line 2, column 11: in this cell: the value ends in the middle");
-    check("0,ok,read,\"1,5\n0,ok,read,1,6\n", "line 2, column 1: a quote in this row is not closed");
-    wrong.extend(refused("process,f,value\n0,read,1\n", None, "line 1, column 16: this table says neither"));
-    wrong.extend(refused("0,ok,read,1\n", Some(Format::Csv), "line 1, column 1: no header"));
+    check("0,ok,read,1,5\n0,yes,read,1,5\n", "line 3, column 3: \"yes\" is not an event type");
+    check("0,ok,read,[1,2],5\n", "line 2, column 17: this row has 6 cells, but the header has 5\nhelp: put quotes");
+    check("0,ok,read,\"1,5\",5\n", "line 2, column 11: `1,5` could be one number or a list");
+    check("0,ok,read,1.23457E+12,5\n", "line 2, column 11: a spreadsheet rounded this number");
+    check("0,ok,read,1,soon\n", "line 2, column 13: \"soon\" is not a time");
+    check("0,ok,read,[1 2,5\n", "line 2, column 11: this cell is not valid JSON or EDN: the value is incomplete");
+    check("0,ok,read,\"1,5\n0,ok,read,1,6\n", "line 2, column 11: this quote is never closed");
+    wrong.extend(refused("process,f,value\n0,read,1\n", None, "line 1, column 1: no field gives the start and end"));
+    wrong.extend(refused("0,ok,read,1\n", Some(Format::Csv), "line 1, column 1: the table has no header"));
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 

@@ -190,7 +190,7 @@ fn a_process_may_have_a_name() {
 fn completions_without_a_process_find_their_invocations() {
     let good = edn("- invoke write 1\n- invoke write 2\n- ok write 2\n- ok write 1\n- invoke read nil\n- ok read 1");
     assert_eq!(judged(&good, "linearizable").judgement, Judgement::Holds, "{:?}", judged(&good, "linearizable"));
-    for model in ["read-your-writes", "causal", "sequential", "pram", "strong-session-serializable"] {
+    for model in ["read-your-writes", "causal", "sequential", "pram"] {
         let verdict = judged(&good, model);
         assert_eq!(verdict.judgement, Judgement::Unknown);
         assert!(told(&verdict).contains("no operation has a `process`"), "{verdict:?}");

@@ -137,7 +137,7 @@ fn models_of_registers_say_nothing_of_a_set() {
     let recording = read("write 425; write 430; read -> #{425 430}", true, None);
     let [verdict] = &verdicts(&recording, &["linearizable"], &CheckOptions::default())[..] else { panic!() };
     assert_eq!(verdict.judgement, UNKNOWN);
-    assert!(verdict.explanation[0].starts_with("This is no history of registers: single values are written"));
+    assert!(verdict.explanation[0].starts_with("Line 6 does not fit: `read` has the value #{425 430}"));
 }
 
 #[test]
@@ -234,46 +234,9 @@ fn an_element_that_nobody_added_is_a_matter_of_the_format() {
 }
 
 #[test]
-fn an_odd_operation_leaves_the_others_their_models() {
-    let healthy = "write 1; read -> 1; write 2; read -> 2";
-    let broken = "write 1; write 2; read -> 1";
-    for (operations, expected, is_told) in [
-        (format!("{healthy}; debug"), HOLDS, false),
-        (format!("{healthy}; foo"), HOLDS, true),
-        (format!("foo 7; {healthy}"), HOLDS, true),
-        // What is wrong had happened before it, or follows from what came after it.
-        (format!("{broken}; foo"), VIOLATED, false),
-        (format!("foo; {broken}"), VIOLATED, false),
-        (format!("debug; {broken}"), VIOLATED, false),
-        // It may have written that.
-        ("write 1; read -> 1; foo; read -> 7".to_owned(), UNKNOWN, false),
-        ("write 1; write 2; foo; read -> 1".to_owned(), UNKNOWN, false),
-        ("write 1; write 2; foo -> fail; read -> 1".to_owned(), VIOLATED, false),
-        ("write 1; write 2; debug; read -> 1".to_owned(), VIOLATED, false),
-    ] {
-        let recording = read(&operations, true, None);
-        assert!(applicable(&recording).contains(&"linearizable"), "{operations}");
-        let f = if operations.contains("foo") { "foo" } else { "debug" };
-        let line = 1 + file(&operations, true).lines().position(|line| line.contains(&format!(":f :{f}"))).unwrap();
-        let note = format!("Line {line}: no model of the other operations knows `{f}` (1 operation)");
-        assert!(recording.notes.iter().any(|it| it.starts_with(&note)), "{note}: {:?}", recording.notes);
-        let verdict = verdicts(&recording, &["linearizable"], &CheckOptions::default()).remove(0);
-        assert_eq!(verdict.judgement, expected, "{operations}: {verdict:#?}");
-        let told = verdict.assumptions.iter().any(|it| it.contains("`foo`"));
-        assert_eq!(told, is_told, "{operations}: {verdict:#?}");
-        let ignored = CheckOptions { ignored_functions: vec!["foo".to_owned()], ..CheckOptions::default() };
-        let verdict = verdicts(&recording, &["linearizable"], &ignored).remove(0);
-        assert_eq!(verdict.judgement, if expected == HOLDS { HOLDS } else { VIOLATED }, "{operations}: {verdict:#?}");
-    }
-    // Of another kind of data, once among many.
-    let many = vec!["write 1; read -> 1"; 20].join("; ") + "; add 5";
-    assert_eq!(applicable(&read(&many, true, None)), ["linearizable"]);
-}
-
-#[test]
 fn the_order_found_is_of_what_was_judged() {
-    // Knossos takes a read of nil as not known, and nobody knows what `juggle` is: neither speaks against the order.
-    for operations in ["write 1; read -> nil; read -> 1", "write 1; juggle; write 2; read -> 2"] {
+    // Knossos takes a read of nil as not known, and `debug` is harmless: neither speaks against the order.
+    for operations in ["write 1; read -> nil; read -> 1", "write 1; debug; write 2; read -> 2"] {
         let recording = read(operations, false, None);
         let [verdict] = &verdicts(&recording, &["linearizable"], &CheckOptions::default())[..] else { panic!() };
         assert_eq!(verdict.judgement, HOLDS, "{operations}: {verdict:?}");

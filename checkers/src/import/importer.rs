@@ -194,6 +194,8 @@ impl Settings {
                 records.drain(last.records.clone());
                 numbered.remove(last.records.start as u64..last.records.end as u64);
                 has_lost_line = true;
+            } else {
+                notes.push(locate(*file, &format!("The last line (line {line}) has no line end and was read as it is.")));
             }
         }
         let has_intervals = scan.layout() == Layout::Operations;

@@ -265,6 +265,9 @@ impl Pairing {
             let f = register_function(&record.f).ok_or_else(|| {
                 format!("Line {line}: `{}` is not a register operation: expected read, write or delete.", record.f)
             })?;
+            if f == Function::Read && !record.value.is_nil() {
+                return Err(format!("Line {line}: this read has an argument, which no register model expects."));
+            }
             if let Some(open) = &client.open {
                 return Err(format!(
                     "Line {line}: process {number} starts {} while its {} from line {} is in flight.",
@@ -289,6 +292,10 @@ impl Pairing {
                 "Line {line}: process {number} completes {}, but its operation in flight is the {} from line {}.",
                 record.f, open.name, open.line
             ));
+        }
+        let is_acknowledgment = record.value.is_nil() || record.value == open.argument;
+        if record.kind == EventType::Ok && open.f != Function::Read && !is_acknowledgment {
+            return Err(format!("Line {line}: this {} returns a value other than its argument.", record.f));
         }
         client.retired = record.kind == EventType::Info;
         Ok(Some(Step::Ends(open)))
