@@ -222,7 +222,7 @@ pub(crate) fn split_notes(split: u64, others: u64) -> Vec<String> {
     if split > 0 && others > 0 {
         let completions = if others == 1 { "1 completion is".to_owned() } else { format!("{others} completions are") };
         notes.push(format!(
-            "{completions} not a pair and assigned to the key of the invocation. If that is wrong, use `--keyed no`."
+            "{completions} not a pair, so the key comes from the invocation. If that is wrong, use `--keyed no`."
         ));
     }
     notes

@@ -48,7 +48,7 @@ fn pairs_that_only_some_values_are_depend_on_what_the_reader_says() {
     let bytes = std::fs::read(path).unwrap();
     for (keyed, expected) in [(None, Judgement::Violated), (Some(true), Judgement::Holds)] {
         let recording = read_recording(bytes.as_slice(), &ImportOptions { keyed, format: None }).unwrap();
-        let is_told = recording.notes.iter().any(|note| note.starts_with("1 completion is no such pair"));
+        let is_told = recording.notes.iter().any(|note| note.starts_with("1 completion is not a pair"));
         assert_eq!(is_told, keyed.is_some(), "{:?}", recording.notes);
         let case = Case { recording: Some(recording), ..Case::default() };
         let verdicts = judge(&case, &["set", "set-full"], &CheckOptions::default()).unwrap();

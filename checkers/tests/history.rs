@@ -50,10 +50,7 @@ fn a_run_that_ended_anywhere_is_readable() {
         }
     }
     let half = read_jsonl(GOOD.split_inclusive('\n').take(2).collect::<String>().as_bytes()).unwrap();
-    assert_eq!(
-        half.notes,
-        ["2 operations were still in flight at the end of the history, so they are indeterminate."]
-    );
+    assert_eq!(half.notes, ["2 operations were still in flight at the end of the history, so they are indeterminate."]);
 }
 
 #[track_caller]
@@ -99,7 +96,7 @@ fn impossible_sequences_name_the_event() {
         (
             "\"type\":\"invoke\",\"process\":4,\"f\":\"read\"",
             "\"type\":\"invoke\",\"process\":3,\"f\":\"read\"",
-            "line 2: event 1: process 3 begins a read while its write (op 0) is open: expected the completion of that first",
+            "line 2: event 1: process 3 starts a read while its write (op 0) is still in flight",
         ),
         (
             "\"type\":\"invoke\",\"process\":4,\"f\":\"read\"",
@@ -109,33 +106,33 @@ fn impossible_sequences_name_the_event() {
         (
             "\"type\":\"ok\",\"process\":4,\"f\":\"read\"",
             "\"type\":\"info\",\"process\":4,\"f\":\"read\"",
-            "line 5: event 4: process 4 is used again after its indeterminate op 1: expected a process number of its own, \
+            "line 5: event 4: process 4 is used again after its indeterminate op 1: expected a new process number, \
              since that operation may still take effect",
         ),
         (
             "\"process\":4,\"f\":\"read\",\"key\":\"k1\",\"value\":7",
             "\"process\":4,\"f\":\"read\",\"key\":\"k2\",\"value\":7",
-            "line 4: event 3: process 4 completes (ok) a read of k2, but its open operation is the read of k1 (op 1)",
+            "line 4: event 3: process 4 completes (ok) a read of k2, but its operation in flight is the read of k1 (op 1)",
         ),
         (
             "\"time\":2000,\"type\":\"ok\",\"process\":3,\"f\":\"write\",\"key\":\"k1\",\"value\":7",
             "\"time\":2000,\"type\":\"ok\",\"process\":3,\"f\":\"write\",\"key\":\"k1\",\"value\":8",
-            "line 3: event 2: process 3 completes a write of 8, but began to write 7 (op 0)",
+            "line 3: event 2: process 3 completes a write of 8, but was invoked to write 7 (op 0)",
         ),
         (
             "\"time\":2500",
             "\"time\":1400",
-            "line 4: event 3: process 4 completes op 1 at 1400 ns, before it began at 1500 ns",
+            "line 4: event 3: process 4 completes op 1 at 1400 ns, before it started at 1500 ns",
         ),
         (
             "\"time\":2600",
             "\"time\":2400",
-            "line 5: event 4: process 4 begins at 2400 ns, before its operation before ended at 2500 ns",
+            "line 5: event 4: process 4 starts at 2400 ns, before its previous operation ended at 2500 ns",
         ),
         (
             "\"f\":\"write\",\"key\":\"k1\",\"value\":7,\"node\":\"n2\"}\n{\"index\":1",
             "\"f\":\"write\",\"key\":\"k1\",\"value\":null}\n{\"index\":1",
-            "line 1: event 0: a write is begun without a value: expected a number",
+            "line 1: event 0: a write is invoked without a value: expected a number",
         ),
     ];
     for (good, bad, problem) in cases {

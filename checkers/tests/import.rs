@@ -256,7 +256,11 @@ fn mistakes_have_line_and_column() {
     check("{:type :ok}\n7\n", None, "line 2, column 1: expected an operation, but found `7`");
     check("{:type :ok :value [1 2}\n{:type :ok}\n", None, "line 1, column 23: found `}`, but the preceding `[`");
     check("{:type :ok :value \"open}\n{:type :ok}\n{:type :ok}", None, "line 1, column 1: this record never ends");
-    check(&format!("{{:type :ok :value {}}}", "[".repeat(200)), edn, "line 1, column 147: this value is nested more than 128");
+    check(
+        &format!("{{:type :ok :value {}}}", "[".repeat(200)),
+        edn,
+        "line 1, column 147: this value is nested more than 128",
+    );
     check("{\"type\":\"ok\",}\n", None, "line 1, column 14: expected a name in quotes, but found `}`");
     check("{\"type\":\"ok\" \"f\":1}\n", None, "line 1, column 14: expected `,` or `}`, but found `\"`");
     check("{\"type\":\"ok\",\"value\":[1 2]}\n", None, "line 1, column 25: expected `,` or `]`, but found `2`");
@@ -268,22 +272,14 @@ fn mistakes_have_line_and_column() {
         None,
         "line 1, column 1: the records are not operations, but their field `log` contains JSON",
     );
-    check(
-        "started\n2024-05-06 F {\"type\":\"ok\"}\n",
-        None,
-        "line 2, column 14: other text precedes this operation",
-    );
+    check("started\n2024-05-06 F {\"type\":\"ok\"}\n", None, "line 2, column 14: other text precedes this operation");
     check("0\t:begin\t:read\tnil\n", Some(Format::Log), "line 1, column 3: :begin is not an event type");
     check("0\t:ok\t:read\t[1\n", None, "line 1, column 15: the value is incomplete");
     check("0\t:ok\n", None, "line 1, column 6: expected a function");
     check("w(1,2,3)\n", None, "line 1, column 9: expected w(key,value,session,transaction)");
     check("w(1,2,3,4)\nx(1,2,3,4)\n", None, "line 2, column 1: expected w(");
     check("w 1 2\nr 1\n", None, "line 2, column 1: expected `w key value`");
-    check(
-        "a story\nabout something else\n",
-        None,
-        "the format of the file was not recognized",
-    );
+    check("a story\nabout something else\n", None, "the format of the file was not recognized");
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
@@ -328,9 +324,7 @@ fn keys_are_taken_from_pairs() {
     assert_eq!(recording.records[2].key, Some(Datum::keyword("k")));
     assert_eq!(
         recording.notes,
-        [
-            "The values are [key value] pairs, so each key is checked separately. `--keyed no` turns this off."
-        ]
+        ["The values are [key value] pairs, so each key is checked separately. `--keyed no` turns this off."]
     );
     let whole = read_recording(text.as_bytes(), &ImportOptions { format: None, keyed: Some(false) }).unwrap();
     assert_eq!(values(&whole), ["[7 1]", "[7 1]", "[:k nil]", "[:k 3]"]);
@@ -349,7 +343,9 @@ fn operations_are_paired_as_jepsen_does() {
     assert_eq!((done.outcome, done.began, done.ended), (Outcome::Ok, 2, Some(3)));
     assert_eq!(
         operations.notes,
-        ["A process continued after an indeterminate operation 1 time. Such an operation may take effect at any later time."]
+        [
+            "A process continued after an indeterminate operation 1 time. Such an operation may take effect at any later time."
+        ]
     );
 
     let bare = one("{:type :ok :process 0 :f :txn :value 1}\n{:type :ok :process 1 :f :txn :value 2}\n\
@@ -691,7 +687,7 @@ fn names_come_in_any_letter_case() {
         "#:jepsen{:process 3 :type :ok :f :read :value 5 :time 7}\n",
         "{\"Process\":\"3\",\"TYPE\":\"Ok\",\"F\":\"READ\",\"Value\":5,\"time\":7}\n",
         "// by hand\n# really\n{\"process\":3.0,\"type\":\"ok\",\"f\":\" read\",\"value\":5,\"time\":7}\n# the end",
-        "{\"client\":3,\"event\":\"OK\",\"op\":\":read\",\"value\":5,\"timestamp\":7}\n",
+        "{\"client\":3,\"event\":\"OK\",\"op\":\":read\",\"value\":5,\"timestamp_ns\":7}\n",
         "[\n  {\n    \"process\": 3,\n    \"type\": \"ok\",\n    \"f\": \"read\",\n    \"value\": 5,\n    \"time\": 7\n  }\n]\n",
     ] {
         let read = read(text);

@@ -475,7 +475,7 @@ fn owners_tokens_and_terms_may_stand_beside_the_value() {
     assert_eq!(judged(&(elected(0, "n1") + &elected(1, "n1"))), (vec!["leader-election"], Judgement::Holds));
     assert_eq!(judged(&(elected(0, "n1") + &elected(1, "n2"))), (vec!["leader-election"], Judgement::Violated));
     // Elsewhere they mean nothing, and what was read stays as it is.
-    let text = "{:process 0, :type :invoke, :f :read}\n{:process 0, :type :ok, :f :read, :term 3, :value nil}\n";
+    let text = "{:process 0, :type :ok, :f :read, :value 1}\n{:process 0, :type :ok, :f :read, :term 3, :value nil}\n";
     assert!(read(text).records[1].value.is_nil());
 }
 

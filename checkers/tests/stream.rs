@@ -168,21 +168,22 @@ proptest! {
 }
 
 #[test]
-fn what_is_no_stream_of_registers_is_unknown_with_the_reason_and_the_mend() {
-    let record =
-        |process: &str, kind: &str, f: &str| format!("{{:process {process}, :type :{kind}, :f :{f}, :value 1}}\n");
+fn what_is_no_stream_of_registers_is_unknown_with_the_reason_and_the_fix() {
+    let record = |process: &str, kind: &str, f: &str| format!("{{:process {process}, :type :{kind}, :f :{f}}}\n");
     for (text, why) in [
-        (record("0", "invoke", "cas"), "Line 1: `cas` is no function of a register"),
-        (record("0", "ok", "read"), "Line 1: process 0 completes read, which it never began."),
+        (record("0", "invoke", "cas"), "Line 1: `cas` is not a register operation"),
+        (record("0", "ok", "read"), "Line 1: process 0 completes read, which it never started."),
+        (record("0", "invoke", "read :value 7"), "Line 1: this read has an argument"),
+        (record("0", "invoke", "write :value 1") + &record("0", "ok", "write :value 2"), "Line 2: this write returns"),
         (record("nil", "invoke", "read"), "Line 1: the record has no process."),
-        (record("0", "invoke", "read") + &record("0", "invoke", "read"), "Line 2: process 0 begins read while"),
+        (record("0", "invoke", "read") + &record("0", "invoke", "read"), "Line 2: process 0 starts read while"),
         (record("0", "invoke", "read") + &record("0", "ok", "write"), "Line 2: process 0 completes write, but"),
     ] {
         let judged = judge_edn(&text, ImportOptions::default(), 1_000_000).judged;
         for verdict in &judged.verdicts {
             let told = verdict.explanation.join(" ");
             assert_eq!(verdict.judgement, Judgement::Unknown);
-            assert!(told.contains(why) && told.contains("more than the 1000 kB allowed: allow more"), "{told}");
+            assert!(told.contains(why) && told.contains("the limit is 1000 kB. Raise --memory"), "{told}");
         }
         assert_eq!(judged.verdicts.len(), models().len());
     }
@@ -223,11 +224,11 @@ fn a_contradiction_is_told_in_less_memory_than_its_key_takes() {
     let [linearizable, regular] = judged.verdicts.as_slice() else { panic!("two verdicts") };
     assert_eq!(linearizable.judgement, Judgement::Violated);
     let told = linearizable.explanation.join("\n");
-    assert!(told.contains("read 0") && told.contains("(op 3002)") && told.contains("first contradiction"), "{told}");
+    assert!(told.contains("read 0") && told.contains("(op 3002)") && told.contains("first violation"), "{told}");
     assert_eq!(linearizable.evidence["operations_judged"], 3_000.0);
     assert_eq!(regular.judgement, Judgement::Unknown);
     let told = regular.explanation.join("\n");
-    assert!(told.contains("takes 2100 kB for 3000 operations, more than the 100 kB allowed"), "{told}");
+    assert!(told.contains("needs 2100 kB for 3000 operations, but the limit is 100 kB"), "{told}");
     assert_eq!(judged.operations, 3_000);
 }
 
@@ -244,7 +245,10 @@ fn keys_are_judged_in_parts_where_all_do_not_fit() {
     }
     let causal = &judged.verdicts[2];
     assert_eq!((causal.judgement, whole.verdicts[2].judgement), (Judgement::Unknown, Judgement::Violated));
-    assert!(causal.explanation.join(" ").contains("all of it at once takes 2100 kB for 3000 operations"), "{causal:?}");
+    assert!(
+        causal.explanation.join(" ").contains("the complete history needs 2100 kB for 3000 operations"),
+        "{causal:?}"
+    );
 }
 
 #[test]

@@ -9,6 +9,7 @@ mod end_to_end;
 mod everyday;
 mod histories;
 mod house;
+mod imported_logs;
 mod imports;
 mod maelstrom;
 mod model_program;

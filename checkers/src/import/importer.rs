@@ -195,7 +195,10 @@ impl Settings {
                 numbered.remove(last.records.start as u64..last.records.end as u64);
                 has_lost_line = true;
             } else {
-                notes.push(locate(*file, &format!("The last line (line {line}) has no line end and was read as it is.")));
+                notes.push(locate(
+                    *file,
+                    &format!("The last line (line {line}) has no line end and was read as it is."),
+                ));
             }
         }
         let has_intervals = scan.layout() == Layout::Operations;

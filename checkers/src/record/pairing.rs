@@ -320,12 +320,7 @@ fn a(f: &str) -> String {
 
 fn overlap(record: &Record, open: &Record) -> String {
     let (process, f) = (&record.process, &record.f);
-    format!(
-        "{process} starts {} while its {} from line {} is still in flight, but a process runs one operation at a time",
-        a(f),
-        open.f,
-        open.line
-    )
+    format!("{process} starts {} while its {} from line {} is still in flight", a(f), open.f, open.line)
 }
 
 fn notes(all: &[RecordedOperation<'_>], reused: u64, not_begun: u64) -> Vec<String> {
