@@ -75,7 +75,7 @@ impl FromStr for Level {
     type Err = &'static str;
     fn from_str(text: &str) -> Result<Level, Self::Err> {
         const ALLOWED: &str =
-            "a level is one of any (writes only), one, two, three, quorum, all, or a number from 1 to 255";
+            "expected a consistency level: any (writes only), one, two, three, quorum, all, or a number from 1 to 255";
         let lower = text.to_ascii_lowercase();
         match lower.as_str() {
             "one" => Ok(Level::One),

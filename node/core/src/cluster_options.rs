@@ -14,11 +14,11 @@ impl ClusterConfig {
     pub const OPTIONS: [(&'static str, &'static str); 7] = [
         ("hint_replay_per_s", "a number above 0"),
         ("hint_window_ms", "a number"),
-        ("merkle_interval_ms", "a number; 0 switches the schedule off"),
+        ("merkle_interval_ms", "a number; 0 disables scheduled exchanges"),
         ("read_repair", "blocking, async or none"),
         ("repair_patience_ms", "a number above 0"),
         ("request_timeout_ms", "a number above 0"),
-        ("speculative_delay_ms", "a number above 0, or nothing"),
+        ("speculative_delay_ms", "a number above 0, or an empty value"),
     ];
 
     /// Whether this names an option.
@@ -34,11 +34,12 @@ impl ClusterConfig {
         let Some((_, takes)) = ClusterConfig::OPTIONS.iter().find(|(known, _)| *known == name) else {
             let names: Vec<&str> = ClusterConfig::OPTIONS.iter().map(|(known, _)| *known).collect();
             return Err(ConfigError(format!(
-                "{name} is no option; allowed: {}, and names that begin with schema. or keyspace.",
+                "unknown option `{name}`\n\
+                 help: the allowed options are {}, and names that begin with `schema.` or `keyspace.`",
                 names.join(", ")
             )));
         };
-        let wrong = || ConfigError(format!("`{value}` is no value of {name}; allowed: {takes}"));
+        let wrong = || ConfigError(format!("invalid value `{value}` for {name}\nhelp: allowed values: {takes}"));
         let number = || value.parse::<u64>().ok().filter(|number| number.to_string() == value).ok_or_else(wrong);
         let mut config = self.clone();
         match name {
@@ -104,7 +105,11 @@ mod tests {
         assert_eq!(config().with_options(set_and_unset.into_iter()), (config(), vec![]));
         assert!(config().with_option("request_timeout_ms", "0").is_err());
         assert!(
-            config().with_option("replication", "2").expect_err("it decides who holds what").0.contains("no option")
+            config()
+                .with_option("replication", "2")
+                .expect_err("it decides who holds what")
+                .0
+                .contains("unknown option")
         );
     }
 
@@ -115,6 +120,6 @@ mod tests {
         let (changed, wrong) = config().with_options(options.into_iter());
         assert_eq!((changed.read_repair, changed.hint_window_ms), (ReadRepair::None, 5));
         assert_eq!(changed.request_timeout_ms, config().request_timeout_ms);
-        assert_eq!(wrong, vec![String::from("request_timeout_ms is 0: choose at least 1")]);
+        assert_eq!(wrong, vec![String::from("request_timeout_ms is 0\nhelp: choose at least 1")]);
     }
 }

@@ -17,10 +17,13 @@ pub enum CodecError {
     #[error("the frame is empty")]
     Empty,
     /// Longer than [`FRAME_LENGTH_MAX`].
-    #[error("the frame has {0} bytes, the limit is {FRAME_LENGTH_MAX}")]
+    #[error("the frame has {0} bytes, but the limit is {FRAME_LENGTH_MAX}")]
     TooLong(usize),
     /// Another version byte.
-    #[error("the frame has version {0}, this build speaks version {FRAME_VERSION}: run the same release on every node")]
+    #[error(
+        "the frame has protocol version {0}, but this build uses version {FRAME_VERSION}\n\
+         help: run the same release on every node"
+    )]
     Version(u8),
     /// Not a message of this type, or with bytes left over.
     #[error("the frame is not a message of this protocol")]

@@ -217,48 +217,54 @@ impl ClusterConfig {
             dissemination.validate()?;
         }
         let members = self.members.len();
-        check(members > 0, &|| "members is empty: name at least one node".into())?;
+        check(members > 0, &|| "members is empty\nhelp: list at least one node".into())?;
         check(members <= Self::MEMBERS_MAX, &|| {
-            format!("members names {members} nodes, the limit is {}: make the cluster smaller", Self::MEMBERS_MAX)
+            format!(
+                "members lists {members} nodes, but the limit is {}\nhelp: make the cluster smaller",
+                Self::MEMBERS_MAX
+            )
         })?;
         let mut seen = BTreeSet::new();
         for member in &self.members {
-            check(member.0 > 0, &|| "members names n0, but nodes are numbered from 1: renumber it".into())?;
-            check(seen.insert(*member), &|| format!("members names {member} twice: remove one"))?;
+            check(member.0 > 0, &|| "members lists n0, but nodes are numbered from 1\nhelp: renumber the node".into())?;
+            check(seen.insert(*member), &|| format!("members lists {member} twice\nhelp: remove the duplicate"))?;
         }
         let replication = self.replication;
         let within = |name: &str, number: u16, least: u16, most: u16| {
-            let sentence = || format!("{name} is {number}: choose a number from {least} to {most}");
+            let sentence =
+                || format!("{name} is {number}, which is out of range\nhelp: choose a number from {least} to {most}");
             check((least..=most).contains(&number), &sentence)
         };
         within("replication", replication.into(), 1, Self::REPLICATION_MAX.into())?;
         check(usize::from(replication) <= members, &|| {
             format!(
-                "replication is {replication}, but the cluster has {members} members: lower replication or add members"
+                "replication is {replication}, but the cluster has {members} members\n\
+                 help: lower replication or add members"
             )
         })?;
         within("vnodes", self.vnodes, 1, Self::VNODES_MAX)?;
         within("merkle_depth", self.merkle_depth.into(), 0, Self::MERKLE_DEPTH_MAX.into())?;
         check(matches!(self.merkle_fan_out, 2 | 4 | 8 | 16), &|| {
-            format!("merkle_fan_out is {}: choose 2, 4, 8 or 16", self.merkle_fan_out)
+            format!("merkle_fan_out is {}, which is not supported\nhelp: choose 2, 4, 8 or 16", self.merkle_fan_out)
         })?;
         check(self.requests_max > 0, &|| {
-            "requests_max is 0: no client would ever be served, choose at least 1".into()
+            "requests_max is 0, so no client would ever be served\nhelp: choose at least 1".into()
         })?;
         check(self.dot_log_max > 0, &|| {
-            "dot_log_max is 0: every exchange would compare everything, choose at least 1".into()
+            "dot_log_max is 0, so every exchange would compare all keys\nhelp: choose at least 1".into()
         })?;
         for (name, milliseconds) in [
             ("request_timeout_ms", self.request_timeout_ms),
             ("repair_patience_ms", self.repair_patience_ms),
             ("heartbeat_interval_ms", self.heartbeat_interval_ms),
         ] {
-            check(milliseconds > 0, &|| format!("{name} is 0: choose at least 1"))?;
+            check(milliseconds > 0, &|| format!("{name} is 0\nhelp: choose at least 1"))?;
         }
         check(self.heartbeat_timeout_ms >= self.heartbeat_interval_ms.saturating_mul(2), &|| {
             format!(
-                "heartbeat_timeout_ms is {}, less than two heartbeat_interval_ms of {}: one late heartbeat would make a \
-                 peer dead, raise it to at least {}",
+                "heartbeat_timeout_ms is {}, less than twice heartbeat_interval_ms ({}), so one late heartbeat \
+                 would mark a peer down\n\
+                 help: raise it to at least {}",
                 self.heartbeat_timeout_ms,
                 self.heartbeat_interval_ms,
                 self.heartbeat_interval_ms.saturating_mul(2)
@@ -266,27 +272,32 @@ impl ClusterConfig {
         })?;
         check(self.hints_bytes_max > 0 && self.hints_bytes_max <= Self::HINTS_BYTES_MAX, &|| {
             format!(
-                "hints_bytes_max is {}: choose a number from 1 to {}, or switch hints and sloppy off",
+                "hints_bytes_max is {}, which is out of range\n\
+                 help: choose a number from 1 to {}, or turn off hints and sloppy",
                 self.hints_bytes_max,
                 Self::HINTS_BYTES_MAX
             )
         })?;
         check(self.hint_replay_per_s > 0, &|| {
-            "hint_replay_per_s is 0: hints would never be handed over, choose at least 1".into()
+            "hint_replay_per_s is 0, so hints would never be delivered\nhelp: choose at least 1".into()
         })?;
         check(self.speculative_delay_ms != Some(0), &|| {
-            "speculative_delay_ms is 0: every read would ask every replica, choose at least 1".into()
+            "speculative_delay_ms is 0, so every read would query every replica\nhelp: choose at least 1".into()
         })?;
         check(self.speculative_percentile.is_none_or(|percentile| (50..=99).contains(&percentile)), &|| {
             let percentile = self.speculative_percentile.unwrap_or_default();
-            format!("speculative_percentile is {percentile}: choose a number from 50 to 99, or leave it out")
+            format!(
+                "speculative_percentile is {percentile}, which is out of range\n\
+                 help: choose a number from 50 to 99, or omit the setting"
+            )
         })?;
         within("phi_threshold", self.phi_threshold.into(), 1, Self::PHI_THRESHOLD_MAX.into())?;
         // A tombstone that expires while its delete is still under way would be refused by the replicas it reaches last.
         check(self.tombstone_grace_ms >= self.request_timeout_ms, &|| {
             format!(
-                "tombstone_grace_ms is {}, less than request_timeout_ms of {}: a delete could expire before it is \
-                 written, raise the grace",
+                "tombstone_grace_ms is {}, less than request_timeout_ms ({}), so a delete could expire before it is \
+                 written\n\
+                 help: raise tombstone_grace_ms",
                 self.tombstone_grace_ms, self.request_timeout_ms
             )
         })
@@ -306,7 +317,7 @@ impl ClusterConfig {
 }
 
 pub(crate) fn no_member(identity: NodeId) -> ConfigError {
-    ConfigError(format!("{identity} is not among the members: add it, or start the node under another id"))
+    ConfigError(format!("{identity} is not in the list of members\nhelp: add it, or start the node with another ID"))
 }
 
 /// A configuration that can't work, as a sentence with the mend.
@@ -346,10 +357,10 @@ mod tests {
     fn every_mistake_is_named_with_its_mend() {
         type Mistake = fn(&mut ClusterConfig);
         let table: &[(Mistake, &str)] = &[
-            (|c| c.members.clear(), "name at least one node"),
+            (|c| c.members.clear(), "list at least one node"),
             (|c| c.members = (1..=10_001).map(NodeId).collect(), "the limit is 10000"),
             (|c| c.members.push(NodeId(0)), "numbered from 1"),
-            (|c| c.members.push(NodeId(3)), "names n3 twice"),
+            (|c| c.members.push(NodeId(3)), "lists n3 twice"),
             (|c| c.replication = 0, "from 1 to 9"),
             (|c| c.replication = 10, "from 1 to 9"),
             (|c| c.replication = 6, "lower replication or add members"),
@@ -362,13 +373,13 @@ mod tests {
             (|c| c.repair_patience_ms = 0, "repair_patience_ms is 0"),
             (|c| c.heartbeat_interval_ms = 0, "heartbeat_interval_ms is 0"),
             (|c| c.heartbeat_timeout_ms = 300, "raise it to at least 500"),
-            (|c| c.tombstone_grace_ms = 10, "raise the grace"),
+            (|c| c.tombstone_grace_ms = 10, "raise tombstone_grace_ms"),
             (|c| c.hints_bytes_max = 0, "hints_bytes_max is 0"),
-            (|c| c.hint_replay_per_s = 0, "never be handed over"),
-            (|c| c.speculative_delay_ms = Some(0), "ask every replica"),
+            (|c| c.hint_replay_per_s = 0, "never be delivered"),
+            (|c| c.speculative_delay_ms = Some(0), "query every replica"),
             (|c| c.speculative_percentile = Some(100), "from 50 to 99"),
             (|c| c.phi_threshold = 0, "from 1 to 32"),
-            (|c| c.members.retain(|id| id.0 != 1), "n1 is not among the members"),
+            (|c| c.members.retain(|id| id.0 != 1), "n1 is not in the list of members"),
         ];
         for (mistake, expected) in table {
             let mut config = good();

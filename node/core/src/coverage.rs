@@ -54,170 +54,170 @@ macro_rules! coverage_probes {
 
 coverage_probes! {
     // Coordination.
-    /// A request was refused for the length of its key or value.
+    /// A request was rejected because of the length of its key or value.
     SizeRefused = "size_refused", Strangers;
-    /// A request was refused because its level is above the replication.
+    /// A request was rejected because its consistency level exceeds the replication factor.
     LevelRefused = "level_refused", Strangers;
-    /// A request was refused because too many were in work.
+    /// A request was rejected because too many requests were in flight.
     Overloaded = "overloaded", Strangers;
-    /// A write was refused because too few replicas were usable.
+    /// A write was rejected because too few replicas were available.
     WriteUnavailable = "write_unavailable", Faults;
-    /// A read was refused because too few replicas were usable.
+    /// A read was rejected because too few replicas were available.
     ReadUnavailable = "read_unavailable", Faults;
-    /// A write left out a replica that was held for dead.
+    /// A write skipped a replica that was marked down.
     WriteSkipsDead = "write_skips_dead", Faults;
-    /// A coordinator that is no replica of the key took a write.
+    /// A node that is not a replica of the key coordinated a write.
     WriteFromOutside = "write_from_outside", Faults;
-    /// A stamp was raised above the wall clock, which stood still, went back or gave the same time twice.
+    /// A timestamp was raised above the wall clock, which had stalled, gone backward or repeated a value.
     StampRaised = "stamp_raised", Faults;
-    /// The time of a write ran out with some acknowledgements missing.
+    /// A write timed out with some acknowledgments missing.
     WriteTimedOut = "write_timed_out", Faults;
-    /// The time of a read ran out before enough replicas had answered.
+    /// A read timed out before enough replicas had responded.
     ReadTimedOut = "read_timed_out", Faults;
-    /// The time of a read ran out while it waited for its repairs.
+    /// A read timed out while it waited for its repairs.
     RepairTimedOut = "repair_timed_out", Faults;
-    /// An acknowledgement came for work that was over.
+    /// An acknowledgment arrived after its request had finished.
     AckLate = "ack_late", Faults;
-    /// An acknowledgement came a second time, or from a replica that was not asked.
+    /// An acknowledgment was a duplicate, or came from a replica that was not contacted.
     AckUnexpected = "ack_unexpected", Strangers;
-    /// A read was answered by a replica when it was over.
+    /// A replica responded to a read that had already finished.
     ReplyLate = "reply_late", Faults;
-    /// A read was answered by a further replica while its repairs were under way.
+    /// Another replica responded to a read while its repairs were in flight.
     ReplyDuringRepair = "reply_during_repair", Faults;
-    /// A read was answered a second time, or by a replica that was not asked.
+    /// A read response was a duplicate, or came from a replica that was not queried.
     ReplyUnexpected = "reply_unexpected", Faults;
-    /// A coordinator left out its own copy, because it has not caught up.
+    /// A coordinator skipped its own copy because it had not caught up.
     OwnCopyLeftOut = "own_copy_left_out", Faults;
-    /// A replica that has not caught up was asked, and said so to the coordinator.
+    /// A queried replica reported to the coordinator that it had not caught up.
     ReplicaNotReady = "replica_not_ready", Faults;
-    /// The first answers of a read did not agree.
+    /// The first responses to a read disagreed.
     DigestMismatch = "digest_mismatch", Faults;
-    /// The answers did not agree, but the versions asked for afterwards did.
+    /// The first responses disagreed, but the full versions fetched afterward agreed.
     MismatchGone = "mismatch_gone", Faults;
-    /// The replica asked for the version was no help, so one that gave a digest was asked for it.
+    /// The replica queried for the full version did not supply it, so a replica that sent a digest was queried.
     VersionElsewhere = "version_elsewhere", Faults;
-    /// The newest version of a read was an expired tombstone, which is not spread.
+    /// The newest version found by a read was an expired tombstone, which is not propagated.
     ExpiredNotSpread = "expired_not_spread", Faults;
     /// A read repaired the coordinator's own copy.
     RepairedOwnCopy = "repaired_own_copy", Faults;
-    /// A read repaired after it had answered.
+    /// A read repaired replicas after it had responded.
     RepairAsync = "repair_async", Faults;
-    /// A read with a difference was answered without a repair, as configured.
+    /// A read found a mismatch and did not repair it, as configured.
     RepairLeftOut = "repair_left_out", Faults;
     /// A read waited for its repairs.
     RepairWaits = "repair_waits", Faults;
-    /// A read with a difference need not wait: enough replicas held the newest version already.
+    /// A read found a mismatch but did not wait, because enough replicas already had the newest version.
     RepairNeedsNoWait = "repair_needs_no_wait", Faults;
-    /// A repair was sent to a further replica, because the first ones were silent.
+    /// A repair was sent to another replica because the first replicas did not respond.
     RepairWidened = "repair_widened", Faults;
-    /// A further replica was asked, because the first ones were silent or had not caught up.
+    /// Another replica was queried because the first replicas did not respond or had not caught up.
     ReadWidened = "read_widened", Faults;
-    /// Silent replicas were asked again, because there was no further one.
+    /// Unresponsive replicas were queried again because no other replica was available.
     ReadAskedAgain = "read_asked_again", Faults;
-    /// A read was given up, because too few replicas had caught up.
+    /// A read was abandoned because too few replicas had caught up.
     ReadGivenUp = "read_given_up", Faults;
 
     // Storing.
-    /// A version came that was stored already.
+    /// A received version was already stored.
     VersionAgain = "version_again", Faults;
-    /// A version came that was older than the stored one.
+    /// A received version was older than the stored version.
     VersionOlder = "version_older", Faults;
-    /// Two versions of a key had the same stamp and were not the same.
+    /// Two different versions of a key had the same timestamp.
     StampTie = "stamp_tie", Faults;
-    /// An expired tombstone came for a key of which nothing is stored, and was not taken.
+    /// An expired tombstone arrived for an absent key and was discarded.
     TombstoneRefused = "tombstone_refused", Faults;
-    /// A tombstone was removed after its grace.
+    /// A tombstone was removed after its grace period.
     TombstoneCollected = "tombstone_collected", Faults;
-    /// A sweep stopped at its limit and went on the next time.
+    /// A tombstone sweep stopped at its limit and resumed later.
     SweepInPieces = "sweep_in_pieces", Faults;
-    /// A local scan was cut to its size limit.
+    /// A local scan was truncated to its size limit.
     ScanCut = "scan_cut", Faults;
-    /// A replica refused a read, because it has not caught up.
+    /// A replica rejected a read because it had not caught up.
     ReadRefused = "read_refused", Faults;
-    /// A message was about a key that this node does not replicate.
+    /// A message referred to a key that this node does not replicate.
     NotOwned = "not_owned", Strangers;
-    /// A message had impossible content, or came from no member.
+    /// A message had invalid content or came from a non-member.
     Invalid = "invalid", Strangers;
 
     // Starting.
-    /// A node started with what it had stored before.
+    /// A node started with previously stored data.
     BootWithData = "boot_with_data", Faults;
-    /// A node that had not caught up before it ended started again.
+    /// A node restarted before it had finished catching up.
     BootWhileCatchingUp = "boot_while_catching_up", Faults;
-    /// A node started with the mark of another ring and compared itself anew.
+    /// A node started with data from a different ring layout and resynchronized.
     BootWithOtherRing = "boot_with_other_ring", Strangers;
 
     // Failure detection.
-    /// A node noticed that it had itself been stopped.
+    /// A node detected that it had been paused.
     OwnPause = "own_pause", Faults;
-    /// A linked peer was silent for too long.
+    /// A connected peer was silent for too long.
     SilentPeer = "silent_peer", Faults;
-    /// A peer that was held for dead spoke again on the same link.
+    /// A peer that was marked down sent a message on the same link again.
     PeerRevived = "peer_revived", Faults;
-    /// A peer without a link was tried, and nothing came of it in time.
+    /// An attempt to reach an unconnected peer timed out.
     TryFailed = "try_failed", Faults;
 
     // Anti-entropy.
-    /// A session ended because no answer came in time.
+    /// An anti-entropy session timed out.
     SessionTimedOut = "session_timed_out", Faults;
-    /// A session ended with the link to its peer.
+    /// An anti-entropy session ended because the link to its peer failed.
     SessionLostLink = "session_lost_link", Faults;
-    /// A session ended because its peer was held for dead.
+    /// An anti-entropy session ended because its peer was marked down.
     SessionPeerDead = "session_peer_dead", Faults;
-    /// A requested session waited, because its peer was not alive.
+    /// A requested session waited because its peer was not alive.
     RequestWaits = "request_waits", Faults;
-    /// A requested session waited for the end of another with the same peer.
+    /// A requested session waited for another session with the same peer to end.
     RequestBehindSession = "request_behind_session", Faults;
-    /// A requested session waited, because too many ran.
+    /// A requested session waited because too many sessions were running.
     RequestOverLimit = "request_over_limit", Faults;
-    /// The schedule started no session, because enough ran.
+    /// A scheduled session was skipped because enough sessions were running.
     ScheduleBusy = "schedule_busy", Faults;
-    /// The schedule started no session, because no peer was alive and free.
+    /// A scheduled session was skipped because no peer was alive and idle.
     ScheduleAlone = "schedule_alone", Faults;
-    /// An answer came that no session waited for.
+    /// An anti-entropy response arrived that no session was waiting for.
     SyncAnswerLate = "sync_answer_late", Faults;
-    /// A question or a sender was not valid.
+    /// An anti-entropy request or its sender was invalid.
     SyncInvalid = "sync_invalid", Strangers;
-    /// A leaf was compared in several pages, because it was too large for one.
+    /// A Merkle leaf was too large for one page and was compared in several pages.
     LeafInPages = "leaf_in_pages", Faults;
-    /// An answer about leaves was cut to its size limit.
+    /// A response about Merkle leaves was truncated to its size limit.
     LeavesReplyCut = "leaves_reply_cut", Faults;
-    /// Both sides sent each other their version, because the stamps were equal.
+    /// Both peers sent their version of a key because the timestamps were equal.
     SyncTie = "sync_tie", Faults;
-    /// A version that the peer wanted was gone when its turn came.
+    /// A version that the peer requested was removed before it could be sent.
     WantedGone = "wanted_gone", Faults;
-    /// The versions that the peer wanted took several messages.
+    /// The versions that the peer requested needed several messages.
     ValuesInPieces = "values_in_pieces", Faults;
-    /// A session waited with its next question, because enough payload was moved lately.
+    /// A session delayed its next request because it had reached its transfer rate limit.
     SessionPaced = "session_paced", Faults;
 
     // Causality.
-    /// A write was refused for a causal context that no read of the key returned.
+    /// A write was rejected because its causal context did not come from a read of the key.
     ContextRefused = "context_refused", Strangers;
-    /// A write was refused because of too many siblings that it has not seen.
+    /// A write was rejected because the key had too many siblings that the write had not seen.
     SiblingsRefused = "siblings_refused", Strangers;
-    /// A message of an exchange of bitmap version vectors came too late, or was not valid.
+    /// A message in an exchange of bitmap version vectors was late or invalid.
     ExchangeIgnored = "exchange_ignored", Faults;
     /// An exchange of bitmap version vectors needed a full comparison first.
     ExchangeCompares = "exchange_compares", Faults;
 
     // Metadata.
-    /// A node went on with other options of the cluster.
+    /// A node applied changed cluster options.
     OptionApplied = "option_applied", Faults;
-    /// An exchange of digests brought what the broadcast of a change had not.
+    /// A digest exchange delivered a metadata change that its broadcast had missed.
     MetadataExchanged = "metadata_exchanged", Faults;
-    /// A node heard of itself what it had not said, and raised its incarnation.
+    /// A node received a claim about itself that it had not made, and raised its incarnation number.
     IncarnationRaised = "incarnation_raised", Faults;
-    /// Members came or went by the metadata.
+    /// A metadata update added or removed members.
     MembersChanged = "members_changed", Strangers;
     // Members that come and go.
-    /// A message came from a node that has other members in view.
+    /// A message came from a node with a different view of the membership.
     OtherView = "other_view", Faults;
-    /// A request was done again, because the members changed.
+    /// A request was retried because the membership changed.
     RequestAgain = "request_again", Faults;
-    /// A new owner took a write and did not acknowledge it.
+    /// A new owner applied a write but did not acknowledge it.
     WriteUnsure = "write_unsure", Faults;
-    /// Two changes of the ring were under way at once.
+    /// Two ring changes were in progress at the same time.
     TwoChanges = "two_changes", Faults;
 }
 

@@ -541,7 +541,7 @@ mod tests {
             }
         }
         assert_eq!((sent, answered), (20, 20), "as many as without, in pairs");
-        assert_eq!(events, [Event::PeerUp(NEIGHBOUR), Event::PeerUp(NEIGHBOUR)], "nobody was held for dead");
+        assert_eq!(events, [Event::PeerUp(NEIGHBOUR), Event::PeerUp(NEIGHBOUR)], "no peer was marked down");
         let mut small = all();
         small.on_link(NEIGHBOUR, Link::Up, Time(0), &mut counters, &mut events);
         assert!(!small.answers_heartbeat(NEIGHBOUR, Time::default().plus_ms(5_000)), "not in a small cluster");
@@ -598,7 +598,7 @@ mod tests {
                 detector.on_sent(STRANGER, Traffic::Use, now);
             }
         }
-        assert_eq!(events, [], "news over a link that is up is no attempt to make one");
+        assert_eq!(events, [], "an update over a link that is up is not a connection attempt");
         run_on(&mut detector, &[(61_000, Tick, STRANGER, Alive), (62_000, Tick, STRANGER, Dead)]);
     }
 

@@ -200,7 +200,7 @@ mod inner {
         let nested = PeerMessage::InView { view: View::INITIAL, message: Box::new(PeerMessage::Heartbeat) };
         let tag = postcard::to_extend(&nested, Vec::new()).map_err(de::Error::custom)?[0];
         if bytes.first() == Some(&tag) {
-            return Err(de::Error::custom("a message in a view in a message in a view"));
+            return Err(de::Error::custom("a view-tagged message is nested in another view-tagged message"));
         }
         crate::codec::whole(&bytes).ok_or_else(|| de::Error::custom("not a message of this protocol"))
     }

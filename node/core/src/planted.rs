@@ -94,185 +94,185 @@ macro_rules! bugs {
 
 #[cfg(feature = "planted-bugs")]
 bugs! {
-    /// a node answers before what it states is on the disk
+    /// a node replies before the state that it reports is on disk
     AcknowledgeBeforeDurable = "acknowledge-before-durable",
-    /// an overwritten value is replaced in memory and never on the disk
+    /// an overwrite updates memory but is never written to disk
     UpdateNotLogged = "update-not-logged",
-    /// a node that restarts with its disk reads no tombstones
+    /// a restarted node does not load tombstones from its disk
     RestartForgetsTombstones = "restart-forgets-tombstones",
-    /// a restarted node goes on stamping from the newest stamp in its store instead of its clock
+    /// a restarted node takes timestamps from the newest one in its store instead of from its clock
     RestartReusesStamps = "restart-reuses-stamps",
     /// a replica acknowledges a write that it dropped under load
     DroppedButAcknowledged = "dropped-but-acknowledged",
     /// a coordinator counts its own copy of a write twice
     ReplicaCountedTwice = "replica-counted-twice",
-    /// a replica that is held for dead counts toward a write's level
+    /// a replica that is marked down counts toward a write's consistency level
     DeadReplicaCounts = "dead-replica-counts",
     /// a write that timed out is reported as failed
     TimeoutReportedAsFailed = "timeout-reported-as-failed",
-    /// a write that timed out is sent again under a new stamp
+    /// a write that timed out is retried with a new timestamp
     RetryRestamped = "retry-restamped",
-    /// a delete takes the stamp of what it deletes, and loses the tie
+    /// a delete reuses the timestamp of the value that it deletes, and loses the tie
     DeleteKeepsStamp = "delete-keeps-stamp",
-    /// at equal stamps the version that arrives last wins, and stamps have whole milliseconds
+    /// timestamps have millisecond precision, and a tie goes to the version that arrives last
     TieBrokenByArrival = "tie-broken-by-arrival",
-    /// a digest mismatch is ignored, and the one full answer is returned
+    /// a digest mismatch is ignored, and the only full response is returned
     DigestMismatchIgnored = "digest-mismatch-ignored",
-    /// a replica's stored digest is not made anew when the value is overwritten
+    /// a replica does not recompute its stored digest when the value is overwritten
     StaleDigest = "stale-digest",
-    /// digests cover the value and not its stamp
+    /// digests cover the value but not its timestamp
     DigestWithoutStamp = "digest-without-stamp",
-    /// of answers that differ the oldest is returned
+    /// a read returns the oldest version when the replicas disagree
     OldestWins = "oldest-wins",
-    /// blocking read repair answers first and repairs afterwards
+    /// blocking read repair replies to the client before it repairs
     RepairAfterAnswer = "repair-after-answer",
-    /// a read that has waited too long is answered from the replicas that did answer
+    /// a read that times out returns the result of the replicas that did respond
     DowngradedRead = "downgraded-read",
     /// the Merkle tree is not updated on a delete
     MerkleMissesDeletes = "merkle-misses-deletes",
-    /// the last child of each Merkle node that is descended from is never compared
+    /// a Merkle exchange never compares the last child of a tree node
     MerkleLastChildSkipped = "merkle-last-child-skipped",
-    /// versions that a Merkle exchange brings are not merged
+    /// versions received in a Merkle exchange are not merged
     ExchangeMergesNothing = "exchange-merges-nothing",
-    /// the grace of tombstones is taken for nanoseconds
+    /// the tombstone grace period is interpreted as nanoseconds
     TombstoneDroppedEarly = "tombstone-dropped-early",
-    /// a node that lost its disk answers reads before it has caught up
+    /// a node that lost its disk serves reads before it has caught up
     EmptyNodeAnswers = "empty-node-answers",
-    /// a node that was once held for dead is never used again
+    /// a node that was once marked down is never used again
     DeadForEver = "dead-for-ever",
-    /// a broadcast that comes again is delivered again
+    /// a duplicate broadcast is delivered again
     BroadcastDeliveredTwice = "broadcast-delivered-twice",
-    /// a node starts no exchange of digests
+    /// a node never starts a digest exchange
     ExchangeNeverStarted = "exchange-never-started",
-    /// a rumor is never lost interest in
+    /// a node never stops spreading a rumor
     RumorNeverRemoved = "rumor-never-removed",
-    /// a rumor that was removed is hot again when it is heard again
+    /// a removed rumor becomes hot again when it is received again
     RemovedRumorReturns = "removed-rumor-returns",
-    /// who sends what is known is made lazy and not told
+    /// the sender of a duplicate is made a lazy peer but is not sent a prune message
     PruneNotSent = "prune-not-sent",
-    /// the lazy link over which news came stays lazy
+    /// a lazy link stays lazy after it delivers a new broadcast
     SenderStaysLazy = "sender-stays-lazy",
-    /// a broadcast that was announced is never asked for
+    /// a node never requests a broadcast that was announced to it but did not arrive
     MissingWithoutTimer = "missing-without-timer",
-    /// a new neighbour does not hear what was broadcast lately
+    /// a new neighbor is not informed of recent broadcasts
     NewNeighbourHearsNothing = "new-neighbour-hears-nothing",
-    /// a neighbour whose link broke stays in the broadcast tree
+    /// a neighbor whose link failed stays in the broadcast tree
     LostNeighbourStaysEager = "lost-neighbour-stays-eager",
-    /// every lost neighbour is replaced at another's expense
+    /// a node replaces every lost neighbor with a high-priority request, which evicts another node
     RejoinOnEachLoss = "rejoin-on-each-loss",
-    /// who is put out of an active view is not told of anybody else
+    /// a node that is evicted from an active view is not referred to another peer
     DisconnectNamesNobody = "disconnect-names-nobody",
-    /// a contact keeps a newcomer to itself
+    /// a contact node does not forward a join to other nodes
     JoinStaysWithContact = "join-stays-with-contact",
-    /// a random walk does not look at the hops that are left
+    /// a random walk ignores its remaining hop count
     WalkNeverEnds = "walk-never-ends",
-    /// a peer whose link broke is never tried again
+    /// a peer whose link failed is never retried
     LostPeersForgotten = "lost-peers-forgotten",
-    /// a hint is removed when it is sent, not when its owner has it on the disk
+    /// a hint is removed when it is sent instead of when its target has stored it durably
     HintRemovedUnsent = "hint-removed-unsent",
-    /// the acknowledgement of a hint removes the newer one that came meanwhile
+    /// the acknowledgment of a hint removes a newer hint that arrived in the meantime
     HintAckRemovesNewer = "hint-ack-removes-newer",
     /// a second hint for a key does not replace the first
     HintKeepsOldest = "hint-keeps-oldest",
-    /// a hint counts toward every level
+    /// a hint counts toward every consistency level
     HintCounts = "hint-counts",
-    /// a hint is handed over however old it is
+    /// a hint is delivered even after it has expired
     ExpiredHintSent = "expired-hint-sent",
-    /// what a stand-in took is not read
+    /// reads ignore the writes that a fallback replica accepted
     StandInNotRead = "stand-in-not-read",
-    /// a stand-in counts as one of the key's own replicas
+    /// a fallback replica counts as a primary replica of the key
     StandInCountsAsPrimary = "stand-in-counts-as-primary",
     /// read repair spreads expired tombstones
     ExpiredTombstoneSpread = "expired-tombstone-spread",
-    /// the answer of a replica counts twice once a further one was asked
+    /// a replica's response counts twice after a speculative retry
     SpeculativeCountsTwice = "speculative-counts-twice",
-    /// what a replica left out of a page because of its limit counts as not stored
+    /// keys that a replica omitted from a scan page because of the limit are treated as absent
     NoShortReadProtection = "no-short-read-protection",
-    /// an exchange takes over the peer's whole clock, not only the peer's own entry
+    /// an exchange merges the peer's entire clock instead of only the peer's own entry
     ExchangeMergesAllEntries = "exchange-merges-all-entries",
-    /// an exchange accounts for all of the peer's dots when the first of several pages has come
+    /// an exchange records all of the peer's dots as seen after the first of several pages
     ExchangeClaimsFirstPage = "exchange-claims-first-page",
-    /// a dot is forgotten when one replica is known to know it
+    /// a dot is pruned from the log as soon as one replica is known to have it
     DotLogPrunedEarly = "dot-log-pruned-early",
-    /// a node is served from a log that no longer reaches back to what it lacks
+    /// a peer is served from a dot log that no longer contains the dots that it is missing
     LogGoneUnnoticed = "log-gone-unnoticed",
-    /// containers are stripped by the clock and not filled again
+    /// a container's causal context is stripped against the node clock and never filled in again
     StripWithoutFill = "strip-without-fill",
-    /// a dot enters the clock before the stored container was filled with it
+    /// a dot is added to the node clock before the stored container is filled from that clock
     ClockBeforeFill = "clock-before-fill",
-    /// a node that lost its disk goes on as the same actor, and counts its dots from 1 again
+    /// a node that lost its disk keeps its actor ID and restarts its dot counter at 1
     CounterReused = "counter-reused",
-    /// a write overwrites all siblings, also those that its client has not seen
+    /// a write overwrites all siblings, including those that its client has not seen
     SiblingsDropped = "siblings-dropped",
-    /// a container without values is removed while its vector still tells something
+    /// a container without values is removed while its version vector is still needed
     EmptyContainerRemovedEarly = "empty-container-removed-early",
-    /// a node that joins serves its ranges without having made sure of them
+    /// a joining node serves its ranges before it has synchronized them
     JoinServesUnsure = "join-serves-unsure",
-    /// writes are not sent to the nodes that will own the key
+    /// writes are not sent to the pending owners of the key
     PendingNotWritten = "pending-not-written",
-    /// a leaving node ends before those that take its ranges have them
+    /// a leaving node exits before the new owners of its ranges have received them
     LeavesTooEarly = "leaves-too-early",
-    /// a node that has left takes with it what it kept for others
+    /// a node leaves without delivering the hints that it holds for other nodes
     LeavesWithKept = "leaves-with-kept",
-    /// when the ring has changed a node claims to have seen all writes, before others have handed over what they kept for it
+    /// after a ring change, a node claims to have seen all writes before hints for it are delivered
     KeptNotAwaited = "kept-not-awaited",
-    /// what was kept for a node comes after it was compared with others, and is not compared again
+    /// a hint that arrives after a node was compared with its peers does not restart the comparison
     KeptNewsNotCompared = "kept-news-not-compared",
-    /// a former owner drops its keys as soon as another one enters
+    /// a former owner drops its keys as soon as a new owner starts to enter the ring
     DropsTooEarly = "drops-too-early",
-    /// the acknowledgement of a node that will own the key counts like an owner's
+    /// the acknowledgment of a pending owner counts as that of a current owner
     PendingCounts = "pending-counts",
-    /// a replica carries out requests of coordinators that know other owners
+    /// a replica executes requests from coordinators that have a different view of the ring
     OtherViewServed = "other-view-served",
-    /// a new owner acknowledges writes before it has made sure of their range
+    /// a new owner acknowledges writes before it has synchronized their range
     UnsureAcknowledges = "unsure-acknowledges",
-    /// under dcc a node that gains ranges takes its clock for what it knows of them, too
+    /// under dcc, a node that gains ranges assumes that its existing clock covers them too
     ClockKeptForGained = "clock-kept-for-gained",
-    /// a member that left and was collected returns when somebody still names it
+    /// a member that left and was garbage-collected returns when a peer still lists it
     CollectedMemberRevived = "collected-member-revived",
-    /// of two states of a member in one incarnation the one that arrives last is kept
+    /// of two states of a member in the same incarnation, the last to arrive wins
     StateMovesBackward = "state-moves-backward",
-    /// a failure mark stays when the member has raised its incarnation
+    /// a member stays marked as failed after it has raised its incarnation number
     FailureMarkOutlives = "failure-mark-outlives",
-    /// of two changes of an option that travelled at once each node keeps the one that arrives last
+    /// each node resolves concurrent changes to an option in favor of the last to arrive
     OptionTieByArrival = "option-tie-by-arrival",
-    /// all options share one version, and what is not above it is taken for old
+    /// all options share one version number, and any update that does not exceed it is discarded
     OptionsShareAVersion = "options-share-a-version",
-    /// nodes compare how many records they have, and not their content
+    /// nodes compare the number of their metadata records instead of the contents
     RootsCountRecords = "roots-count-records",
-    /// the last of several messages that records are split into is not sent
+    /// when records are split across several messages, the last message is not sent
     SplitDropsTail = "split-drops-tail",
-    /// a member that is heard again gets its incarnation raised by whoever hears it
+    /// a node raises the incarnation number of another member when it hears from that member again
     ForeignIncarnation = "foreign-incarnation",
-    /// a raised incarnation is announced and not written to the disk
+    /// a raised incarnation number is announced but not written to disk
     IncarnationNotDurable = "incarnation-not-durable",
-    /// a node that others hold for dead does not contradict
+    /// a node does not refute reports that it has failed
     FailureNotRefuted = "failure-not-refuted",
-    /// digests of the metadata are never exchanged
+    /// metadata digests are never exchanged
     MetadataNeverExchanged = "metadata-never-exchanged",
-    /// options are kept in memory only
+    /// options are stored only in memory
     OptionsNotDurable = "options-not-durable",
-    /// what lies behind the end of a page of a Merkle leaf is never compared
+    /// keys after the end of a page of a Merkle leaf are never compared
     MerklePageEndSkipped = "merkle-page-end-skipped",
-    /// a write at level any is acknowledged though there was no room for its hint
+    /// a write at level any is acknowledged although there was no space for its hint
     AnyWithoutHint = "any-without-hint",
-    /// a read that asks for the key's own replicas is answered by stand-ins
+    /// fallback replicas serve a read that requires primary replicas
     ReadPrimariesIgnored = "read-primaries-ignored",
-    /// the context of a write is ignored: nothing that was seen is replaced
+    /// the causal context of a write is ignored, so the write replaces none of the values that it saw
     ContextIgnored = "context-ignored",
-    /// a container that is kept for another replica says nothing of what its writer had seen
+    /// a container stored as a hint omits the causal context of its write
     HintWithoutContext = "hint-without-context",
-    /// no hint is kept of a delete
+    /// no hint is stored for a delete
     DeletesNotHinted = "deletes-not-hinted",
-    /// a replica that is late, and not held for dead, is kept no hint
+    /// no hint is stored for a replica that is slow to respond but not marked down
     LateNotHinted = "late-not-hinted",
-    /// a stand-in keeps what it took, and hands nothing over
+    /// a fallback replica never hands off the writes that it accepted
     StandInNeverHandsOver = "stand-in-never-hands-over",
-    /// who is asked for a broadcast that is missed makes the link eager and does not send it
+    /// a node that receives a graft makes the link eager but does not send the missing broadcast
     GraftNotAnswered = "graft-not-answered",
-    /// broadcasts are never announced to lazy neighbours
+    /// broadcasts are never announced to lazy neighbors
     AnnouncementNotSent = "announcement-not-sent",
-    /// news is pushed to lazy neighbours, too
+    /// new broadcasts are also pushed to lazy neighbors
     LazyNeighbourPushed = "lazy-neighbour-pushed",
 }
 

@@ -170,8 +170,8 @@ impl Replica {
                 return write(key, value, level.into(), context);
             }
             ClientRequest::Write { .. } => {
-                let message = "the cluster has the conflict policy lww, which knows no contexts: write without one, or set \
-                               conflict: dcc";
+                let message = "the cluster uses the conflict policy lww, which does not support causal contexts\n\
+                     help: write without a context, or set conflict: dcc";
                 ClientResponse::Failed(self.counters.refuse(CoverageProbe::ContextRefused, message.into()))
             }
             ClientRequest::Get { key, level } => {

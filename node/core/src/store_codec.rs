@@ -152,9 +152,10 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
     for (store_key, store_value) in recovered.entries {
         let unreadable = || {
             ConfigError(format!(
-                "the store holds an entry that this build can't read (key of {} bytes beginning with {:?}, value of {} \
-                 bytes): start the release that wrote it, or move the data directory away to start empty and catch up \
-                 from the other replicas",
+                "the store contains an entry that this build cannot read (key of {} bytes beginning with {:?}, \
+                 value of {} bytes)\n\
+                 help: start the release that wrote it, or move the data directory away so that the node starts \
+                 empty and catches up from the other replicas",
                 store_key.len(),
                 store_key.first().map(|byte| char::from(*byte)),
                 store_value.len()
@@ -162,8 +163,9 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
         };
         let of_policy = |policy: &str| {
             ConfigError(format!(
-                "the store was written under the conflict policy {policy}: set conflict: {policy}, or move the data \
-                 directory away to start empty and catch up from the other replicas"
+                "the store was written under the conflict policy {policy}\n\
+                 help: set conflict: {policy}, or move the data directory away so that the node starts empty and \
+                 catches up from the other replicas"
             ))
         };
         match store_key.split_first() {

@@ -174,7 +174,7 @@ impl CausalStore {
 
     /// Something that was kept for this node was news. Whether comparisons count for nothing any more: whoever was compared before may know
     /// that it is deleted.
-    #[deprecated(note = "`on_nothing_kept` begins the comparisons again")]
+    #[deprecated(note = "use `on_nothing_kept`, which restarts the comparisons")]
     pub fn on_kept_news(&mut self, durable: &mut WriteBatch) -> bool {
         let waits = !self.keepers().is_empty();
         if waits {

@@ -35,7 +35,7 @@ impl TryFrom<RawContainer> for Container {
     type Error = &'static str;
     fn try_from(RawContainer { values, vector }: RawContainer) -> Result<Container, Self::Error> {
         if !values.is_sorted_by(|a, b| a.0 < b.0) || values.iter().any(|(dot, _)| dot.counter == 0) {
-            return Err("a container that is out of order");
+            return Err("the container's entries are not sorted or have a counter of 0");
         }
         Ok(Container { values, vector })
     }

@@ -28,13 +28,16 @@ pub struct CausalContext {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ContextError {
     /// Too long.
-    #[error("the causal context has {0} bytes, the limit is {max}: use one that a read returned", max = CausalContext::LENGTH_MAX)]
+    #[error("the causal context has {0} bytes, but the limit is {max}\nhelp: use a context that a read returned", max = CausalContext::LENGTH_MAX)]
     TooLong(usize),
     /// Another format.
-    #[error("the causal context has format {0}, this node reads format {FORMAT}: read the key again for a new one")]
+    #[error(
+        "the causal context has format {0}, but this node reads format {FORMAT}\n\
+         help: read the key again to get a new context"
+    )]
     Format(u8),
     /// Damaged, or of another key.
-    #[error("the causal context is damaged or belongs to another key: read this key again for a new one")]
+    #[error("the causal context is corrupt or belongs to another key\nhelp: read this key again to get a new context")]
     Foreign,
 }
 

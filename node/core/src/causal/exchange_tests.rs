@@ -49,7 +49,7 @@ fn compared(planted: Planted) -> (Node, Node) {
     let (mut a, mut b) = (node(A, planted), node(B, planted));
     let request = a.exchanges.start(Time(0), B, &a.store).expect("none is running");
     let (answer, reaction) = turn(&mut a, &mut b, request);
-    assert!(matches!(answer, ExchangeMessage::CompareFirst { .. }), "strangers: {answer:?}");
+    assert!(matches!(answer, ExchangeMessage::CompareFirst { .. }), "non-members: {answer:?}");
     assert_eq!(reaction.outcome, Some(ExchangeOutcome::Compare));
     a.exchanges.on_compared(B);
     (a, b)

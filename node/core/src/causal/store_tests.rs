@@ -130,7 +130,7 @@ fn a_clock_speaks_for_gained_ranges_only_while_it_has_no_dot() {
 }
 
 #[test]
-#[allow(deprecated, reason = "`on_kept_news` of earlier releases still says whether a keeper is awaited")]
+#[allow(deprecated, reason = "`on_kept_news` of earlier releases still reports whether a hint holder is awaited")]
 fn comparisons_count_only_behind_the_word_of_the_last_keeper() {
     let (mut store, durable) = (store(9), &mut WriteBatch::default());
     with_c(&mut store, &[B, C]);

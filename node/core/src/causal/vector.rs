@@ -69,7 +69,7 @@ impl TryFrom<Vec<(ActorId, u64)>> for VersionVector {
     type Error = &'static str;
     fn try_from(entries: Vec<(ActorId, u64)>) -> Result<VersionVector, Self::Error> {
         if !entries.is_sorted_by(|a, b| a.0 < b.0) || entries.iter().any(|(_, counter)| *counter == 0) {
-            return Err("a version vector that is out of order");
+            return Err("the version vector's entries are not sorted or have a counter of 0");
         }
         Ok(VersionVector(entries))
     }

@@ -226,7 +226,7 @@ impl Replica {
 
     /// Answers whoever waits and forgets the request.
     pub(crate) fn finish<P: Policy>(&mut self, id: OperationId, response: ClientResponse) {
-        let operation = self.take_out_of_work::<P>(id).expect("only requests in work are finished");
+        let operation = self.take_out_of_work::<P>(id).expect("only requests in flight are finished");
         self.answer(operation.requester, operation.key, response);
     }
 

@@ -185,7 +185,7 @@ impl Replica {
     }
 
     pub(super) fn answer_read<P: Policy>(&mut self, id: OperationId, value: P) {
-        let operation = P::requests_mut(&mut self.coordinator).operations.get(&id).expect("only for reads in work");
+        let operation = P::requests_mut(&mut self.coordinator).operations.get(&id).expect("only for reads in flight");
         let response = value.response(&operation.key);
         let is_timed = self.config.speculative_percentile.is_some();
         if matches!(&operation.work, Work::Read(read) if is_timed && read.repair.is_none() && read.answers.len() > 1) {

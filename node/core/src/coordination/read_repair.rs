@@ -72,7 +72,7 @@ impl Replica {
 
     /// Answers a read once enough replicas hold the join.
     fn answer_repaired<P: Policy>(&mut self, id: OperationId) {
-        let (_, read) = self.coordinator.read_in_work::<P>(id).expect("only for reads in work");
+        let (_, read) = self.coordinator.read_in_work::<P>(id).expect("only for reads in flight");
         let enough = read.repair.as_ref().filter(|repair| repair.holders.len() >= read.needed);
         if let Some(joined) = enough.map(|repair| repair.joined.clone()) {
             self.answer_read(id, joined);
@@ -81,7 +81,7 @@ impl Replica {
 
     /// Sends the join to a replica that lacks some of it. Whether it holds it already, being this node itself.
     fn send_repair<P: Policy>(&mut self, id: OperationId, node: NodeId, joined: &P) -> bool {
-        let (key, read) = self.coordinator.read_in_work::<P>(id).expect("only for reads in work");
+        let (key, read) = self.coordinator.read_in_work::<P>(id).expect("only for reads in flight");
         let (key, owner) = (key.clone(), read.owner(node));
         let bytes = (key.0.len() + joined.size()) as u64;
         self.counters.read_repairs_sent += 1;

@@ -199,7 +199,7 @@ impl Replica {
 
     fn note_page<P: Policy>(&mut self, node: NodeId, id: OperationId, from: &KeyBound, answer: ScanAnswer<P>) {
         let catching_up = answer == ScanAnswer::CatchingUp;
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in work");
+        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
         if !scan.pages.note(node, from, answer) {
             self.counters.note_unexpected(CoverageProbe::ReplyUnexpected);
         } else if catching_up {
@@ -213,7 +213,7 @@ impl Replica {
 
     /// Decides what the pages so far allow, once all keys are read that they could not decide before.
     fn advance_scan<P: Policy>(&mut self, id: OperationId) {
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in work");
+        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
         if !scan.reading.is_empty() || !scan.unread.is_empty() {
             return;
         }
@@ -248,7 +248,7 @@ impl Replica {
 
     /// Nothing more follows from the pages so far: the end, or further pages.
     fn end_or_ask_again<P: Policy>(&mut self, id: OperationId) {
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in work");
+        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
         let is_long = scan.rounds >= ROUNDS_MAX * scan.pages.contacted();
         if scan.is_full() || is_long || scan.pages.next().is_none() {
             return self.repair_scan::<P>(id);
@@ -259,7 +259,7 @@ impl Replica {
     }
 
     pub(super) fn answer_scan<P: Policy>(&mut self, id: OperationId) {
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in work");
+        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
         let response = P::rows(core::mem::take(&mut scan.rows), scan.pages.next());
         self.finish::<P>(id, response);
     }
@@ -314,20 +314,20 @@ impl Replica {
 
     /// Pages may have come meanwhile, and rows may have come to nothing.
     fn go_on_after_reads<P: Policy>(&mut self, id: OperationId) {
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in work");
+        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
         if scan.is_full() { self.end_or_ask_again::<P>(id) } else { self.advance_scan::<P>(id) }
     }
 
     /// The nodes asked so far took too long.
     pub(super) fn on_scan_retry<P: Policy>(&mut self, id: OperationId) {
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in work");
+        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
         if scan.repair.is_some() { self.repair_silent::<P>(id) } else { self.ask_further_nodes::<P>(id) }
     }
 
     /// Asks all further nodes that can be reached.
     fn ask_further_nodes<P: Policy>(&mut self, id: OperationId) {
         let in_reach = self.others_in_reach();
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in work");
+        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
         let further: Vec<NodeId> = in_reach.into_iter().filter(|node| !scan.pages.is_contacted(*node)).collect();
         let asks: Vec<(NodeId, KeyRange)> = further.into_iter().map(|node| (node, scan.pages.contact(node))).collect();
         self.counters.speculative_reads += asks.len() as u64;

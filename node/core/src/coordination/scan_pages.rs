@@ -266,7 +266,7 @@ mod tests {
         assert_eq!(pages.next(), Some(bound("b\0")));
         let ask = (A, KeyRange { from: bound("b\0"), to: None });
         assert_eq!(pages.ask_again(), [ask]);
-        assert_eq!(pages.ask_again(), [], "a question is under way");
+        assert_eq!(pages.ask_again(), [], "a request is in flight");
         assert!(pages.note(A, &bound("b\0"), page(&["c3"], false)));
         assert_eq!(decide(&mut pages), [(key("c"), 3), (key("d"), 4)]);
         assert_eq!(pages.next(), None);

@@ -42,7 +42,7 @@ impl<P: Policy> ScanRepair<P> {
 impl Replica {
     /// The page is done: repairs as configured.
     pub(super) fn repair_scan<P: Policy>(&mut self, id: OperationId) {
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in work");
+        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
         let (lacking, needed) = (core::mem::take(&mut scan.lacking), scan.pages.needed());
         if lacking.is_empty() || self.config.read_repair == ReadRepair::None {
             return self.answer_scan::<P>(id);

@@ -46,7 +46,7 @@ impl Replica {
     }
 
     pub(super) fn restart_retry_timer<P: Policy>(&mut self, id: OperationId) {
-        let operation = P::requests(&self.coordinator).operations.get(&id).expect("only for requests in work");
+        let operation = P::requests(&self.coordinator).operations.get(&id).expect("only for requests in flight");
         // Another replica soon; those that were asked already only after the whole time, or they would be asked without end.
         let ms = match &operation.work {
             Work::Read(read) if read.repair.is_none() && self.next_replica(read).is_some() => {

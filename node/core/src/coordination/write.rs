@@ -336,7 +336,7 @@ impl Replica {
         let most = UNACKNOWLEDGED_PER_REQUEST * self.config.requests_max as usize;
         let requests = P::requests_mut(&mut self.coordinator);
         let Some(Operation { key, deadline, work: Work::Write(write), .. }) = requests.operations.get(&id) else {
-            unreachable!("only writes in work are answered")
+            unreachable!("only writes in flight are answered")
         };
         let written = P::written(&write.update);
         let waiting = (self.config.hints != Hints::None).then(|| write.waiting());

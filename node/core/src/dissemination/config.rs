@@ -261,26 +261,27 @@ impl DisseminationConfig {
         let mistakes = [
             (
                 hyparview && matches!(self.protocol, BroadcastKind::Direct | BroadcastKind::Tree),
-                "protocol direct and tree reach all members by themselves: set membership to full",
+                "the protocols direct and tree send to all members and cannot use a partial view\n\
+                 help: set membership to full",
             ),
             (
                 self.protocol == BroadcastKind::Periodic && self.exchange.interval_ms == 0,
-                "protocol periodic is nothing without exchange: set exchange.interval_ms above 0",
+                "protocol periodic sends nothing without exchanges\nhelp: set exchange.interval_ms above 0",
             ),
-            (self.exchange.fan_out == 0, "exchange.fan_out is 0: choose at least 1"),
-            (self.rumor.k == 0, "rumor.k is 0: choose at least 1"),
-            (self.rumor.fan_out == 0, "rumor.fan_out is 0: choose at least 1"),
-            (self.rumor.round_ms == 0, "rumor.round_ms is 0: choose at least 1"),
-            (self.tree.fan_out == 0, "tree.fan_out is 0: choose at least 1"),
+            (self.exchange.fan_out == 0, "exchange.fan_out is 0\nhelp: choose at least 1"),
+            (self.rumor.k == 0, "rumor.k is 0\nhelp: choose at least 1"),
+            (self.rumor.fan_out == 0, "rumor.fan_out is 0\nhelp: choose at least 1"),
+            (self.rumor.round_ms == 0, "rumor.round_ms is 0\nhelp: choose at least 1"),
+            (self.tree.fan_out == 0, "tree.fan_out is 0\nhelp: choose at least 1"),
             (
                 [self.plumtree.graft_timeout_ms, self.plumtree.graft_retry_ms, self.plumtree.missing_ms].contains(&0),
-                "plumtree.graft_timeout_ms, graft_retry_ms or missing_ms is 0: choose at least 1",
+                "plumtree.graft_timeout_ms, graft_retry_ms or missing_ms is 0\nhelp: choose at least 1",
             ),
-            (views.active_max == 0, "hyparview.active_max is 0: choose at least 1"),
-            (views.active_max > 64, "hyparview.active_max is above 64: choose membership full"),
+            (views.active_max == 0, "hyparview.active_max is 0\nhelp: choose at least 1"),
+            (views.active_max > 64, "hyparview.active_max is above 64\nhelp: lower it, or set membership to full"),
             (
                 views.passive_max > 1_000 || views.passive_max < views.active_max,
-                "hyparview.passive_max is not between active_max and 1000: choose about six times active_max",
+                "hyparview.passive_max is not between active_max and 1000\nhelp: choose about six times active_max",
             ),
             (
                 [
@@ -290,7 +291,7 @@ impl DisseminationConfig {
                     views.probe_interval_ms,
                 ]
                 .contains(&0),
-                "an interval or timeout of hyparview is 0: choose at least 1",
+                "an interval or timeout of hyparview is 0\nhelp: choose at least 1",
             ),
         ];
         match mistakes.iter().find(|(wrong, _)| *wrong) {

@@ -411,19 +411,19 @@ impl Broadcast for Plumtree {
         }
         let stranger = self.eager.iter().chain(&self.lazy).find(|peer| !peers.contains(**peer));
         if let Some(stranger) = stranger {
-            return Some(format!("{stranger} is eager or lazy and no neighbour"));
+            return Some(format!("{stranger} is an eager or lazy peer but not a neighbor"));
         }
         let links = self.eager.len() + self.lazy.len();
         if links != peers.len() {
-            return Some(format!("{links} of {} neighbours are eager or lazy", peers.len()));
+            return Some(format!("only {links} of {} neighbors are eager or lazy peers", peers.len()));
         }
         let timeless = self.missing.iter().find(|(id, missing)| !self.timers.contains(&(missing.timer, **id)));
         if let Some((id, _)) = timeless {
-            return Some(format!("{} of {} is missing and has no timer", id.sequence, id.origin));
+            return Some(format!("broadcast {} from {} is missing and has no timer", id.sequence, id.origin));
         }
         let bounded = self.missing.len() <= MISSING_MAX
             && self.timers.len() == self.missing.len()
             && self.announcements.values().all(|waiting| waiting.len() < ANNOUNCED_MAX);
-        (!bounded).then(|| String::from("a table is beyond its bound"))
+        (!bounded).then(|| String::from("a table exceeds its size limit"))
     }
 }

@@ -132,8 +132,8 @@ fn news_travels_on(planted: Planted) -> Result<(), String> {
     ensure(links(&node) == (vec![4, 5], vec![2, 3]), "who prunes is lazy")?;
     node.take_sent();
     node.gossip(2, 0, 4);
-    ensure(node.delivered == 1, "news is delivered")?;
-    ensure(links(&node).0.contains(&2), "the link over which news came is eager")?;
+    ensure(node.delivered == 1, "a new broadcast is delivered")?;
+    ensure(links(&node).0.contains(&2), "the link that delivered a new broadcast is eager")?;
     let gossiped: Vec<(u16, u16)> = node
         .take_sent()
         .iter()
@@ -460,7 +460,10 @@ fn rumors_end(planted: Planted) -> Result<(), String> {
     node.hears(9, rumor(1));
     node.hears(8, rumor(1));
     let sent = node.take_sent();
-    ensure(sent == [(NodeId(9), answer(true)), (NodeId(8), answer(true))], "within a round it is news to both")?;
+    ensure(
+        sent == [(NodeId(9), answer(true)), (NodeId(8), answer(true))],
+        "within a round the broadcast is new to both nodes",
+    )?;
     node.wait_ms(100);
     ensure(node.take_sent().len() == 1, "it is pushed to one peer in a round")?;
     node.hears(8, rumor(1));

@@ -68,7 +68,7 @@ fn a_hint_that_was_also_taken_as_a_stand_in_is_worth_the_more() {
     let (_, durable) = put(&mut queues, 2, &version, Kind::Hint, 1);
     assert_eq!(durable.puts[0].1[0], 0);
     let (_, durable) = put(&mut queues, 2, &version, Kind::Fallback, 1);
-    assert_eq!(durable.puts[0].1[0], 1, "written anew as a stand-in's copy");
+    assert_eq!(durable.puts[0].1[0], 1, "rewritten as a fallback replica's copy");
     assert_eq!(put(&mut queues, 2, &newer, Kind::Hint, 2).1.puts[0].1[0], 1, "and stays one");
 }
 

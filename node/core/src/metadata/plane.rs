@@ -239,10 +239,11 @@ impl Plane {
     /// A sentence: the name or value can't be, or there are too many options.
     pub fn set_option(&mut self, name: &str, value: &str) -> Result<(OptionRecord, PlaneEffects), &'static str> {
         if !OptionRecord::is_name(name) {
-            return Err("a name is words of letters, digits, _ and - with dots between them, at most 64 bytes");
+            return Err("invalid option name\n\
+                 help: use at most 64 bytes of letters, digits, _ and -, with dots between the parts");
         }
         if value.len() > OptionRecord::VALUE_MAX {
-            return Err("the value is longer than 1024 bytes: make it shorter");
+            return Err("the value is longer than 1024 bytes\nhelp: shorten it");
         }
         let known = self.map.option(name).map(|option| option.version);
         if known.is_none() && self.map.options_len() >= OPTIONS_MAX {

@@ -103,7 +103,7 @@ impl Replica {
         }
         if let Some(owner) = content.identity.filter(|owner| *owner != identity) {
             return Err(ConfigError(format!(
-                "the store belongs to {owner}, but this node is {identity}: name the data directory of {identity}"
+                "the store belongs to {owner}, but this node is {identity}\nhelp: use the data directory of {identity}"
             )));
         }
         let neighbours = topology.held().neighbours(identity);
@@ -278,12 +278,14 @@ fn boot_topology(
         (None, None) => return Err(no_member(identity)),
         (None, Some(Joining { replaces, address })) => {
             if replaces == Some(identity) {
-                let sentence = format!("{identity} can't replace itself: give the new node an id of its own");
+                let sentence = format!("{identity} cannot replace itself\nhelp: give the new node its own ID");
                 return Err(ConfigError(sentence));
             }
             let (bytes, most) = (address.len(), RingMember::ADDRESS_MAX);
             if bytes > most {
-                return Err(ConfigError(format!("the address has {bytes} bytes: shorten it to {most}")));
+                return Err(ConfigError(format!(
+                    "the address has {bytes} bytes\nhelp: shorten it to at most {most} bytes"
+                )));
             }
             members.insert(identity, RingMember { phase: Phase::Joining, replaces, address });
         }

@@ -65,7 +65,7 @@ fn the_greater_version_stays_whatever_the_order() {
     let ascending = [version(1, Some(9)), version(2, None), version(2, Some(1)), version(2, Some(2))];
     for older in &ascending {
         assert!(table.merge(keys[0].clone(), older.clone()));
-        assert!(!table.merge(keys[0].clone(), older.clone()), "the same version is no news");
+        assert!(!table.merge(keys[0].clone(), older.clone()), "the same version is not an update");
         assert_eq!(table.digest(&keys[0]), version_digest(&keys[0], Some(older)));
     }
     for older in &ascending {

@@ -151,7 +151,7 @@ fn a_node_reports_its_place_in_the_overlay() {
         }));
     }
     // Some links were traded meanwhile.
-    assert!((15..=19).contains(&parents), "the way that news came is an eager link: {parents} of 19");
+    assert!((15..=19).contains(&parents), "the link that delivered the broadcast is eager: {parents} of 19");
     let mut without = Room::new(3, None);
     assert!(matches!(without.ask(1, ClientRequest::Overlay), ClientResponse::Failed(_)));
 }

@@ -234,5 +234,5 @@ fn with_sloppy_quorums_nothing_is_lost_in_the_end() {
         stood_in += run.stood_in;
         read += run.reads;
     }
-    assert!(stood_in > 20 && read > 400, "{stood_in} writes were taken by stand-ins, {read} reads");
+    assert!(stood_in > 20 && read > 400, "fallback replicas served {stood_in} writes and {read} reads");
 }

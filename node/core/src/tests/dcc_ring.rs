@@ -421,7 +421,7 @@ fn what_is_kept_for_others_survives_changes_in_rough_weather() {
     }
     assert!(
         soak::is_quick() || by_guests > 3 && by_stand_ins > 200,
-        "{by_guests} writes of guests, {by_stand_ins} of stand-ins"
+        "{by_guests} writes by proxies, {by_stand_ins} by fallback replicas"
     );
 }
 

@@ -74,7 +74,7 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
     assert_eq!(read(&mut cluster, others[2]).0, values(&["both"]));
     for stand_in in &others {
         let store = cluster.causal_store(*stand_in).expect("it runs");
-        assert!(store.table_ref().get(&key("k")).is_none(), "apart from the stand-in's own data");
+        assert!(store.table_ref().get(&key("k")).is_none(), "separate from the fallback replica's own data");
     }
     replicas.iter().for_each(|node| cluster.start(*node));
     cluster.run_until("all is handed over", 30_000, |cluster| cluster.pending() == 0);
@@ -120,7 +120,7 @@ fn a_stand_in_forgets_only_what_its_owner_has_durably() {
         cluster.crash(away);
         cluster.run_ms(4_000);
         assert!(is_written(write(&mut cluster, replicas[0], Some("x"), &[], Level::All)));
-        assert_eq!(cluster.pending(), 1, "one stand-in keeps it");
+        assert_eq!(cluster.pending(), 1, "one fallback replica stores it");
         // Nobody else can help.
         replicas[..2].iter().for_each(|node| cluster.crash(*node));
         cluster.start(away);
@@ -145,7 +145,7 @@ fn an_old_copy_brings_nothing_back() {
     cluster.run_ms(4_000);
     assert!(is_written(write(&mut cluster, replicas[0], Some("x"), &[], Level::All)));
     let keeper = cluster.members().into_iter().find(|node| cluster.parcel_on_disk(*node, away, &key("k")).is_some());
-    let keeper = keeper.expect("somebody stands in");
+    let keeper = keeper.expect("a fallback replica is used");
     // The keeper is cut off while the owner comes back, hears of all, and the value is removed.
     cluster.partition(&[keeper]);
     cluster.start(away);

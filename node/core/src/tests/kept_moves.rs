@@ -131,7 +131,7 @@ pub(super) fn what_was_deleted_is_not_brought_to_a_joining_node(planted: Planted
         };
         list.iter().all(forgotten)
     });
-    assert!(cluster.pending() > KEYS as u64 / 2, "the stand-in keeps nothing any more");
+    assert!(cluster.pending() > KEYS as u64 / 2, "the fallback replica has no hints left");
     join(&mut cluster, NodeId(7));
     cluster.heal();
     cluster.run_until("all is handed over", 2_000_000, |cluster| cluster.pending() == 0);
@@ -218,7 +218,7 @@ fn who_has_left_acknowledges_nothing_for_a_hint() {
         cluster.request(leaver, ClientRequest::Put { key: key("k"), value: Value(Vec::new()), level: Level::Any });
     cluster.call(leaver, ClientRequest::Leave);
     let answer = cluster.wait(write);
-    assert!(cluster.has_left(leaver), "it left while the write was in work");
+    assert!(cluster.has_left(leaver), "it left while the write was in flight");
     assert!(
         matches!(answer, Some(ClientResponse::Failed(ClientError { kind: ClientErrorKind::Timeout, .. }))),
         "{answer:?}"
@@ -246,7 +246,8 @@ fn a_change_of_the_ring_fills_no_queue_beyond_its_bound_and_loses_nothing() {
     }
     cluster.add(NodeId(9), None);
     cluster.start(NodeId(9));
-    cluster.run_until("the keeper has heard of it", 10_000, |cluster| cluster.topology(keeper).is_member(NodeId(9)));
+    cluster
+        .run_until("the hint holder has heard of it", 10_000, |cluster| cluster.topology(keeper).is_member(NodeId(9)));
     assert_eq!(cluster.counter(keeper, "hints_pending_n9"), 19, "as many as fit");
     cluster.heal();
     cluster.run_until("all is handed over", 200_000, |cluster| cluster.pending() == 0);

@@ -76,7 +76,7 @@ fn a_large_cluster_hears_of_a_failure_that_lasts_and_not_of_one_that_passes() {
     let mut cluster = TestCluster::ready(gossiping(12), 1);
     cluster.run_ms(3_000);
     cluster.crash(C);
-    cluster.run_until("it is held for dead", 10_000, |cluster| cluster.links_of(C).is_empty());
+    cluster.run_until("it is marked down", 10_000, |cluster| cluster.links_of(C).is_empty());
     cluster.start(C);
     cluster.run_ms(10_000);
     assert!(cluster.members().into_iter().all(|node| cluster.counter(node, "metadata_failures_marked") == 0));
@@ -396,6 +396,10 @@ fn all_hear_that_a_member_has_left_or_was_removed() {
         let states: Vec<MemberState> = members(&mut cluster, node).iter().map(|known| known.member.state).collect();
         let (stays, left) = (MemberState::Normal, MemberState::Left);
         assert_eq!(states, [stays, stays, stays, left, left], "{node}");
-        assert_eq!(cluster.counter(node, "dissemination_neighbours"), 2, "{node} tells news to those that are left");
+        assert_eq!(
+            cluster.counter(node, "dissemination_neighbours"),
+            2,
+            "{node} sends updates to the remaining members"
+        );
     }
 }
