@@ -23,7 +23,7 @@ def step(state, operation):
         if operation["ok"] and operation["result"] != top:
             return []
         return [state[:-1]]
-    raise ValueError(f"a stack has no function {operation['f']}")
+    raise ValueError(f"a stack does not support the operation {operation['f']}")
 
 
 def serve(initial, step):

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# A client in shell, with jq: a request on each line of standard input, an answer on each line of standard output.
+# A client written in Bash with jq. It reads one request per line from standard input and writes
+# one response per line to standard output.
 
-# One jq for all requests makes lines of them that `read` takes apart: the address, then what the server is sent.
+# A single jq process turns each request into a line for `read`: the address, then the message for
+# the server.
 jq --unbuffered --raw-output '"\(.address) \([.op, .key, .value])"' | while read -r address request; do
   if ! exec 3<>"/dev/tcp/$address/7000"; then
-    # What was never sent certainly did not happen; of all else nobody knows.
+    # A request that was never sent has definitely failed. Any other error is indeterminate.
     echo '{"fail": "no connection"}'
     continue
   fi

@@ -1,5 +1,5 @@
 subject: unsynced
-about: a key-value server of forty lines that acknowledges what it has not synced
+about: A 40-line key-value server that acknowledges writes without syncing them
 nodes: 1
 start: [python3, node.py, "{address}", "{data}", --no-sync]
 ready: {tcp: "{address}:7000"}

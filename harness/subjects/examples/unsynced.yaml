@@ -1,8 +1,9 @@
-# The same, but the server forgets to sync. Killing it shows nothing; a power cut does.
+# Runs the server of python.yaml with syncing turned off. A crash loses nothing, because the page
+# cache survives it. A power cut loses writes, so the linearizability check is expected to fail.
 #
 #   hearsay run harness/subjects/examples/unsynced.yaml
 campaign: unsynced
-about: a power cut takes what was acknowledged before it was synced
+about: A power cut loses writes that were acknowledged but not synced
 subject: unsynced-subject.yaml
 workload:
   register: {keys: 5, clients: 6, rate: 200, mix: {read: 50, write: 50}, read_level: one, write_level: one}

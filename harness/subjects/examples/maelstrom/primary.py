@@ -6,7 +6,7 @@ import sys
 
 import maelstrom as m
 
-MISSING = {"type": "error", "code": 20, "text": "there is no such key"}
+MISSING = {"type": "error", "code": 20, "text": "key does not exist"}
 values, logs, committed, elements = {}, {}, {}, []
 
 
@@ -24,7 +24,7 @@ def txn(body):
 def cas(body):
     if values.get(body["key"]) == body["from"]:
         return values.update({body["key"]: body["to"]})
-    return {"type": "error", "code": 22, "text": "something else is there"} if body["key"] in values else MISSING
+    return {"type": "error", "code": 22, "text": "the current value does not match"} if body["key"] in values else MISSING
 
 
 def send(body):
