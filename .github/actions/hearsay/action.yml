@@ -1,53 +1,80 @@
 name: Hearsay
-description: Builds hearsay, puts it on the PATH of the steps that follow, and runs it
+description: Builds the hearsay binary, adds it to the PATH for later steps, and optionally runs it.
 inputs:
   arguments:
     description: >-
-      What follows `hearsay` on the command line, such as `run quickstart --sim --seeds 100`. Words end at spaces and lines; quotes
-      mean nothing. Without it the program is only built
+      The arguments to pass to `hearsay`, such as `run quickstart --sim --seeds 100`. They are split
+      at spaces and line breaks, and quotes have no special meaning. If this input is empty, the
+      action only builds the binary.
     required: false
     default: ""
   known:
     description: >-
-      A file such as `known.json`, in which findings are remembered from night to night: it is given to the command as `--known`, and kept
-      in GitHub's cache between runs of this job
+      The path of a file that records known findings, such as `known.json`. The action passes it to
+      `hearsay` as `--known` and stores it in the GitHub Actions cache between runs of the job.
     required: false
     default: ""
 runs:
   using: composite
   steps:
-    - name: Name this version
-      id: version
+    - name: Compute the cache key
+      id: sources
       shell: bash
+      # Only the inputs of the build are hashed. The checkout may also contain documentation, tests
+      # and the results of earlier steps, and none of those should cause a rebuild. The key includes
+      # the OS release because the binary depends on the version of the C library.
       run: |
         cd "$GITHUB_ACTION_PATH/../../.."
-        hash=$(find . -path ./target -prune -o -path ./.git -prune -o -type f -print0 | sort -z | xargs -0 sha256sum | sha256sum)
-        echo "hash=${hash%% *}" >> "$GITHUB_OUTPUT"
-    - name: Take the program of an earlier run
+        hash=$(
+          find Cargo.toml Cargo.lock .cargo checkers harness node workloads \
+            -type d \( -name tests -o -name benches -o -name fuzz -o -name target \) -prune \
+            -o -type f ! -name README.md -print0 |
+            LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum
+        )
+        source /etc/os-release
+        echo "key=hearsay-$ID-${VERSION_ID:-rolling}-$RUNNER_ARCH-${hash%% *}" >> "$GITHUB_OUTPUT"
+    - name: Restore the binary from the cache
       id: cache
-      uses: actions/cache@v4
+      uses: actions/cache/restore@v4
       with:
         path: ~/.hearsay/bin
-        key: hearsay-${{ runner.os }}-${{ runner.arch }}-${{ steps.version.outputs.hash }}
-    - name: Build the program
+        key: ${{ steps.sources.outputs.key }}
+    - name: Build the binary
       if: steps.cache.outputs.cache-hit != 'true'
       shell: bash
       run: |
         cd "$GITHUB_ACTION_PATH/../../.."
-        # The wrapper is for debug builds, and an action may be unpacked without the right to execute it.
-        RUSTC_WRAPPER= cargo build --release --locked --target-dir "$RUNNER_TEMP/hearsay-target"
+        cargo build --release --locked --target-dir "$RUNNER_TEMP/hearsay-target"
         install -D "$RUNNER_TEMP/hearsay-target/release/hearsay" ~/.hearsay/bin/hearsay
-    - name: Put it on the PATH
+    # Saved here because `actions/cache` would not save it after a job that finds a violation.
+    - name: Save the binary in the cache
+      if: steps.cache.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v4
+      with:
+        path: ~/.hearsay/bin
+        key: ${{ steps.sources.outputs.key }}
+    - name: Add the binary to the PATH
       shell: bash
       run: echo "$HOME/.hearsay/bin" >> "$GITHUB_PATH"
-    - name: Take what earlier nights found
+    - name: Allow unprivileged user namespaces
+      shell: bash
+      # Hearsay runs real processes in a user namespace, which AppArmor restricts on Ubuntu 24.04.
+      # The setting applies to the whole machine, so the action changes it only on GitHub-hosted
+      # runners, which are discarded after the job.
+      run: |
+        setting=kernel.apparmor_restrict_unprivileged_userns
+        if [ "$(cat "/proc/sys/${setting/.//}" 2>/dev/null)" != 1 ]; then exit 0; fi
+        if [ "${RUNNER_ENVIRONMENT:-}" = github-hosted ] && sudo -n sysctl -w "$setting=0"; then exit 0; fi
+        echo "::warning::AppArmor restricts user namespaces on this runner, so Hearsay may be unable to run real" \
+          "processes. Simulations are not affected. To lift the restriction, run: sudo sysctl -w $setting=0"
+    - name: Restore the known findings
       if: inputs.known != ''
       uses: actions/cache/restore@v4
       with:
         path: ${{ inputs.known }}
         key: hearsay-known-${{ github.job }}-${{ github.run_id }}-${{ github.run_attempt }}
         restore-keys: hearsay-known-${{ github.job }}-
-    - name: Run it
+    - name: Run hearsay
       if: inputs.arguments != ''
       shell: bash
       env:
@@ -56,8 +83,8 @@ runs:
       run: |
         set -f
         hearsay ${ARGUMENTS//$'\n'/ } ${KNOWN:+--known "$KNOWN"}
-    - name: Keep it for the next night
-      # Above all when something was found.
+    - name: Save the known findings
+      # A new finding fails the previous step, and must still be saved.
       if: always() && inputs.known != ''
       uses: actions/cache/save@v4
       with:

@@ -1,5 +1,8 @@
-# A night of simulated runs on three machines, and one report. Copy it to .github/workflows/nightly.yml of your repository; there
-# `uses:` names the repository that has this action, such as OWNER/hearsay/.github/actions/hearsay@main.
+# Runs a nightly batch of simulations on three machines and merges the results into one report.
+#
+# Copy this file to .github/workflows/nightly.yml in your repository. Then replace
+# `./.github/actions/hearsay` with the location of the action, such as
+# OWNER/hearsay/.github/actions/hearsay@main.
 name: nightly
 on:
   schedule:
@@ -12,7 +15,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 90
     strategy:
-      # One shard that finds something is no reason to end the others.
+      # If a shard finds a violation, let the other shards finish.
       fail-fast: false
       matrix:
         shard: [1, 2, 3]
@@ -20,7 +23,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/hearsay
         with:
-          # The number of the run is a new seed each night, and the same one for all shards.
+          # The run ID gives every night a new seed that all shards share.
           arguments: >-
             run quickstart stale-reads --sim --seed ${{ github.run_id }} --seeds 3000 --for 1h --at-least 100
             --shard ${{ matrix.shard }}/3 --results results
@@ -40,7 +43,7 @@ jobs:
           overwrite: true
   report:
     needs: shard
-    # Above all when a shard failed.
+    # The report matters most when a shard has failed.
     if: always()
     runs-on: ubuntu-latest
     steps:
@@ -49,7 +52,7 @@ jobs:
         with:
           pattern: results-*
           path: results
-      # The page of the night leads to the pages of these runs.
+      # The batch report links to the report pages of these runs.
       - uses: actions/download-artifact@v4
         with:
           pattern: evidence-*
@@ -57,15 +60,15 @@ jobs:
           merge-multiple: true
       - uses: ./.github/actions/hearsay
         with:
-          arguments: merge results --shards 3 --junit junit.xml --html night.html
-          # What is new comes first in the summary.
+          arguments: merge results --shards 3 --junit junit.xml --html nightly.html
+          # The summary lists new findings before known ones.
           known: known.json
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: night
+          name: nightly-report
           path: |
             junit.xml
-            night.html
-            store/*/report.html
+            nightly.html
+            store/**/report.html
           overwrite: true

@@ -1,15 +1,15 @@
-# A night of simulated runs on three pods, which need no rights at all. Each prints its results, for `hearsay merge`; the page of the
-# harness has the commands around it.
+# Runs a batch of simulations on three unprivileged pods. Each pod prints its results as JSON, which
+# `hearsay merge` combines into one report. See docs/guides/nightly-ci.md for the commands.
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: hearsay
 spec:
-  # As many pods as SHARDS says below.
+  # `completions` must equal SHARDS below.
   completions: 3
   parallelism: 3
   completionMode: Indexed
-  # One shard that finds something is no reason to end the others, nor to run it again.
+  # If a shard finds a violation, do not retry it and do not stop the other shards.
   backoffLimitPerIndex: 0
   template:
     spec:
@@ -23,14 +23,14 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: run
-          # What the Containerfile beside this file makes.
+          # Build this image from the Containerfile in this directory.
           image: hearsay
           imagePullPolicy: IfNotPresent
-          workingDir: /night
+          workingDir: /batch
           env:
             - name: SHARDS
               value: "3"
-            # Another one for each Job and the same for all its pods: the seed is made of it.
+            # The seed is derived from the Job's UID, so it differs between Jobs and is shared by all pods.
             - name: JOB
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']"}}
           command: [sh, -c]
@@ -45,17 +45,17 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          volumeMounts: &night
-            - {name: night, mountPath: /night}
+          volumeMounts: &batch
+            - {name: batch, mountPath: /batch}
       containers:
         - name: results
           image: hearsay
           imagePullPolicy: IfNotPresent
-          workingDir: /night
+          workingDir: /batch
           command: [sh, -c]
           args: ["cat results/*.json; exit $(cat exit-code)"]
           securityContext: *none
-          volumeMounts: *night
+          volumeMounts: *batch
       volumes:
-        - name: night
+        - name: batch
           emptyDir: {}
