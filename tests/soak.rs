@@ -1,20 +1,21 @@
-//! How many seeds and cases the long tests try: all with `HEARSAY_SOAK=1`, as in CI, and a fifth without it. No test is left out either way.
+//! Scales the long tests. With `HEARSAY_SOAK=1`, which CI sets, they run all of their seeds and cases. Without it they
+//! run 20% of them. Every test runs in both modes.
 //!
-//! The tests of several crates take this file in by its path.
+//! Several crates include this file with `#[path]`.
 
-#![allow(dead_code, reason = "not each of those crates needs all of it")]
+#![allow(dead_code, reason = "not every crate uses every function")]
 
-/// Whether this is no soak run. That each kind of case comes often can be asked only of the whole sample.
+/// Returns true unless this is a soak run. Assertions on how often each kind of case occurs need the full sample.
 pub(crate) fn is_quick() -> bool {
     std::env::var_os("HEARSAY_SOAK").is_none_or(|value| value.is_empty() || value == "0")
 }
 
-/// How many seeds this run tries of those that a soak run tries; one at least.
+/// Returns how many seeds to run, given the number for a soak run. The result is rounded up.
 pub(crate) fn seeds(all: u64) -> u64 {
     if is_quick() { all.div_ceil(5) } else { all }
 }
 
-/// The same for the cases of a property test.
+/// Returns how many property test cases to run, given the number for a soak run.
 pub(crate) fn cases(all: u32) -> u32 {
     seeds(all.into()) as u32
 }

@@ -1,5 +1,6 @@
 //! What the end-to-end tests share: the program, folders of their own, campaigns, and waiting for states.
 
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
@@ -60,7 +61,7 @@ pub fn program() -> PathBuf {
     let own = std::env::current_exe().expect("a test knows where it is");
     let folder = own.parent().and_then(Path::parent).expect("tests stand in a folder of the build's");
     let program = folder.join("hearsay-under-test");
-    assert!(program.exists(), "{} is missing: run the tests by `cargo test`", program.display());
+    assert!(program.exists(), "{} is missing: run the tests with `cargo test`", program.display());
     program
 }
 
@@ -90,13 +91,40 @@ impl Ended {
         self
     }
 
-    /// Fails the test unless stdout or stderr contain `words`.
+    /// Fails the test unless stdout or stderr contains `words`, which may be wrapped over several lines.
     #[track_caller]
     pub fn expect_words(&self, words: &str) -> &Ended {
-        let said = self.stdout.contains(words) || self.stderr.contains(words);
-        assert!(said, "`{words}` was not said. stdout:\n{}\nstderr:\n{}", self.stdout, self.stderr);
+        let said =
+            [&self.stdout, &self.stderr].iter().any(|text| text.contains(words) || unwrapped(text).contains(words));
+        assert!(said, "the output does not contain `{words}`. stdout:\n{}\nstderr:\n{}", self.stdout, self.stderr);
         self
     }
+}
+
+/// Replaces every run of whitespace with one space, which undoes line wrapping and column padding.
+pub fn unwrapped(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Reports that the current test is skipped, or only partly run, because this user lacks a privilege.
+pub fn report_skipped(reason: &str) {
+    let thread = std::thread::current();
+    let line = format!("SKIPPED {}: {reason}\n", thread.name().unwrap_or("a test"));
+    // libtest hides the `eprintln!` output of a passing test, but not direct writes to standard error.
+    std::io::stderr().write_all(line.as_bytes()).expect("standard error is writable");
+}
+
+/// Returns true if `program` can be started. Otherwise, reports that the current test is skipped.
+///
+/// # Panics
+/// If the program is missing and the environment variable `CI` is set.
+#[track_caller]
+pub fn require_tool(program: &str, debian_package: &str) -> bool {
+    let Err(error) = Command::new(program).arg("--version").stdin(Stdio::null()).output() else { return true };
+    let reason = format!("cannot start {program} ({error}); install the package {debian_package}");
+    assert!(std::env::var_os("CI").is_none(), "{reason}");
+    report_skipped(&reason);
+    false
 }
 
 /// Waits until `state` gives something, and fails the test with what was `missing` when it takes too long.
@@ -107,7 +135,7 @@ pub fn wait_for<T>(missing: &str, mut state: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = state() {
             return found;
         }
-        assert!(Instant::now() < deadline, "still missing after {PATIENCE:?}: {missing}");
+        assert!(Instant::now() < deadline, "timed out after {PATIENCE:?} waiting for: {missing}");
         std::thread::sleep(Duration::from_millis(20)); // poll
     }
 }

@@ -9,9 +9,13 @@ const POWER_CUTS: &str = "  between: [300ms, 500ms]\n  kinds:\n    - power-cut: 
 const SYNCS: &str = "  between: [300ms, 500ms]\n  kinds:\n    - slow-disk: {nodes: one, sync: 20ms, for: 1s}\n    \
                      - failing-disk: {nodes: one, for: 1s}";
 
-/// Whether this user may have disks served.
+/// Returns true if this user can use FUSE disks. Otherwise, the tests check only the fallback to plain disks.
 fn can_serve() -> bool {
-    OpenOptions::new().read(true).write(true).open("/dev/fuse").is_ok()
+    let Err(error) = OpenOptions::new().read(true).write(true).open("/dev/fuse") else { return true };
+    let reason = format!("cannot open /dev/fuse ({error}), so only the fallback to plain disks is tested");
+    assert!(std::env::var_os("CI").is_none() || !nix::unistd::geteuid().is_root(), "{reason}");
+    hearsay_tests::report_skipped(&reason);
+    false
 }
 
 fn run(faults: &str, arguments: &[&str]) -> Ended {

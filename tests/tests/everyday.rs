@@ -3,7 +3,7 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use hearsay_tests::{Workplace, small_campaign};
+use hearsay_tests::{Workplace, report_skipped, small_campaign};
 use nix::unistd::Uid;
 use serde_json::Value;
 
@@ -14,7 +14,7 @@ const FAULTS: &str = "{warmup: 1s, faults: 5s, converge_within: 30s}";
 #[test]
 fn a_store_below_run_is_kept() {
     let Ok(folder) = tempfile::tempdir_in("/run") else {
-        return println!("skipped: only root may make a folder in /run");
+        return report_skipped("only root can create a directory in /run");
     };
     std::fs::write(folder.path().join("small.yaml"), small_campaign("", CALM)).expect("a campaign can be written");
     let place = Workplace::new();
@@ -36,7 +36,7 @@ fn a_store_below_run_is_kept() {
 #[test]
 fn a_store_made_with_sudo_belongs_to_who_called_it() {
     if !Uid::effective().is_root() {
-        return println!("skipped: only root may give files away");
+        return report_skipped("only root can change the owner of a file");
     }
     let place = Workplace::new();
     place.file("small.yaml", &small_campaign("", CALM));

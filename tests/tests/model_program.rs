@@ -2,26 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use hearsay::model_program::{ProgramLimits, judge_by_program};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::record::{Datum, Process, Record, Recording};
 use hearsay_checkers::{Budget, Case, CheckOptions, EventType, Judgement, StopFn, Verdict};
+use hearsay_tests::require_tool;
 
 fn models() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../harness/models")
-}
-
-/// Whether there is a Python to run the example with; says so loudly if not.
-fn has_python() -> bool {
-    let found = Command::new("python3").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
-    let found = found.is_ok_and(|status| status.success());
-    if !found {
-        eprintln!("NOT TESTED: there is no python3 here, so the example in Python was not run");
-    }
-    found
 }
 
 fn case(edn: &str) -> Case {
@@ -77,7 +67,7 @@ fn assert_unknown(verdict: &Verdict, words: &[&str]) {
 
 #[test]
 fn the_example_in_python_judges_its_history() {
-    if !has_python() {
+    if !require_tool("python3", "python3") {
         return;
     }
     let command = format!("python3 '{}'", models().join("stack.py").display());
@@ -96,7 +86,7 @@ fn the_example_in_python_judges_its_history() {
 
 #[test]
 fn thousands_of_operations_take_seconds() {
-    if !has_python() {
+    if !require_tool("python3", "python3") {
         return;
     }
     let mut drawn = 1_u64;

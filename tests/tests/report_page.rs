@@ -21,18 +21,11 @@ struct Browser {
 impl Browser {
     /// `None`: there is none on this machine.
     fn start(profile: &Path) -> Option<Browser> {
+        if !hearsay_tests::require_tool(DRIVER, "chromium-driver") {
+            return None;
+        }
         let started = Command::new(DRIVER).arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
-        let mut driver = match started {
-            Ok(driver) => driver,
-            Err(error) => {
-                let told = format!(
-                    "{DRIVER} can't be started ({error}), so no page was opened; mend: apt-get install chromium-driver"
-                );
-                assert!(std::env::var_os("CI").is_none(), "{told}");
-                eprintln!("NOT TESTED: {told}");
-                return None;
-            }
-        };
+        let mut driver = started.expect("the driver starts");
         let mut lines = BufReader::new(driver.stdout.take().expect("it is piped")).lines();
         let port = lines.find_map(|line| {
             let line = line.expect("the driver speaks text");

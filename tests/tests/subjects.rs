@@ -91,10 +91,8 @@ fn all_clients_can_be_one_process() {
 
 #[test]
 fn a_client_can_be_a_shell_script() {
-    if std::process::Command::new("jq").arg("--version").output().is_err() {
-        let told = "the client in shell needs jq; mend: apt-get install jq";
-        assert!(std::env::var_os("CI").is_none(), "{told}");
-        return eprintln!("NOT TESTED: {told}");
+    if !hearsay_tests::require_tool("jq", "jq") {
+        return;
     }
     run_changed(&examples(), ("python3, client.py", "bash, client.sh"), "crash: {nodes: one, for: 1s}").expect_code(0);
 }

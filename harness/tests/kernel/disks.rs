@@ -33,6 +33,9 @@ pub(crate) fn cases() -> Vec<Case> {
 
 fn with_disk(context: &Context<'_>, name: &str, case: fn(&Arc<Disk>, &Path)) -> Outcome {
     if unavailable().is_some() {
+        if nix::unistd::Uid::effective().is_root() && crate::links::real_root() {
+            return Outcome::missing_tool("FUSE is not available (modprobe fuse)");
+        }
         return Outcome::Skipped("this user may not open /dev/fuse (chmod 666 /dev/fuse)");
     }
     let sandbox = context.sandbox.expect("this case runs inside of a sandbox");

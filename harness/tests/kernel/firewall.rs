@@ -24,10 +24,7 @@ pub(crate) fn cases() -> Vec<Case> {
         ("firewall_conformance_nftables", |context| conforms(context, FirewallKind::Nftables)),
         ("firewall_conformance_iptables", |context| match Iptables::installed() {
             true => conforms(context, FirewallKind::Iptables),
-            false if std::env::var_os("HEARSAY_REQUIRE_IPTABLES").is_some_and(|value| value == "1") => {
-                panic!("HEARSAY_REQUIRE_IPTABLES=1, but iptables is not installed")
-            }
-            false => Outcome::Skipped("iptables is not installed (apt-get install iptables)"),
+            false => Outcome::missing_tool("iptables is not installed (apt-get install iptables)"),
         }),
         ("nftables_counts_every_packet_over_changes", counts_every_packet),
     ]

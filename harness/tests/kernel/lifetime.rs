@@ -16,6 +16,7 @@ use hearsay::sandbox::{Network, Sandbox};
 use hearsay_core::NodeId;
 use nix::sys::signal::{SigSet, Signal, kill};
 use nix::unistd::Pid;
+use tokio::signal::unix::SignalKind;
 
 use crate::support::{Case, Outcome, scratch_directory, until};
 
@@ -116,6 +117,22 @@ fn say(text: &str) {
     std::io::stdout().flush().expect("standard output");
 }
 
+/// Makes child processes start with the default action for SIGINT.
+///
+/// A shell starts background jobs with SIGINT ignored, and children inherit that across `exec`. A handler is not
+/// inherited, so if this process ignores SIGINT, it installs a handler that does nothing instead.
+fn stop_passing_on_ignored_sigint() {
+    let status = fs::read_to_string("/proc/self/status").expect("the process status can be read");
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).expect("the status has SigIgn");
+    let ignored = u64::from_str_radix(mask.trim(), 16).expect("SigIgn is a hexadecimal mask");
+    if ignored & (1 << (Signal::SIGINT as u32 - 1)) != 0 {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().expect("a runtime");
+        let _context = runtime.enter();
+        // Tokio never removes a signal handler, even after the listener and the runtime are dropped.
+        drop(tokio::signal::unix::signal(SignalKind::interrupt()).expect("a handler for SIGINT"));
+    }
+}
+
 struct Victim {
     supervisor: Child,
     output: BufReader<ChildStdout>,
@@ -125,6 +142,7 @@ struct Victim {
 
 impl Victim {
     fn start(what: &str, number: u64) -> Victim {
+        stop_passing_on_ignored_sigint();
         let tag = format!("{}-{what}-{number}", std::process::id());
         let temporary = scratch_directory(&tag);
         let mut supervisor = Command::new("/proc/self/exe")
@@ -149,7 +167,6 @@ impl Victim {
     }
 
     fn code(&mut self) -> Option<i32> {
-        // Started with signals ignored, as by `nohup`, it would never end.
         until("the supervisor ends", || {
             let status = self.supervisor.try_wait().expect("the supervisor's status");
             status.ok_or_else(|| "it runs".to_owned())

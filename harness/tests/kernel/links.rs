@@ -28,7 +28,10 @@ pub(crate) fn cases() -> Vec<Case> {
         ("a_held_packet_does_not_cross_a_new_partition", |c| with_links(c, held_packet_meets_partition)),
         ("what_is_held_at_the_healing_leaves_at_once", |c| with_links(c, held_at_the_healing)),
         ("clients_can_have_bad_links_and_idle_ones_did_not_bite", |c| with_links(c, clients_and_idle_links)),
-        ("an_emulator_that_ended_is_an_error", |c| with_links(c, ended_emulator)),
+        ("an_emulator_that_ended_is_an_error", |c| match Command::new("ip").arg("-V").output() {
+            Ok(_) => with_links(c, ended_emulator),
+            Err(_) => Outcome::missing_tool("ip is not installed (apt-get install iproute2)"),
+        }),
         ("without_a_device_bad_links_are_left_out", left_out),
     ]
 }
@@ -54,7 +57,7 @@ fn with_links(context: &Context, test: fn(&Context, Faults)) -> Outcome {
 }
 
 /// Root of the machine, not only of its own user namespace.
-fn real_root() -> bool {
+pub(crate) fn real_root() -> bool {
     std::fs::read_to_string("/proc/self/uid_map").is_ok_and(|map| map.trim_end().ends_with("4294967295"))
 }
 
@@ -228,18 +231,17 @@ fn ended_emulator(context: &Context, mut injector: Faults) {
     let way = Way::of(context, node(1), node(2));
     let fault = bad("f1", &[(node(1), node(2))], latency(40));
     injector.inject(&fault).expect("injecting");
-    if Command::new("ip").args(["link", "delete", "bad-links"]).status().is_err() {
-        // Without the program, nobody here takes the device away; the fault heals as ever.
-        injector.heal(&fault).expect("healing");
-        return;
-    }
+    assert!(Command::new("ip").args(["link", "delete", "bad-links"]).status().expect("ip starts").success());
     assert!(way.is_quick(), "without its device the fault is gone");
     let error =
         until("the end of the emulator", || match injector.inject(&bad("f2", &[(node(3), node(4))], latency(1))) {
             Err(HarnessError(error)) => Ok(error),
             other => Err(format!("{other:?}")),
         });
-    assert!(error.contains("became good by themselves") || error.contains("led through the emulator"), "{error}");
+    assert!(
+        error.contains("ended the link faults early") || error.contains("route packets through the link emulator"),
+        "{error}"
+    );
     assert!(injector.heal(&fault).is_err());
 }
 

@@ -1,8 +1,8 @@
 //! What the sandbox, the network, the firewalls and the process faults do to a real kernel.
 //!
 //! A binary without libtest: it must enter a sandbox before it has any thread. It runs its cases as the user who starts it and, when
-//! that is root, once more as an ordinary user in a user namespace. Cases that need iptables say that they are skipped where the
-//! program is missing, and fail if HEARSAY_REQUIRE_IPTABLES=1.
+//! that is root, once more as an ordinary user in a user namespace. A case that needs a missing tool reports that it is
+//! skipped, or fails if the environment variable `CI` is set.
 //!
 //! `cargo test -p hearsay --test kernel [-- FILTER]`; with `-- mode:measure 200` it prints times for 200 nodes instead.
 

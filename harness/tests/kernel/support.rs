@@ -60,6 +60,14 @@ pub(crate) enum Outcome {
     Skipped(&'static str),
 }
 
+impl Outcome {
+    /// Skips a case because a tool is missing. CI must provide every tool, so there the case fails.
+    pub(crate) fn missing_tool(reason: &'static str) -> Outcome {
+        assert!(std::env::var_os("CI").is_none(), "{reason}");
+        Outcome::Skipped(reason)
+    }
+}
+
 pub(crate) type Case = (&'static str, fn(&Context<'_>) -> Outcome);
 
 /// Runs the cases whose name holds one of the words; true when none failed.
