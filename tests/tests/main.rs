@@ -1,14 +1,15 @@
-//! All end-to-end tests, and the rules of the house, in one binary: linking one for each file would take longer than most of them run.
+//! The end-to-end tests and the repository conventions. They share one binary because linking a binary per file would
+//! take longer than most of the tests.
 
-// Tests start in the order of their names, and these take longest.
+// Tests start in alphabetical order, so the slowest module is named to come first.
 mod anomaly_shrinking;
 mod clocks_and_leaves;
 mod command_line;
+mod conventions;
 mod disks;
 mod end_to_end;
 mod everyday;
 mod histories;
-mod house;
 mod imports;
 mod maelstrom;
 mod model_program;
@@ -19,3 +20,4 @@ mod simulate;
 #[path = "../soak.rs"]
 mod soak;
 mod subjects;
+mod wording;

@@ -1,24 +1,24 @@
-//! The rules of the house, enforced. Every rule says why it is there.
+//! Repository conventions: the layout, the dependencies between crates, and rules for sources and tests.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-fn top() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the tests live in a folder of the workspace").to_path_buf()
+pub(crate) fn top() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the tests crate is inside the workspace").to_path_buf()
 }
 
-/// Every file below `folder` with that ending, without build output and stored runs.
-fn files(folder: &Path, ending: &str) -> Vec<PathBuf> {
+/// Lists the files under `directory` whose names have this ending, except build output and stored runs.
+pub(crate) fn files(directory: &Path, ending: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let mut folders = vec![folder.to_path_buf()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).expect("the folder can be read").flatten() {
+    let mut directories = vec![directory.to_path_buf()];
+    while let Some(directory) = directories.pop() {
+        for entry in fs::read_dir(&directory).expect("the directory can be read").flatten() {
             let path = entry.path();
             let name = entry.file_name().to_string_lossy().into_owned();
             if path.is_dir() {
                 if !["target", "store", ".git"].contains(&name.as_str()) {
-                    folders.push(path);
+                    directories.push(path);
                 }
             } else if name.ends_with(ending) {
                 found.push(path);
@@ -29,15 +29,15 @@ fn files(folder: &Path, ending: &str) -> Vec<PathBuf> {
     found
 }
 
-fn read(path: &Path) -> String {
+pub(crate) fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-fn relative(path: &Path) -> String {
+pub(crate) fn relative(path: &Path) -> String {
     path.strip_prefix(top()).unwrap_or(path).display().to_string()
 }
 
-/// The crates of this workspace that a manifest names, outside of its dev-dependencies when `shipped_only`.
+/// Lists the workspace crates that a manifest depends on. `shipped_only` excludes dev-dependencies.
 fn imports(manifest: &str, shipped_only: bool) -> BTreeSet<String> {
     let mut section = String::new();
     let mut found = BTreeSet::new();
@@ -55,28 +55,41 @@ fn imports(manifest: &str, shipped_only: bool) -> BTreeSet<String> {
 }
 
 #[test]
-fn the_architecture_shows_in_the_folder_list() {
-    let allowed: BTreeSet<&str> =
-        ["Cargo.toml", "Cargo.lock", "LICENSE", "README.md", "checkers", "harness", "node", "tests", "workloads"]
-            .into();
-    // Made by running the commands of the README, and ignored by git.
+fn the_repository_root_has_only_the_expected_entries() {
+    let allowed: BTreeSet<&str> = [
+        "Cargo.toml",
+        "Cargo.lock",
+        "LICENSE",
+        "README.md",
+        "checkers",
+        "docs",
+        "harness",
+        "node",
+        "tests",
+        "workloads",
+    ]
+    .into();
+    // The commands in the README create these directories, and Git ignores them.
     let made = ["target", "store"];
-    for entry in fs::read_dir(top()).expect("the top can be read").flatten() {
+    for entry in fs::read_dir(top()).expect("the repository root can be read").flatten() {
         let name = entry.file_name().to_string_lossy().into_owned();
         if name.starts_with('.') || made.contains(&name.as_str()) {
             continue;
         }
-        assert!(allowed.contains(name.as_str()), "`{name}` at the top: put it into the room it belongs to");
+        assert!(
+            allowed.contains(name.as_str()),
+            "unexpected `{name}` in the repository root: move it into a crate or into docs/"
+        );
     }
     for name in allowed {
-        assert!(top().join(name).exists(), "`{name}` is missing at the top");
+        assert!(top().join(name).exists(), "`{name}` is missing from the repository root");
     }
 }
 
 #[test]
-fn rooms_import_in_one_direction() {
+fn crates_depend_only_on_the_allowed_crates() {
     let rules: [(&str, &[&str]); 14] = [
-        // The oracle shares no code with what it judges.
+        // The checkers share no code with the system that they check.
         ("checkers", &[]),
         ("workloads", &["checkers"]),
         ("node/core", &[]),
@@ -87,10 +100,10 @@ fn rooms_import_in_one_direction() {
         ("harness/engine", &["checkers", "core", "faults", "plan", "workloads"]),
         ("harness/sandbox", &["checkers", "core", "engine", "faults", "node", "plan", "workloads"]),
         ("harness/subjects", &["checkers", "core", "engine", "faults", "plan", "sandbox", "workloads"]),
-        // Only to print what its tests found.
+        // The simulator uses `report` only to print failures in its tests.
         ("harness/sim", &["checkers", "core", "engine", "faults", "plan", "report", "workloads"]),
         ("harness/report", &["checkers", "engine", "workloads"]),
-        // Only for the frame of its pictures.
+        // The overlay simulator uses `checkers` only for the SVG frame of its diagrams.
         ("harness/overlay", &["checkers", "core"]),
         (
             "harness",
@@ -110,14 +123,14 @@ fn rooms_import_in_one_direction() {
             ],
         ),
     ];
-    for (room, allowed) in rules {
+    for (package, allowed) in rules {
         let allowed: BTreeSet<String> = allowed.iter().map(|name| format!("hearsay-{name}")).collect();
-        let found = imports(&read(&top().join(room).join("Cargo.toml")), false);
-        assert!(found.is_subset(&allowed), "{room} imports {found:?}, allowed is {allowed:?}");
+        let found = imports(&read(&top().join(package).join("Cargo.toml")), false);
+        assert!(found.is_subset(&allowed), "{package} depends on {found:?}, but may depend only on {allowed:?}");
     }
 }
 
-/// Folders and files of the binary's crate: each may import those before it. Circles would make it one piece that nobody can take apart.
+/// The top-level modules of the `hearsay` crate. Each may import only the modules before it, which rules out cycles.
 const HARNESS: &[&str] = &[
     "cores",
     "history_file",
@@ -134,25 +147,25 @@ const HARNESS: &[&str] = &[
 ];
 
 #[test]
-fn rooms_of_the_harness_import_in_one_direction() {
+fn harness_modules_import_only_earlier_modules() {
     let source = top().join("harness/src");
     for path in files(&source, ".rs") {
         let below = path.strip_prefix(&source).expect("a file of the harness").display().to_string();
-        let room = below.split('/').next().unwrap_or_default().trim_end_matches(".rs").to_owned();
-        if ["lib", "main"].contains(&room.as_str()) || below.contains("test") {
+        let module = below.split('/').next().unwrap_or_default().trim_end_matches(".rs").to_owned();
+        if ["lib", "main"].contains(&module.as_str()) || below.contains("test") {
             continue;
         }
         let place = |name: &str| HARNESS.iter().position(|known| *known == name);
-        let own = place(&room).unwrap_or_else(|| panic!("{room} has no place in the order of the harness"));
+        let own = place(&module).unwrap_or_else(|| panic!("add the module `{module}` to the list HARNESS"));
         let text = read(&path);
         let code = text.split("#[cfg(test)]\nmod ").next().unwrap_or_default();
         for line in code.lines().map(|line| line.split("//").next().unwrap_or("")) {
             for import in line.split("crate::").skip(1) {
                 let name: String = import.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-                // What has no place there is another crate's.
+                // A name that is not in the list is a re-export from another crate.
                 assert!(
                     place(&name).is_none_or(|other| other <= own),
-                    "{below} imports {name}, which comes after {room}"
+                    "{below} imports {name}, which comes after {module} in the list HARNESS"
                 );
             }
         }
@@ -160,24 +173,24 @@ fn rooms_of_the_harness_import_in_one_direction() {
 }
 
 #[test]
-fn the_node_core_has_no_operating_system() {
+fn the_node_core_does_not_use_the_operating_system() {
     let root = read(&top().join("node/core/src/lib.rs"));
-    assert!(root.contains("#![no_std]"), "no_std is what keeps clocks, sockets and threads out of the core");
+    assert!(root.contains("#![no_std]"), "node/core must be no_std, which keeps clocks, sockets and threads out");
     let manifest = read(&top().join("node/core/Cargo.toml"));
     for crate_name in ["tokio", "quinn", "rustls", "nix", "redb", "getrandom", "std"] {
         let named = manifest
             .lines()
             .any(|line| line.starts_with(&format!("{crate_name}.")) || line.starts_with(&format!("{crate_name} ")));
-        assert!(!named, "the core names `{crate_name}`");
+        assert!(!named, "node/core must not depend on `{crate_name}`");
     }
     for path in files(&top().join("node/core/src"), ".rs") {
         let text = read(&path);
-        // A test may use the standard library; what ships may not bring it back.
+        // Only tests may link the standard library.
         for (number, line) in text.lines().enumerate() {
             assert!(
                 !line.trim_start().starts_with("extern crate std")
                     || number > 0 && text.lines().nth(number - 1).is_some_and(|l| l.contains("cfg(test)")),
-                "{}:{}: std comes back into the core",
+                "{}:{}: node/core may use std only under cfg(test)",
                 relative(&path),
                 number + 1
             );
@@ -186,8 +199,7 @@ fn the_node_core_has_no_operating_system() {
 }
 
 #[test]
-fn deterministic_rooms_take_time_and_chance_as_input() {
-    // Written apart so that this file does not name them itself.
+fn deterministic_crates_use_no_clocks_threads_or_random_seeds() {
     let forbidden = [
         "Instant::",
         "SystemTime::",
@@ -199,7 +211,7 @@ fn deterministic_rooms_take_time_and_chance_as_input() {
         "std::env",
         "std::thread",
     ];
-    for room in [
+    for source in [
         "node/core/src",
         "checkers/src",
         "workloads/src",
@@ -209,21 +221,21 @@ fn deterministic_rooms_take_time_and_chance_as_input() {
         "harness/sim/src",
         "harness/overlay/src",
     ] {
-        for path in files(&top().join(room), ".rs") {
+        for path in files(&top().join(source), ".rs") {
             let text = read(&path);
             let shipped = text.split("#[cfg(test)]\nmod ").next().unwrap_or("");
             if relative(&path).contains("/tests") {
                 continue;
             }
-            // Keys are judged side by side in one file, whose results are in the order of the keys whatever thread was faster.
-            let side_by_side = relative(&path) == "checkers/src/parallel.rs";
+            // This one file checks keys in parallel. It returns the results in key order, so they stay deterministic.
+            let is_parallel = relative(&path) == "checkers/src/parallel.rs";
             for (number, line) in shipped.lines().enumerate() {
                 let code = line.split("//").next().unwrap_or("");
                 for word in forbidden {
-                    let excused = side_by_side && word == "std::thread";
+                    let is_exempt = is_parallel && word == "std::thread";
                     assert!(
-                        excused || !code.contains(word),
-                        "{}:{}: `{word}` in a deterministic room",
+                        is_exempt || !code.contains(word),
+                        "{}:{}: `{word}` is not allowed in a deterministic crate",
                         relative(&path),
                         number + 1
                     );
@@ -234,25 +246,34 @@ fn deterministic_rooms_take_time_and_chance_as_input() {
 }
 
 #[test]
-fn every_file_says_what_it_is_for_and_stays_readable() {
+fn every_source_file_has_a_header_a_limited_length_and_no_placeholders() {
     for path in files(&top(), ".rs") {
         let text = read(&path);
         assert!(
             text.starts_with("//!"),
-            "{}: a file begins with a header: purpose, source, invariants",
+            "{}: start the file with a `//!` comment that states its purpose",
             relative(&path)
         );
         let lines = text.lines().count();
-        let most = if relative(&path).starts_with("harness/") { 600 } else { 800 };
-        assert!(lines <= most, "{}: {lines} lines; split it, one concept a file", relative(&path));
+        let limit = if relative(&path).starts_with("harness/") { 600 } else { 800 };
+        assert!(
+            lines <= limit,
+            "{}: {lines} lines, but the limit is {limit}: split the file by concept",
+            relative(&path)
+        );
         for (number, line) in text.lines().enumerate() {
-            let mark = ["todo", "unimplemented", "dbg"].iter().find(|m| line.contains(&format!("{m}!(")));
-            assert!(mark.is_none(), "{}:{}: unfinished mark", relative(&path), number + 1);
+            let placeholder = ["todo", "unimplemented", "dbg"].iter().find(|m| line.contains(&format!("{m}!(")));
+            assert!(
+                placeholder.is_none(),
+                "{}:{}: remove the placeholder or debugging macro",
+                relative(&path),
+                number + 1
+            );
         }
     }
 }
 
-/// The part of a file that only tests have, with the number of its first line: all of it, what follows the first `cfg(test)`, or nothing.
+/// Returns the test code of a file and the number of its first line. The result is empty if the file has no tests.
 fn test_code<'a>(name: &str, text: &'a str) -> (usize, &'a str) {
     if name.contains("/tests/") || name.ends_with("tests.rs") {
         return (1, text);
@@ -262,50 +283,55 @@ fn test_code<'a>(name: &str, text: &'a str) -> (usize, &'a str) {
 }
 
 #[test]
-fn tests_wait_for_states_not_for_time() {
+fn tests_are_not_ignored_and_poll_instead_of_sleeping() {
     for path in files(&top(), ".rs") {
         let (name, text) = (relative(&path), read(&path));
         let (first, tests) = test_code(&name, &text);
         for (number, line) in (first..).zip(tests.lines()) {
             let ignored = line.trim_start().starts_with(concat!("#[", "ignore"));
-            assert!(!ignored, "{name}:{number}: an ignored test proves nothing");
-            let excused = line.contains("// poll") || line.contains("// the case itself");
-            let sleeps = line.contains(concat!("sleep", "(")) && !excused;
+            assert!(!ignored, "{name}:{number}: tests must not be ignored");
+            let is_exempt = line.contains("// poll") || line.contains("// the case itself");
+            let sleeps = line.contains(concat!("sleep", "(")) && !is_exempt;
             assert!(!sleeps, "{name}:{number}: poll with a deadline, and mark the pause between polls with `// poll`");
         }
     }
 }
 
-/// Looking for examples takes half a second a crate, so those that have none say so.
+/// Crates without examples set `doctest = false` to save time. That setting must not hide an example.
 #[test]
-fn every_example_in_a_docstring_is_run() {
+fn every_doc_example_is_run() {
     for manifest in files(&top(), "Cargo.toml").into_iter().filter(|path| read(path).contains("doctest = false")) {
         for path in files(&manifest.with_file_name("src"), ".rs") {
             let text = read(&path);
             let docs = text.lines().filter_map(|line| line.trim().strip_prefix("///").or(line.strip_prefix("//!")));
             for language in docs.filter_map(|line| line.trim().strip_prefix("```")).step_by(2) {
                 let is_rust = ["", "rust", "no_run", "should_panic", "compile_fail"].contains(&language);
-                assert!(!is_rust, "{}: take `doctest = false` out of {}", relative(&path), relative(&manifest));
+                assert!(
+                    !is_rust,
+                    "{} has an example: remove `doctest = false` from {}",
+                    relative(&path),
+                    relative(&manifest)
+                );
             }
         }
     }
 }
 
-/// Where the files of tests make up one binary, cargo looks for no others.
+/// With `autotests = false`, Cargo silently ignores a test file that no binary includes.
 #[test]
-fn every_file_of_tests_is_run() {
+fn every_test_file_is_run() {
     for manifest in files(&top(), "Cargo.toml") {
         let text = read(&manifest);
         if !text.contains("autotests = false") {
             continue;
         }
-        let folder = manifest.parent().expect("a manifest is in a folder").join("tests");
-        let main = read(&folder.join("main.rs"));
-        for entry in fs::read_dir(&folder).expect("it has tests").flatten() {
+        let directory = manifest.parent().expect("a manifest is in a directory").join("tests");
+        let main = read(&directory.join("main.rs"));
+        for entry in fs::read_dir(&directory).expect("the crate has a tests directory").flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
             let Some(module) = name.strip_suffix(".rs").filter(|module| *module != "main") else { continue };
             let is_run = main.contains(&format!("\nmod {module};\n")) || text.contains(&format!("\"tests/{name}\""));
-            assert!(is_run, "{}: no binary has it: name it in main.rs", relative(&entry.path()));
+            assert!(is_run, "{} is never run: declare it as a module in main.rs", relative(&entry.path()));
         }
     }
 }
@@ -315,11 +341,12 @@ fn unsafe_code_stays_forbidden() {
     let workspace = read(&top().join("Cargo.toml"));
     assert!(workspace.contains("unsafe_code = \"forbid\""));
     for path in files(&top(), "Cargo.toml") {
-        if path != top().join("Cargo.toml") {
-            let manifest = read(&path);
+        let manifest = read(&path);
+        // The root of a workspace, such as the separate one for the fuzz targets, has no lints to inherit.
+        if !manifest.lines().any(|line| line == "[workspace]") {
             assert!(
                 manifest.contains("[lints]\nworkspace = true"),
-                "{}: does not take the shared lints",
+                "{} does not inherit the workspace lints",
                 relative(&path)
             );
         }
@@ -327,15 +354,15 @@ fn unsafe_code_stays_forbidden() {
 }
 
 #[test]
-fn the_text_speaks_of_the_project_alone() {
-    // Written apart so that this file does not trip over itself.
+fn no_file_mentions_a_registry_host_or_a_local_path() {
+    // The words are split so that this file does not match them.
     let words =
         [["crates", ".io"], ["deb.", "debian"], ["pypi", ".org"], ["/wo", "rk/"], ["/fa", "rm/"]].map(|w| w.concat());
     for ending in [".rs", ".md", ".toml", ".yaml", "run"] {
         for path in files(&top(), ending) {
             for (number, line) in read(&path).lines().enumerate() {
                 for word in &words {
-                    assert!(!line.contains(word.as_str()), "{}:{}: `{word}`", relative(&path), number + 1);
+                    assert!(!line.contains(word.as_str()), "{}:{}: remove `{word}`", relative(&path), number + 1);
                 }
             }
         }
@@ -343,7 +370,7 @@ fn the_text_speaks_of_the_project_alone() {
 }
 
 #[test]
-fn planted_bugs_are_only_in_builds_of_tests_and_those_that_ask_for_them() {
+fn planted_bugs_are_enabled_only_in_tests_or_on_request() {
     for path in files(&top(), "Cargo.toml") {
         let mut section = String::new();
         for line in read(&path).lines() {
@@ -355,7 +382,7 @@ fn planted_bugs_are_only_in_builds_of_tests_and_those_that_ask_for_them() {
                 section => section == "[dev-dependencies]",
             };
             let asks = line.contains("planted-bugs") && !line.starts_with('#');
-            assert!(!asks || is_optional, "{}: `{line}` plants bugs in every build", relative(&path));
+            assert!(!asks || is_optional, "{}: `{line}` enables the planted bugs in every build", relative(&path));
         }
     }
 }
