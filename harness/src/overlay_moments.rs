@@ -34,7 +34,7 @@ pub struct Drawn {
 /// The rounds in `metrics.jsonl` of a run.
 ///
 /// # Errors
-/// The file can't be read, or tells of no overlay: what, and the mend.
+/// The file cannot be read, or contains no overlay data.
 pub fn stored(path: &Path) -> Result<Vec<Round>, String> {
     #[derive(Deserialize)]
     struct Line {
@@ -42,17 +42,22 @@ pub fn stored(path: &Path) -> Result<Vec<Round>, String> {
         overlay: Option<OverlayReport>,
     }
     let file = if path.is_dir() { path.join("metrics.jsonl") } else { path.to_owned() };
-    let open = open_lines(&file).map_err(|error| format!("{} can't be read: {error}; name a run", file.display()))?;
+    let open = open_lines(&file).map_err(|error| {
+        format!("could not read {}: {error}\nhelp: pass the directory of a stored run", file.display())
+    })?;
     let mut rounds: BTreeMap<u64, Round> = BTreeMap::new();
     let mut lines = (1u64..).zip(open.split(b'\n')).peekable();
     while let Some((number, line)) = lines.next() {
-        let line = line.map_err(|error| format!("{}:{number} can't be read: {error}", file.display()))?;
+        let line = line.map_err(|error| format!("{}:{number}: could not read the line: {error}", file.display()))?;
         let Line { time, overlay } = match serde_json::from_slice(&line) {
             Ok(read) => read,
             // The last line of a run that was killed may be cut.
             Err(_) if lines.peek().is_none() => break,
             Err(error) => {
-                return Err(format!("{}:{number} holds no sample: {error}; name a run's folder", file.display()));
+                return Err(format!(
+                    "{}:{number}: invalid metrics sample: {error}\nhelp: pass the directory of a stored run",
+                    file.display()
+                ));
             }
         };
         let round = rounds.entry(time).or_default();
@@ -61,7 +66,7 @@ pub fn stored(path: &Path) -> Result<Vec<Round>, String> {
     }
     if rounds.values().all(|round| round.reports.is_empty()) {
         return Err(format!(
-            "{} tells of no overlay: its cluster has no `dissemination` with membership hyparview",
+            "{} contains no overlay data\nhelp: run a campaign whose cluster sets `dissemination` with `membership: hyparview`",
             file.display()
         ));
     }
@@ -84,7 +89,7 @@ pub fn choose(rounds: &[Round], count: usize) -> Vec<&Round> {
 /// # Panics
 /// Without a round.
 pub fn draw(rounds: &[&Round], members: &[NodeId]) -> Drawn {
-    assert!(!rounds.is_empty(), "a picture of nothing");
+    assert!(!rounds.is_empty(), "a diagram needs at least one round");
     let reports = || rounds.iter().flat_map(|round| &round.reports);
     let named = reports().flat_map(|(_, report)| report.active.iter().map(|neighbour| neighbour.peer));
     let everybody: BTreeSet<NodeId> =
@@ -98,12 +103,17 @@ pub fn draw(rounds: &[&Round], members: &[NodeId]) -> Drawn {
         let moment = moment_of(&views, &title);
         let tree = tree(round).map_or("no broadcast".to_owned(), |(id, ways)| {
             let deepest = ways.values().map(|(_, hops)| *hops).max().unwrap_or(0);
-            format!("the newest broadcast ({} of {}) is at {}, {deepest} hops deep", id.sequence, id.origin, ways.len())
+            format!(
+                "the latest broadcast (number {} from {}) reached {} nodes, maximum hop count {deepest}",
+                id.sequence,
+                id.origin,
+                ways.len()
+            )
         });
         let eager = views.values().flatten().filter(|(_, eager)| *eager).count();
         let degree = views.values().map(Vec::len).sum::<usize>() as f64 / views.len().max(1) as f64;
         summary.push_str(&format!(
-            "  {title:<14} {}; {degree:.1} neighbours a node, {:.1} of them eager; {tree}\n",
+            "  {title:<14} {}; {degree:.1} neighbors per node, {:.1} of them eager; {tree}\n",
             moment.note,
             eager as f64 / views.len().max(1) as f64
         ));
@@ -172,7 +182,11 @@ mod tests {
         let (first, last) = (round(0, &all), round(2_000_000_000, &all[..2]));
         let drawn = draw(&[&first, &last], &[]);
         assert_eq!((drawn.picture.matches("<circle").count(), drawn.picture.matches(", dead</title>").count()), (5, 1));
-        for words in ["3 nodes, 2 links, 0 dead, 1 component", "2 nodes, 1 links, 1 dead", "is at 3, 1 hops deep"] {
+        for words in [
+            "3 nodes, 2 links, 0 dead, 1 component",
+            "2 nodes, 1 links, 1 dead",
+            "reached 3 nodes, maximum hop count 1",
+        ] {
             assert!(drawn.summary.contains(words), "{words}: {}", drawn.summary);
         }
     }
@@ -208,6 +222,6 @@ mod tests {
         std::fs::write(&path, format!("{line}{}", &line[..20])).expect("written");
         assert_eq!(stored(&path).expect("a last line that was cut")[0].reports.len(), 1);
         std::fs::write(&path, format!("{}\n{line}", &line[..20])).expect("written");
-        assert!(stored(&path).expect_err("a line is broken").contains("metrics.jsonl:1 "));
+        assert!(stored(&path).expect_err("a line is broken").contains("metrics.jsonl:1: "));
     }
 }

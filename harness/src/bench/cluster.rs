@@ -33,8 +33,9 @@ fn goals(nodes: u16) -> (f64, f64) {
 /// Resident memory of a process, MiB.
 pub(super) fn resident_mib(pid: u32) -> Result<f64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
-    let line = status.lines().find(|line| line.starts_with("VmRSS:")).context("no VmRSS")?;
-    let kib: f64 = line.split_whitespace().nth(1).context("no figure")?.parse()?;
+    let line =
+        status.lines().find(|line| line.starts_with("VmRSS:")).context("the process status has no VmRSS line")?;
+    let kib: f64 = line.split_whitespace().nth(1).context("the VmRSS line has no value")?.parse()?;
     Ok(kib / 1024.0)
 }
 
@@ -48,7 +49,7 @@ fn program_start() -> Result<f64> {
             .env_remove(MARKER)
             .stdout(std::process::Stdio::null())
             .status()?;
-        anyhow::ensure!(status.success(), "the program did not start: {status}");
+        anyhow::ensure!(status.success(), "`hearsay --version` failed: {status}");
         times.push(begin.elapsed().as_secs_f64());
     }
     Ok(median(times))
@@ -74,14 +75,14 @@ pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -
     let begin = Instant::now();
     let (cluster, _died) = Cluster::start(&plan, &directory, sandbox, DiskKind::Auto)?;
     let started = begin.elapsed().as_secs_f64();
-    cluster.prove_whole(&plan).await.map_err(|missing| anyhow!("not ready: {missing}"))?;
+    cluster.prove_whole(&plan).await.map_err(|missing| anyhow!("the cluster did not become ready: {missing}"))?;
     let ready = begin.elapsed().as_secs_f64();
     tokio::time::sleep(IDLE).await;
     let weights: Result<Vec<f64>> = plan
         .cluster
         .members
         .iter()
-        .map(|&node: &NodeId| resident_mib(cluster.nodes.pid(node).with_context(|| format!("{node} is gone"))?))
+        .map(|&node: &NodeId| resident_mib(cluster.nodes.pid(node).with_context(|| format!("{node} is not running"))?))
         .collect();
     let weights = weights?;
     let heaviest = weights.iter().copied().fold(0.0, f64::max);
@@ -91,17 +92,17 @@ pub(super) async fn cluster(sandbox: &Sandbox, nodes: u16, _options: &Options) -
     let reference = start * f64::from(nodes) / 2.0;
     Ok(vec![
         Figure {
-            what: format!("sandbox and cluster of {nodes} nodes ready to serve"),
+            what: format!("startup of a sandbox and a cluster of {nodes} nodes"),
             measured: format!("{ready:.2} s (processes started after {started:.2} s)"),
-            reference: format!("starting this program {nodes} times on two cores {reference:.2} s"),
+            reference: format!("starting hearsay {nodes} times on two cores: {reference:.2} s"),
             ratio: Some(ready / reference),
             goal: Some(format!("within {ready_goal_s} s")),
             met: Some(ready <= ready_goal_s),
         },
         Figure {
-            what: format!("idle node of {nodes}, resident"),
-            measured: format!("median {:.1} MiB, most {heaviest:.1} MiB", median(weights)),
-            reference: "none: as the kernel counts it".to_string(),
+            what: format!("resident memory of an idle node, {nodes} nodes"),
+            measured: format!("median {:.1} MiB, maximum {heaviest:.1} MiB", median(weights)),
+            reference: "none".to_string(),
             ratio: None,
             goal: (nodes != 50).then(|| format!("at most {weight_goal_mib} MiB")),
             met: (nodes != 50).then_some(heaviest <= weight_goal_mib),

@@ -47,11 +47,12 @@ pub(super) fn figures() -> Result<Vec<Figure>> {
         .args(["bench-simulated", &NODES.to_string(), "--dissemination"])
         .stderr(Stdio::inherit())
         .output()?;
-    ensure!(output.status.success(), "ten rounds could not be measured: {}", output.status);
-    let rounds: Rounds = serde_json::from_slice(&output.stdout).context("ten rounds gave no figures")?;
+    ensure!(output.status.success(), "the dissemination benchmark failed: {}", output.status);
+    let rounds: Rounds =
+        serde_json::from_slice(&output.stdout).context("could not parse the output of the dissemination benchmark")?;
     ensure!(
         rounds.delivered == 10 * usize::from(NODES),
-        "{} deliveries of {}",
+        "only {} of {} deliveries arrived",
         rounds.delivered,
         10 * usize::from(NODES)
     );
@@ -59,14 +60,18 @@ pub(super) fn figures() -> Result<Vec<Figure>> {
     Ok(vec![Figure {
         what: format!("ten broadcasts among {NODES} simulated nodes"),
         measured: format!(
-            "{:.2} s of one core, {:.0} ns each of {} events; {mib:.0} MiB at most",
+            "{:.2} s of CPU time, {:.0} ns for each of {} events; peak memory {mib:.0} MiB",
             rounds.rounds_s,
             rounds.rounds_s * 1e9 / rounds.events as f64,
             rounds.events
         ),
-        reference: format!("growing that overlay first {:.2} s; both of iroh-gossip's 14.2 s, 243 MB", rounds.grown_s),
+        reference: format!(
+            "building the overlay: {:.2} s. Quoted, not measured here: the simulator of iroh-gossip 0.101 took 14.2 s and \
+             243 MB for its two 10,000-node scenarios together, on a shared machine",
+            rounds.grown_s
+        ),
         ratio: Some(rounds.rounds_s / rounds.grown_s),
-        goal: Some("1.5 s and 250 MB".to_owned()),
+        goal: Some("at most 1.5 s and 250 MB".to_owned()),
         met: Some(rounds.rounds_s <= 1.5 && mib * 1.048_576 <= 250.0),
     }])
 }

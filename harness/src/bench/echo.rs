@@ -31,13 +31,15 @@ pub(super) fn streams_for(in_flight: usize) -> u32 {
 
 fn roots(authority_pem: &str) -> Result<RootCertStore> {
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_slice(authority_pem.as_bytes()).context("the authority's certificate")?)?;
+    roots
+        .add(CertificateDer::from_pem_slice(authority_pem.as_bytes()).context("could not parse the CA certificate")?)?;
     Ok(roots)
 }
 
 fn chain(identity: &Identity) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)> {
-    let certificate = CertificateDer::from_pem_slice(identity.certificate_pem.as_bytes()).context("the certificate")?;
-    let key = PrivateKeyDer::from_pem_slice(identity.key_pem.as_bytes()).context("the key")?;
+    let certificate = CertificateDer::from_pem_slice(identity.certificate_pem.as_bytes())
+        .context("could not parse the certificate")?;
+    let key = PrivateKeyDer::from_pem_slice(identity.key_pem.as_bytes()).context("could not parse the private key")?;
     Ok((vec![certificate], key))
 }
 
@@ -119,7 +121,7 @@ impl EchoClient {
         send.write_all(message).await?;
         send.finish()?;
         let answer = receive.read_to_end(MESSAGE_LENGTH_MAX).await?;
-        anyhow::ensure!(answer == message, "the echo changed the message");
+        anyhow::ensure!(answer == message, "the echo server returned a different message");
         Ok(())
     }
 }

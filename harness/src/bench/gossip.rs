@@ -103,11 +103,11 @@ pub struct Gossiped {
 /// How much of it is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Scope {
-    /// Broadcasts, and what an idle node does.
+    /// Measure broadcasts and idle nodes.
     Broadcasts,
-    /// The same, and halves that are parted and healed.
+    /// Also partition the cluster into halves and heal it.
     Halves,
-    /// Only what an idle node does.
+    /// Measure only idle nodes.
     Idle,
 }
 
@@ -126,10 +126,10 @@ pub(crate) const WAYS: [(&str, &str); 5] = [
 /// There is no such way, or its campaign is damaged.
 pub(crate) fn configuration(way: &str) -> Result<DisseminationConfig> {
     let Some((_, name)) = WAYS.iter().find(|(known, _)| *known == way) else {
-        bail!("there is no protocol {way}: choose direct, periodic, rumor, tree or plumtree");
+        bail!("unknown protocol `{way}`\nhelp: use direct, periodic, rumor, tree or plumtree");
     };
     let campaign = campaign::load(name)?;
-    campaign.cluster.dissemination.with_context(|| format!("the campaign {name} spreads no news"))
+    campaign.cluster.dissemination.with_context(|| format!("the campaign {name} has no `dissemination` settings"))
 }
 
 /// Measures a cluster of that many nodes that spreads news in that way, in a sandbox and a process of its own.
@@ -138,14 +138,15 @@ pub(crate) fn configuration(way: &str) -> Result<DisseminationConfig> {
 /// What could not be measured, as a sentence.
 pub fn gossiped(nodes: u16, way: &str, scope: Scope) -> Result<Gossiped, String> {
     let mut command = std::process::Command::new("/proc/self/exe");
-    let scope = scope.to_possible_value().expect("none is hidden");
+    let scope = scope.to_possible_value().expect("no scope is hidden");
     command.args(["bench-inside", "gossip", &nodes.to_string(), "--rounds", "1", "--protocol", way]);
     command.args(["--scope", scope.get_name()]);
     let output = command.stderr(std::process::Stdio::inherit()).output().map_err(|error| error.to_string())?;
     if !output.status.success() {
-        return Err(format!("{nodes} real nodes that use {way} could not be measured: {}", output.status));
+        return Err(format!("the {way} benchmark with {nodes} real nodes failed: {}", output.status));
     }
-    serde_json::from_slice(&output.stdout).map_err(|error| format!("{nodes} real nodes gave no figures: {error}"))
+    serde_json::from_slice(&output.stdout)
+        .map_err(|error| format!("could not parse the output of the {way} benchmark with {nodes} real nodes: {error}"))
 }
 
 /// The figures of a benchmark: a hundred nodes that broadcast, two hundred whose halves are parted.
@@ -176,37 +177,37 @@ impl Gossiped {
         let hundred = nodes == 100;
         let mut figures = vec![
             line(
-                format!("{nodes} real nodes: overlay formed"),
-                format!("{:.1} s, {cpu:.1} s of processor time", self.formed_s),
-                "none: processes started together, two cores or more".to_owned(),
+                format!("{nodes} real nodes: time to form the overlay"),
+                format!("{:.1} s, {cpu:.1} s of CPU time", self.formed_s),
+                "none (nodes start together; needs at least two cores)".to_owned(),
                 Some(("within 10 s", self.formed_s <= 10.0)),
             ),
             line(
-                format!("{nodes} real nodes: broadcast to all right after forming, 99 %"),
+                format!("{nodes} real nodes: p99 broadcast latency in a new overlay"),
                 format!("{:.1} ms", self.fresh_p99_ms),
-                "none: views and tree still change".to_owned(),
+                "none (the views and the tree are still changing)".to_owned(),
                 None,
             ),
             line(
-                format!("{nodes} real nodes: broadcast to all once settled, half / 99 % / last"),
+                format!("{nodes} real nodes: broadcast latency once settled, p50 / p99 / max"),
                 format!("{:.1} / {:.1} / {:.1} ms", self.half_ms, self.p99_ms, self.last_ms),
-                format!("{} broadcasts each, {} deliveries missed", self.broadcasts, self.missed),
-                hundred.then_some(("99 % within 100 ms, none missed", self.p99_ms < 100.0 && self.missed == 0)),
+                format!("{} broadcasts per measurement, {} missed deliveries", self.broadcasts, self.missed),
+                hundred.then_some(("p99 below 100 ms, none missed", self.p99_ms < 100.0 && self.missed == 0)),
             ),
             line(
-                format!("{nodes} real nodes: an idle node"),
-                format!("{:.1} ms of processor time a second, {:.1} MiB", self.idle_cpu_ms, self.idle_mib),
-                format!("it sends {} a second", self.idle),
+                format!("{nodes} real nodes: cost of an idle node"),
+                format!("{:.1} ms of CPU time per second, {:.1} MiB", self.idle_cpu_ms, self.idle_mib),
+                format!("sent per second: {}", self.idle),
                 None,
             ),
         ];
         if self.parts > 0 {
-            let merged = self.merged_s.map_or("not within the deadline".to_owned(), |s| format!("after {s:.1} s"));
+            let merged = self.merged_s.map_or("did not merge in time".to_owned(), |s| format!("merged after {s:.1} s"));
             figures.push(line(
-                format!("{nodes} real nodes: halves parted for {} s, then healed", PARTED.as_secs()),
-                format!("{} parts; one overlay again {merged}; {} missed then", self.parts, self.missed_after),
+                format!("{nodes} real nodes: partitioned into halves for {} s, then healed", PARTED.as_secs()),
+                format!("{} components; {merged}; the next broadcast missed {} nodes", self.parts, self.missed_after),
                 "none".to_owned(),
-                Some(("one again, none missed", self.merged_s.is_some() && self.missed_after == 0)),
+                Some(("merged, none missed", self.merged_s.is_some() && self.missed_after == 0)),
             ));
         }
         figures
@@ -233,7 +234,7 @@ impl Room {
         let request = ClientRequest::Publish { payload: Value(vec![b'x'; PAYLOAD]) };
         match self.connections[&node].request(&request, ANSWER_TIMEOUT).await? {
             ClientResponse::Published { id } => Ok((id, begun)),
-            other => bail!("{node} did not publish: {other:?}"),
+            other => bail!("unexpected response from {node} to a broadcast: {other:?}"),
         }
     }
 
@@ -363,7 +364,10 @@ pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, way: &str, scope: Sco
     let (cluster, _died) = Cluster::start(&plan, &directory, sandbox, DiskKind::Auto)?;
     let members = plan.cluster.members.clone();
     let mut room = Room { cluster, members, connections: BTreeMap::new() };
-    ensure!(room.until_one(FORMED_WITHIN).await, "the overlay of {nodes} nodes was not one after {FORMED_WITHIN:?}");
+    ensure!(
+        room.until_one(FORMED_WITHIN).await,
+        "the overlay of {nodes} nodes was still disconnected after {FORMED_WITHIN:?}"
+    );
     let mut result =
         Gossiped { nodes, formed_s: begun.elapsed().as_secs_f64(), formed_cpu_s: room.cpu_s()?, ..Gossiped::default() };
     if scope == Scope::Idle {
@@ -379,7 +383,7 @@ pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, way: &str, scope: Sco
         part_and_heal(&mut room, &mut result).await?;
     }
     let running = room.cluster.nodes.running().len();
-    ensure!(running == room.members.len(), "{} nodes ended by themselves", room.members.len() - running);
+    ensure!(running == room.members.len(), "{} nodes exited unexpectedly", room.members.len() - running);
     room.cluster.stop().await?;
     Ok(result)
 }
@@ -422,7 +426,7 @@ async fn broadcasts(room: &mut Room, warm: usize, result: &mut Gossiped) -> Resu
             }
         }
     }
-    ensure!(!latencies_ms.is_empty(), "not one broadcast arrived anywhere");
+    ensure!(!latencies_ms.is_empty(), "no broadcast reached any node");
     latencies_ms.sort_by(f64::total_cmp);
     let at = |share: f64| latencies_ms[((latencies_ms.len() as f64 * share).ceil() as usize).max(1) - 1];
     let count = published.len() as f64;
@@ -459,7 +463,7 @@ async fn until_quiet(room: &mut Room, result: &mut Gossiped) -> Result<()> {
 
 async fn idle(room: &Room, result: &mut Gossiped) -> Result<()> {
     let all = &room.members;
-    let pid = |node: NodeId| room.cluster.nodes.pid(node).with_context(|| format!("{node} is gone"));
+    let pid = |node: NodeId| room.cluster.nodes.pid(node).with_context(|| format!("{node} is not running"));
     let packets = |sent: &mut Sent| all.iter().try_for_each(|node| sent.add_packets(pid(*node)?));
     let mut before = room.sent().await?;
     packets(&mut before)?;

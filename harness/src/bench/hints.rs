@@ -32,13 +32,15 @@ async fn reached(connection: &ClientConnection, counter: &str, wanted: u64) -> R
     loop {
         let asked = Instant::now();
         let counted = match connection.request(&ClientRequest::Status, TIMEOUT).await? {
-            ClientResponse::Status(report) => *report.counters.get(counter).context("an unknown counter")?,
-            other => bail!("a status was answered by {other:?}"),
+            ClientResponse::Status(report) => {
+                *report.counters.get(counter).with_context(|| format!("the node has no counter {counter}"))?
+            }
+            other => bail!("unexpected response to a status request: {other:?}"),
         };
         if counted >= wanted {
             return Ok(counted);
         }
-        ensure!(Instant::now() < end, "only {counted} of {wanted} {counter} within {WITHIN:?}");
+        ensure!(Instant::now() < end, "the counter {counter} reached only {counted} of {wanted} within {WITHIN:?}");
         tokio::time::sleep((asked.elapsed() * 9).max(Duration::from_millis(2))).await;
     }
 }
@@ -70,12 +72,12 @@ pub(super) async fn replay(options: &Options) -> Result<Vec<Figure>> {
         async move {
             match connection.request(&request, TIMEOUT).await? {
                 ClientResponse::Written { .. } => Ok(()),
-                other => bail!("a put was answered by {other:?}"),
+                other => bail!("unexpected response to a write: {other:?}"),
             }
         }
     })
     .await
-    .context("writes")?;
+    .context("could not measure writes")?;
     reached(&connection, "hints_stored", writes.requests).await?;
 
     cluster.start_again(NodeId(2))?;
@@ -85,15 +87,22 @@ pub(super) async fn replay(options: &Options) -> Result<Vec<Figure>> {
     reached(&connection, "hints_replayed", writes.requests).await?;
     let (elapsed, after) = (began.elapsed(), cpu()?);
     let replayed = writes.requests.saturating_sub(before_began);
-    ensure!(replayed > 0, "all hints were handed over before the first question was answered: make more of them");
+    ensure!(
+        replayed > 0,
+        "all hints were replayed before the measurement started\nhelp: increase --time to create more hints"
+    );
     let rate = replayed as f64 / elapsed.as_secs_f64();
     let each = |side: usize| (after[side] - before[side]).as_secs_f64() * 1e6 / replayed as f64;
     Ok(vec![Figure {
         what: format!("hint replay, {} hints of {VALUE_LENGTH} bytes", writes.requests),
         measured: format!("{rate:.0}/s, CPU {:.1} + {:.1} us", each(0), each(1)),
-        reference: format!("writes at ONE with a hint each {:.0}/s, {}", writes.rate(), writes.cpu_per_request()),
+        reference: format!(
+            "writes at ONE that each store a hint: {:.0}/s, {}",
+            writes.rate(),
+            writes.cpu_per_request()
+        ),
         ratio: Some(rate / writes.rate()),
-        goal: Some(format!("{GOAL:.0}/s")),
+        goal: Some(format!("at least {GOAL:.0}/s")),
         met: Some(rate >= GOAL),
     }])
 }

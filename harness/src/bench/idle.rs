@@ -63,9 +63,11 @@ impl Sent {
     pub(super) fn add_packets(&mut self, pid: u32) -> Result<()> {
         let counters = fs::read_to_string(format!("/proc/{pid}/net/snmp"))?;
         let mut lines = counters.lines().filter_map(|line| line.strip_prefix("Udp: "));
-        let names = lines.next().context("no counters of UDP")?.split(' ');
-        let mut named = names.zip(lines.next().context("no counts of UDP")?.split(' '));
-        let (_, sent) = named.find(|(name, _)| *name == "OutDatagrams").context("no datagrams sent")?;
+        let names = lines.next().context("the kernel's SNMP file has no UDP header line")?.split(' ');
+        let mut named = names.zip(lines.next().context("the kernel's SNMP file has no UDP counters")?.split(' '));
+        let (_, sent) = named
+            .find(|(name, _)| *name == "OutDatagrams")
+            .context("the kernel's SNMP file has no OutDatagrams counter")?;
         self.packets += sent.parse::<f64>()?;
         Ok(())
     }
@@ -96,7 +98,7 @@ fn sent_by(cluster: &mut SimulatedCluster, members: &[NodeId]) -> Result<Sent, S
     for answer in cluster.requests(asked, 60_000) {
         match answer? {
             ClientResponse::Status(status) => sent.add(&status.counters),
-            other => return Err(format!("{other:?} is no status")),
+            other => return Err(format!("unexpected response to a status request: {other:?}")),
         }
     }
     Ok(sent)
@@ -134,18 +136,18 @@ pub(super) fn figures() -> Result<Vec<Figure>> {
     }
     let line = |(real, membership, nodes, sent): &(bool, MembershipKind, u16, Sent)| {
         let same = |other: &&(bool, MembershipKind, u16, Sent)| other.0 == *real && other.1 == *membership;
-        let (.., smallest, least) = measured.iter().find(same).expect("it is one of them");
+        let (.., smallest, least) = measured.iter().find(same).expect("the list contains this measurement");
         let all = |sent: &Sent| if *real { sent.packets } else { sent.messages };
         let ratio = all(sent) / all(least);
         let goal = *membership == MembershipKind::HyParView && nodes != smallest;
         Figure {
             what: format!(
-                "{nodes} {} nodes, {}: an idle node sends in a second",
+                "{nodes} {} nodes, {}: traffic per idle node per second",
                 if *real { "real" } else { "simulated" },
-                if *membership == MembershipKind::Full { "all know all" } else { "partial views" }
+                if *membership == MembershipKind::Full { "full membership" } else { "partial views" }
             ),
             measured: sent.to_string(),
-            reference: format!("with {smallest} nodes"),
+            reference: format!("the traffic with {smallest} nodes"),
             ratio: Some(ratio),
             goal: goal.then(|| "does not grow".to_owned()),
             met: goal.then_some(ratio <= GROWN),

@@ -34,14 +34,14 @@ async fn put(connection: &ClientConnection, number: u64, level: Level) -> Result
     let request = ClientRequest::Put { key: key(number), value: Value(value), level };
     match connection.request(&request, REQUEST_TIMEOUT).await? {
         ClientResponse::Written { .. } => Ok(()),
-        other => bail!("a put was answered by {other:?}"),
+        other => bail!("unexpected response to a write: {other:?}"),
     }
 }
 
 async fn get(connection: &ClientConnection, number: u64, level: Level) -> Result<()> {
     match connection.request(&ClientRequest::Get { key: key(number), level }, REQUEST_TIMEOUT).await? {
         ClientResponse::Read { value: Some(_), .. } => Ok(()),
-        other => bail!("a get of a written key was answered by {other:?}"),
+        other => bail!("unexpected response to a read of an existing key: {other:?}"),
     }
 }
 
@@ -54,7 +54,7 @@ pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
     let connection = cluster.connect(NodeId(1)).await?;
     let connection = Arc::new(connection);
     for number in 0..KEYS {
-        put(&connection, number, Level::One).await.context("filling the store")?;
+        put(&connection, number, Level::One).await.context("could not fill the store")?;
     }
     let message = [7_u8; MESSAGE_LENGTH];
     let node = cluster.process(1);
@@ -66,13 +66,15 @@ pub(super) async fn against_echo(options: &Options) -> Result<Vec<Figure>> {
         let mut rounds: Vec<[Load; 3]> = Vec::new();
         for _ in 0..options.rounds {
             rounds.push([
-                load(echo_server, in_flight, options.duration, |_| echo.echo(&message)).await.context("echo")?,
+                load(echo_server, in_flight, options.duration, |_| echo.echo(&message))
+                    .await
+                    .context("could not measure the echo server")?,
                 load(node, in_flight, options.duration, |number| get(&connection, number, Level::One))
                     .await
-                    .context("reads")?,
+                    .context("could not measure reads")?,
                 load(node, in_flight, options.duration, |number| put(&connection, number, Level::One))
                     .await
-                    .context("writes")?,
+                    .context("could not measure writes")?,
             ]);
         }
         let duration = options.duration;
@@ -125,7 +127,7 @@ pub(super) async fn quorum(options: &Options) -> Result<Vec<Figure>> {
     let cluster = LocalCluster::start(3, 3).await?;
     let connection = cluster.connect(NodeId(1)).await?;
     for number in 0..KEYS {
-        put(&connection, number, Level::All).await.context("filling the store")?;
+        put(&connection, number, Level::All).await.context("could not fill the store")?;
     }
     let mut figures = Vec::new();
     let node = cluster.process(1);

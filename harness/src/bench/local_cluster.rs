@@ -23,9 +23,9 @@ const CLUSTER: &str = "bench";
 /// Arguments of the hidden command that serves the echo.
 #[derive(Args, Debug)]
 pub struct EchoServerArgs {
-    /// Folder with `ca.pem`, `echo.pem` and `echo.key`.
+    /// The directory that contains `ca.pem`, `echo.pem` and `echo.key`.
     certificates: PathBuf,
-    /// Streams that a client may have open.
+    /// The maximum number of concurrent streams per client.
     #[arg(default_value_t = super::echo::STREAMS_DEFAULT)]
     streams: u32,
 }
@@ -36,7 +36,7 @@ pub struct EchoServerArgs {
 /// Certificates that can't be read, or what the transport says.
 pub fn serve_echo(arguments: &EchoServerArgs) -> Result<()> {
     let folder = &arguments.certificates;
-    let authority = std::fs::read_to_string(folder.join("ca.pem")).context("ca.pem")?;
+    let authority = std::fs::read_to_string(folder.join("ca.pem")).context("could not read ca.pem")?;
     let identity = Identity::read(&folder.join("echo.pem"), &folder.join("echo.key"))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(super::echo::serve(&authority, &identity, arguments.streams))
@@ -141,7 +141,7 @@ impl LocalCluster {
                         tokio::time::sleep(Duration::from_millis(20)).await;
                         continue;
                     }
-                    Err(error) => return Err(error.context(format!("{} does not answer", member.0))),
+                    Err(error) => return Err(error.context(format!("{} does not respond", member.0))),
                 };
                 match status {
                     Ok(ClientResponse::Status(status)) if status.ready => break,
@@ -158,7 +158,8 @@ impl LocalCluster {
     /// # Errors
     /// The node can't be reached.
     pub(crate) async fn connect(&self, node: NodeId) -> Result<ClientConnection> {
-        let address = self.members.get(&Member(node)).with_context(|| format!("{node} is no member"))?;
+        let address =
+            self.members.get(&Member(node)).with_context(|| format!("{node} is not a member of the cluster"))?;
         Ok(self.endpoint.connect(node, *address, Duration::from_secs(1)).await?)
     }
 
@@ -180,11 +181,14 @@ impl LocalCluster {
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .spawn()?;
-        let output = child.stdout.take().context("the echo's output")?;
+        let output = child.stdout.take().context("the echo server has no standard output")?;
         self.processes.push(Process(child));
         let mut line = String::new();
         std::io::BufReader::new(output).read_line(&mut line)?;
-        Ok((line.trim().parse().context("the echo's port")?, format!("{node}.{CLUSTER}.node.hearsay")))
+        Ok((
+            line.trim().parse().context("the echo server did not print its port")?,
+            format!("{node}.{CLUSTER}.node.hearsay"),
+        ))
     }
 
     /// Process number of a node, from 1 on; echoes come after the nodes.

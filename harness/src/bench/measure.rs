@@ -86,13 +86,13 @@ where
     for part in &parts {
         latency_us.add(part)?;
     }
-    ensure!(!latency_us.is_empty(), "no request was answered within {duration:?}");
+    ensure!(!latency_us.is_empty(), "no request completed within {duration:?}");
     Ok(Load { requests: latency_us.len(), elapsed, latency_us, cpu })
 }
 
 /// The median of some figures.
 pub(super) fn median(mut figures: Vec<f64>) -> f64 {
-    assert!(!figures.is_empty(), "a median of nothing");
+    assert!(!figures.is_empty(), "the median needs at least one value");
     figures.sort_by(f64::total_cmp);
     figures[figures.len() / 2]
 }

@@ -35,42 +35,42 @@ pub use simulator::{BenchSimulatedArgs, measure_size};
 /// What to measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum What {
-    /// Reads and durable writes of one node against a bare QUIC echo.
+    /// Reads and durable writes on one node, compared with a bare QUIC echo server.
     KeyValue,
-    /// Quorum reads and writes of three nodes.
+    /// Quorum reads and writes on three nodes.
     Quorum,
-    /// Hints handed over to a node that is back.
+    /// The rate at which hints are replayed to a restarted node.
     Hints,
-    /// Time until a sandboxed cluster serves, and what an idle node weighs.
+    /// The startup time of a sandboxed cluster, and the memory use of an idle node.
     Cluster,
-    /// Time of one partition change.
+    /// The time to change a network partition.
     Partition,
-    /// The recorder.
+    /// The throughput of the history recorder.
     Recorder,
-    /// The simulator: events per second, and what thousands of nodes cost.
+    /// Simulated events per second, and the time and memory needed for thousands of nodes.
     Simulator,
-    /// Broadcasts: 10,000 simulated nodes, 100 and 200 real ones.
+    /// Broadcasts among 10,000 simulated nodes, and among 100 and 200 real nodes.
     Gossip,
-    /// What an idle node sends, by the size of the cluster.
+    /// The traffic of an idle node at several cluster sizes.
     Idle,
 }
 
 /// Arguments of `hearsay bench`.
 #[derive(Args, Debug)]
 pub struct BenchArgs {
-    /// What to measure; all that ends within five minutes when nothing is named.
-    #[arg(value_enum)]
+    /// The benchmarks to run. By default, as many as finish within five minutes.
+    #[arg(value_enum, value_name = "BENCHMARK")]
     what: Vec<What>,
-    /// How long each single measurement takes, such as 500ms.
+    /// The duration of each measurement, such as 500ms.
     #[arg(long = "time", alias = "seconds", value_name = "TIME", default_value = "2s", value_parser = seconds)]
     time: Duration,
-    /// Rounds of measurements that are compared pair by pair.
+    /// How many times to repeat each measurement and its reference. The median is reported.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
-    /// Requests in flight of the key-value and quorum benchmarks.
+    /// The numbers of in-flight requests for the key-value and quorum benchmarks, separated by commas.
     #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 64, 256])]
     in_flight: Vec<usize>,
-    /// Print JSON lines, each as it is measured, instead of a table.
+    /// Print each result as a line of JSON instead of a table row.
     #[arg(long)]
     json: bool,
 }
@@ -111,10 +111,10 @@ pub struct BenchInsideArgs {
     nodes: u16,
     #[arg(long)]
     rounds: usize,
-    /// Of `gossip`: how news spreads.
+    /// The broadcast protocol of the `gossip` benchmark.
     #[arg(long, default_value = "plumtree")]
     protocol: String,
-    /// Of `gossip`: how much of it.
+    /// The parts of the `gossip` benchmark to run.
     #[arg(long, value_enum, default_value = "broadcasts")]
     scope: Scope,
 }
@@ -126,14 +126,14 @@ pub struct BenchInsideArgs {
 pub fn run(args: &BenchArgs) -> Result<ExitCode> {
     anyhow::ensure!(
         !args.time.is_zero() && args.rounds > 0 && !args.in_flight.contains(&0),
-        "give --time, --rounds and --in-flight above 0"
+        "--time, --rounds and --in-flight must be greater than 0"
     );
     let options = Options { duration: args.time, rounds: args.rounds, in_flight: args.in_flight.clone() };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let begun = Instant::now();
     let mut left_out = Vec::new();
     if !args.json {
-        print!("{}", row(&["what", "measured", "reference", "ratio", "goal", ""]));
+        print!("{}", row(&["benchmark", "measured", "reference", "ratio", "target", ""]));
     }
     for benchmark in benchmarks(&options, &runtime) {
         let is_named = args.what.contains(&benchmark.of);
@@ -144,7 +144,7 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
             left_out.push(benchmark.of);
             continue;
         }
-        eprintln!("measuring {} ({:.0} s so far)", benchmark.name, begun.elapsed().as_secs_f64());
+        eprintln!("measuring {} ({:.0} s elapsed)", benchmark.name, begun.elapsed().as_secs_f64());
         for figure in (benchmark.measure)().with_context(|| benchmark.name.clone())? {
             match args.json {
                 true => println!("{}", serde_json::to_string(&figure).expect("figures always serialize")),
@@ -155,7 +155,7 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode> {
     left_out.dedup();
     if !left_out.is_empty() {
         let names: Vec<String> = left_out.into_iter().map(name_of).collect();
-        eprintln!("not all was measured, it takes minutes more: `hearsay bench {}`", names.join(" "));
+        eprintln!("note: some slow benchmarks were skipped; to run them, use `hearsay bench {}`", names.join(" "));
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -183,7 +183,7 @@ fn benchmarks<'a>(options: &'a Options, runtime: &'a Runtime) -> Vec<Benchmark<'
     add(What::Hints, "hints", false, Box::new(|| runtime.block_on(hints::replay(options))));
     for (what, sizes) in [(What::Partition, &[5_u16, 200][..]), (What::Cluster, &[5, 50, 200])] {
         for &nodes in sizes {
-            let name = format!("{} of {nodes} nodes", name_of(what));
+            let name = format!("{} with {nodes} nodes", name_of(what));
             add(what, &name, false, Box::new(move || in_sandbox(what, nodes, options)));
         }
     }
@@ -208,8 +208,9 @@ fn in_sandbox(what: What, nodes: u16, options: &Options) -> Result<Vec<Figure>> 
         .args(["bench-inside", &name, &nodes.to_string(), "--rounds", &options.rounds.to_string()])
         .stderr(std::process::Stdio::inherit())
         .output()?;
-    anyhow::ensure!(output.status.success(), "{name} with {nodes} nodes could not be measured: {}", output.status);
-    serde_json::from_slice(&output.stdout).with_context(|| format!("{name} with {nodes} nodes gave no figures"))
+    anyhow::ensure!(output.status.success(), "the {name} benchmark with {nodes} nodes failed: {}", output.status);
+    serde_json::from_slice(&output.stdout)
+        .with_context(|| format!("could not parse the output of the {name} benchmark with {nodes} nodes"))
 }
 
 /// Measures one thing inside `sandbox` and prints its figures as JSON.
@@ -231,7 +232,7 @@ pub fn run_inside(args: &BenchInsideArgs, sandbox: &Sandbox) -> Result<ExitCode>
             return Ok(ExitCode::SUCCESS);
         }
         What::KeyValue | What::Quorum | What::Hints | What::Recorder | What::Simulator | What::Idle => {
-            anyhow::bail!("needs no sandbox")
+            anyhow::bail!("this benchmark does not run in a sandbox")
         }
     };
     println!("{}", serde_json::to_string(&figures)?);

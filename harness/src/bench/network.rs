@@ -37,7 +37,7 @@ fn timed(firewall: &mut dyn Firewall, blocked: &BTreeSet<AddressPair>) -> Result
     let decided = Instant::now();
     firewall.apply(blocked)?;
     let milliseconds = decided.elapsed().as_secs_f64() * 1e3;
-    ensure!(&firewall.blocked()? == blocked, "the kernel holds other pairs than it was given");
+    ensure!(&firewall.blocked()? == blocked, "the firewall blocks different address pairs than requested");
     Ok(milliseconds)
 }
 
@@ -65,17 +65,17 @@ pub(super) fn partition(sandbox: &Sandbox, nodes: u16, options: &Options) -> Res
     let goal_ms = if nodes <= 5 { 5.0 } else { 30.0 };
     Ok(vec![
         Figure {
-            what: format!("star network of {nodes} nodes"),
+            what: format!("creating a star network of {nodes} nodes"),
             measured: format!("{network_ms:.0} ms"),
-            reference: "none: made once".to_string(),
+            reference: "none (measured once)".to_string(),
             ratio: None,
             goal: None,
             met: None,
         },
         Figure {
             what: format!("one partition change, {nodes} nodes, {} pairs, {}", rings[0].len(), firewall.name()),
-            measured: format!("{change:.2} ms (most {most:.2}), heal {heal:.2} ms"),
-            reference: format!("a change of one pair {smallest:.2} ms"),
+            measured: format!("{change:.2} ms (maximum {most:.2}), heal {heal:.2} ms"),
+            reference: format!("changing one pair: {smallest:.2} ms"),
             ratio: Some(change / smallest),
             goal: Some(format!("within {goal_ms} ms")),
             met: Some(change <= goal_ms),

@@ -67,12 +67,16 @@ pub(super) fn recorder(options: &Options) -> Result<Vec<Figure>> {
         .collect();
     let mut waited_ns = Histogram::<u64>::new(3)?;
     for client in clients {
-        waited_ns.add(client.join().expect("a client of the benchmark does not panic")?)?;
+        waited_ns.add(client.join().expect("benchmark clients do not panic")?)?;
     }
     let offered = begin.elapsed();
     let summary = writer.finish()?;
     let rate = (operations_each * CLIENTS) as f64 / offered.as_secs_f64();
-    ensure!(summary.events == operations_each * CLIENTS * 2, "events were lost: {} arrived", summary.events);
+    ensure!(
+        summary.events == operations_each * CLIENTS * 2,
+        "the recorder lost events: only {} were written",
+        summary.events
+    );
 
     let bytes = std::fs::read(&path)?;
     let before = Instant::now();
@@ -85,15 +89,15 @@ pub(super) fn recorder(options: &Options) -> Result<Vec<Figure>> {
     let at = |percent| Duration::from_nanos(waited_ns.value_at_percentile(percent));
     let longest = Duration::from_nanos(waited_ns.max());
     Ok(vec![Figure {
-        what: format!("recorder, {OFFERED_PER_S} operations/s offered by {CLIENTS} busy clients"),
+        what: format!("recorder, {OFFERED_PER_S} operations/s from {CLIENTS} clients"),
         measured: format!(
-            "{rate:.0} operations/s; a client waits p50 {:?}, p99.9 {:?}, at most {longest:?}",
+            "{rate:.0} operations/s; client wait time p50 {:?}, p99.9 {:?}, maximum {longest:?}",
             at(50.0),
             at(99.9)
         ),
-        reference: format!("the same bytes to a plain file {plain_rate:.0} operations/s"),
+        reference: format!("writing the same bytes to a plain file: {plain_rate:.0} operations/s"),
         ratio: Some(rate / plain_rate),
-        goal: Some(format!("{OFFERED_PER_S}/s, p99.9 of the wait below {BLOCKED:?}")),
+        goal: Some(format!("{OFFERED_PER_S}/s, p99.9 wait time below {BLOCKED:?}")),
         met: Some(rate >= 0.97 * OFFERED_PER_S as f64 && at(99.9) < BLOCKED),
     }])
 }

@@ -44,7 +44,7 @@ const RESIDENT_GOAL_GIB: f64 = 2.0;
 #[derive(Args, Debug)]
 pub struct BenchSimulatedArgs {
     nodes: u16,
-    /// Ten broadcasts of the gossip layer alone instead.
+    /// Measure ten broadcasts in the gossip layer instead of a full campaign.
     #[arg(long)]
     dissemination: bool,
 }
@@ -89,8 +89,12 @@ pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
         let simulated_s = cpu_s()? - planned;
         let report = simulated.report(&plan, String::new(), String::new());
         let judged_s = cpu_s()? - begun;
-        ensure!(report.outcome == Outcome::AsExpected, "seed {seed} was not as expected: {}", report.outcome.words());
-        let simulation = report.simulation.context("a simulated run counts its events")?;
+        ensure!(
+            report.outcome == Outcome::AsExpected,
+            "seed {seed} had an unexpected result: {}",
+            report.outcome.words()
+        );
+        let simulation = report.simulation.context("the simulated run reported no event count")?;
         rates.push(simulation.events as f64 / simulated_s);
         fasters.push(simulation.virtual_ns as f64 / 1e9 / judged_s);
     }
@@ -99,17 +103,17 @@ pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
         Figure {
             what: "simulator, quickstart: 5 nodes under load and faults".to_owned(),
             measured: format!("{:.0}k events/s, {:.0} ns each", rate / 1e3, 1e9 / rate),
-            reference: format!("the bare event queue {:.0}k turns/s", bare / 1e3),
+            reference: format!("an event queue alone: {:.0}k events/s", bare / 1e3),
             ratio: Some(rate / bare),
-            goal: Some(format!("{:.0}k events/s", EVENTS_GOAL_PER_S / 1e3)),
+            goal: Some(format!("at least {:.0}k events/s", EVENTS_GOAL_PER_S / 1e3)),
             met: Some(rate >= EVENTS_GOAL_PER_S),
         },
         Figure {
-            what: "simulator, quickstart: plan, run and verdict".to_owned(),
+            what: "simulator, quickstart: plan, run and check".to_owned(),
             measured: format!("{faster:.0} times real time"),
             reference: "real time".to_owned(),
             ratio: Some(faster),
-            goal: Some(format!("{FASTER_GOAL:.0} times")),
+            goal: Some(format!("at least {FASTER_GOAL:.0} times")),
             met: Some(faster >= FASTER_GOAL),
         },
     ])
@@ -124,30 +128,34 @@ pub(super) fn sizes() -> Result<Vec<Figure>> {
     let mut first_ns = None;
     for nodes in SIZES {
         let Sized { events, virtual_s, cpu_s, turn_ns, resident_max_bytes, outcome } = in_process(nodes)?;
-        ensure!(outcome == Outcome::AsExpected, "{nodes} simulated nodes were not as expected: {}", outcome.words());
+        ensure!(
+            outcome == Outcome::AsExpected,
+            "the simulation of {nodes} nodes had an unexpected result: {}",
+            outcome.words()
+        );
         let event_ns = cpu_s * 1e9 / events as f64;
         let first_ns = *first_ns.get_or_insert(event_ns);
         let largest = nodes == SIZES[SIZES.len() - 1];
         figures.push(Figure {
             what: format!("simulator, {LARGE} with {nodes} nodes"),
             measured: format!(
-                "{event_ns:.0} ns an event, {:.1} million events for {virtual_s:.0} s in {cpu_s:.1} s",
+                "{event_ns:.0} ns per event; {:.1} million events, {virtual_s:.0} s simulated in {cpu_s:.1} s",
                 events as f64 / 1e6
             ),
-            reference: format!("{first_ns:.0} ns with {} nodes; a turn of the bare queue {turn_ns:.0} ns", SIZES[0]),
+            reference: format!("{first_ns:.0} ns with {} nodes; an event queue alone: {turn_ns:.0} ns", SIZES[0]),
             ratio: Some(event_ns / first_ns),
-            goal: largest.then(|| format!("at most {GROWTH_GOAL:.0} times the smallest")),
+            goal: largest.then(|| format!("at most {GROWTH_GOAL:.0} times the cost in the smallest cluster")),
             met: largest.then_some(event_ns <= GROWTH_GOAL * first_ns),
         });
         if largest {
             let gib = resident_max_bytes as f64 / f64::from(1 << 30);
             figures.push(Figure {
-                what: format!("simulator, {nodes} nodes, resident at most"),
+                what: format!("simulator, {nodes} nodes, peak resident memory"),
                 measured: format!(
-                    "{gib:.2} GiB, {:.1} KiB a node",
+                    "{gib:.2} GiB, {:.1} KiB per node",
                     resident_max_bytes as f64 / 1024.0 / f64::from(nodes)
                 ),
-                reference: "none: as the kernel counts it".to_owned(),
+                reference: "none".to_owned(),
                 ratio: None,
                 goal: Some(format!("at most {RESIDENT_GOAL_GIB:.0} GiB")),
                 met: Some(gib <= RESIDENT_GOAL_GIB),
@@ -162,8 +170,9 @@ fn in_process(nodes: u16) -> Result<Sized> {
         .args(["bench-simulated", &nodes.to_string()])
         .stderr(Stdio::inherit())
         .output()?;
-    ensure!(output.status.success(), "{nodes} simulated nodes could not be measured: {}", output.status);
-    serde_json::from_slice(&output.stdout).with_context(|| format!("{nodes} simulated nodes gave no figures"))
+    ensure!(output.status.success(), "the simulator benchmark with {nodes} nodes failed: {}", output.status);
+    serde_json::from_slice(&output.stdout)
+        .with_context(|| format!("could not parse the output of the simulator benchmark with {nodes} nodes"))
 }
 
 /// Measures one size and prints what it brought as JSON.
@@ -182,7 +191,7 @@ pub fn measure_size(args: &BenchSimulatedArgs) -> Result<()> {
     let simulated = simulate(&plan, Settings::default());
     let cpu_s = cpu_s()? - begun;
     let report = simulated.report(&plan, String::new(), String::new());
-    let simulation = report.simulation.context("a simulated run counts its events")?;
+    let simulation = report.simulation.context("the simulated run reported no event count")?;
     let sized = Sized {
         events: simulation.events,
         virtual_s: simulation.virtual_ns as f64 / 1e9,

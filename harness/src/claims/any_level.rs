@@ -10,7 +10,7 @@ use super::{Claim, Figure, Measured, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 10,
-    sentence: "Hints do not count toward the replication factor unless the level is ANY, because hints can't be read.",
+    sentence: "Hints do not count toward the replication factor unless the write level is ANY, because hints cannot be read.",
     run,
 };
 
@@ -67,14 +67,15 @@ fn section(options: &Options, last: Level) -> Result<Section, String> {
     for node in &replicas {
         stage.start_again(*node)?;
     }
-    let drained = stage.wait_until("the hints drain", |stage| Ok(stage.counted()?.of("hints_pending") == 0)).is_ok();
+    let drained =
+        stage.wait_until("all hints to be replayed", |stage| Ok(stage.counted()?.of("hints_pending") == 0)).is_ok();
     let answers = stage.requests(gets(Level::Quorum));
     let found = answers
         .iter()
         .filter(|answer| matches!(answer, Ok(ClientResponse::Read { value: Some(value), .. }) if *value == written));
     let found = found.count();
     let left = pending(&mut stage)?;
-    note("read at quorum, all up, hints replayed", &endings(&answers), left);
+    note("read at quorum, all replicas up, hints replayed", &endings(&answers), left);
 
     let none_written = !quorum.contains("written");
     let figures = vec![
@@ -82,7 +83,7 @@ fn section(options: &Options, last: Level) -> Result<Section, String> {
             10,
             "writes at quorum with 2 of 3 replicas down",
             format!("{quorum}; {quorum_hints} hints stored"),
-            "none is acknowledged, hints or not",
+            "none acknowledged, even with hints",
             Some(none_written && quorum_hints > 0),
         ),
         Figure::new(
@@ -92,20 +93,26 @@ fn section(options: &Options, last: Level) -> Result<Section, String> {
             &format!("{KEYS} written"),
             Some(any == format!("{KEYS} written") && any_hints > quorum_hints),
         ),
-        Figure::new(10, "reads of them until the replay", hidden.clone(), "no value", Some(!hidden.contains("value"))),
         Figure::new(
             10,
-            "values read after the replay",
+            "reads of those keys before the hints are replayed",
+            hidden.clone(),
+            "no value",
+            Some(!hidden.contains("value")),
+        ),
+        Figure::new(
+            10,
+            "values read after the hints are replayed",
             format!("{found} of {KEYS}, {left} hints left"),
             &format!("{KEYS}, 0 hints left"),
             Some(found == KEYS && drained && left == 0),
         ),
     ];
     let title = format!(
-        "Claim 10, {CAMPAIGN}, {}: {KEYS} keys with the same replicas, {coordinator} coordinates and is none of them",
+        "Claim 10, {CAMPAIGN}, {}: {KEYS} keys share the same replicas; the coordinator, {coordinator}, is not a replica",
         options.world_words()
     );
-    let columns = ["step", "ended", "hints pending"];
+    let columns = ["step", "results", "pending hints"];
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 
@@ -116,7 +123,9 @@ fn keys_of_one_range(stage: &mut Stage, config: &ClusterConfig) -> Result<(Vec<K
     let mut found: Vec<Key> = Vec::new();
     let mut replicas: BTreeSet<NodeId> = BTreeSet::new();
     for (key, answer) in candidates.into_iter().zip(stage.carry_out(asks)?) {
-        let ClientResponse::Replicas(located) = answer else { return Err("another request's answer".to_owned()) };
+        let ClientResponse::Replicas(located) = answer else {
+            return Err("unexpected response to a locate request".to_owned());
+        };
         let located: BTreeSet<NodeId> = located.into_iter().collect();
         if replicas.is_empty() {
             replicas.clone_from(&located);
@@ -128,7 +137,7 @@ fn keys_of_one_range(stage: &mut Stage, config: &ClusterConfig) -> Result<(Vec<K
     let other = config.members.iter().find(|member| !replicas.contains(member));
     match other {
         Some(&other) if found.len() == KEYS => Ok((found, replicas.into_iter().collect(), other)),
-        _ => Err(format!("only {} of {CANDIDATES} keys share their replicas", found.len())),
+        _ => Err(format!("only {} of {CANDIDATES} keys share the same replicas", found.len())),
     }
 }
 

@@ -12,7 +12,7 @@ const REAL_NODES: u16 = 100;
 
 /// The way of that name.
 pub(super) fn way(name: &str) -> Way {
-    *WAYS.iter().find(|way| way.name == name).expect("the claims name ways that there are")
+    *WAYS.iter().find(|way| way.name == name).expect("claims use only known protocols")
 }
 
 /// Nodes of a real cluster.
@@ -22,7 +22,7 @@ pub(super) fn real_nodes(options: &Options) -> u16 {
 
 /// A table of simulated broadcasts, a row each, by the circumstances.
 pub(super) fn table(rows: &[(String, Spreading)]) -> Measured {
-    let columns = ["", "origin sends", "all send", "missed", "half", "99 %", "last", "quiet after"];
+    let columns = ["scenario", "sent by origin", "sent in total", "missed", "p50", "p99", "last delivery", "last send"];
     let row = |(name, spreading): &(String, Spreading)| {
         let Spreading { nodes, origin_sent, sent, missed, half_ms, p99_ms, last_ms, quiet_ms, .. } = spreading;
         let mut row = vec![name.clone(), origin_sent.to_string(), sent.to_string(), format!("{missed} of {nodes}")];
@@ -42,12 +42,16 @@ pub(super) fn real_ways(options: &Options) -> Result<&'static [(&'static str, Go
 
 /// What was measured in one of them.
 pub(super) fn real_way(options: &Options, name: &str) -> Result<&'static Gossiped, String> {
-    Ok(real_ways(options)?.iter().find(|(way, _)| *way == name).map(|(_, real)| real).expect("all ways are measured"))
+    Ok(real_ways(options)?
+        .iter()
+        .find(|(way, _)| *way == name)
+        .map(|(_, real)| real)
+        .expect("every protocol is measured"))
 }
 
 /// A table of them.
 pub(super) fn real_table(options: &Options) -> Result<Measured, String> {
-    let columns = ["", "origin sends", "all send", "missed", "half", "99 %", "last"];
+    let columns = ["protocol", "sent by origin", "sent in total", "missed", "p50", "p99", "last delivery"];
     let row = |(name, real): &(&str, Gossiped)| {
         let mut row = vec![
             (*name).to_owned(),

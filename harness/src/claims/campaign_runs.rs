@@ -138,9 +138,15 @@ pub(super) fn sound<T>(claim: u8, measurements: &[Measurements<T>]) -> Figure {
     let problems: Vec<&String> = measurements.iter().flat_map(|variant| &variant.problems).collect();
     let measured = match problems.first() {
         None => "none".to_owned(),
-        Some(first) => format!("{}, such as {first}", problems.len()),
+        Some(first) => format!("{}; the first: {first}", problems.len()),
     };
-    Figure::new(claim, "faults without proof, nodes that died", measured, "none", Some(problems.is_empty()))
+    Figure::new(
+        claim,
+        "run problems (unverified faults, unexpected node exits)",
+        measured,
+        "none",
+        Some(problems.is_empty()),
+    )
 }
 
 fn run_simulated(plan: &Plan) -> Result<Run, String> {
@@ -149,25 +155,32 @@ fn run_simulated(plan: &Plan) -> Result<Run, String> {
     match simulated.case {
         Some(Ok(case)) => Ok(Run { report, case }),
         Some(Err(error)) => Err(error),
-        None => Err(report.problems.first().map_or("it brought nothing".to_owned(), |problem| problem.message.clone())),
+        None => Err(report
+            .problems
+            .first()
+            .map_or("the run produced no history".to_owned(), |problem| problem.message.clone())),
     }
 }
 
 fn run_real(plan: &Plan, store: &Path) -> Result<Run, String> {
-    let folder = tempfile::tempdir().map_err(|error| format!("no temporary folder: {error}"))?;
+    let folder = tempfile::tempdir().map_err(|error| format!("could not create a temporary directory: {error}"))?;
     let path = folder.path().join("plan.yaml");
     plan.save(&path).map_err(|error| error.to_string())?;
     let mut command = Command::new("/proc/self/exe");
     command.args(["run", "--json", "--end-with", &std::process::id().to_string()]);
     command.arg("--plan").arg(&path).arg("--store").arg(store);
     let child = command.stdout(Stdio::piped()).spawn();
-    let mut child = child.map_err(|error| format!("this program can't be run again: {error}"))?;
+    let mut child = child.map_err(|error| format!("could not start a hearsay subprocess: {error}"))?;
     let mut printed = Vec::new();
-    let read = child.stdout.take().expect("it was asked for").read_to_end(&mut printed);
+    let read = child.stdout.take().expect("stdout is piped").read_to_end(&mut printed);
     let ended = child.wait();
-    read.and(ended.map(|_| 0)).map_err(|error| format!("the run could not be waited for: {error}"))?;
-    let report: RunReport = serde_json::from_slice(&printed)
-        .map_err(|_| format!("a real run gave no verdict: {}", String::from_utf8_lossy(&printed).trim()))?;
+    read.and(ended.map(|_| 0)).map_err(|error| format!("could not wait for the run to finish: {error}"))?;
+    let report: RunReport = serde_json::from_slice(&printed).map_err(|_| {
+        format!(
+            "a run on real processes produced no verdict; its output was: {}",
+            String::from_utf8_lossy(&printed).trim()
+        )
+    })?;
     let case = load_case(Path::new(&report.directory)).map_err(|error| error.to_string())?;
     Ok(Run { report, case })
 }

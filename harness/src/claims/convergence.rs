@@ -16,7 +16,7 @@ use super::{Claim, Figure, Measured, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 4,
-    sentence: "Anti-entropy brings nodes up to date when the first delivery failed, and shortens the time until they agree.",
+    sentence: "Anti-entropy updates the nodes that the initial delivery missed, and reduces the time until replicas converge.",
     run,
 };
 
@@ -64,37 +64,37 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
 fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
     let measured = run_variants(options, CAMPAIGN, variants, convergence)?;
     let rows = variants.iter().zip(&measured).map(|(variant, runs)| row(variant, runs)).collect();
-    let columns = ["variant", "converged", "median s", "longest s", "stale replicas", "keys"].map(str::to_owned);
+    let columns = ["variant", "converged", "median (s)", "maximum (s)", "stale replicas", "keys"].map(str::to_owned);
     let [none, read_repair, hints, merkle, all] = &measured[..] else { unreachable!("five variants") };
     let within = |runs: &Measurements<Convergence>| runs.runs.iter().filter(|run| run.after_ms.is_some()).count();
     let share = |runs: &Measurements<Convergence>| format!("{} of {} runs", within(runs), runs.runs.len());
     let stale = |runs: &Measurements<Convergence>| runs.sum(|run| run.stale);
     let every = |runs: &Measurements<Convergence>| within(runs) == runs.runs.len();
-    let never = "in no run within the deadline";
-    let always = "in every run";
+    let never = "no run before the deadline";
+    let always = "every run";
     let figures = vec![
-        Figure::new(4, "equal without repair", share(none), never, Some(within(none) == 0)),
+        Figure::new(4, "converged without repair", share(none), never, Some(within(none) == 0)),
         Figure::new(
             4,
-            "stale replicas with read repair, of what is left to it",
-            format!("{} of {}", stale(read_repair), stale(none)),
-            "fewer",
+            "stale replicas, with read repair vs. without repair",
+            format!("{} vs. {}", stale(read_repair), stale(none)),
+            "fewer with read repair",
             Some(stale(read_repair) < stale(none)),
         ),
-        Figure::new(4, "equal with hints", share(hints), always, Some(every(hints))),
-        Figure::new(4, "equal with Merkle exchanges", share(merkle), always, Some(every(merkle))),
-        Figure::new(4, "equal with all three", share(all), always, Some(every(all))),
+        Figure::new(4, "converged with hints", share(hints), always, Some(every(hints))),
+        Figure::new(4, "converged with Merkle exchanges", share(merkle), always, Some(every(merkle))),
+        Figure::new(4, "converged with all three", share(all), always, Some(every(all))),
         Figure::new(4, "stale replicas with all three", stale(all).to_string(), "0", Some(stale(all) == 0)),
         sound(4, &measured),
     ];
-    let title = format!("Claim 4, {}: one node of five cut off for 8 s, {}", CAMPAIGN, options.runs_words());
+    let title = format!("Claim 4, {}: one of five nodes is partitioned for 8 s, {}", CAMPAIGN, options.runs_words());
     Ok(Section { title, measured: Measured { columns: columns.into(), rows }, figures })
 }
 
 fn row(variant: &Variant, runs: &Measurements<Convergence>) -> Vec<String> {
     let mut times: Vec<u64> = runs.runs.iter().filter_map(|run| run.after_ms).collect();
     times.sort_unstable();
-    let seconds = |ms: Option<&u64>| ms.map_or("not within".to_owned(), |ms| format!("{:.1}", *ms as f64 / 1e3));
+    let seconds = |ms: Option<&u64>| ms.map_or("timed out".to_owned(), |ms| format!("{:.1}", *ms as f64 / 1e3));
     // Of runs that did not converge the time is longer than any.
     let median = times.get(runs.runs.len() / 2);
     let longest = times.last().filter(|_| times.len() == runs.runs.len());
@@ -163,7 +163,7 @@ fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String
         stage.start_again(N3)?;
         // Without exchanges nobody has anything left to send.
         if merkle_interval_ms > 0 {
-            stage.wait_until("n3 is as n2", |stage| Ok(stage.scan(N2)? == stage.scan(N3)?))?;
+            stage.wait_until("n3 to catch up with n2", |stage| Ok(stage.scan(N2)? == stage.scan(N3)?))?;
         }
         let left = stage.counted()?.of("hints_pending");
         let (source, target) = (stage.scan(N2)?, stage.scan(N3)?);
@@ -176,16 +176,22 @@ fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String
     let figures = vec![
         Figure::new(
             4,
-            "missed writes that n3 holds, by hints",
+            "missed writes that n3 recovered through hints",
             of(held[0]),
-            "0: they died with n1",
+            "0, because the hints are lost with n1",
             Some(held[0] == 0),
         ),
-        Figure::new(4, "missed writes that n3 holds, by Merkle exchanges", of(held[1]), "all", Some(held[1] == MISSED)),
+        Figure::new(
+            4,
+            "missed writes that n3 recovered through Merkle exchanges",
+            of(held[1]),
+            "all",
+            Some(held[1] == MISSED),
+        ),
     ];
-    let columns = ["repair", "hints kept by n1", "gone with it", "held by n3 at the end"];
+    let columns = ["repair", "hints stored on n1", "hints lost with n1", "writes recovered by n3"];
     let title = format!(
-        "Claim 4, {}: n3 misses {MISSED} writes that n1 coordinates, n1 dies for good, n3 is back",
+        "Claim 4, {}: n3 misses {MISSED} writes that n1 coordinates; then n1 fails permanently and n3 restarts",
         options.world_words()
     );
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })

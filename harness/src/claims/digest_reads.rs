@@ -8,7 +8,8 @@ use super::{Claim, Figure, Measured, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 8,
-    sentence: "Digest reads return a hash in place of the data; equal digests mean in sync, on a mismatch full reads follow.",
+    sentence: "A digest read returns a hash instead of the data. Equal digests show that the replicas are in sync; a \
+               mismatch triggers full reads.",
     run,
 };
 
@@ -37,7 +38,7 @@ fn section(options: &Options, digests: [bool; 2]) -> Result<Section, String> {
     let [with, without] = [reads(options, digests[0])?, reads(options, digests[1])?];
     let per_read = |counted: &Counted| counted.sum(&READS) / KEYS as u64;
     let mut rows = Vec::new();
-    for (name, reads) in [("with digests", &with), ("without", &without)] {
+    for (name, reads) in [("with digests", &with), ("without digests", &without)] {
         for (state, counted) in [("in sync", &reads.equal), ("n3 is stale", &reads.stale)] {
             let numbers = [
                 per_read(counted),
@@ -60,42 +61,42 @@ fn section(options: &Options, digests: [bool; 2]) -> Result<Section, String> {
     let figures = vec![
         Figure::new(
             8,
-            "bytes between replicas a read in sync, with digests",
+            "in sync: bytes between replicas per read, with digests",
             format!(
-                "{equal}, {:.1} % of {}",
+                "{equal} ({:.1}% of {})",
                 equal as f64 * 100.0 / per_read(&without.equal).max(1) as f64,
                 per_read(&without.equal)
             ),
-            "less than without",
+            "fewer than without digests",
             Some(equal < per_read(&without.equal)),
         ),
         Figure::new(
             8,
-            "in sync: digests, full answers, mismatches",
+            "in sync: digests, full responses, mismatches",
             format!("{:?}", replies(&with.equal)),
-            &format!("{:?}: two digests a read, nothing else", (2 * count, 0, 0)),
+            &format!("{:?}: only two digests per read", (2 * count, 0, 0)),
             Some(replies(&with.equal) == (2 * count, 0, 0)),
         ),
         Figure::new(
             8,
-            "stale: digests, full answers, mismatches",
+            "stale: digests, full responses, mismatches",
             format!("{:?}", replies(&with.stale)),
-            &format!("{:?}: after each mismatch both are read in full", (2 * count, 2 * count, count)),
+            &format!("{:?}: two full reads after each mismatch", (2 * count, 2 * count, count)),
             Some(replies(&with.stale) == (2 * count, 2 * count, count)),
         ),
         Figure::new(
             8,
-            "bytes a read of what is stale, with digests",
-            format!("{stale}, {} more than without", stale.saturating_sub(per_read(&without.stale))),
-            "more than without: the digests were in vain",
+            "stale: bytes between replicas per read, with digests",
+            format!("{stale} ({} more than without digests)", stale.saturating_sub(per_read(&without.stale))),
+            "more, because the digests are wasted",
             Some(stale > per_read(&without.stale)),
         ),
     ];
     let title = format!(
-        "Claim 8, {CAMPAIGN}, {}: {KEYS} values of {SIZE} bytes read at level all through n1, which has a copy",
+        "Claim 8, {CAMPAIGN}, {}: {KEYS} values of {SIZE} bytes are read at level all through n1, which is a replica",
         options.world_words()
     );
-    let columns = ["variant", "replicas", "bytes a read", "digest answers", "full answers", "mismatches"];
+    let columns = ["variant", "replicas", "bytes per read", "digest responses", "full responses", "mismatches"];
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 

@@ -8,7 +8,8 @@ use super::{Claim, Figure, Measured, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 9,
-    sentence: "Hinted handoff keeps a hint where the target does not answer, and replays it after the target's recovery.",
+    sentence: "Hinted handoff stores a hint when the target replica does not respond, and replays it after the target \
+               recovers.",
     run,
 };
 
@@ -33,14 +34,15 @@ fn section(options: &Options, hints: Hints) -> Result<Section, String> {
         rows.push(vec![when.to_owned(), pending.to_string(), held]);
         Ok::<u64, String>(pending)
     };
-    look(&mut stage, "before", true)?;
+    look(&mut stage, "before the failure", true)?;
     stage.kill(N3)?;
     stage.put(&[N1, N2], &missed, &value(100, 1), Level::Quorum)?;
-    let kept = look(&mut stage, "n3 is away, the writes are acknowledged", false)?;
+    let kept = look(&mut stage, "n3 is down and the writes are acknowledged", false)?;
     let before = stage.counted()?;
     stage.start_again(N3)?;
-    let drained = stage.wait_until("the hints drain", |stage| Ok(stage.counted()?.of("hints_pending") == 0)).is_ok();
-    let left = look(&mut stage, "n3 is back, the hints were handed over", true)?;
+    let drained =
+        stage.wait_until("all hints to be replayed", |stage| Ok(stage.counted()?.of("hints_pending") == 0)).is_ok();
+    let left = look(&mut stage, "n3 has restarted and the hints are replayed", true)?;
     // Of n3 all counts since its start are new.
     let counted = stage.counted()?.since(&before);
     let (source, target) = (stage.scan(N1)?, stage.scan(N3)?);
@@ -49,14 +51,20 @@ fn section(options: &Options, hints: Hints) -> Result<Section, String> {
     let replayed = counted.of("hints_replayed");
     let all = MISSED.to_string();
     let figures = vec![
-        Figure::new(9, "hints kept while the target is away", kept.to_string(), &all, Some(kept == MISSED as u64)),
-        Figure::new(9, "hints left after it is back", left.to_string(), "0", Some(drained && left == 0)),
+        Figure::new(9, "hints stored while the target is down", kept.to_string(), &all, Some(kept == MISSED as u64)),
+        Figure::new(9, "hints left after the target restarts", left.to_string(), "0", Some(drained && left == 0)),
         Figure::new(9, "hints replayed", replayed.to_string(), &all, Some(replayed == MISSED as u64)),
-        Figure::new(9, "of the missed writes the target holds", held.to_string(), &all, Some(held == MISSED)),
-        Figure::new(9, "reads, read repairs, Merkle exchanges meanwhile", others.to_string(), "0", Some(others == 0)),
+        Figure::new(9, "missed writes that the target recovered", held.to_string(), &all, Some(held == MISSED)),
+        Figure::new(
+            9,
+            "other repair activity (reads, read repairs, Merkle exchanges)",
+            others.to_string(),
+            "0",
+            Some(others == 0),
+        ),
     ];
     let title = format!("Claim 9, {CAMPAIGN}, {}: n3 misses {MISSED} writes", options.world_words());
-    let columns = ["when", "hints pending", "keys on n3"];
+    let columns = ["step", "pending hints", "keys on n3"];
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 

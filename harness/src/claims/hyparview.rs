@@ -8,7 +8,8 @@ use crate::bench::{Scope, gossiped};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 18,
-    sentence: "HyParView's small active view spreads, its passive view replaces what fails; it works under churn.",
+    sentence: "HyParView spreads messages over a small active view and replaces failed peers from a passive view, so it \
+               keeps working under churn.",
     run,
 };
 
@@ -17,10 +18,14 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         return real(options);
     }
     let nodes = options.nodes;
-    let title = format!("Claim 18, HyParView and Plumtree: {nodes} nodes, a broadcast a second from the failure on");
+    let title = format!(
+        "Claim 18, HyParView and Plumtree: {nodes} nodes, one broadcast per second after a mass failure\n\
+         The iroh-gossip figures are quoted, not measured by this command. They come from the simulator of\n\
+         iroh-gossip 0.101 with 10,000 nodes, simultaneous failures and one broadcast per second."
+    );
     let mut sections = vec![Section::of(title, hyparview(nodes))];
-    let title = "Claim 18, a node that has nothing to say: messages and bytes (without frame and transport) it sends a second, \
-                 digests of the exchange every 2 s included";
+    let title = "Claim 18, traffic that an idle node sends per second, including anti-entropy digests every 2 s and \
+                 excluding framing and transport overhead";
     sections.push(Section::of(title, idle_traffic(nodes)));
     Ok(sections)
 }
@@ -36,7 +41,7 @@ fn real(options: &Options) -> Result<Vec<Section>, String> {
         met: figure.met,
     });
     let title =
-        format!("Claim 18, HyParView and Plumtree: {nodes} real nodes, each a process with a network of its own");
+        format!("Claim 18, HyParView and Plumtree: {nodes} real nodes, each a process in its own network namespace");
     Ok(vec![Section::of(title, figures.collect())])
 }
 
@@ -58,18 +63,19 @@ fn within_recovery(after: &Aftermath) -> bool {
     after.first_missed == 0 && after.recovered_ms.is_some_and(|whole| after.first_ms <= whole as f64 + 1_000.0)
 }
 
-/// Figures after failures, beside the simulator of iroh-gossip 0.101.
+/// Measures recovery from mass failures, and lists the quoted results of the iroh-gossip 0.101 simulator for comparison.
 fn hyparview(nodes: u16) -> Vec<Figure> {
     let mut lines = Vec::new();
     for (share, peer) in [
         (0.10, "-"),
-        (0.50, "iroh-gossip 1 / 1 / 1 / 1"),
-        (0.80, "iroh-gossip 0.0005 / 0.984 / 1 / 1"),
-        (0.90, "iroh-gossip 0.002 / 0.794 / 0.987 / 0.993"),
-        (0.95, "iroh-gossip 0.004 / 0.004 / 0.858 / 0.918"),
+        (0.50, "iroh-gossip (quoted): 1 / 1 / 1 / 1"),
+        (0.80, "iroh-gossip (quoted): 0.0005 / 0.984 / 1 / 1"),
+        (0.90, "iroh-gossip (quoted): 0.002 / 0.794 / 0.987 / 0.993"),
+        (0.95, "iroh-gossip (quoted): 0.004 / 0.004 / 0.858 / 0.918"),
     ] {
         let after = massive_failure(nodes, 1, share);
-        let what = format!("{:.0} % fail: reached within 1 s by broadcast 1 / 2 / 5 / 20", share * 100.0);
+        let what =
+            format!("{:.0}% fail: fraction of survivors reached within 1 s by broadcast 1 / 2 / 5 / 20", share * 100.0);
         let reached = [0, 1, 4, 19].map(|number: usize| format!("{:.4}", after.reached[number])).join(" / ");
         let good = match share {
             0.90 => after.reached[4] >= 0.99,
@@ -78,7 +84,7 @@ fn hyparview(nodes: u16) -> Vec<Figure> {
         };
         lines.push(Figure::new(18, &what, reached, peer, Some(good)));
         let component = format!(
-            "{} of {} in its component, {} of them missed; views whole after {} s, broadcast 1 everywhere after {:.1} s",
+            "{} of {} survivors connected, {} missed; views recovered after {} s, last delivery after {:.1} s",
             after.in_component,
             after.survivors,
             after.first_missed,
@@ -86,12 +92,24 @@ fn hyparview(nodes: u16) -> Vec<Figure> {
             after.first_ms / 1e3
         );
         let met = Some(within_recovery(&after));
-        lines.push(Figure::new(18, "    broadcast 1 and the recovery", component, "at most 1 s after the views", met));
+        lines.push(Figure::new(
+            18,
+            "    delivery of broadcast 1 during recovery",
+            component,
+            "at most 1 s after the views recover",
+            met,
+        ));
     }
     let merge = partition_and_merge(nodes.min(1_000), 1);
-    let merged = merge.merged_ms.map_or("not merged".to_owned(), |ms| format!("one again after {} s", ms / 1_000));
-    let measured = format!("{} parts, {merged}, {} evictions", merge.parted, merge.evictions);
+    let merged = merge.merged_ms.map_or("not merged".to_owned(), |ms| format!("merged after {} s", ms / 1_000));
+    let measured = format!("{} components, {merged}, {} evictions", merge.parted, merge.evictions);
     let good = merge.parted == 2 && merge.merged_ms.is_some() && merge.missed == 0;
-    lines.push(Figure::new(18, "halves parted for ten minutes (1,000 nodes)", measured, "merge again", Some(good)));
+    lines.push(Figure::new(
+        18,
+        &format!("{} nodes, partitioned into halves for ten minutes", nodes.min(1_000)),
+        measured,
+        "the halves merge",
+        Some(good),
+    ));
     lines
 }

@@ -23,27 +23,26 @@ fn real(nodes: u16) -> Result<Section, String> {
     let dissemination = Some(dissemination(nodes));
     let settings = ClusterConfig { heartbeat_interval_ms, heartbeat_timeout_ms, dissemination, ..campaign.cluster };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| format!("no runtime: {error}"))?;
+    let runtime = runtime.map_err(|error| format!("could not start the async runtime: {error}"))?;
     let beside = runtime.block_on(lanes_real::measure(nodes, settings)).map_err(|error| format!("{error:#}"))?;
     let row = |name: &str, list: &[f64]| {
         let at = |share| format!("{:.1} ms", Latencies::at(list, share));
         vec![name.to_owned(), at(0.5), at(0.99), at(1.0)]
     };
-    let rows =
-        vec![row("metadata beside the repair", &beside.metadata_ms), row("data beside the repair", &beside.data_ms)];
+    let rows = vec![row("metadata during repair", &beside.metadata_ms), row("data during repair", &beside.data_ms)];
     // Few samples, on processors that have much to do: the slowest ones are chance.
     let mut figures = order(nodes, 0.5, &beside.metadata_ms, &beside.data_ms, beside.half_back_ms);
     figures.push(Figure::new(
         1,
-        "keys still lacking when all of these were there",
+        "keys still to repair after the last delivery",
         beside.lacking.to_string(),
-        "the repair never paused",
+        "more than 0, so the repair ran throughout",
         Some(beside.lacking > 0),
     ));
-    let columns = ["", "half", "99 %", "last"].map(str::to_owned).into();
+    let columns = ["traffic", "p50", "p99", "maximum"].map(str::to_owned).into();
     let title = format!(
-        "Claim 1, {nodes} real nodes on loopback: 60 broadcasts and 60 writes of 100 bytes, until the node has them that \
-         anti-entropy brings 40 MB back to"
+        "Claim 1, {nodes} real nodes on loopback: latency of 60 broadcasts and 60 writes of 100 bytes to a node that is \
+         receiving 40 MB through anti-entropy"
     );
     Ok(Section { title, measured: Measured { columns, rows }, figures })
 }
@@ -53,16 +52,16 @@ fn order(nodes: u16, share: f64, metadata_ms: &[f64], data_ms: &[f64], half_back
     let (metadata, data) = (Latencies::at(metadata_ms, share), Latencies::at(data_ms, share));
     let new = Figure::new(
         1,
-        &format!("{:.0} % of the metadata, and of the data, are there after", share * 100.0),
-        format!("{metadata:.1} and {data:.1} ms"),
-        if nodes > FEW { "data go straight, metadata over others" } else { "metadata no later" },
+        &format!("p{:.0} latency, metadata vs. data", share * 100.0),
+        format!("{metadata:.1} vs. {data:.1} ms"),
+        if nodes > FEW { "none: data is sent directly, metadata is relayed" } else { "metadata is not slower" },
         (nodes <= FEW).then_some(metadata <= data),
     );
     let missed = Figure::new(
         1,
-        "that metadata, and half of the data that the node had missed",
-        format!("{metadata:.1} and {half_back_ms:.0} ms"),
-        "metadata first",
+        "that metadata latency vs. the time to repair half of the missed data",
+        format!("{metadata:.1} vs. {half_back_ms:.0} ms"),
+        "metadata arrives first",
         Some(metadata < half_back_ms),
     );
     vec![new, missed]
@@ -83,31 +82,30 @@ fn simulated(nodes: u16) -> Result<Section, String> {
         let at = |share| format!("{:.2} ms", Latencies::at(list, share));
         vec![name.to_owned(), at(0.5), at(0.99), at(1.0)]
     };
-    let mut rows =
-        vec![row("metadata beside the repair", &beside.metadata_ms), row("data beside the repair", &beside.data_ms)];
+    let mut rows = vec![row("metadata during repair", &beside.metadata_ms), row("data during repair", &beside.data_ms)];
     let mut figures = order(nodes, 0.99, &beside.metadata_ms, &beside.data_ms, beside.half_back_ms);
     if let Some(idle) = idle {
-        rows.extend([row("metadata, nothing else", &idle.metadata_ms), row("data, nothing else", &idle.data_ms)]);
+        rows.extend([row("metadata without repair", &idle.metadata_ms), row("data without repair", &idle.data_ms)]);
         let delayed = Latencies::at(&beside.metadata_ms, 0.99) - Latencies::at(&idle.metadata_ms, 0.99);
         figures.push(Figure::new(
             1,
-            "99 % of the metadata beside the repair, later than alone",
+            "increase in p99 metadata latency during repair",
             format!("{delayed:.1} ms"),
-            &format!("at most one message of the repair on the line, {DELAYED_MAX_MS:.0} ms"),
+            &format!("at most {DELAYED_MAX_MS:.0} ms, the time to transmit one repair message"),
             Some(delayed <= DELAYED_MAX_MS),
         ));
     }
     figures.push(Figure::new(
         1,
-        "keys still lacking at the end; share of two lines that repaired keys took",
+        "keys still to repair at the end; fraction of two links used by repair",
         format!("{}; {:.2}", beside.lacking, beside.filled),
-        "the repair never paused",
+        "more than 0, so the repair ran throughout",
         Some(beside.lacking > 0),
     ));
-    let columns = ["", "half", "99 %", "last"].map(str::to_owned).into();
+    let columns = ["traffic", "p50", "p99", "maximum"].map(str::to_owned).into();
     let title = format!(
-        "Claim 1, {nodes} simulated nodes, 1 MB/s each way: 100 broadcasts and 100 writes of 100 bytes, until the node has them \
-         that anti-entropy brings 6 MB back to"
+        "Claim 1, {nodes} simulated nodes, 1 MB/s in each direction: latency of 100 broadcasts and 100 writes of 100 \
+         bytes to a node that is receiving 6 MB through anti-entropy"
     );
     Ok(Section { title, measured: Measured { columns, rows }, figures })
 }

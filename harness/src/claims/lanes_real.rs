@@ -46,14 +46,14 @@ async fn put(connection: &ClientConnection, key: Key, bytes: usize) -> Result<()
     let put = ClientRequest::Put { key, value: Value(vec![b'v'; bytes]), level: Level::One };
     match connection.request(&put, TIMEOUT).await? {
         ClientResponse::Written { .. } => Ok(()),
-        other => bail!("a write was answered with {other:?}"),
+        other => bail!("unexpected response to a write: {other:?}"),
     }
 }
 
 async fn keys(connection: &ClientConnection) -> Result<u64> {
     match connection.request(&ClientRequest::Status, TIMEOUT).await? {
         ClientResponse::Status(status) => Ok(status.keys),
-        other => bail!("a question for the status was answered with {other:?}"),
+        other => bail!("unexpected response to a status request: {other:?}"),
     }
 }
 
@@ -82,7 +82,7 @@ pub(super) async fn measure(nodes: u16, settings: ClusterConfig) -> Result<RealL
         {
             break connection;
         }
-        ensure!(begun.elapsed() < LONGEST, "{away} did not begin to catch up within {LONGEST:?}");
+        ensure!(begun.elapsed() < LONGEST, "{away} did not start to catch up within {LONGEST:?}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     };
     pairs(&first, &connection, &news).await
@@ -96,7 +96,7 @@ async fn pairs(first: &ClientConnection, away: &ClientConnection, to_write: &[Ke
     let mut next = begun;
     while !to_write.as_slice().is_empty() || !published.is_empty() || !written.is_empty() {
         let (news, values) = (published.len(), written.len());
-        ensure!(begun.elapsed() < LONGEST, "{news} broadcasts and {values} writes never came");
+        ensure!(begun.elapsed() < LONGEST, "{news} broadcasts and {values} writes did not arrive within {LONGEST:?}");
         if Instant::now() >= next
             && let Some(key) = to_write.next()
         {
@@ -106,7 +106,7 @@ async fn pairs(first: &ClientConnection, away: &ClientConnection, to_write: &[Ke
             let (answer, put) = tokio::join!(first.request(&publish, TIMEOUT), put(first, key.clone(), 100));
             match answer? {
                 ClientResponse::Published { id } => published.push((id, at)),
-                other => bail!("a broadcast was answered with {other:?}"),
+                other => bail!("unexpected response to a broadcast: {other:?}"),
             }
             put?;
             written.push((key.clone(), at));
@@ -133,7 +133,7 @@ async fn pairs(first: &ClientConnection, away: &ClientConnection, to_write: &[Ke
     }
     result.lacking = u64::from(KEYS + PAIRS).saturating_sub(keys(away).await?);
     while keys(away).await? < u64::from(KEYS / 2) {
-        ensure!(begun.elapsed() < LONGEST, "half of what was missed was not back within {LONGEST:?}");
+        ensure!(begun.elapsed() < LONGEST, "less than half of the missed data was repaired within {LONGEST:?}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     result.half_back_ms = begun.elapsed().as_secs_f64() * 1e3;

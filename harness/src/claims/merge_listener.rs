@@ -10,7 +10,7 @@ use super::{Claim, Figure, Measured, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 7,
-    sentence: "A merge listener finds exactly which records each replica lacks, and only those are sent.",
+    sentence: "A merge listener determines exactly which records each replica is missing, so only those records are sent.",
     run,
 };
 
@@ -80,13 +80,13 @@ fn section(options: &Options, whole: bool) -> Result<Section, String> {
     let again = counted.of("writes_stale");
     figures.push(Figure::new(
         7,
-        "records that replicas took over, and had already",
+        "repaired records: newly applied, and already present",
         format!("{applied} and {again}"),
         &format!("{records} and 0"),
         Some(applied == records && again == 0),
     ));
-    let columns = ["replica", "records lacking", "records sent", "bytes lacking", "bytes sent"];
-    let title = format!("Claim 7, {CAMPAIGN}, {}: {} keys read at level all", options.world_words(), read.len());
+    let columns = ["replica", "records missing", "records sent", "bytes missing", "bytes sent"];
+    let title = format!("Claim 7, {CAMPAIGN}, {}: {} keys are read at level all", options.world_words(), read.len());
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 

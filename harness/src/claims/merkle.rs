@@ -8,8 +8,8 @@ use super::{Claim, Figure, Measured, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 12,
-    sentence: "Merkle trees reduce comparison to a hash exchange; descending finds the differing ranges; tree size trades against \
-               precision.",
+    sentence: "Merkle trees reduce the comparison of replicas to an exchange of hashes. Descending the tree finds the \
+               ranges that differ. A larger tree costs more but is more precise.",
     run,
 };
 
@@ -83,21 +83,21 @@ fn section(
     });
     let columns = [
         "depth",
-        "keys a leaf",
+        "keys per leaf",
         "fan-out",
-        "differ",
+        "differing keys",
         "rounds",
         "leaves",
-        "keys moved",
+        "keys sent",
         "hash bytes",
         "leaf bytes",
         "value bytes",
-        "bytes",
+        "total bytes",
         "second exchange",
     ];
     let measured = Measured { columns: columns.map(str::to_owned).into(), rows: rows.collect() };
     let title = format!(
-        "Claim 12, {CAMPAIGN}, {}: two replicas of {count} keys with values of {SIZE} bytes, two ranges",
+        "Claim 12, {CAMPAIGN}, {}: two replicas hold {count} keys in two ranges, with values of {SIZE} bytes",
         options.world_words()
     );
     Ok(Section { title, measured, figures: figures(&exchanges, differing, trees) })
@@ -117,9 +117,12 @@ fn figures(exchanges: &[Exchange], differing: &[usize], trees: &[(u8, u8)]) -> V
         let is = |exchange: &&Exchange| {
             (exchange.depth, exchange.fan_out, exchange.differing) == (depth, fan_out, differing)
         };
-        exchanges.iter().find(is).expect("every tree meets every number of differing keys")
+        exchanges.iter().find(is).expect("every tree is measured with every number of differing keys")
     };
-    let (few, many) = (*differing.get(1).expect("some differ"), *differing.last().expect("some differ"));
+    let (few, many) = (
+        *differing.get(1).expect("some rows have differing keys"),
+        *differing.last().expect("some rows have differing keys"),
+    );
     let grows = trees
         .iter()
         .all(|&tree| differing.windows(2).all(|pair| find(tree, pair[0]).bytes() < find(tree, pair[1]).bytes()));
@@ -129,34 +132,34 @@ fn figures(exchanges: &[Exchange], differing: &[usize], trees: &[(u8, u8)]) -> V
     vec![
         Figure::new(
             12,
-            "equal replicas: one question, no keys",
-            format!("{most} bytes at most"),
-            "the roots alone",
+            "replicas in sync: one round trip and no keys sent",
+            format!("at most {most} bytes"),
+            "only the root hashes",
             Some(rooted && !equal.is_empty()),
         ),
-        all("exchanges that moved exactly the keys that differ", "all", &|exchange| {
+        all("exchanges that sent exactly the keys that differ", "all", &|exchange| {
             exchange.keys_moved == exchange.differing as u64 && exchange.equal
         }),
-        all("second exchanges that found nothing", "all", &|exchange| exchange.again == (0, 0)),
-        Figure::new(12, "bytes grow with the keys that differ", grows.to_string(), "true", Some(grows)),
+        all("second exchanges that found no difference", "all", &|exchange| exchange.again == (0, 0)),
+        Figure::new(12, "traffic grows with the number of differing keys", grows.to_string(), "true", Some(grows)),
         Figure::new(
             12,
-            &format!("depth {} against {}, {few} differ: leaf bytes", deep.0, shallow.0),
-            format!("{} against {}", deep_few.leaf_bytes, shallow_few.leaf_bytes),
-            "fewer: narrow leaves are precise",
+            &format!("depth {} vs. {}, {few} differing keys: leaf bytes", deep.0, shallow.0),
+            format!("{} vs. {}", deep_few.leaf_bytes, shallow_few.leaf_bytes),
+            "fewer, because smaller leaves are more precise",
             Some(deep_few.leaf_bytes < shallow_few.leaf_bytes),
         ),
         Figure::new(
             12,
-            &format!("depth {} against {}, {few} differ: hash bytes", deep.0, shallow.0),
-            format!("{} against {}", deep_few.hash_bytes, shallow_few.hash_bytes),
-            "more: a larger tree",
+            &format!("depth {} vs. {}, {few} differing keys: hash bytes", deep.0, shallow.0),
+            format!("{} vs. {}", deep_few.hash_bytes, shallow_few.hash_bytes),
+            "more, because the tree is larger",
             Some(deep_few.hash_bytes > shallow_few.hash_bytes),
         ),
         Figure::new(
             12,
-            &format!("fan-out {} against {}, {many} differ: rounds and hash bytes", trees[2].1, trees[3].1),
-            format!("{} and {} against {} and {}", wide.rounds, wide.hash_bytes, narrow.rounds, narrow.hash_bytes),
+            &format!("fan-out {} vs. {}, {many} differing keys: rounds and hash bytes", trees[2].1, trees[3].1),
+            format!("{} and {} vs. {} and {}", wide.rounds, wide.hash_bytes, narrow.rounds, narrow.hash_bytes),
             "fewer rounds, more hashes",
             Some(wide.rounds < narrow.rounds && wide.hash_bytes > narrow.hash_bytes),
         ),

@@ -97,7 +97,7 @@ impl Options {
     /// Where it happens, for the title.
     fn world_words(&self) -> String {
         let world = if self.real { "real processes" } else { "simulated" };
-        let planted = self.plant.as_ref().map_or(String::new(), |bug| format!("; THE BUG {bug} IS PLANTED"));
+        let planted = self.plant.as_ref().map_or(String::new(), |bug| format!(", WITH THE PLANTED BUG {bug}"));
         format!("{world}{planted}")
     }
 
@@ -183,7 +183,7 @@ impl fmt::Display for Section {
             table.add_rows(&self.measured.rows);
             writeln!(f, "{table}\n")?;
         }
-        let mut table = plain(&["what", "measured", "reference", ""].map(str::to_owned));
+        let mut table = plain(&["metric", "measured", "reference", ""].map(str::to_owned));
         for figure in &self.figures {
             let met = match figure.met {
                 Some(true) => "agrees",

@@ -10,7 +10,8 @@ use super::{Claim, Figure, Measured, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 6,
-    sentence: "Blocking read repair gives monotonic quorum reads and costs availability; non-blocking answers first.",
+    sentence: "Blocking read repair makes quorum reads monotonic at the cost of availability. Asynchronous read repair \
+               responds before it repairs.",
     run,
 };
 
@@ -63,7 +64,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
             backward(runs).to_string(),
             format!("{:.1}", per_100k(runs)),
             unrepaired(runs).to_string(),
-            format!("{:.2} %", success(runs) * 100.0),
+            format!("{:.2}%", success(runs) * 100.0),
             format!("{:.1}", mean(runs, |run| run.p50_ms)),
             format!("{:.1}", mean(runs, |run| run.p99_ms)),
         ]
@@ -71,39 +72,45 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
     let columns = [
         "read repair",
         "quorum reads",
-        "went backward",
+        "non-monotonic",
         "per 100k reads",
-        "failed in repair",
-        "succeeded under faults",
-        "p50 ms",
-        "p99 ms",
+        "repair timeouts",
+        "success rate during faults",
+        "p50 (ms)",
+        "p99 (ms)",
     ];
     let [blocking, asynchronous, none] = &measured[..] else { unreachable!("three variants") };
     let found = |name: &str, runs: &Measurements<Reads>| {
         let measured = format!("{:.1} per 100k reads", per_100k(runs));
-        Figure::new(6, &format!("reads that go backward, {name}"), measured, "found", Some(backward(runs) > 0))
+        Figure::new(
+            6,
+            &format!("non-monotonic reads, read repair {name}"),
+            measured,
+            "more than 0",
+            Some(backward(runs) > 0),
+        )
     };
     let [waited, others] = [unrepaired(blocking), unrepaired(asynchronous) + unrepaired(none)];
     let price = Figure::new(
         6,
-        "reads that failed waiting for repairs, blocking against both others",
-        format!("{waited} against {others}"),
-        "found against 0",
+        "reads that timed out waiting for repair, blocking vs. async and none",
+        format!("{waited} vs. {others}"),
+        "more than 0 vs. 0",
         Some(waited > 0 && others == 0),
     );
     let cheaper = success(blocking) < success(none);
     let success = Figure::new(
         6,
-        "operations that succeed under faults, blocking against none",
-        format!("{:.2} % against {:.2} %", success(blocking) * 100.0, success(none) * 100.0),
-        "fewer with blocking",
+        "success rate during faults, blocking vs. none",
+        format!("{:.2}% vs. {:.2}%", success(blocking) * 100.0, success(none) * 100.0),
+        "lower with blocking",
         // Real processes are slower or faster from run to run by more than that.
         (!options.real).then_some(cheaper),
     );
     let figures = vec![
         Figure::new(
             6,
-            "reads that go backward, blocking",
+            "non-monotonic reads, read repair blocking",
             format!("{} of {}", backward(blocking), blocking.sum(|run| run.answered)),
             "0",
             Some(backward(blocking) == 0),

@@ -7,7 +7,8 @@ use super::{Claim, Figure, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 2,
-    sentence: "Broadcast by one process is simple, but its cost and its dependence on that process grow with the cluster.",
+    sentence: "Broadcasting directly from one process is simple, but the cost and the dependence on that process grow \
+               with the cluster.",
     run,
 };
 
@@ -18,22 +19,28 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         let mut figures = vec![
             Figure::new(
                 2,
-                "payloads of the origin for a broadcast, direct",
+                "payloads sent by the origin per broadcast, direct",
                 format!("{:.1}", direct.origin_sent),
                 &format!("{others}"),
                 Some((direct.origin_sent - others).abs() < 0.05 * others),
             ),
             Figure::new(
                 2,
-                "the same, Plumtree",
+                "payloads sent by the origin per broadcast, plumtree",
                 format!("{:.1}", plumtree.origin_sent),
-                "at most its neighbours, 5",
+                "at most 5, one per neighbor",
                 Some(plumtree.origin_sent <= 6.0),
             ),
         ];
         figures.extend(real_ways(options)?.iter().map(|(name, real)| {
             let missed = format!("{} of {}", real.missed, real.deliveries);
-            Figure::new(2, &format!("deliveries missed, {name}"), missed, "0: nothing fails", Some(real.missed == 0))
+            Figure::new(
+                2,
+                &format!("missed deliveries, {name}"),
+                missed,
+                "0, because there are no faults",
+                Some(real.missed == 0),
+            )
         }));
         let title = format!("Claim 2, {} real nodes, means of {} broadcasts", direct.nodes, direct.broadcasts);
         return Ok(vec![Section { title, measured: real_table(options)?, figures }]);
@@ -48,14 +55,15 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
             let sent = spreading.origin_sent;
             let (reference, good) = match name {
                 "direct" => (format!("{}", nodes - 1), sent == u64::from(nodes) - 1),
-                _ => ("at most its neighbours, 5".to_owned(), sent <= 5),
+                _ => ("at most 5, one per neighbor".to_owned(), sent <= 5),
             };
-            let what = format!("{nodes} nodes, {name}: payloads of the origin");
+            let what = format!("{nodes} nodes, {name}: payloads sent by the origin");
             figures.push(Figure::new(2, &what, sent.to_string(), &reference, Some(good)));
             rows.push((format!("{nodes} nodes, {name}"), spreading));
         }
     }
-    let title = "Claim 2, cost: one broadcast; latency 10 to 50 ms, 0.1 ms to send a message".to_owned();
+    let title =
+        "Claim 2, cost: one broadcast, with a link latency of 10 to 50 ms and 0.1 ms to send each message".to_owned();
     let cost = Section { title, measured: table(&rows), figures };
 
     let nodes = most;
@@ -68,21 +76,26 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     let figures = vec![
         Figure::new(
             2,
-            "direct: nodes left uninformed",
+            "direct: nodes missed",
             alone.missed.to_string(),
-            &format!("half of them, {half}"),
+            &format!("half of the nodes ({half})"),
             Some((alone.missed as f64 - half).abs() <= 0.05 * half + 2.0),
         ),
         Figure::new(
             2,
-            "direct with exchange every 2 s: nodes left uninformed",
+            "direct with anti-entropy every 2 s: nodes missed",
             backed.missed.to_string(),
-            "0: anti-entropy informs them",
+            "0, because anti-entropy reaches them",
             Some(backed.missed == 0),
         ),
     ];
-    let title = format!("Claim 2, dependence: {nodes} nodes, the origin is killed when it has sent to half of them");
-    let rows =
-        [("direct".to_owned(), alone), ("direct and exchange".to_owned(), backed), ("plumtree".to_owned(), plumtree)];
+    let title = format!(
+        "Claim 2, dependence on the origin: {nodes} nodes; the origin is killed after it has sent to half of them"
+    );
+    let rows = [
+        ("direct".to_owned(), alone),
+        ("direct with anti-entropy".to_owned(), backed),
+        ("plumtree".to_owned(), plumtree),
+    ];
     Ok(vec![cost, Section { title, measured: table(&rows), figures }])
 }

@@ -7,7 +7,8 @@ use super::{Claim, Figure, Measured, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 17,
-    sentence: "Plumtree pushes on a tree, announces to the rest, and mends the tree when nodes fail: next to no redundancy.",
+    sentence: "Plumtree pushes payloads along a tree, sends announcements on the other links, and repairs the tree when \
+               nodes fail. It sends almost no redundant payloads.",
     run,
 };
 
@@ -18,7 +19,7 @@ fn real(options: &Options) -> Result<Vec<Section>, String> {
     let missed = plumtree.missed;
     let figures = vec![
         Figure::new(17, "payload redundancy", format!("{redundancy:.3}"), "at most 0.05", Some(redundancy <= 0.05)),
-        Figure::new(17, "deliveries missed", missed.to_string(), "0", Some(missed == 0)),
+        Figure::new(17, "missed deliveries", missed.to_string(), "0", Some(missed == 0)),
     ];
     let title = format!("Claim 17, {} real nodes, means of {} broadcasts", plumtree.nodes, plumtree.broadcasts);
     Ok(vec![Section { title, measured: real_table(options)?, figures }])
@@ -28,14 +29,15 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     if options.real {
         return real(options);
     }
-    let title =
-        "Claim 17, Plumtree over HyParView: latency 10 to 50 ms, settled for ten minutes; beside it iroh-gossip 0.101";
+    let title = "Claim 17, Plumtree over HyParView: link latency of 10 to 50 ms, after the overlay has settled for ten minutes\n\
+         The iroh-gossip figures in parentheses are quoted, not measured by this command. They come from the simulator\n\
+         of iroh-gossip 0.101 with the same link latency, as means of 4 seeds (one seed and 10 broadcasts at 10,000 nodes).";
     let (measured, figures) = plumtree(options.nodes);
     Ok(vec![Section { title: title.to_owned(), measured, figures }])
 }
 
-/// What iroh-gossip 0.101 measured in its own simulator with equal latencies: nodes, whether senders are many, redundancy, last hop
-/// and milliseconds.
+/// Quoted results of the iroh-gossip 0.101 simulator with the same link latency: the number of nodes, whether there are
+/// many senders, and then redundancy, last hop and milliseconds until the last delivery.
 const PEER: [(u16, bool, [f64; 3]); 7] = [
     (20, false, [0.15, 2.8, 89.0]),
     (100, false, [0.09, 6.0, 172.0]),
@@ -57,7 +59,7 @@ fn plumtree(most: u16) -> (Measured, Vec<Figure>) {
         let missed: usize = runs.iter().map(|run| run.missed).sum();
         let (redundancy, hop, ms) = (mean(|run| run.redundancy), mean(|run| run.last_hop), mean(|run| run.duration_ms));
         let who = format!("{nodes} nodes, {}", if many { "many senders" } else { "one sender" });
-        let control = format!("{:.1}, {:.0} bytes", mean(|run| run.control), mean(|run| run.control_bytes));
+        let control = format!("{:.1} messages, {:.0} bytes", mean(|run| run.control), mean(|run| run.control_bytes));
         rows.push(vec![
             who.clone(),
             format!("{redundancy:.3} ({})", peer[0]),
@@ -66,7 +68,7 @@ fn plumtree(most: u16) -> (Measured, Vec<Figure>) {
             missed.to_string(),
             control,
         ]);
-        lines.push(Figure::new(17, &format!("{who}: missed"), missed.to_string(), "0", Some(missed == 0)));
+        lines.push(Figure::new(17, &format!("{who}: missed deliveries"), missed.to_string(), "0", Some(missed == 0)));
         if nodes == 1_000 && !many {
             let what = "1,000 nodes, one sender: payload redundancy";
             lines.push(Figure::new(17, what, format!("{redundancy:.4}"), "at most 0.05", Some(redundancy <= 0.05)));
@@ -74,7 +76,13 @@ fn plumtree(most: u16) -> (Measured, Vec<Figure>) {
             lines.push(Figure::new(17, what, format!("{hop:.1}"), "at most 13", Some(hop <= 13.0)));
         }
     }
-    let columns =
-        ["(iroh-gossip)", "redundancy", "last hop", "last delivery", "missed", "control a node and broadcast"];
+    let columns = [
+        "Hearsay (iroh-gossip 0.101, quoted)",
+        "redundancy",
+        "last hop",
+        "last delivery",
+        "missed",
+        "control traffic per node and broadcast",
+    ];
     (Measured { columns: columns.map(str::to_owned).into(), rows }, lines)
 }

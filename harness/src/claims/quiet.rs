@@ -8,8 +8,11 @@ use super::rumors::carry_out;
 use super::{Claim, Figure, Measured, Options, Section};
 use crate::bench::Gossiped;
 
-pub(super) const CLAIM: Claim =
-    Claim { number: 15, sentence: "Convergence is not the same as delivery to all: gossip goes on for a while.", run };
+pub(super) const CLAIM: Claim = Claim {
+    number: 15,
+    sentence: "Convergence is not the same as delivery to every node: gossip continues after the last delivery.",
+    run,
+};
 
 /// Real processes: when the last node heard, and when the last payload was sent.
 fn real(options: &Options) -> Result<Vec<Section>, String> {
@@ -18,16 +21,16 @@ fn real(options: &Options) -> Result<Vec<Section>, String> {
     let row = |(name, real): &(&str, Gossiped)| {
         vec![(*name).to_owned(), format!("{:.0} ms", real.informed_ms), format!("{:.0} ms", real.quiet_ms)]
     };
-    let columns = ["", "all informed after", "quiet after"].map(str::to_owned).into();
+    let columns = ["protocol", "last delivery", "last send"].map(str::to_owned).into();
     let measured = Measured { columns, rows: ways.iter().map(row).collect() };
     let figure = Figure::new(
         15,
-        "rumor: the last payload after the last node had heard",
+        "rumor: time from the last delivery to the last send",
         format!("{:.0} ms", rumor.quiet_ms - rumor.informed_ms),
-        "later",
+        "more than 0",
         Some(rumor.quiet_ms > rumor.informed_ms),
     );
-    let title = format!("Claim 15, {} real nodes, one broadcast in each way", rumor.nodes);
+    let title = format!("Claim 15, {} real nodes, one broadcast with each protocol", rumor.nodes);
     Ok(vec![Section { title, measured, figures: vec![figure] }])
 }
 
@@ -52,13 +55,13 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         rows.push(vec![format!("{k}"), format!("{missed:.2}"), format!("{last:.1}"), format!("{quiet:.1}")]);
         figures.push(Figure::new(
             15,
-            &format!("k = {k}: cycles from the last delivery until quiet"),
+            &format!("k = {k}: cycles from the last delivery to the last send"),
             format!("{:.2}", quiet - last),
-            &format!("at least {k}: as many contacts in vain"),
+            &format!("at least {k}, one per redundant contact"),
             Some(quiet - last >= f64::from(k) - 1e-9),
         ));
     }
-    let columns = ["k", "missed", "last delivery, cycles", "quiet, cycles"].map(str::to_owned).into();
+    let columns = ["k", "missed", "last delivery (cycles)", "last send (cycles)"].map(str::to_owned).into();
     let title = format!("Claim 15, a rumor among 1,000 nodes (push, feedback, counter k), means of {trials} trials");
     let rumors = Section { title, measured: Measured { columns, rows }, figures };
 
@@ -68,11 +71,11 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         .iter()
         .map(|(name, spreading)| {
             let later = spreading.quiet_ms - spreading.half_ms;
-            let what = format!("{name}: missed; the last payload after half were informed");
+            let what = format!("{name}: nodes missed; time from the median delivery to the last send");
             let measured = format!("{}; {later:.0} ms", spreading.missed);
-            Figure::new(15, &what, measured, "0; later", Some(spreading.missed == 0 && later > 0.0))
+            Figure::new(15, &what, measured, "0; more than 0 ms", Some(spreading.missed == 0 && later > 0.0))
         })
         .collect();
-    let title = format!("Claim 15, every way with an exchange every 2 s: {nodes} nodes");
+    let title = format!("Claim 15, {nodes} nodes: each protocol, with anti-entropy every 2 s");
     Ok(vec![rumors, Section { title, measured: table(&all), figures }])
 }

@@ -9,7 +9,7 @@ use super::{Claim, Figure, Measured, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 5,
-    sentence: "Read repair is the easiest place to detect divergence; only requested records are compared.",
+    sentence: "Reads are the easiest place to detect divergence, but read repair compares only the requested records.",
     run,
 };
 
@@ -54,16 +54,16 @@ fn section(options: &Options, repairs: [ReadRepair; 2]) -> Result<Section, Strin
         let diverged = before.read == READ && before.others == MISSED - READ;
         figures.push(Figure::new(
             5,
-            &format!("{name}: stale copies of the keys read"),
+            &format!("{name}: stale copies of keys that were read"),
             format!("{} of {}", after.read, before.read),
             "0",
             Some(diverged && after.read == 0),
         ));
         figures.push(Figure::new(
             5,
-            &format!("{name}: stale copies of keys not read"),
+            &format!("{name}: stale copies of keys that were not read"),
             format!("{} of {}", after.others, before.others),
-            "all of them, as before",
+            "all remain stale",
             Some(diverged && after.others == before.others),
         ));
         figures.push(Figure::new(
@@ -75,10 +75,17 @@ fn section(options: &Options, repairs: [ReadRepair; 2]) -> Result<Section, Strin
         ));
     }
     let title = format!(
-        "Claim 5, {CAMPAIGN}, {}: n3 misses {MISSED} writes, {READ} of the keys and {EQUAL} that are equal are read at level all",
+        "Claim 5, {CAMPAIGN}, {}: n3 misses {MISSED} writes; then {READ} of those keys and {EQUAL} up-to-date keys are read at level all",
         options.world_words()
     );
-    let columns = ["read repair", "keys read", "stale of them", "keys not read", "stale of them", "repairs sent"];
+    let columns = [
+        "read repair",
+        "keys read",
+        "stale (before -> after)",
+        "keys not read",
+        "stale (before -> after)",
+        "repairs sent",
+    ];
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 
@@ -96,7 +103,7 @@ fn repaired(options: &Options, read_repair: ReadRepair) -> Result<(Stale, Stale,
     stage.read(N1, &[asked, &equal[..]].concat(), Level::All)?;
     // Repairs after the answer are still under way.
     let sent = |stage: &mut Stage| Ok::<_, String>(stage.counted()?.since(&counted));
-    stage.wait_until("every repair that was sent is applied or stale", |stage| {
+    stage.wait_until("every read repair to reach its replica", |stage| {
         let counted = sent(stage)?;
         Ok(counted.of("read_repairs_sent") <= counted.sum(&["writes_applied", "writes_stale"]))
     })?;

@@ -10,8 +10,8 @@ use super::{Claim, Figure, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 14,
-    sentence: "Gossip informs all in about log N rounds; fan-out, redundancy and latency trade off, and interest is lost by chance or \
-               by counting.",
+    sentence: "Gossip reaches every node in about log N rounds. Fan-out trades redundancy against latency. A node stops \
+               spreading a rumor either at random or after a fixed number of contacts.",
     run,
 };
 
@@ -25,21 +25,21 @@ fn real(options: &Options) -> Result<Vec<Section>, String> {
     let figures = vec![
         Figure::new(
             14,
-            "rounds until half of the deliveries",
+            "rounds until the median delivery",
             format!("{rounds:.1}"),
-            &format!("below log2 N + ln N = {most:.1}, when the last is to have heard"),
+            &format!("below log2 N + ln N = {most:.1}, the expected round of the last delivery"),
             Some(rounds < most),
         ),
         Figure::new(
             14,
-            "payloads that a node sends for a broadcast",
+            "payloads sent per node and broadcast",
             format!("{each:.2}"),
-            &format!("more than 1, and an end: interest is lost after {} contacts in vain", config.k),
+            &format!("more than 1 but bounded: a node stops after {} redundant contacts", config.k),
             Some(each > 1.0 && each < 2.0 * (f64::from(config.k) + 1.0)),
         ),
         Figure::new(
             14,
-            "deliveries missed, with the exchange behind",
+            "missed deliveries, with anti-entropy as a backup",
             rumor.missed.to_string(),
             "0",
             Some(rumor.missed == 0),
@@ -54,20 +54,22 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         return real(options);
     }
     let sections = TABLES.iter().map(|paper| {
-        let checked = if paper.verified { "" } else { " (not checked against the paper itself)" };
+        let checked = if paper.verified { "" } else { " (reference values not verified against the original paper)" };
         let trials = options.trials;
         let title =
             format!(
-                "Claim 14, {}{checked}: 1,000 nodes, means of {trials} trials with 95 % intervals\n(+- of the reference: 5 %, or its \
-                 rounding and what {trials} trials here and {PAPER_TRIALS} there leave to chance in 39 figures)",
+                "Claim 14, {}{checked}: 1,000 nodes, means of {trials} trials with 95% confidence intervals\n\
+                 The tolerance of a reference value is 5%, or its rounding error plus the sampling error of {trials} trials \
+                 here and {PAPER_TRIALS} in the paper, adjusted for 39 comparisons.",
                 paper.name
             );
         Section::of(title, rumors(paper, trials))
     });
     let sections = sections.collect();
     if let Some(path) = &options.svg {
-        std::fs::write(path, plots(&[by_cycle(), by_nodes()]))
-            .map_err(|error| format!("{} could not be written: {error}; give another place", path.display()))?;
+        std::fs::write(path, plots(&[by_cycle(), by_nodes()])).map_err(|error| {
+            format!("could not write {}: {error}\nhelp: pass a writable path to --svg", path.display())
+        })?;
     }
     Ok(sections)
 }
@@ -79,7 +81,7 @@ fn rumors(paper: &PaperTable, count: u64) -> Vec<Figure> {
         for (what, measured, reference) in [
             ("residue", measured.residue, row.residue),
             ("traffic", measured.traffic, row.traffic),
-            ("last delay, cycles", measured.last, row.last),
+            ("last delivery (cycles)", measured.last, row.last),
         ] {
             let Estimate { mean, half, .. } = measured;
             // As many digits as make sense beside the interval.
@@ -87,7 +89,7 @@ fn rumors(paper: &PaperTable, count: u64) -> Vec<Figure> {
             let blind_coin = (paper.interest, paper.loss_by) == (Interest::Blind, LossBy::Coin);
             let limit = match what {
                 "residue" if blind_coin && row.k > 1 => {
-                    format!(", s = exp(-k (1 - s)) is {:.4}", blind_coin_limit(row.k))
+                    format!("; s = exp(-k (1 - s)) gives {:.4}", blind_coin_limit(row.k))
                 }
                 _ => String::new(),
             };
@@ -125,7 +127,7 @@ fn by_cycle() -> Plot {
     Plot {
         title: "A rumor among 1,000 nodes (push, feedback, counter, k = 4)".into(),
         x: "cycle".into(),
-        y: "share of the nodes that know it".into(),
+        y: "fraction of nodes reached".into(),
         log_x: false,
         lines: lines.into(),
     }
@@ -143,7 +145,7 @@ fn by_nodes() -> Plot {
         }
     });
     Plot {
-        title: "Until the last node that hears of it".into(),
+        title: "Time until the last delivery".into(),
         x: "nodes".into(),
         y: "cycles".into(),
         log_x: true,

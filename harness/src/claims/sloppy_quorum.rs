@@ -7,7 +7,7 @@ use super::{Claim, Figure, Measured, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 11,
-    sentence: "A sloppy quorum picks the next healthy nodes and gives up consistency for availability.",
+    sentence: "A sloppy quorum uses the next healthy nodes as fallback replicas, which trades consistency for availability.",
     run,
 };
 
@@ -42,7 +42,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         vec![
             variant.name.to_owned(),
             runs.sum(|run| run.started).to_string(),
-            format!("{:.2} %", success(runs) * 100.0),
+            format!("{:.2}%", success(runs) * 100.0),
             runs.sum(|run| run.reads).to_string(),
             stale(runs).to_string(),
             runs.sum(|run| run.lost).to_string(),
@@ -50,18 +50,18 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         ]
     });
     let columns =
-        ["quorum", "operations under faults", "succeeded", "reads", "stale reads", "lost writes", "converged"];
+        ["quorum", "operations during faults", "success rate", "reads", "stale reads", "lost writes", "converged"];
     let [strict, sloppy] = &measured[..] else { unreachable!("two variants") };
     let figures = vec![
         Figure::new(
             11,
-            "operations that succeed under faults, sloppy against strict",
-            format!("{:.2} % against {:.2} %", success(sloppy) * 100.0, success(strict) * 100.0),
-            "more with sloppy",
+            "success rate during faults, sloppy vs. strict",
+            format!("{:.2}% vs. {:.2}%", success(sloppy) * 100.0, success(strict) * 100.0),
+            "higher with sloppy",
             Some(success(sloppy) > success(strict)),
         ),
         Figure::new(11, "stale reads, strict", stale(strict).to_string(), "0", Some(stale(strict) == 0)),
-        Figure::new(11, "stale reads, sloppy", stale(sloppy).to_string(), "found", Some(stale(sloppy) > 0)),
+        Figure::new(11, "stale reads, sloppy", stale(sloppy).to_string(), "more than 0", Some(stale(sloppy) > 0)),
         Figure::new(
             11,
             "acknowledged writes lost after the handoff, sloppy",
@@ -71,7 +71,7 @@ fn section(options: &Options, variants: &[Variant]) -> Result<Section, String> {
         ),
         sound(11, &measured),
     ];
-    let title = format!("Claim 11, {CAMPAIGN}: halves of six nodes cut off from each other, {}", options.runs_words());
+    let title = format!("Claim 11, {CAMPAIGN}: six nodes are partitioned into halves, {}", options.runs_words());
     let measured = Measured { columns: columns.map(str::to_owned).into(), rows: rows.collect() };
     Ok(Section { title, measured, figures })
 }

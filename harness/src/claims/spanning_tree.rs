@@ -7,7 +7,7 @@ use super::{Claim, Figure, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 16,
-    sentence: "A spanning tree sends the fewest messages, and one broken link cuts off a subtree.",
+    sentence: "A spanning tree sends the fewest messages, but one broken link disconnects a whole subtree.",
     run,
 };
 
@@ -17,7 +17,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         let fewest = f64::from(tree.nodes) - 1.0;
         let figure = Figure::new(
             16,
-            "tree: payloads for a broadcast",
+            "tree: payloads per broadcast",
             format!("{:.1}", tree.sent),
             &format!("N - 1 = {fewest}"),
             Some((tree.sent - fewest).abs() < 0.05 * fewest),
@@ -34,7 +34,7 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     let figures = vec![
         Figure::new(
             16,
-            "tree: payloads for a broadcast",
+            "tree: payloads per broadcast",
             whole.sent.to_string(),
             &format!("N - 1 = {fewest}"),
             Some(whole.sent == fewest && whole.missed == 0),
@@ -43,24 +43,30 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
             16,
             "tree, one link cut: nodes missed",
             cut.missed.to_string(),
-            &format!("the subtree behind it, {}", cut.behind_link),
+            &format!("the subtree below the link ({})", cut.behind_link),
             Some(cut.missed == cut.behind_link && cut.missed > 0),
         ),
-        Figure::new(16, "the same with exchange every 2 s", backed.missed.to_string(), "0", Some(backed.missed == 0)),
         Figure::new(
             16,
-            &format!("plumtree, the link to {} nodes cut: nodes missed", plumtree.behind_link),
+            "tree, one link cut, anti-entropy every 2 s: nodes missed",
+            backed.missed.to_string(),
+            "0",
+            Some(backed.missed == 0),
+        ),
+        Figure::new(
+            16,
+            &format!("plumtree, link to a subtree of {} nodes cut: nodes missed", plumtree.behind_link),
             plumtree.missed.to_string(),
-            "0: it goes around",
+            "0, because Plumtree routes around it",
             Some(plumtree.missed == 0 && plumtree.behind_link > 0),
         ),
     ];
     let rows = [
         ("tree".to_owned(), whole),
-        ("tree, a link cut".to_owned(), cut),
-        ("tree, a link cut, exchange".to_owned(), backed),
-        ("plumtree, a link cut".to_owned(), plumtree),
+        ("tree, one link cut".to_owned(), cut),
+        ("tree, one link cut, anti-entropy".to_owned(), backed),
+        ("plumtree, one link cut".to_owned(), plumtree),
     ];
-    let title = format!("Claim 16, {nodes} nodes, children by fours");
+    let title = format!("Claim 16, {nodes} nodes, up to four children per node");
     Ok(vec![Section { title, measured: table(&rows), figures }])
 }

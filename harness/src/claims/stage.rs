@@ -81,12 +81,12 @@ impl Stage {
     pub(super) fn start(config: &ClusterConfig, options: &Options) -> Result<Stage, String> {
         let nodes = config.members.clone();
         if let (true, Some(bug)) = (options.real, &options.plant) {
-            return Err(format!("{bug} can't be planted in this scenario's processes: leave --real out"));
+            return Err(format!("this claim cannot plant the bug {bug} in real processes\nhelp: omit --real"));
         }
         let world = if options.real {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            let runtime = runtime.map_err(|error| format!("the runtime could not be started: {error}"))?;
-            let count = u16::try_from(nodes.len()).expect("few nodes");
+            let runtime = runtime.map_err(|error| format!("could not start the async runtime: {error}"))?;
+            let count = u16::try_from(nodes.len()).expect("a scenario has few nodes");
             let cluster = runtime.block_on(LocalCluster::start_with(count, config.clone()));
             let cluster = Box::new(cluster.map_err(|error| format!("the nodes did not start: {error:#}"))?);
             World::Real { runtime, cluster, connections: BTreeMap::new() }
@@ -113,7 +113,7 @@ impl Stage {
                 let connections = &*connections;
                 let timeout = Duration::from_millis(REQUEST_TIMEOUT_MS);
                 let calls = requests.into_iter().map(|(node, request)| async move {
-                    let connection = connections.get(&node).ok_or_else(|| format!("{node} can't be reached"))?;
+                    let connection = connections.get(&node).ok_or_else(|| format!("could not connect to {node}"))?;
                     connection.request(&request, timeout).await.map_err(|error| error.to_string())
                 });
                 futures::stream::iter(calls).buffered(UNDER_WAY_MAX).collect().await
@@ -141,7 +141,7 @@ impl Stage {
         answers
             .into_iter()
             .map(|answer| match answer? {
-                ClientResponse::Failed(error) => Err(format!("a request of the scenario failed: {}", error.message)),
+                ClientResponse::Failed(error) => Err(format!("a request failed: {}", error.message)),
                 response => Ok(response),
             })
             .collect()
@@ -204,7 +204,7 @@ impl Stage {
         match &mut self.world {
             World::Simulated(cluster) => cluster.start(node),
             World::Real { cluster, .. } => {
-                cluster.start_again(node).map_err(|error| format!("{node} did not start again: {error:#}"))?;
+                cluster.start_again(node).map_err(|error| format!("{node} did not restart: {error:#}"))?;
             }
         }
         self.wait_until_settled()
@@ -221,7 +221,7 @@ impl Stage {
     /// Looks again and again until it is so.
     ///
     /// # Errors
-    /// It is not in time; `what` says what was awaited.
+    /// The wait timed out. `what` completes the phrase "waiting for" in the message.
     pub(super) fn wait_until(
         &mut self,
         what: &str,
@@ -234,12 +234,12 @@ impl Stage {
             }
             self.pass(LOOK_MS);
         }
-        Err(format!("{what}: not within {} s", LOOKS_MAX * LOOK_MS / 1_000))
+        Err(format!("timed out after {} s waiting for {what}", LOOKS_MAX * LOOK_MS / 1_000))
     }
 
     /// Every running node is ready, alive to the others, and the killed ones are dead to them.
     fn wait_until_settled(&mut self) -> Result<(), String> {
-        self.wait_until("the nodes know who is there", |stage| {
+        self.wait_until("the nodes to detect which peers are up", |stage| {
             let Ok(statuses) = stage.statuses() else { return Ok(false) };
             Ok(statuses.iter().all(|status| {
                 status.ready && status.peers.iter().all(|peer| peer.alive != stage.down.contains(&peer.peer))
@@ -254,7 +254,7 @@ impl Stage {
             .into_iter()
             .map(|answer| match answer? {
                 ClientResponse::Status(status) => Ok(status),
-                other => Err(format!("another request's answer: {other:?}")),
+                other => Err(format!("unexpected response: {other:?}")),
             })
             .collect()
     }
@@ -284,14 +284,14 @@ impl Stage {
             match self.request(node, ClientRequest::LocalScan { after, limit: SCAN_PAGE })? {
                 ClientResponse::Entries { entries, more } => {
                     if more && entries.is_empty() {
-                        return Err(format!("{node} promised more entries and gave none"));
+                        return Err(format!("{node} reported more entries but returned none"));
                     }
                     all.extend(entries.into_iter().map(|entry| (entry.key.clone(), entry)));
                     if !more {
                         return Ok(all);
                     }
                 }
-                other => return Err(format!("another request's answer: {other:?}")),
+                other => return Err(format!("unexpected response: {other:?}")),
             }
         }
     }
@@ -303,8 +303,8 @@ impl Stage {
     pub(super) fn repair(&mut self, node: NodeId) -> Result<Vec<RepairReport>, String> {
         match self.request(node, ClientRequest::Repair)? {
             ClientResponse::Repaired { done, left_out } if left_out.is_empty() => Ok(done),
-            ClientResponse::Repaired { left_out, .. } => Err(format!("the repair left out {left_out:?}")),
-            other => Err(format!("another request's answer: {other:?}")),
+            ClientResponse::Repaired { left_out, .. } => Err(format!("the repair skipped {left_out:?}")),
+            other => Err(format!("unexpected response: {other:?}")),
         }
     }
 
@@ -338,8 +338,8 @@ pub(super) fn ending(answer: &Result<ClientResponse, String>) -> &'static str {
         },
         Ok(ClientResponse::Written { .. }) => "written",
         Ok(ClientResponse::Read { value: Some(_), .. }) => "value",
-        Ok(ClientResponse::Read { value: None, .. }) => "nothing",
+        Ok(ClientResponse::Read { value: None, .. }) => "not found",
         Ok(_) => "other",
-        Err(_) => "no answer",
+        Err(_) => "no response",
     }
 }

@@ -7,7 +7,8 @@ use super::{Claim, Figure, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 3,
-    sentence: "Besides notification there are periodic exchange and cooperative broadcast; the latter is faster and more reliable.",
+    sentence: "Updates can spread by direct notification, periodic exchange or cooperative broadcast. Cooperative \
+               broadcast is faster and more reliable.",
     run,
 };
 
@@ -16,20 +17,22 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         let (plumtree, periodic) = (real_way(options, "plumtree")?, real_way(options, "periodic")?);
         let figures = vec![
             faster(plumtree.last_ms, periodic.last_ms),
-            Figure::new(3, "plumtree: deliveries missed", plumtree.missed.to_string(), "0", Some(plumtree.missed == 0)),
+            Figure::new(3, "plumtree: missed deliveries", plumtree.missed.to_string(), "0", Some(plumtree.missed == 0)),
         ];
         let title = format!("Claim 3, {} real nodes, means of {} broadcasts", plumtree.nodes, plumtree.broadcasts);
         return Ok(vec![Section { title, measured: real_table(options)?, figures }]);
     }
     let nodes = options.nodes;
     let troubles = [
-        (Trouble::None, "nothing fails"),
-        (Trouble::OriginDies, "the origin is killed half-way"),
-        (Trouble::NodesDie(0.2), "a fifth of the nodes is killed as it is published"),
+        (Trouble::None, "no faults"),
+        (Trouble::OriginDies, "the origin is killed halfway through sending"),
+        (Trouble::NodesDie(0.2), "20% of the nodes are killed when the broadcast starts"),
     ];
     let sections = troubles.map(|(trouble, words)| {
         let all = WAYS.map(|way| (way.name.to_owned(), spread(way, nodes, 1, trouble, false)));
-        let of = |name: &str| -> &Spreading { &all.iter().find(|(way, _)| way == name).expect("all ways").1 };
+        let of = |name: &str| -> &Spreading {
+            &all.iter().find(|(way, _)| way == name).expect("every protocol is measured").1
+        };
         let mut figures = Vec::new();
         let (direct, periodic, plumtree) = (of("direct"), of("periodic"), of("plumtree"));
         if trouble != Trouble::OriginDies {
@@ -37,14 +40,20 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         } else {
             figures.push(Figure::new(
                 3,
-                "missed: cooperative broadcast (plumtree) and notification (direct)",
-                format!("{} and {}", plumtree.missed, direct.missed),
-                "fewer, since it depends on nobody",
+                "nodes missed, cooperative broadcast (plumtree) vs. notification (direct)",
+                format!("{} vs. {}", plumtree.missed, direct.missed),
+                "fewer, because it does not depend on one node",
                 Some(plumtree.missed < direct.missed),
             ));
         }
-        figures.push(Figure::new(3, "plumtree: missed", plumtree.missed.to_string(), "0", Some(plumtree.missed == 0)));
-        let title = format!("Claim 3, {nodes} nodes, {words}; no exchange but in `periodic`, where it comes every 2 s");
+        figures.push(Figure::new(
+            3,
+            "plumtree: nodes missed",
+            plumtree.missed.to_string(),
+            "0",
+            Some(plumtree.missed == 0),
+        ));
+        let title = format!("Claim 3, {nodes} nodes, {words}; only `periodic` uses anti-entropy, every 2 s");
         Section { title, measured: table(&all), figures }
     });
     Ok(sections.into())
@@ -53,9 +62,9 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
 fn faster(cooperative_ms: f64, periodic_ms: f64) -> Figure {
     Figure::new(
         3,
-        "last delivery: cooperative broadcast (plumtree) and periodic exchange",
-        format!("{cooperative_ms:.0} ms and {periodic_ms:.0} ms"),
-        "faster",
+        "last delivery, cooperative broadcast (plumtree) vs. periodic exchange",
+        format!("{cooperative_ms:.0} ms vs. {periodic_ms:.0} ms"),
+        "cooperative broadcast is faster",
         Some(cooperative_ms < periodic_ms),
     )
 }

@@ -8,7 +8,8 @@ use super::{Claim, Figure, Measured, Options, Section};
 
 pub(super) const CLAIM: Claim = Claim {
     number: 13,
-    sentence: "Bitmap version vectors repair by recency: logs compared, gaps filled; dotted causal containers resolve conflicts.",
+    sentence: "Bitmap version vectors repair replicas by comparing logs of recent updates and filling the gaps. Dotted \
+               causal containers (dcc) resolve conflicts.",
     run,
 };
 
@@ -68,28 +69,28 @@ fn bytes(options: &Options, count: usize, differing: &[usize]) -> Result<Section
         );
         figures.push(Figure::new(
             13,
-            &format!("{differing} keys differ: bytes by version vectors, by Merkle"),
+            &format!("{differing} differing keys: bytes sent, version vectors vs. Merkle trees"),
             format!(
-                "{} and {}, {} and {} of the floor",
+                "{} vs. {} ({}x vs. {}x the minimum)",
                 vectors.bytes,
                 merkle.bytes,
                 ratio(vectors.bytes),
                 ratio(merkle.bytes)
             ),
-            "fewer by version vectors",
+            "fewer with version vectors",
             Some(vectors.bytes < merkle.bytes),
         ));
         figures.push(Figure::new(
             13,
-            &format!("{differing} keys differ: updates that the exchange sent"),
+            &format!("{differing} differing keys: updates sent by the version vector exchange"),
             vectors.updates.to_string(),
             &differing.to_string(),
             Some(vectors.updates == differing as u64),
         ));
     }
-    let columns = ["keys that differ", "floor, bytes", "version vectors", "of the floor", "Merkle", "of the floor"];
+    let columns = ["differing keys", "minimum (bytes)", "version vectors (bytes)", "ratio", "Merkle (bytes)", "ratio"];
     let title = format!(
-        "Claim 13, {CAMPAIGN}, {}: two replicas of {count} keys, one misses new ones with values of {SIZE} bytes",
+        "Claim 13, {CAMPAIGN}, {}: two replicas hold {count} keys; one replica misses new keys with values of {SIZE} bytes",
         options.world_words()
     );
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
@@ -112,7 +113,7 @@ fn repairs(options: &Options, by: By, count: usize, differing: &[usize]) -> Resu
         if by == By::Merkle {
             stage.repair(N2)?;
         }
-        stage.wait_until("the replicas become equal", |stage| Ok(stage.scan(N1)? == stage.scan(N2)?))?;
+        stage.wait_until("the replicas to converge", |stage| Ok(stage.scan(N1)? == stage.scan(N2)?))?;
         // Of n2 all counts since its start are new.
         let counted = stage.counted()?.since(&before);
         let names: &[&str] = if by == By::Exchange { &["sent_exchange_bytes"] } else { &SYNC };
@@ -135,37 +136,45 @@ fn conflicts(options: &Options, kept: Conflict) -> Result<Section, String> {
     let figures = vec![
         Figure::new(
             13,
-            "of two concurrent writes a key, values kept under dcc",
+            "values retained after two concurrent writes per key, dcc",
             dcc.values.to_string(),
             &format!("{both}, as siblings"),
             Some(dcc.values == both),
         ),
         Figure::new(
             13,
-            "the same under lww",
+            "values retained after two concurrent writes per key, lww",
             lww.values.to_string(),
-            &format!("{CONFLICTS}, the last ones"),
+            &format!("{CONFLICTS}, the last write of each key"),
             Some(lww.values == CONFLICTS),
         ),
         Figure::new(
             13,
-            "deleted values that came back from a replica that missed it, dcc",
+            "values resurrected by a replica that missed the delete, dcc",
             dcc.back.to_string(),
             "0",
             Some(dcc.back == 0),
         ),
         Figure::new(
             13,
-            "entries that the deletes left behind, dcc against lww",
-            format!("{} against {}", dcc.left, lww.left),
-            &format!("0 against {}, a tombstone on each replica", 2 * CONFLICTS),
+            "entries left by the deletes, dcc vs. lww",
+            format!("{} vs. {}", dcc.left, lww.left),
+            &format!("0 vs. {} (one tombstone per key and replica)", 2 * CONFLICTS),
             Some(dcc.left == 0 && lww.left == 2 * CONFLICTS),
         ),
     ];
-    let columns =
-        ["policy", "concurrent writes", "values kept", "keys deleted", "came back", "entries left by the deletes"];
-    let title =
-        format!("Claim 13, {}: {CONFLICTS} keys written by both sides while they are apart", options.world_words());
+    let columns = [
+        "policy",
+        "concurrent writes",
+        "values retained",
+        "keys deleted",
+        "resurrected",
+        "entries left by the deletes",
+    ];
+    let title = format!(
+        "Claim 13, {}: {CONFLICTS} keys are written on each of two replicas while the other is down",
+        options.world_words()
+    );
     Ok(Section { title, measured: Measured { columns: columns.map(str::to_owned).into(), rows }, figures })
 }
 
@@ -196,7 +205,7 @@ fn conflicts_under(options: &Options, conflict: Conflict) -> Result<Conflicts, S
     let deletes = deleted.iter().map(|key| (N1, ClientRequest::Delete { key: key.clone(), level: Level::One }));
     stage.carry_out(deletes.collect())?;
     stage.start_again(N2)?;
-    stage.wait_until("the replicas become equal", |stage| Ok(stage.scan(N1)? == stage.scan(N2)?))?;
+    stage.wait_until("the replicas to converge", |stage| Ok(stage.scan(N1)? == stage.scan(N2)?))?;
     let values = count_values(&mut stage, &both)?;
     let back = count_values(&mut stage, &deleted)?;
     // The last containers go when both clocks cover what was deleted.
@@ -210,7 +219,8 @@ fn conflicts_under(options: &Options, conflict: Conflict) -> Result<Conflicts, S
     };
     // A container goes when both clocks cover what was deleted; a tombstone stays for its grace, so nobody waits for that.
     let awaited = if conflict == Conflict::Dcc { 0 } else { 2 * CONFLICTS };
-    let settled = stage.wait_until("deletes leave what they should", |stage| Ok(left_now(stage)? == awaited));
+    let settled = stage
+        .wait_until("the deletes to leave the expected number of entries", |stage| Ok(left_now(stage)? == awaited));
     // What is left after all is counted.
     let left = if settled.is_ok() { awaited } else { left_now(&mut stage)? };
     Ok(Conflicts { values, back, left })

@@ -51,7 +51,7 @@ pub const CASES: [Case; Bug::ALL.len()] = [
     },
     Case {
         bug: Bug::RestartForgetsTombstones,
-        seen_in: "Riak's Bitcask",
+        seen_in: "Bitcask (Riak)",
         source: Some("https://github.com/basho/bitcask/issues/82"),
         campaign: "tombstones",
         checker: "linearizable",
@@ -99,7 +99,7 @@ pub const CASES: [Case; Bug::ALL.len()] = [
     },
     Case {
         bug: Bug::RetryRestamped,
-        seen_in: "etcd's jetcd",
+        seen_in: "jetcd (etcd)",
         source: Some("https://github.com/etcd-io/jetcd/issues/1444"),
         campaign: "one-way",
         checker: "linearizable",
@@ -156,7 +156,7 @@ pub const CASES: [Case; Bug::ALL.len()] = [
     },
     Case {
         bug: Bug::DowngradedRead,
-        seen_in: "Cassandra's drivers",
+        seen_in: "Cassandra drivers",
         source: Some(
             "https://docs.datastax.com/en/drivers/csharp/3.11/html/T_Cassandra_DowngradingConsistencyRetryPolicy.htm",
         ),
@@ -182,7 +182,7 @@ pub const CASES: [Case; Bug::ALL.len()] = [
     },
     Case {
         bug: Bug::ExchangeMergesNothing,
-        seen_in: "Riak's ensembles",
+        seen_in: "riak_ensemble",
         source: Some("https://github.com/basho/riak_ensemble/issues/65"),
         campaign: "quickstart",
         checker: "convergence",
@@ -214,7 +214,7 @@ pub const CASES: [Case; Bug::ALL.len()] = [
     },
     Case {
         bug: Bug::HintRemovedUnsent,
-        seen_in: "Affinidi's messaging",
+        seen_in: "Affinidi Messaging",
         source: Some("https://github.com/affinidi/affinidi-tdk-rs/pull/606"),
         campaign: "hints",
         checker: "convergence",

@@ -43,7 +43,9 @@ pub enum ShrinkBugError {
     #[error(transparent)]
     Nothing(#[from] NothingToShrink),
     /// The plan shows the same without the bug.
-    #[error("{0} shows the same without the bug: mend that, or choose another campaign")]
+    #[error(
+        "{0} fails in the same way without the planted bug\nhelp: fix that failure first, or choose another campaign"
+    )]
     AlsoWithout(String),
 }
 
