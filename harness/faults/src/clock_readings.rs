@@ -84,7 +84,8 @@ fn note(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64, before: 
                 evidence.number(format!("{node}_off_us"), moved_ns.unsigned_abs() / 1_000);
                 evidence.number(format!("{node}_off_known_to_us"), uncertainty_ns / 1_000);
                 evidence.say(format!(
-                    "The clock of {node} showed {} before, and now {}; {} of difference were planned; known to {}.",
+                    "The clock of {node} had an offset of {} before the fault and has {}; {} was the planned skew; \
+                     the measurement error is {}.",
                     milliseconds(before.ahead_ns),
                     milliseconds(now.ahead_ns),
                     milliseconds(clock.off_ns(elapsed_ns)),
@@ -92,9 +93,9 @@ fn note(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64, before: 
                 ));
             }
             (Some(Err(reason)), _) | (_, Some(Err(reason))) => {
-                evidence.say(format!("{node} did not say what its clock shows: {reason}."));
+                evidence.say(format!("{node} did not report its clock: {reason}."));
             }
-            _ => evidence.say(format!("{node} was not asked what its clock shows.")),
+            _ => evidence.say(format!("{node} was not asked for its clock.")),
         }
     }
 }
@@ -104,11 +105,11 @@ pub fn still_off(readings: &Readings) -> Vec<String> {
     let sentence = |(node, reading): (&NodeId, &Result<Reading, String>)| match reading {
         Ok(reading) if reading.ahead_ns.unsigned_abs().saturating_add(reading.uncertainty_ns) < TOLERANCE_NS => None,
         Ok(reading) => Some(format!(
-            "the clock of {node} is off by {}, known to {}",
+            "the clock of {node} is off by {}, with a measurement error of {}",
             milliseconds(reading.ahead_ns),
             milliseconds(i64::try_from(reading.uncertainty_ns).unwrap_or(i64::MAX)),
         )),
-        Err(reason) => Some(format!("{node} does not say what its clock shows ({reason})")),
+        Err(reason) => Some(format!("{node} did not report its clock ({reason})")),
     };
     readings.iter().filter_map(sentence).collect()
 }
@@ -168,6 +169,6 @@ mod tests {
             assert_eq!(still_off(&readings(ahead_ms, uncertainty_ms)).len(), 1, "{ahead_ms} {uncertainty_ms}");
         }
         let silent: Readings = [(NodeId(1), Err("timed out".to_owned()))].into();
-        assert_eq!(still_off(&silent), ["n1 does not say what its clock shows (timed out)"]);
+        assert_eq!(still_off(&silent), ["n1 did not report its clock (timed out)"]);
     }
 }

@@ -31,15 +31,19 @@ impl ClockSkew {
         let mut problems = Vec::new();
         if offset_ns.unsigned_abs() > CLOCK_OFFSET_MAX_NS.unsigned_abs() {
             problems.push(format!(
-                "puts {node} off by {offset_ns} ns: at most {CLOCK_OFFSET_MAX_NS} (an hour), either way"
+                "skews the clock of {node} by {offset_ns} ns, but the maximum is {CLOCK_OFFSET_MAX_NS} \
+                 (one hour) in either direction"
             ));
         }
         if drift_ppb.unsigned_abs() > CLOCK_DRIFT_MAX_PPB.unsigned_abs() {
-            problems.push(format!("lets {node} drift by {drift_ppb} ppb: at most {CLOCK_DRIFT_MAX_PPB}, either way"));
+            problems.push(format!(
+                "makes the clock of {node} drift by {drift_ppb} ppb, but the maximum is {CLOCK_DRIFT_MAX_PPB} \
+                in either direction"
+            ));
         }
         let seen = |elapsed_ns| self.off_ns(elapsed_ns).unsigned_abs() >= CLOCK_SKEW_MIN_NS.unsigned_abs();
         if !seen(0) && !seen(duration_ms.saturating_mul(1_000_000)) {
-            problems.push(format!("leaves the clock of {node} within 10 ms of the truth: that can't be seen"));
+            problems.push(format!("skews the clock of {node} by less than 10 ms, which is too small to be measured"));
         }
         problems
     }

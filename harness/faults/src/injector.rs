@@ -31,10 +31,10 @@ impl Injector {
     /// Makes a fault. It is in force from the moment on in which it begins to be made; one that this machine can't make is not.
     ///
     /// # Errors
-    /// The harness could not do it, or it is in force already.
+    /// The harness could not do it, or it is already active.
     pub async fn inject(&self, primitives: &dyn Primitives, id: &str, fault: &Fault) -> Done<Evidence> {
         if self.in_force.borrow().contains_key(id) {
-            return Err(HarnessError(format!("fault {id} is in force already")));
+            return Err(HarnessError(format!("fault {id} is already active")));
         }
         let context = FaultContext { primitives, others: self.active() };
         self.in_force.borrow_mut().insert(id.to_owned(), (fault.clone(), None));
@@ -55,7 +55,7 @@ impl Injector {
     pub async fn heal(&self, primitives: &dyn Primitives, id: &str) -> Done<Evidence> {
         let made = self.in_force.borrow_mut().remove(id);
         let Some((fault, Some(state))) = made else {
-            return Err(HarnessError(format!("fault {id} is not in force")));
+            return Err(HarnessError(format!("fault {id} is not active")));
         };
         let context = FaultContext { primitives, others: self.active() };
         // Until it is healed nobody may ask for what it breaks.

@@ -9,21 +9,43 @@ use rand::seq::SliceRandom;
 use super::{
     ActiveFaults, Disk, Done, Evidence, Pair, Primitives, Requirements, RingChange, SIZES_ALLOWED, Size, phases_after,
 };
-use crate::reading::{Fields, KeyDoc, Mistake, Node, Reader};
+use crate::key;
+use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape};
+use crate::registry::{AT_LEAST_MAX, WEIGHT_MAX};
 
 /// Shortest fault: below, it is over before anything has noticed.
 pub const FAULT_MIN_MS: u64 = 100;
 /// How long nothing else happens around a fault that empties a disk, unless the campaign says otherwise.
 pub(super) const EMPTY_QUIET_MS: u64 = 3_000;
 
-pub(super) const FOR: KeyDoc = ("for", "how long, such as 3s or [2s, 4s]");
-pub(super) const QUIET: KeyDoc =
-    ("quiet", "no other fault for so long before and after (default 0s; 3s where a disk is emptied)");
-pub(super) const AT_LEAST: KeyDoc = ("at_least", "so many in every run (default: each shape or number of nodes once)");
-pub(super) const WEIGHT: KeyDoc = ("weight", "how often it is drawn for the rest of the phase, 0 to 1000 (default 1)");
-pub(super) const NODES: KeyDoc = ("nodes", "how many: one, minority, majority, all, a number, or a list of these");
-/// Of a kind that only needs to know how many nodes it takes.
-pub(super) const NODES_KEYS: &[KeyDoc] = &[NODES, FOR, QUIET, AT_LEAST, WEIGHT];
+pub(super) const LENGTH: Shape = Shape::Range(&Shape::Duration(FAULT_MIN_MS, DURATION_MAX_MS));
+pub(super) const COUNT: Shape = Shape::Integer(0, AT_LEAST_MAX);
+
+pub(super) const FOR: KeySpec =
+    key!("for", LENGTH, required, "How long the fault stays active, such as `3s` or `[2s, 4s]`.");
+pub(super) const QUIET: KeySpec = key!("quiet", Shape::duration_from(0), default "0s",
+    "How long no other fault is active before and after this one.");
+/// `quiet` for a fault that empties a disk.
+pub(super) const QUIET_WHEN_EMPTIED: KeySpec = key!("quiet", Shape::duration_from(0), default "3s",
+    "How long no other fault is active before and after this one, so that the node can catch up.");
+pub(super) const AT_LEAST: KeySpec = key!("at_least", COUNT, derived "one for each listed variant",
+    "The minimum number of these faults in every run. The listed variants (shapes or node counts) take turns.");
+/// `at_least` for a fault that has no variants.
+pub(super) const AT_LEAST_ONE: KeySpec =
+    key!("at_least", COUNT, default "1", "The minimum number of these faults in every run.");
+pub(super) const WEIGHT: KeySpec = key!("weight", Shape::Integer(0, WEIGHT_MAX), default "1",
+    "The relative frequency of this fault among those that fill the rest of the fault phase.");
+pub(super) const NODES: KeySpec = key!(
+    "nodes",
+    Shape::OneOrMore(&Shape::Either(&[
+        Shape::Word(&["one", "minority", "majority", "all"]),
+        Shape::Integer(1, 10_000)
+    ])),
+    required,
+    "How many nodes the fault affects: `one`, `minority`, `majority`, `all`, a number, or a list of these."
+);
+/// The parameters of a fault that only needs a number of nodes.
+pub(super) const NODES_PARAMETERS: &[KeySpec] = &[NODES, FOR, QUIET, AT_LEAST, WEIGHT];
 
 /// A kind of fault. What most kinds have in common is the default.
 #[expect(async_fn_in_trait, reason = "a run is one task: its futures never move between threads")]
@@ -34,6 +56,8 @@ pub trait Kind: Clone + Debug + Eq {
     const ABOUT: &'static str;
     /// Its keys in a campaign. `for` is one; without `weight` there are only as many as `at_least` says.
     const KEYS: &'static [KeyDoc];
+    /// The same keys with their types and defaults. Derive `KEYS` from them with [`key_docs!`](crate::key_docs).
+    const PARAMETERS: &'static [KeySpec] = &[];
     /// It takes no process and no data away, and is in force beside all others.
     const IS_BACKGROUND: bool = false;
     /// Whether it does nothing where nodes' disks are plain directories: a run with it is not even started there.
@@ -122,7 +146,7 @@ pub trait Kind: Clone + Debug + Eq {
 
     /// How it is known that it was undone.
     fn healed_words(&self, _healed: &Evidence) -> String {
-        if Self::TAKES_DOWN { "started again".to_owned() } else { "nothing to undo".to_owned() }
+        if Self::TAKES_DOWN { "restarted".to_owned() } else { "nothing to undo".to_owned() }
     }
 }
 
@@ -154,7 +178,7 @@ impl FaultContext<'_> {
         let mut healed = true;
         for &node in nodes {
             if self.others.down.contains(&node) {
-                evidence.say(format!("{node} stays down, another fault holds it."));
+                evidence.say(format!("{node} stays down because another fault is active on it."));
             } else if !self.primitives.start(evidence, node).await? {
                 // Somebody else started it, so our fault did not hold: that is no healing of ours.
                 healed = false;
@@ -203,7 +227,7 @@ pub fn read_variants<T: PartialEq>(
         let Some(variant) = read(item, reader) else { continue };
         if variants.contains(&variant) {
             let mistake = Mistake::new(item.place, format!("{} is listed twice", item.describe()));
-            reader.note(mistake.mend("remove one; for more of them raise `at_least`"));
+            reader.note(mistake.mend("remove the duplicate; to inject a fault more often, raise `at_least`"));
             continue;
         }
         variants.push(variant);

@@ -41,7 +41,7 @@ impl TryFrom<String> for Endpoint {
             .and_then(parse_number)
             .filter(|number| *number > 0)
             .map(|number| Endpoint::Node(NodeId(number)))
-            .ok_or_else(|| format!("`{text}` is no endpoint: write n1, n2, ... or clients"))
+            .ok_or_else(|| format!("invalid endpoint `{text}`; allowed: n1, n2, ... or clients"))
     }
 }
 
@@ -96,17 +96,19 @@ pub const SIZES_ALLOWED: &str = "one, minority, majority, all, or a number of no
 impl Size {
     /// The number of nodes in a cluster of `nodes`; an error with its mend when there is no such set.
     pub fn of(self, nodes: u16) -> Result<u16, (String, String)> {
-        let up_to = || format!("a number from 1 to {nodes}, or a cluster of more nodes");
+        let up_to = || format!("a number from 1 to {nodes}, unless you raise `cluster.nodes`");
         match self {
             Size::Count(count) if count == 0 || count > nodes => {
-                Err((format!("{count} nodes can't be taken out of {nodes}"), up_to()))
+                Err((format!("a fault cannot affect {count} nodes in a cluster of {nodes}"), up_to()))
             }
             Size::Count(count) => Ok(count),
-            Size::Minority if nodes < 3 => Err((format!("a cluster of {nodes} has no minority"), up_to())),
+            Size::Minority if nodes < 3 => {
+                Err((format!("`minority` needs at least 3 nodes, but the cluster has {nodes}"), up_to()))
+            }
             Size::Minority => Ok((nodes - 1) / 2),
             Size::Majority if nodes < 3 => Err((
-                format!("the majority of a cluster of {nodes} is all of it"),
-                "all, or a cluster of 3 nodes or more".into(),
+                format!("`majority` is the same as `all` in a cluster of {nodes}"),
+                "all, unless you raise `cluster.nodes` to 3 or more".into(),
             )),
             Size::Majority => Ok(nodes / 2 + 1),
             Size::All => Ok(nodes),
@@ -163,7 +165,7 @@ pub mod node_names {
     pub(super) fn parse(name: &str) -> Result<NodeId, String> {
         match Endpoint::try_from(name.to_owned()) {
             Ok(Endpoint::Node(node)) => Ok(node),
-            _ => Err(format!("`{name}` is no node; allowed: n1, n2, ...")),
+            _ => Err(format!("invalid node name `{name}`; allowed: n1, n2, ...")),
         }
     }
 }
@@ -210,7 +212,7 @@ pub mod pairs {
     fn parse(text: &str) -> Result<(Endpoint, Endpoint), String> {
         let (from, to) = text
             .split_once(" -> ")
-            .ok_or_else(|| format!("`{text}` is no pair; allowed: SOURCE -> DESTINATION, such as n1 -> n3"))?;
+            .ok_or_else(|| format!("invalid pair `{text}`; allowed: SOURCE -> DESTINATION, such as n1 -> n3"))?;
         Ok((Endpoint::try_from(from.to_owned())?, Endpoint::try_from(to.to_owned())?))
     }
 }

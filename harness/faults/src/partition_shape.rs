@@ -50,13 +50,13 @@ impl PartitionShape {
     /// A sentence on who can't reach whom.
     pub fn meaning(self) -> &'static str {
         match self {
-            PartitionShape::Halves => "the first half of the nodes against the rest",
-            PartitionShape::RandomHalves => "a random half of the nodes against the rest",
-            PartitionShape::IsolateOne => "one node against the rest",
-            PartitionShape::MajoritiesRing => "every node sees a majority, no two the same",
-            PartitionShape::Bridge => "two halves, and one node that sees both",
-            PartitionShape::OneWay => "packets from some nodes to the rest are lost, the way back is open",
-            PartitionShape::Clients => "clients and some of the nodes, never all",
+            PartitionShape::Halves => "separates the first half of the nodes from the rest",
+            PartitionShape::RandomHalves => "separates a random half of the nodes from the rest",
+            PartitionShape::IsolateOne => "separates one node from the rest",
+            PartitionShape::MajoritiesRing => "lets every node reach a majority, but a different one for each node",
+            PartitionShape::Bridge => "separates two halves, except for one node that reaches both",
+            PartitionShape::OneWay => "drops packets from some nodes to the rest, but not in the other direction",
+            PartitionShape::Clients => "separates the clients from some of the nodes, but never from all",
         }
     }
 

@@ -8,8 +8,8 @@ use super::{ActiveFaults, Fault, Variant};
 use crate::reading::{DURATION_MAX_MS, KeyDoc, Node, Reader, Span};
 
 /// Most faults of a kind in every run.
-const AT_LEAST_MAX: u64 = 1000;
-const WEIGHT_MAX: u64 = 1000;
+pub(super) const AT_LEAST_MAX: u64 = 1000;
+pub(super) const WEIGHT_MAX: u64 = 1000;
 
 /// A [`Variant`] as its kind has it, as a pattern or a value: a tuple of its fields, unless the list says otherwise.
 macro_rules! of_kind {
@@ -27,7 +27,7 @@ macro_rules! registry {
         use serde::{Deserialize, Serialize};
 
         use $crate::kind::{FaultContext, Kind, Pairs};
-        use $crate::reading::{KeyDoc, Node, Reader};
+        use $crate::reading::{KeyDoc, KeySpec, Node, Reader};
         use $crate::registry::{FaultKind, of_kind, read};
         use $crate::targets::Targets;
         use $crate::{ActiveFaults, Done, Evidence, KindDoc, Requirements, RingChange};
@@ -67,6 +67,9 @@ macro_rules! registry {
 
         /// Their names, each with what it does.
         pub const FAULT_KINDS: &[KeyDoc] = &[$(($Kind::NAME, $Kind::ABOUT),)*];
+
+        /// All kinds with the types and defaults of their parameters.
+        pub const FAULT_SPECS: &[KeySpec] = &[$(KeySpec::alternative($Kind::NAME, $Kind::PARAMETERS, $Kind::ABOUT),)*];
 
         /// Reads the parameters of the kind of this name, in a cluster of so many nodes (unknown after a mistake there).
         pub fn read_kind(name: &str, parameters: &Node, nodes: Option<u16>, reader: &mut Reader) -> Option<FaultKind> {
@@ -322,7 +325,7 @@ pub(super) fn read<K: Kind>(
     variant: fn(K::Variant) -> Variant,
     reader: &mut Reader,
 ) -> Option<FaultKind> {
-    let fields = reader.fields(parameters, K::NAME, K::KEYS)?;
+    let fields = reader.section(parameters, K::NAME, K::PARAMETERS)?;
     let variants = K::read(&fields, nodes, reader);
     let duration = fields.need("for", reader).and_then(|node| reader.span(node, "for", FAULT_MIN_MS..=DURATION_MAX_MS));
     let given = |key: &str| if fields.knows(key) { fields.get(key) } else { None };

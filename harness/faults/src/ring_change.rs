@@ -66,7 +66,7 @@ impl RingChange {
                 evidence.number(format!("{node}_{}_for_nodes", phase.name()), *count);
             }
             let phases: Vec<String> =
-                seen.iter().map(|(phase, count)| format!("{} for {count}", phase.name())).collect();
+                seen.iter().map(|(phase, count)| format!("{} according to {count}", phase.name())).collect();
             let phases = if phases.is_empty() { "unknown".to_owned() } else { phases.join(", ") };
             told.push(format!("{node} {phases} of {} nodes", rings.values().flatten().count()));
         }
@@ -118,7 +118,7 @@ mod tests {
         let joined = ring(&[(1, Phase::Normal), (3, Phase::Normal)]);
         assert!(!retire.note_phases(&mut evidence, &joined), "a founder that stays is normal");
         assert!(retire.note_phases(&mut evidence, &ring(&[(3, Phase::Leaving)])));
-        assert_eq!(evidence.sentences[0], "n3 leaving for 1 of 1 nodes");
+        assert_eq!(evidence.sentences[0], "n3 leaving according to 1 of 1 nodes");
         let join = RingChange::Join(NodeId(4));
         assert!(!join.note_phases(&mut evidence, &joined));
         assert!(!join.note_phases(&mut evidence, &Rings::new()));

@@ -1,5 +1,7 @@
 //! What campaigns, subjects and plans all keep to: how large they may be, and what they may be called.
 
+use hearsay_faults::reading::Shape;
+
 /// Most nodes of a cluster.
 pub const NODES_MAX: u16 = 10_000;
 
@@ -10,6 +12,11 @@ pub const PROCESSES_MAX: u16 = 250;
 pub const FAULTS_MAX: usize = 2_000;
 
 const NAME_LENGTH_MAX: usize = 64;
+
+/// The names that [`is_campaign_name`] accepts.
+pub(crate) const NAME: Shape =
+    Shape::Pattern { label: NAMES_ALLOWED, regex: "^[a-z0-9][a-z0-9-]{0,63}$", example: "my-name" };
+pub(crate) const NAMES_ALLOWED: &str = "1 to 64 lowercase letters, digits and hyphens";
 
 /// Whether a campaign may be called so. It names a directory, too.
 pub fn is_campaign_name(name: &str) -> bool {

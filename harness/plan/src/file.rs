@@ -17,7 +17,8 @@ const FILE_SIZE_MAX: u64 = 256 << 20;
 #[derive(Debug, thiserror::Error)]
 pub enum PlanError {
     /// The file can't be read.
-    #[error("the plan {} can't be read: {source}\n  mend: check the path; a run saves its plan as plan.yaml", path.display())]
+    #[error("cannot read the plan {}: {source}\nhelp: check the path; each run \
+        saves its plan as plan.yaml", path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
@@ -25,7 +26,7 @@ pub enum PlanError {
         source: std::io::Error,
     },
     /// The file can't be written.
-    #[error("the plan can't be written to {}: {source}\n  mend: check the space and the permissions there", path.display())]
+    #[error("cannot write the plan to {}: {source}\nhelp: check the free space and the permissions", path.display())]
     Unwritable {
         /// The file.
         path: PathBuf,
@@ -34,8 +35,8 @@ pub enum PlanError {
     },
     /// It is of another version.
     #[error(
-        "the plan {} has format {found}, this version reads format {FORMAT}\n  mend: run it with the version that saved it, \
-         or make a new one from its campaign and seed", path.display()
+        "the plan {} has format {found}, but this version reads format {FORMAT}\nhelp: use the version that saved it, \
+         or generate the plan again from its campaign and seed", path.display()
     )]
     Format {
         /// The file.
@@ -44,7 +45,7 @@ pub enum PlanError {
         found: u64,
     },
     /// It is no plan.
-    #[error("the plan {} can't be understood: {message}", path.display())]
+    #[error("cannot parse the plan {}: {message}", path.display())]
     Malformed {
         /// The file.
         path: PathBuf,
@@ -52,7 +53,7 @@ pub enum PlanError {
         message: String,
     },
     /// It can't be executed.
-    #[error("the plan {} can't be executed:\n  - {}", path.display(), problems.join("\n  - "))]
+    #[error("the plan {} cannot be executed:\n  - {}", path.display(), problems.join("\n  - "))]
     Invalid {
         /// The file.
         path: PathBuf,
@@ -76,7 +77,7 @@ impl Plan {
         let plan = Plan::from_yaml(path, &text)?;
         // A plan that was cut between two operations is a plan still, but another one.
         if !text.ends_with(END_MARK) {
-            let message = "it was cut: a plan ends in a line `...`".to_owned();
+            let message = "the file is truncated: a complete plan ends with the line `...`".to_owned();
             return Err(PlanError::Malformed { path: path.to_owned(), message });
         }
         Ok(plan)

@@ -100,7 +100,7 @@ fn text(configuration: &Configuration, (workload, keys): (&str, &str), clocks_of
     }
     format!(
         "campaign: promises
-about: what {replication} replicas promise with reads at {read} and writes at {write}
+about: checks the guarantees of {replication} replicas with reads at {read} and writes at {write}
 cluster:
   nodes: {nodes}
   replication: {replication}

@@ -271,7 +271,7 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
     }
     let Ok(founders) = u16::try_from(plan.cluster.members.len()) else { return problems };
     if founders.checked_add(plan.spares).is_none_or(|all| all > NODES_MAX) {
-        problems.push(format!("{founders} nodes and {} spares are more than {NODES_MAX}", plan.spares));
+        problems.push(format!("{founders} nodes and {} spares exceed the maximum of {NODES_MAX}", plan.spares));
         return problems;
     }
     let mut members = Members::at_start(founders, plan.spares);
@@ -284,20 +284,20 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
                 in_force.into_iter().find(|other| other.fault.processes().contains(&node)).map(|other| (node, other))
             }) {
                 problems.push(format!(
-                    "{id} takes {node} off the ring while {} ({}) has it",
+                    "{id} removes {node} from the ring while {} ({}) is active on it",
                     other.id,
                     other.fault.name()
                 ));
             }
             if members.change(planned).is_none() {
                 problems.push(format!(
-                    "{id} ({}): a node that comes has to be a spare, one that goes a member",
+                    "{id} ({}): a joining node must be a spare, and a leaving node must be a member",
                     planned.fault.name()
                 ));
             }
             if members.count() < usize::from(plan.cluster.replication) {
                 problems.push(format!(
-                    "{id} leaves {} members for {} replicas",
+                    "{id} leaves only {} members for {} replicas",
                     members.count(),
                     plan.cluster.replication
                 ));
@@ -305,7 +305,7 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
             continue;
         }
         for node in planned.fault.processes().into_iter().filter(|node| !members.is_there(*node, at_ms)) {
-            problems.push(format!("{id} ({}): {node} is no member of the ring then", planned.fault.name()));
+            problems.push(format!("{id} ({}): {node} is not a member of the ring at that time", planned.fault.name()));
         }
     }
     problems
@@ -359,7 +359,7 @@ mod tests {
         assert_eq!(of(&[(0, 900, Fault::Join { node: n(6) }), (100, 100, crash(6))]), [""; 0]);
         assert_eq!(of(&[(0, 900, Fault::Retire { node: n(2) }), (100, 100, crash(2))]), [""; 0]);
         for (faults, expected) in [
-            (vec![(0, 900, crash(6))], "n6 is no member of the ring then"),
+            (vec![(0, 900, crash(6))], "n6 is not a member of the ring at that time"),
             (vec![(0, 900, Fault::Retire { node: n(2) }), (900, 100, crash(2))], "n2 is no member"),
             (vec![(0, 900, Fault::Replace { node: n(2), by: n(6) }), (100, 100, crash(2))], "n2 is no member"),
             (vec![(0, 900, Fault::Join { node: n(2) })], "has to be a spare"),

@@ -108,7 +108,7 @@ impl FromStr for PlannedOperation {
         };
         let (at_ms, client, node, action) = parse().ok_or_else(|| {
             format!(
-                "`{text}` is no operation; allowed: MILLISECONDS cCLIENT nNODE ACTION, such as `1203 c4 n2 write k7=311`; \
+                "invalid operation `{text}`; allowed: MILLISECONDS cCLIENT nNODE ACTION, such as `1203 c4 n2 write k7=311`; \
                  an action is {ACTIONS_ALLOWED}"
             )
         })?;
@@ -141,7 +141,7 @@ impl Plan {
     pub fn can_be_simulated(&self) -> Result<(), String> {
         match &self.subject {
             None => Ok(()),
-            Some(subject) => Err(format!("{} is a real system, which can't be simulated", subject.name)),
+            Some(subject) => Err(format!("{} cannot be simulated; only Hearsay's own node can", subject.name)),
         }
     }
 }

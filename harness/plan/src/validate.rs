@@ -35,7 +35,7 @@ impl Plan {
     fn validate_planted(&self, problems: &mut Problems) {
         if let Some(name) = self.planted.as_deref().filter(|name| Planted::named(name).is_none()) {
             problems.add(format!(
-                "it plants the bug `{name}`, which this build does not have: build with `--features planted-bugs`"
+                "the plan uses the planted bug `{name}`, which this build lacks; build with `--features planted-bugs`"
             ));
         }
     }
@@ -52,15 +52,16 @@ impl Plan {
 
     fn validate_cluster(&self, problems: &mut Problems) {
         if !is_campaign_name(&self.campaign) {
-            problems.add(format!("`{}` is no campaign name: use small letters, digits and -", self.campaign));
+            problems
+                .add(format!("invalid campaign name `{}`; use lowercase letters, digits and hyphens", self.campaign));
         }
         let members = &self.cluster.members;
         let expected = (1..=NODES_MAX).map(NodeId).take(members.len());
         if members.is_empty() || members.len() > usize::from(NODES_MAX) || !members.iter().copied().eq(expected) {
-            problems.add(format!("cluster.members has to be 1, 2, 3, ... up to at most {NODES_MAX}, without gaps"));
+            problems.add(format!("cluster.members must be 1, 2, 3, ... up to at most {NODES_MAX}, without gaps"));
         }
         if let Err(error) = self.cluster.validate() {
-            problems.add(format!("the nodes would refuse the cluster: {error}"));
+            problems.add(format!("invalid cluster settings: {}", error.to_string().replace("\nhelp: ", "; ")));
         }
         let replication = self.cluster.replication;
         for (name, level) in [("read_level", self.workload.read_level()), ("write_level", self.workload.write_level())]
@@ -91,7 +92,7 @@ impl Plan {
         let known = [self.workload.checkers(), &self.workload.checkers_on_demand(), &[RESTARTS]].concat();
         for checker in self.expect.keys().filter(|checker| !known.contains(&checker.as_str())) {
             problems.add(format!(
-                "the workload {} has no checker `{checker}`; allowed: {}",
+                "the `{}` workload has no checker `{checker}`; allowed: {}",
                 self.workload.name(),
                 known.join(", ")
             ));
@@ -100,19 +101,21 @@ impl Plan {
 
     fn validate_faults(&self, problems: &mut Problems) {
         if self.faults.len() > FAULTS_MAX {
-            problems.add(format!("{} faults are too many: at most {FAULTS_MAX}", self.faults.len()));
+            problems.add(format!("the plan has {} faults, but the maximum is {FAULTS_MAX}", self.faults.len()));
             return;
         }
         let mut ids = BTreeSet::new();
         for fault in &self.faults {
             if !ids.insert(&fault.id) {
-                problems.add(format!("two faults are called {}", fault.id));
+                problems.add(format!("two faults have the id {}", fault.id));
             }
             self.validate_fault(fault, problems);
         }
         for pair in self.faults.windows(2).filter(|pair| pair[0].at_ms > pair[1].at_ms) {
-            problems
-                .add(format!("{} starts before {}, but stands behind it: sort them by at_ms", pair[1].id, pair[0].id));
+            problems.add(format!(
+                "{} starts before {}, but is listed after it; sort faults by at_ms",
+                pair[1].id, pair[0].id
+            ));
         }
         for problem in super::ring::problems(self) {
             problems.add(problem);
@@ -134,14 +137,14 @@ impl Plan {
         let id = &fault.id;
         let plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
         if id.is_empty() || id.len() > 32 || !id.chars().all(plain) {
-            problems.add(format!("`{id}` is no name for a fault: use letters and digits, such as f1"));
+            problems.add(format!("invalid fault id `{id}`; use 1 to 32 letters, digits and hyphens, such as f1"));
         }
         if fault.duration_ms == 0 {
-            problems.add(format!("{id} takes no time: give it a duration_ms"));
+            problems.add(format!("{id} has duration_ms 0; use at least 1"));
         }
         if fault.at_ms < self.phases.faults_from_ms() || fault.until_ms() > self.phases.faults_until_ms() {
             problems.add(format!(
-                "{id} is in force from {} to {} ms, outside of the fault phase from {} to {} ms",
+                "{id} is active from {} to {} ms, outside the fault phase from {} to {} ms",
                 fault.at_ms,
                 fault.until_ms(),
                 self.phases.faults_from_ms(),
@@ -157,7 +160,7 @@ impl Plan {
             problems.add(format!("{id} {problem}"));
         }
         if fault.fault.empties().len() > 1 {
-            problems.add(format!("{id} empties several disks at once: only one node may have to catch up at a time"));
+            problems.add(format!("{id} empties several disks, but only one node may be catching up at a time"));
         }
         for node in fault.fault.processes().iter().filter(|node| !self.knows(**node)) {
             problems.add(format!("{id} names {node}, but the nodes are n1 to n{}", self.nodes()));
@@ -166,7 +169,7 @@ impl Plan {
 
     fn validate_pairs(&self, id: &str, Pairs { does, pairs, .. }: &Pairs<'_>, problems: &mut Problems) {
         if pairs.is_empty() {
-            problems.add(format!("{id} {does}s no pair: it would never bite"));
+            problems.add(format!("{id} {does}s no pair, so it would have no effect"));
         }
         let mut seen = BTreeSet::new();
         for (from, to) in *pairs {
@@ -174,7 +177,7 @@ impl Plan {
                 problems.add(format!("{id} {does}s {from} -> {to} twice"));
             }
             if from == to {
-                problems.add(format!("{id} {does}s {from} from itself: packets within a node can't be {does}ed"));
+                problems.add(format!("{id} {does}s {from} from itself, but packets within a node cannot be {does}ed"));
             }
             for end in [from, to] {
                 if let Endpoint::Node(node) = end
@@ -191,7 +194,7 @@ impl Plan {
         // Gaps are jittered, so a plan can have a little more than its rate says.
         let most = OPERATIONS_MAX + OPERATIONS_MAX / 10;
         if count == 0 || count > most {
-            problems.add(format!("{count} operations: a plan has 1 to {most}"));
+            problems.add(format!("the plan has {count} operations, but must have 1 to {most}"));
             return;
         }
         let (clients, load_ms) = (self.workload.clients(), self.phases.load_ms());
@@ -205,21 +208,21 @@ impl Plan {
                 problems.add(format!("`{operation}`: the nodes are n1 to n{}", self.nodes()));
             }
             if operation.at_ms >= load_ms {
-                problems.add(format!("`{operation}`: the load ends at {load_ms} ms"));
+                problems.add(format!("`{operation}`: the workload ends at {load_ms} ms"));
             }
             let place = (operation.client, operation.at_ms);
             if before.is_some_and(|before| before > place) {
-                problems.add(format!("`{operation}` stands too late: sort operations by client, then time"));
+                problems.add(format!("`{operation}` is out of order; sort operations by client, then time"));
             }
             before = Some(place);
             if !self.workload.allows(&operation.action) {
-                problems.add(format!("`{operation}` is of no {} workload", self.workload.name()));
+                problems.add(format!("`{operation}` does not belong to the `{}` workload", self.workload.name()));
             }
             if let Some(value) = self.workload.unique_value(&operation.action)
                 && let Some(other) = written.insert(value, operation)
             {
                 problems.add(format!(
-                    "`{operation}` and `{other}` write the same value: the checkers could not tell them apart"
+                    "`{operation}` and `{other}` write the same value, so the checkers could not distinguish them"
                 ));
             }
         }
@@ -247,9 +250,9 @@ fn conflict(earlier: &PlannedFault, later: &PlannedFault) -> Option<String> {
         return Some(format!("{together} and both {} {from} -> {to}: {}", first.does, first.alone));
     }
     match shared {
-        Some(node) => Some(format!("{together} and both take {node}")),
+        Some(node) => Some(format!("{together} and both affect {node}")),
         _ if exclude_each_other(one, other) && !(one.empties().is_empty() && other.empties().is_empty()) => {
-            Some(format!("{together}: while a node without a disk catches up nothing else may happen"))
+            Some(format!("{together}, but no other fault may be active while a node with an empty disk catches up"))
         }
         _ => None,
     }

@@ -321,15 +321,15 @@ fn plans_that_cannot_be_executed_say_why() {
     assert_problem(set(&[fault("f1", 2_000, crash(&[2, 2]))]), "f1 names a node twice");
     assert_problem(
         set(&[fault("f1", 2_000, crash(&[1, 2])), fault("f2", 3_000, crash(&[2, 3]))]),
-        "f1 (crash n1 n2) and f2 (crash n2 n3) overlap and both take n2",
+        "f1 (crash n1 n2) and f2 (crash n2 n3) overlap and both affect n2",
     );
     assert_problem(
         set(&[fault("f1", 2_000, crash(&[2])), fault("f2", 3_000, Fault::Pause { nodes: vec![NodeId(2)] })]),
-        "f1 (crash n2) and f2 (pause n2) overlap and both take n2",
+        "f1 (crash n2) and f2 (pause n2) overlap and both affect n2",
     );
     assert_problem(
         set(&[fault("f1", 2_000, Fault::Wipe { node: NodeId(1) }), fault("f2", 3_000, crash(&[2]))]),
-        "f1 (wipe n1) and f2 (crash n2) overlap: while a node without a disk",
+        "f1 (wipe n1) and f2 (crash n2) overlap, but no other fault may be active",
     );
     assert_problem(
         set(&[
@@ -346,7 +346,7 @@ fn plans_that_cannot_be_executed_say_why() {
     assert_problem(set(&[fault("f1", 2_000, leave(&[1, 2], Disk::Empty))]), "f1 empties several disks at once");
     assert_problem(
         set(&[fault("f1", 2_000, leave(&[1], Disk::Empty)), fault("f2", 3_000, crash(&[2]))]),
-        "f1 (leave n1) and f2 (crash n2) overlap: while a node without a disk",
+        "f1 (leave n1) and f2 (crash n2) overlap, but no other fault may be active",
     );
     let clock = |clocks: &[(u16, i64, i64)]| Fault::Clock {
         clocks: clocks
@@ -357,19 +357,22 @@ fn plans_that_cannot_be_executed_say_why() {
     assert_problem(set(&[fault("f1", 2_000, clock(&[]))]), "f1 names no nodes");
     assert_problem(set(&[fault("f1", 2_000, clock(&[(7, 1 << 30, 0)]))]), "f1 names n7");
     assert_problem(set(&[fault("f1", 2_000, clock(&[(1, 1 << 30, 0), (1, 1 << 30, 0)]))]), "f1 names a node twice");
-    assert_problem(set(&[fault("f1", 2_000, clock(&[(1, i64::MIN, 0)]))]), "at most 3600000000000 (an hour)");
-    assert_problem(set(&[fault("f1", 2_000, clock(&[(1, 1 << 30, i64::MAX)]))]), "at most 100000000, either way");
-    assert_problem(set(&[fault("f1", 2_000, clock(&[(1, 9_000_000, -4_000)]))]), "within 10 ms of the truth");
+    assert_problem(set(&[fault("f1", 2_000, clock(&[(1, i64::MIN, 0)]))]), "the maximum is 3600000000000 (one hour)");
+    assert_problem(
+        set(&[fault("f1", 2_000, clock(&[(1, 1 << 30, i64::MAX)]))]),
+        "the maximum is 100000000 in either direction",
+    );
+    assert_problem(set(&[fault("f1", 2_000, clock(&[(1, 9_000_000, -4_000)]))]), "by less than 10 ms");
     assert!(problems(set(&[fault("f1", 2_000, clock(&[(1, 0, 5_000_000)]))])).is_empty(), "2 s drift 10 ms away");
-    assert_problem(set(&[fault("f1", 500, crash(&[1]))]), "outside of the fault phase from 1000 to 31000 ms");
-    assert_problem(set(&[fault("f1", 30_000, crash(&[1]))]), "outside of the fault phase");
-    assert_problem(set(&[fault("f1", u64::MAX, crash(&[1]))]), "outside of the fault phase");
-    assert_problem(set(&[fault("f1", 9_000, crash(&[1])), fault("f2", 2_000, crash(&[1]))]), "sort them by at_ms");
+    assert_problem(set(&[fault("f1", 500, crash(&[1]))]), "outside the fault phase from 1000 to 31000 ms");
+    assert_problem(set(&[fault("f1", 30_000, crash(&[1]))]), "outside the fault phase");
+    assert_problem(set(&[fault("f1", u64::MAX, crash(&[1]))]), "outside the fault phase");
+    assert_problem(set(&[fault("f1", 9_000, crash(&[1])), fault("f2", 2_000, crash(&[1]))]), "sort faults by at_ms");
     assert_problem(
         set(&[fault("f1", 2_000, crash(&[1])), fault("f1", 9_000, crash(&[1]))]),
-        "two faults are called f1",
+        "two faults have the id f1",
     );
-    assert_problem(set(&[fault("../f", 2_000, crash(&[1]))]), "`../f` is no name");
+    assert_problem(set(&[fault("../f", 2_000, crash(&[1]))]), "invalid fault id `../f`");
     let cut = |nodes: &[u16], hold_ms| Fault::PowerCut {
         nodes: nodes.iter().copied().map(NodeId).collect(),
         hold_ms,
@@ -379,19 +382,19 @@ fn plans_that_cannot_be_executed_say_why() {
     let slow = |sync_ms| Fault::SlowDisk { nodes: vec![NodeId(3)], sync_ms };
     assert_problem(set(&[fault("f1", 2_000, cut(&[9], 30))]), "f1 names n9");
     assert_problem(set(&[fault("f1", 2_000, cut(&[], 30))]), "f1 names no nodes");
-    assert_problem(set(&[fault("f1", 2_000, cut(&[1], 1_001))]), "f1 holds syncs for 1001 ms: hold_ms is at most 1000");
-    assert_problem(set(&[fault("f1", 2_000, slow(0))]), "f1 has sync_ms 0: it is 1 to 1000");
+    assert_problem(set(&[fault("f1", 2_000, cut(&[1], 1_001))]), "f1 has hold_ms 1001, but the maximum is 1000");
+    assert_problem(set(&[fault("f1", 2_000, slow(0))]), "f1 has sync_ms 0, but it must be from 1 to 1000");
     assert_problem(
         set(&[fault("f1", 2_000, slow(5)), fault("f2", 3_000, cut(&[2, 3], 30))]),
-        "f1 (slow-disk n3) and f2 (power-cut n2 n3) overlap and both take n3",
+        "f1 (slow-disk n3) and f2 (power-cut n2 n3) overlap and both affect n3",
     );
     assert_problem(
         set(&[fault("f1", 2_000, Fault::FailingDisk { nodes: vec![NodeId(1), NodeId(1)] })]),
         "f1 names a node twice",
     );
-    assert_problem(|plan| plan.campaign = "../../etc".into(), "`../../etc` is no campaign name");
-    assert_problem(|plan| plan.cluster.members = vec![NodeId(2)], "cluster.members has to be 1, 2, 3");
-    assert_problem(|plan| plan.cluster.replication = 9, "the nodes would refuse the cluster: replication is 9");
+    assert_problem(|plan| plan.campaign = "../../etc".into(), "invalid campaign name `../../etc`");
+    assert_problem(|plan| plan.cluster.members = vec![NodeId(2)], "cluster.members must be 1, 2, 3");
+    assert_problem(|plan| plan.cluster.replication = 9, "invalid cluster settings: ");
     assert_problem(|plan| plan.cluster.replication = 1, "write_level 2 needs 2 replicas, but the replication is 1");
     assert_problem(|plan| plan.phases.healed_ms = 4_000_000, "phases.healed_ms 4000000 is longer than an hour");
     assert_problem(
@@ -404,7 +407,7 @@ fn plans_that_cannot_be_executed_say_why() {
     assert_problem(|plan| plan.operations.swap(0, 20), "sort operations by client, then time");
     assert_problem(|plan| plan.operations[0].node = NodeId(6), "the nodes are n1 to n5");
     assert_problem(|plan| plan.operations[0].client = 3, "the clients are c0 to c2");
-    assert_problem(|plan| plan.operations[0].at_ms = 32_000, "the load ends at 32000 ms");
+    assert_problem(|plan| plan.operations[0].at_ms = 32_000, "the workload ends at 32000 ms");
     assert_problem(
         |plan| {
             for operation in &mut plan.operations[..2] {
@@ -425,7 +428,7 @@ fn files_that_are_no_plans_say_why() {
     let error = |text: &str| Plan::from_yaml(path, text).expect_err("it is refused").to_string();
     let newer = error(&text.replace("format: 1\n", "format: 2\nshiny: new\n"));
     assert!(
-        newer.starts_with("the plan some/plan.yaml has format 2, this version reads format 1\n  mend: "),
+        newer.starts_with("the plan some/plan.yaml has format 2, but this version reads format 1\nhelp: "),
         "{newer}"
     );
     let newer = error(&text.replace("format: 1\n", "format: 2\n"));
@@ -437,14 +440,11 @@ fn files_that_are_no_plans_say_why() {
     let bad = error(&text.replacen(" -> ", " > ", 1));
     assert!(bad.contains("allowed: SOURCE -> DESTINATION"), "{bad}");
     let impossible = error(&text.replace("replication: 3", "replication: 7"));
-    assert!(
-        impossible.contains("can't be executed:\n  - the nodes would refuse the cluster: replication is 7"),
-        "{impossible}"
-    );
-    assert!(error("").contains("can't be understood"));
-    assert!(error("- 1\n").contains("can't be understood"));
+    assert!(impossible.contains("cannot be executed:\n  - invalid cluster settings: "), "{impossible}");
+    assert!(error("").contains("cannot parse the plan"));
+    assert!(error("- 1\n").contains("cannot parse the plan"));
     let missing = Plan::load(Path::new("/no/such/plan.yaml")).expect_err("it is not there").to_string();
-    assert!(missing.contains("/no/such/plan.yaml can't be read") && missing.contains("mend:"), "{missing}");
+    assert!(missing.contains("cannot read the plan /no/such/plan.yaml") && missing.contains("help:"), "{missing}");
 }
 
 fn arbitrary_action() -> impl Strategy<Value = Action> {
@@ -481,20 +481,20 @@ fn texts_of_operations() {
     let action = Action::Write { key: "k7".into(), value: 311 };
     assert_eq!(write, PlannedOperation { at_ms: 1203, client: 4, node: NodeId(2), action });
     for (text, part) in [
-        ("", "is no operation"),
-        ("1203 c4 n2", "is no operation"),
-        ("1203 4 n2 read k7", "is no operation"),
-        ("1203 c4 x2 read k7", "is no operation"),
-        ("-1 c4 n2 read k7", "is no operation"),
-        ("+1 c4 n2 read k7", "is no operation"),
-        ("1 c4 n65536 read k7", "is no operation"),
-        ("1 c4 n2 peek k7", "is no action"),
-        ("1 c4 n2 write k7", "is no action"),
-        ("1 c4 n2 write k7=", "is no value"),
-        ("1 c4 n2 write k7=-3", "is no value"),
-        ("1 c4 n2 write k7=18446744073709551616", "is no value"),
-        ("1 c4 n2 write =3", "is no key"),
-        ("1 c4 n2 read k 7", "is no key"),
+        ("", "invalid operation"),
+        ("1203 c4 n2", "invalid operation"),
+        ("1203 4 n2 read k7", "invalid operation"),
+        ("1203 c4 x2 read k7", "invalid operation"),
+        ("-1 c4 n2 read k7", "invalid operation"),
+        ("+1 c4 n2 read k7", "invalid operation"),
+        ("1 c4 n65536 read k7", "invalid operation"),
+        ("1 c4 n2 peek k7", "invalid action"),
+        ("1 c4 n2 write k7", "invalid action"),
+        ("1 c4 n2 write k7=", "invalid value"),
+        ("1 c4 n2 write k7=-3", "invalid value"),
+        ("1 c4 n2 write k7=18446744073709551616", "invalid value"),
+        ("1 c4 n2 write =3", "invalid key"),
+        ("1 c4 n2 read k 7", "invalid key"),
     ] {
         let message = parse(text).expect_err(text);
         assert!(message.contains(part) && message.contains("allowed: "), "{text}: {message}");

@@ -3,7 +3,7 @@
 /// A name that can't be part of a certificate's DNS name.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "{what} name {name:?} can't be used: take 1 to 40 characters of a-z, 0-9 and '-', not beginning or ending with '-'"
+    "invalid {what} name {name:?}\nhelp: use 1 to 40 characters from a-z, 0-9 and '-', without '-' at the start or end"
 )]
 pub struct NameError {
     what: &'static str,

@@ -44,7 +44,7 @@ pub use label::{NameError, check_label};
 #[derive(Debug, thiserror::Error)]
 pub enum NodeConfigError {
     /// The file can't be read.
-    #[error("{0}: {1}")]
+    #[error("cannot read {0}: {1}")]
     File(PathBuf, std::io::Error),
     /// Not this YAML; the text has line and column.
     #[error("{0}: {1}")]
@@ -70,7 +70,7 @@ impl<'de> Deserialize<'de> for Member {
         impl Visitor<'_> for Name {
             type Value = Member;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a node such as n1, numbered from 1 to 65535")
+                f.write_str("a node name from n1 to n65535")
             }
             fn visit_str<E: de::Error>(self, text: &str) -> Result<Member, E> {
                 text.parse().map_err(|_| E::invalid_value(de::Unexpected::Str(text), &self))
@@ -85,7 +85,7 @@ impl std::str::FromStr for Member {
     fn from_str(text: &str) -> Result<Member, String> {
         match text.strip_prefix('n').unwrap_or(text).parse::<u16>() {
             Ok(id) if id > 0 => Ok(Member(NodeId(id))),
-            _ => Err(format!("{text:?} is no node: give n1, n2, ... up to n65535")),
+            _ => Err(format!("invalid node name {text:?}; use n1 to n65535")),
         }
     }
 }
@@ -144,6 +144,12 @@ pub struct NodeConfig {
     pub log: String,
 }
 
+/// The parser's message without its `error: ` prefix, which the command line adds.
+fn yaml_message(error: &serde_yaml::Error) -> String {
+    let message = error.to_string();
+    message.strip_prefix("error: ").unwrap_or(&message).to_owned()
+}
+
 fn default_log() -> String {
     "info".to_owned()
 }
@@ -164,7 +170,7 @@ impl NodeConfig {
     /// See [`NodeConfigError`].
     pub fn parse(text: &str, path: &Path) -> Result<NodeConfig, NodeConfigError> {
         let mut config: NodeConfig =
-            serde_yaml::from_str(text).map_err(|error| NodeConfigError::Yaml(path.to_owned(), error.to_string()))?;
+            serde_yaml::from_str(text).map_err(|error| NodeConfigError::Yaml(path.to_owned(), yaml_message(&error)))?;
         config.check().map_err(|reason| NodeConfigError::Unfit(path.to_owned(), reason))?;
         let base = path.parent().unwrap_or(Path::new(""));
         let paths = &mut config.certificates;
@@ -190,13 +196,13 @@ impl NodeConfig {
             (None, Some(join)) => join.address,
             (None, None) => {
                 return Err(format!(
-                    "node: {} is not among the members: list it with its address, or give it join: {{address: ...}}",
+                    "node: {} is not among the members\nhelp: add it to `members`, or add `join: {{address: ...}}`",
                     self.node.0
                 ));
             }
             (Some(_), Some(_)) => {
                 return Err(format!(
-                    "join: {} is among the members that the cluster began with: leave join out",
+                    "join: {} is one of the cluster's initial members\nhelp: remove `join`",
                     self.node.0
                 ));
             }
@@ -204,14 +210,19 @@ impl NodeConfig {
         if let Some(Member(replaced)) = self.join.as_ref().and_then(|join| join.replaces)
             && replaced == self.node.0
         {
-            return Err(format!("join: {replaced} can't replace itself: give the new node an id of its own"));
+            return Err(format!("join: {replaced} cannot replace itself\nhelp: give the new node a new name"));
         }
         if own.ip().is_unspecified() && (self.listen.is_none() || self.join.is_some()) {
-            return Err(format!("members: {own} of {} is no address others can reach", self.node.0));
+            return Err(format!(
+                "members: other nodes cannot reach {} at {own}\nhelp: use a specific IP address",
+                self.node.0
+            ));
         }
         let members: Vec<NodeId> = self.members.keys().map(|member| member.0).collect();
         if !self.settings.members.is_empty() && self.settings.members != members {
-            return Err("settings: members is taken from the list of members above: leave it out".into());
+            return Err(
+                "settings: `members` differs from the top-level `members`\nhelp: remove it from `settings`".into()
+            );
         }
         self.settings.members = members;
         self.settings.validate().map_err(|error| format!("settings: {error}"))
@@ -288,9 +299,9 @@ settings: { replication: 2 }
         assert_eq!(config.settings.members, [NodeId(1), NodeId(2)]);
         assert_eq!(parse(&config.to_yaml().unwrap()).unwrap(), config);
         for (from, to, expected) in [
-            ("node: n4", "node: n1", "leave join out"),
-            ("replaces: n2", "replaces: n4", "can't replace itself"),
-            ("\"127.0.0.1:7104\"", "\"0.0.0.0:7104\"", "no address others can reach"),
+            ("node: n4", "node: n1", "remove `join`"),
+            ("replaces: n2", "replaces: n4", "cannot replace itself"),
+            ("\"127.0.0.1:7104\"", "\"0.0.0.0:7104\"", "other nodes cannot reach"),
         ] {
             assert!(parse(&text.replace(from, to)).unwrap_err().contains(expected), "{expected}");
         }
@@ -306,7 +317,7 @@ settings: { replication: 2 }
             ("127.0.0.1:7102", "somewhere", "line 7 column"),
             ("replication: 2", "replicatoin: 2", "replicatoin"),
             ("replication: 2", "replication: 3", "settings: "),
-            ("replication: 2", "members: [7]", "leave it out"),
+            ("replication: 2", "members: [7]", "remove it from `settings`"),
         ] {
             let error = parse(&GOOD.replace(from, to)).unwrap_err();
             assert!(error.starts_with("/etc/hearsay/n1.yaml: "), "{error}");

@@ -10,10 +10,13 @@ use hearsay_core::{ClientRequest, NodeId};
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
-use super::super::kind::{AT_LEAST, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET, WEIGHT, draw_nodes};
+use super::super::kind::{
+    AT_LEAST_ONE, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET_WHEN_EMPTIED, WEIGHT, draw_nodes,
+};
 use super::super::nodes::node_name;
 use super::super::{Done, Evidence, KillTime, Size};
-use crate::reading::{Fields, KeyDoc, Reader};
+use crate::key_docs;
+use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
 /// Longest wait for a node to say whether it takes its store.
 const DECIDED_WITHIN: Duration = Duration::from_secs(10);
@@ -31,11 +34,14 @@ pub struct BitRot {
     pub seed: u64,
 }
 
+const PARAMETERS: &[KeySpec] = &[FOR, QUIET_WHEN_EMPTIED, AT_LEAST_ONE, WEIGHT];
+
 impl Kind for BitRot {
     const NAME: &'static str = "bit-rot";
-    const ABOUT: &'static str =
-        "bits of one node's files flip at rest, and ends are cut; it must notice, and start anew";
-    const KEYS: &'static [KeyDoc] = &[FOR, QUIET, AT_LEAST, WEIGHT];
+    const ABOUT: &'static str = "kills one node, flips bits in its files and truncates some; if the node then \
+        rejects its store, it gets an empty disk";
+    const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const TAKES_DOWN: bool = true;
     type Variant = ();
     /// Whether it bit.
@@ -91,28 +97,28 @@ impl Kind for BitRot {
         let refused = !primitives.runs(node);
         evidence.number("stores_refused", u64::from(refused));
         if refused {
-            evidence.say(format!("{node} refused its damaged store, and gets an empty disk."));
+            evidence.say(format!("{node} rejected its corrupted store and was given an empty disk."));
             primitives.empty_disk(evidence, node).await?;
             context.start_again(evidence, &[node]).await?;
         } else {
-            evidence.say(format!("{node} serves: what was damaged is nothing that it needs, or not noticed."));
+            evidence.say(format!("{node} is serving: it does not need the corrupted data, or has not noticed."));
         }
         primitives.may_end(node, false)
     }
 
     fn bit_words(&self, made: &Evidence, healed: Option<&Evidence>) -> String {
         let end = match healed.and_then(|healed| healed.get("stores_refused")) {
-            Some(1) => ", the store refused",
-            Some(_) => ", the store taken",
+            Some(1) => ", store rejected",
+            Some(_) => ", store accepted",
             None => "",
         };
-        format!("killed, {} places damaged{end}", made.shown("damages"))
+        format!("killed, {} locations corrupted{end}", made.shown("damages"))
     }
 
     fn healed_words(&self, healed: &Evidence) -> String {
         match healed.get("stores_refused") {
-            Some(1) => "started again, empty".to_owned(),
-            _ => "started again".to_owned(),
+            Some(1) => "restarted with an empty disk".to_owned(),
+            _ => "restarted".to_owned(),
         }
     }
 }

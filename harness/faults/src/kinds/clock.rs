@@ -16,8 +16,9 @@ use super::super::{
     ActiveFaults, CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew, Done, Evidence, Readings,
     Requirements, Size,
 };
-use crate::reading::{Fields, KeyDoc, Mistake, Node, Reader, Value};
+use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape, Value};
 use crate::targets::Targets;
+use crate::{key, key_docs};
 
 /// Between two looks at the clocks.
 const LOOK: Duration = Duration::from_millis(100);
@@ -40,18 +41,34 @@ pub struct Before {
     since: u64,
 }
 
+const OFFSET_SHAPE: Shape =
+    Shape::Pattern { label: "offset, -60m to 60m", regex: "^[+-]?[0-9]+(ns|us|ms|s|m)$", example: "500ms" };
+const DRIFT_SHAPE: Shape =
+    Shape::Pattern { label: "drift, -100000ppm to 100000ppm", regex: "^[+-]?[0-9]+pp[bm]$", example: "500ppm" };
+
+const PARAMETERS: &[KeySpec] = &[
+    NODES,
+    key!(
+        "offset",
+        Shape::Range(&OFFSET_SHAPE),
+        required,
+        "How far each clock is set ahead, or back if negative, such as `500ms` or `[-2s, 2s]`. \
+         It must reach 10ms in one direction."
+    ),
+    key!("drift", Shape::Range(&DRIFT_SHAPE), default "0ppm",
+        "How fast each clock gains time, or loses it if negative, such as `[-500ppm, 500ppm]`. Not available for a \
+         subject."),
+    FOR,
+    QUIET,
+    AT_LEAST,
+    WEIGHT,
+];
+
 impl Kind for Clock {
     const NAME: &'static str = "clock";
-    const ABOUT: &'static str = "wall clocks are off and drift; last-write-wins then may drop later writes";
-    const KEYS: &'static [KeyDoc] = &[
-        NODES,
-        ("offset", "how far ahead, behind when negative, such as 500ms or [-2s, 2s]"),
-        ("drift", "how fast it gains, loses when negative, such as [-500ppm, 500ppm] (default 0ppm)"),
-        FOR,
-        QUIET,
-        AT_LEAST,
-        WEIGHT,
-    ];
+    const ABOUT: &'static str = "skews the wall clocks of nodes, which can make last-write-wins discard newer writes";
+    const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     /// How many nodes, their offset in nanoseconds, and their drift in parts per thousand million.
     type Variant = (Size, Range, Range);
     type State = Before;
@@ -66,8 +83,8 @@ impl Kind for Clock {
         if let (Some(node), Some((least, most))) = (offset, offset_ns)
             && least.abs().max(most.abs()) < CLOCK_SKEW_MIN_NS
         {
-            let mistake = Mistake::new(node.place, "offset is too small to be seen".to_owned());
-            reader.note(mistake.allowed("10ms or more, either way"));
+            let mistake = Mistake::new(node.place, "`offset` is too small to be measured".to_owned());
+            reader.note(mistake.allowed("at least 10ms, ahead or behind"));
             return None;
         }
         let (offset_ns, drift_ppb) = (offset_ns.unwrap_or_default(), drift_ppb.unwrap_or_default());
@@ -125,13 +142,13 @@ impl Kind for Clock {
         let evidence = healed.unwrap_or(made);
         let off = self.clocks.iter().filter_map(|clock| evidence.get(&format!("{}_off_us", clock.node)));
         match off.max() {
-            Some(most_us) => format!("off by up to {} as they say", milliseconds(most_us)),
-            None => "off, nobody knows by how much".to_owned(),
+            Some(most_us) => format!("nodes reported a skew of up to {}", milliseconds(most_us)),
+            None => "skewed by an unknown amount".to_owned(),
         }
     }
 
     fn healed_words(&self, _healed: &Evidence) -> String {
-        "set right".to_owned()
+        "clocks restored".to_owned()
     }
 }
 
@@ -164,14 +181,14 @@ struct Quantity {
 }
 
 const OFFSET: Quantity = Quantity {
-    allowed: "an offset such as 500ms or -2s, or a smallest and a largest such as [-2s, 2s]",
+    allowed: "an offset such as 500ms or -2s, or a range [min, max] such as [-2s, 2s]",
     units: &[("ns", 1), ("us", 1_000), ("ms", 1_000_000), ("s", 1_000_000_000), ("m", 60_000_000_000)],
     most: CLOCK_OFFSET_MAX_NS,
     range: "from -60m to 60m",
 };
 
 const DRIFT: Quantity = Quantity {
-    allowed: "a drift such as 500ppm, or a slowest and a fastest such as [-500ppm, 500ppm]",
+    allowed: "a drift such as 500ppm, or a range [min, max] such as [-500ppm, 500ppm]",
     units: &[("ppb", 1), ("ppm", 1_000)],
     most: CLOCK_DRIFT_MAX_PPB,
     range: "from -100000ppm to 100000ppm",
@@ -183,15 +200,13 @@ fn read_range(node: &Node, name: &str, quantity: &Quantity, reader: &mut Reader)
         return read_quantity(node, name, quantity, reader).map(|value| (value, value));
     };
     let [least, most] = ends.as_slice() else {
-        let what = format!("{name} has {} ends", ends.len());
-        reader.note(Mistake::new(node.place, what).allowed(quantity.allowed));
+        reader.note(Mistake::range_length(node.place, name, ends.len()).allowed(quantity.allowed));
         return None;
     };
     let (least, most) = (read_quantity(least, name, quantity, reader), read_quantity(most, name, quantity, reader));
     let (least, most) = (least?, most?);
     if least > most {
-        let mistake = Mistake::new(node.place, format!("{name} has its largest before its smallest"));
-        reader.note(mistake.allowed(quantity.allowed).mend("exchange the two"));
+        reader.note(Mistake::range_order(node.place, name).allowed(quantity.allowed));
         return None;
     }
     Some((least, most))
@@ -203,12 +218,12 @@ fn read_quantity(node: &Node, name: &str, quantity: &Quantity, reader: &mut Read
         return None;
     };
     let Some(value) = parse(text, quantity.units) else {
-        let mistake = Mistake::new(node.place, format!("{name} can't be {}", node.describe()));
+        let mistake = Mistake::new(node.place, format!("`{name}` cannot be {}", node.describe()));
         reader.note(mistake.allowed(quantity.allowed));
         return None;
     };
     if value.unsigned_abs() > quantity.most.unsigned_abs() {
-        let mistake = Mistake::new(node.place, format!("{name} is too large: {text}"));
+        let mistake = Mistake::new(node.place, format!("`{name}` is too large: {text}"));
         reader.note(mistake.allowed(quantity.range));
         return None;
     }

@@ -6,10 +6,11 @@ use hearsay_core::NodeId;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
-use super::super::kind::{FaultContext, Kind, NODES_KEYS, draw_nodes, milliseconds, read_sizes, size_code};
+use super::super::kind::{FaultContext, Kind, NODES_PARAMETERS, draw_nodes, milliseconds, read_sizes, size_code};
 use super::super::nodes::node_names;
 use super::super::{Done, Evidence, KillTime, Requirements, Size};
-use crate::reading::{Fields, KeyDoc, Reader};
+use crate::key_docs;
+use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
 /// SIGKILL, all at once, right after a client heard that a write is durable; healing starts them again with their disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,8 +23,9 @@ pub struct Crash {
 
 impl Kind for Crash {
     const NAME: &'static str = "crash";
-    const ABOUT: &'static str = "nodes are killed at once, and started again with their disks";
-    const KEYS: &'static [KeyDoc] = NODES_KEYS;
+    const ABOUT: &'static str = "kills nodes with SIGKILL at the same moment and restarts them with their data";
+    const KEYS: &'static [KeyDoc] = key_docs!(NODES_PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = NODES_PARAMETERS;
     const TAKES_DOWN: bool = true;
     type Variant = Size;
     /// Whether it bit.

@@ -7,11 +7,12 @@ use hearsay_core::NodeId;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
-use super::super::kind::{FaultContext, Kind, NODES_KEYS, draw_nodes, read_sizes, size_code};
+use super::super::kind::{FaultContext, Kind, NODES_PARAMETERS, draw_nodes, read_sizes, size_code};
 use super::super::nodes::node_names;
 use super::super::{DiskMode, Done, Evidence, Size};
 use super::slow_disk::PLAIN;
-use crate::reading::{Fields, KeyDoc, Reader};
+use crate::key_docs;
+use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
 /// Every sync is refused (EIO), and a node has to end by itself; what was not synced is gone, and healing starts it again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,8 +26,9 @@ pub struct FailingDisk {
 impl Kind for FailingDisk {
     const NAME: &'static str = "failing-disk";
     const ABOUT: &'static str =
-        "the disks of some nodes refuse to sync, so that these have to stop; they are started again";
-    const KEYS: &'static [KeyDoc] = NODES_KEYS;
+        "makes every sync on some nodes fail with EIO, which should stop them, and then restarts them";
+    const KEYS: &'static [KeyDoc] = key_docs!(NODES_PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = NODES_PARAMETERS;
     const NEEDS_DISKS: bool = true;
     const TAKES_DOWN: bool = true;
     type Variant = Size;
@@ -51,7 +53,7 @@ impl Kind for FailingDisk {
         }
         let touched = context.primitives.set_disks(&self.nodes, DiskMode::Refusing).await?.is_some();
         if touched {
-            evidence.say("From now on every sync is refused.");
+            evidence.say("Every sync fails with EIO from this point on.");
         } else {
             evidence.bit = Some(false);
             evidence.say(PLAIN);
@@ -67,14 +69,14 @@ impl Kind for FailingDisk {
         }
         let running: Vec<NodeId> = self.nodes.iter().copied().filter(|&node| context.primitives.runs(node)).collect();
         for node in &running {
-            evidence.say(format!("{node} was still running, and is killed."));
+            evidence.say(format!("{node} was still running and had to be killed."));
         }
         // Read before the power goes, which begins the count anew.
         let refused = context.primitives.set_disks(&self.nodes, DiskMode::Refusing).await?.unwrap_or_default().refused;
         context.primitives.cut_power(evidence, &self.nodes, None).await?;
         evidence.number("syncs_refused", refused);
         evidence.number("ended_by_themselves", (self.nodes.len() - running.len()) as u64);
-        evidence.say(format!("{refused} syncs refused."));
+        evidence.say(format!("{refused} syncs failed with EIO."));
         evidence.bit = Some(refused > 0);
         for &node in &self.nodes {
             context.primitives.may_end(node, false)?;
@@ -83,8 +85,8 @@ impl Kind for FailingDisk {
     }
 
     fn bit_words(&self, _made: &Evidence, healed: Option<&Evidence>) -> String {
-        let Some(healed) = healed else { return "syncs are refused".to_owned() };
+        let Some(healed) = healed else { return "syncs fail with EIO".to_owned() };
         let (refused, ended) = (healed.shown("syncs_refused"), healed.shown("ended_by_themselves"));
-        format!("EIO on sync: {refused}, ended by themselves: {ended} of {}", self.nodes.len())
+        format!("{refused} syncs failed with EIO, {ended} of {} nodes exited", self.nodes.len())
     }
 }

@@ -8,11 +8,12 @@ use hearsay_core::NodeId;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
-use super::super::kind::{FaultContext, Kind, NODES_KEYS, draw_nodes, read_sizes, size_code};
+use super::super::kind::{FaultContext, Kind, NODES_PARAMETERS, draw_nodes, read_sizes, size_code};
 use super::super::nodes::node_names;
 use super::super::{DiskMode, Done, Evidence, KillTime, Requirements, Size};
 use super::slow_disk::PLAIN;
-use crate::reading::{Fields, KeyDoc, Reader};
+use crate::key_docs;
+use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
 /// Every write is refused for want of room (ENOSPC); healing makes room, and starts the nodes again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,8 +26,9 @@ pub struct FullDisk {
 
 impl Kind for FullDisk {
     const NAME: &'static str = "full-disk";
-    const ABOUT: &'static str = "the disks of some nodes are full; when there is room the nodes are started again";
-    const KEYS: &'static [KeyDoc] = NODES_KEYS;
+    const ABOUT: &'static str = "makes every write on some nodes fail with ENOSPC, then frees space and restarts them";
+    const KEYS: &'static [KeyDoc] = key_docs!(NODES_PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = NODES_PARAMETERS;
     const NEEDS_DISKS: bool = true;
     const TAKES_DOWN: bool = true;
     type Variant = Size;
@@ -54,7 +56,7 @@ impl Kind for FullDisk {
             context.primitives.may_end(node, true)?;
         }
         if context.primitives.set_disks(&self.nodes, DiskMode::Full).await?.is_some() {
-            evidence.say("From now on no write finds room.");
+            evidence.say("Every write fails with ENOSPC from this point on.");
         } else {
             evidence.bit = Some(false);
             evidence.say(PLAIN);
@@ -72,7 +74,7 @@ impl Kind for FullDisk {
         }
         evidence.number("writes_refused", refused);
         evidence.number("ended_by_themselves", ended as u64);
-        evidence.say(format!("{refused} writes refused; {ended} nodes ended by themselves."));
+        evidence.say(format!("{refused} writes failed with ENOSPC; {ended} nodes exited as a result."));
         evidence.bit = Some(refused > 0);
         context.start_again(evidence, &self.nodes).await
     }
@@ -80,10 +82,10 @@ impl Kind for FullDisk {
     fn bit_words(&self, _made: &Evidence, healed: Option<&Evidence>) -> String {
         let Some(healed) = healed else { return "the disks are full".to_owned() };
         let (refused, ended) = (healed.shown("writes_refused"), healed.shown("ended_by_themselves"));
-        format!("no room for {refused} writes, ended by themselves: {ended} of {}", self.nodes.len())
+        format!("{refused} writes failed with ENOSPC, {ended} of {} nodes exited", self.nodes.len())
     }
 
     fn healed_words(&self, _healed: &Evidence) -> String {
-        "there is room again".to_owned()
+        "disk space freed".to_owned()
     }
 }

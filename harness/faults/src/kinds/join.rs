@@ -6,16 +6,22 @@ use hearsay_core::NodeId;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
-use super::super::kind::{FaultContext, Kind, QUIET};
+use super::super::kind::{COUNT, FaultContext, Kind, LENGTH, QUIET};
 use super::super::nodes::node_name;
 use super::super::{Done, Evidence, RingChange};
-use crate::reading::{Fields, KeyDoc, Reader};
+use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
+use crate::{key, key_docs};
 
 /// Of every change of the ring. Each takes a node for good, so none is drawn beyond those that are counted.
-pub(super) const RING_KEYS: &[KeyDoc] = &[
-    ("for", "until the next of its kind may begin, such as 3s or [2s, 4s]; nothing undoes the change"),
+pub(super) const RING_PARAMETERS: &[KeySpec] = &[
+    key!(
+        "for",
+        LENGTH,
+        required,
+        "The time until the next fault of this kind may start, such as `3s` or `[2s, 4s]`. The change is never undone."
+    ),
     QUIET,
-    ("at_least", "so many in every run, and no more (default 1)"),
+    key!("at_least", COUNT, default "1", "The exact number of these changes in every run."),
 ];
 
 /// A spare node starts and becomes a member.
@@ -29,8 +35,9 @@ pub struct Join {
 
 impl Kind for Join {
     const NAME: &'static str = "join";
-    const ABOUT: &'static str = "the ring changes: a spare node becomes a member";
-    const KEYS: &'static [KeyDoc] = RING_KEYS;
+    const ABOUT: &'static str = "changes the ring: a spare node becomes a member";
+    const KEYS: &'static [KeyDoc] = key_docs!(RING_PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = RING_PARAMETERS;
     type Variant = ();
     /// Whether it was made.
     type State = bool;
@@ -79,5 +86,5 @@ pub(super) async fn start_spare(context: &FaultContext<'_>, evidence: &mut Evide
 pub(super) fn settle(bit: bool, evidence: &mut Evidence) {
     evidence.bit = Some(bit);
     evidence.healed = Some(true);
-    evidence.say("Nothing is to be undone.");
+    evidence.say("A ring change is not undone.");
 }

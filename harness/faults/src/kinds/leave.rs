@@ -9,12 +9,12 @@ use rand::Rng;
 use serde::{Deserialize, Serialize};
 
 use super::super::kind::{
-    AT_LEAST, EMPTY_QUIET_MS, FOR, FaultContext, Kind, NODES, QUIET, WEIGHT, draw_nodes, milliseconds, read_sizes,
-    size_code,
+    AT_LEAST, EMPTY_QUIET_MS, FOR, FaultContext, Kind, NODES, WEIGHT, draw_nodes, milliseconds, read_sizes, size_code,
 };
 use super::super::nodes::node_names;
 use super::super::{Disk, Done, Evidence, Primitives, Requirements, Size};
-use crate::reading::{Fields, KeyDoc, Mistake, Reader};
+use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Reader, Shape};
+use crate::{key, key_docs};
 
 const DISKS_ALLOWED: &str = "kept, empty";
 
@@ -43,8 +43,8 @@ impl Leave {
         let left = leaving.await;
         evidence.number("decommissioned", left.is_ok().into());
         evidence.say(match &left {
-            Ok(()) => format!("{node} was taken out of the cluster."),
-            Err(reason) => format!("{node} was not taken out of the cluster: {reason}."),
+            Ok(()) => format!("{node} was removed from the cluster."),
+            Err(reason) => format!("{node} was not removed from the cluster: {reason}."),
         });
         if primitives.runs(node) {
             primitives.terminate(evidence, &self.nodes).await?;
@@ -54,18 +54,23 @@ impl Leave {
     }
 }
 
+const PARAMETERS: &[KeySpec] = &[
+    NODES,
+    key!("join", Shape::OneOrMore(&Shape::Word(&["kept", "empty"])), default "kept",
+        "Whether the nodes return with their data (`kept`) or an empty disk (`empty`). `empty` requires `nodes: one`."),
+    FOR,
+    key!("quiet", Shape::duration_from(0), derived "3s with `join: empty`, otherwise 0s",
+        "How long no other fault is active before and after this one."),
+    AT_LEAST,
+    WEIGHT,
+];
+
 impl Kind for Leave {
     const NAME: &'static str = "leave";
     const ABOUT: &'static str =
-        "nodes end in order (SIGTERM), and join again with their disk or an empty one; the ring stays";
-    const KEYS: &'static [KeyDoc] = &[
-        NODES,
-        ("join", "with which disk they come back: kept, empty (one node only), or a list of these (default kept)"),
-        FOR,
-        QUIET,
-        AT_LEAST,
-        WEIGHT,
-    ];
+        "shuts nodes down gracefully and restarts them with their data or an empty disk; the ring does not change";
+    const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const TAKES_DOWN: bool = true;
     type Variant = (Size, Disk);
     /// Whether it bit.
@@ -81,14 +86,15 @@ impl Kind for Leave {
             let disk: Disk = reader.word(item, "join", DISKS_ALLOWED, |word| word.parse().ok())?;
             let sizes = read_sizes(fields, nodes, reader)?;
             if disk == Disk::Empty && sizes.iter().any(|size| *size != Size::Count(1)) {
-                let mistake = Mistake::new(item.place, "several nodes can't join with empty disks at once".to_owned());
-                reader.note(mistake.mend("write `nodes: one`, and list larger ones as a `leave` of their own"));
+                let mistake =
+                    Mistake::new(item.place, "only one node at a time can rejoin with an empty disk".to_owned());
+                reader.note(mistake.mend("set `nodes: one` here, and add a separate `leave` fault for larger groups"));
                 return None;
             }
             let of_disk: Vec<(Size, Disk)> = sizes.into_iter().map(|size| (size, disk)).collect();
             if of_disk.iter().any(|variant| variants.contains(variant)) {
                 let mistake = Mistake::new(item.place, format!("{} is listed twice", item.describe()));
-                reader.note(mistake.mend("remove one; for more of them raise `at_least`"));
+                reader.note(mistake.mend("remove the duplicate; to inject a fault more often, raise `at_least`"));
                 return None;
             }
             variants.extend(of_disk);
@@ -143,16 +149,16 @@ impl Kind for Leave {
 
     fn bit_words(&self, made: &Evidence, _healed: Option<&Evidence>) -> String {
         match made.get("decommissioned") {
-            Some(0) => "ended, but was not taken out of the cluster".to_owned(),
-            Some(_) => "taken out of the cluster, and ended".to_owned(),
-            None => format!("ended when asked to, in {}", milliseconds(made.took_us)),
+            Some(0) => "shut down, but not removed from the cluster".to_owned(),
+            Some(_) => "removed from the cluster and shut down".to_owned(),
+            None => format!("shut down on request in {}", milliseconds(made.took_us)),
         }
     }
 
     fn healed_words(&self, _healed: &Evidence) -> String {
         match self.join {
-            Disk::Kept => "joined again".to_owned(),
-            Disk::Empty => "joined again, empty".to_owned(),
+            Disk::Kept => "rejoined".to_owned(),
+            Disk::Empty => "rejoined with an empty disk".to_owned(),
         }
     }
 }

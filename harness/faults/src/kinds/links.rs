@@ -6,19 +6,19 @@ use hearsay_core::NodeId;
 use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
 
-use super::super::kind::{FOR, FaultContext, Kind, Pairs, read_variants};
+use super::super::kind::{COUNT, FOR, FaultContext, Kind, Pairs, read_variants};
 use super::super::link::{
     Distribution, LINK_BANDWIDTH_BYTES_PER_S, LINK_DELAY_MAX_MS, LINK_QUEUE_MS, LINK_SHARE_MAX_PER_MILLION,
     LINK_STALL_MAX_MS, LinkConditions, LinkScope, healed_text, text,
 };
 use super::super::nodes::pairs;
 use super::super::{Done, Evidence, Pair, Requirements};
-use crate::reading::{Fields, KeyDoc, Mistake, Node, Reader, Span, Value, join};
+use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape, Span, Value, join};
+use crate::{key, key_docs};
 
 const NOTHING: Span = Span { min_ms: 0, max_ms: 0 };
-const SHARES_ALLOWED: &str = "a share of the packets in percent, such as 1% or 0.5%, up to 50%";
-const BANDWIDTHS_ALLOWED: &str =
-    "a number with its unit, such as 500kbit/s, 10Mbit/s or 1Gbit/s, from 64kbit/s to 10Gbit/s";
+const SHARES_ALLOWED: &str = "a percentage from 0% to 50%, such as 1% or 0.5%";
+const BANDWIDTHS_ALLOWED: &str = "a bandwidth from 64kbit/s to 10Gbit/s, such as 500kbit/s, 10Mbit/s or 1Gbit/s";
 
 /// Packets from the first to the second of each pair are held, lost, duplicated, overtaken.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,33 +44,48 @@ pub struct LinkRanges {
     pub conditions: LinkConditions,
 }
 
+const DELAY: Shape = Shape::Range(&Shape::Duration(0, LINK_DELAY_MAX_MS));
+const SHARE: Shape =
+    Shape::Pattern { label: "percentage, 0% to 50%", regex: r"^[0-9]{1,4}(\.[0-9]{1,4})?%$", example: "2%" };
+const BANDWIDTH: Shape =
+    Shape::Pattern { label: "bandwidth, 64kbit/s to 10Gbit/s", regex: "^[0-9]+[kMG]bit/s$", example: "10Mbit/s" };
+
+const PARAMETERS: &[KeySpec] = &[
+    key!("between", Shape::OneOrMore(&Shape::Word(&["nodes", "clients", "all", "one-node", "random-pairs"])),
+        default "nodes",
+        "The links to degrade: between all nodes (`nodes`), between clients and nodes (`clients`), both (`all`), \
+         between one node and the others (`one-node`), or a random half of the directed links between nodes \
+         (`random-pairs`)."),
+    key!("latency", DELAY, default "0s", "The fixed delay of every packet, such as `5ms` or `[2ms, 20ms]`."),
+    key!("jitter", DELAY, default "0s", "The maximum random delay that is added to the latency."),
+    key!("distribution", Shape::Word(&["uniform", "normal", "pareto"]), default "uniform",
+        "The distribution of the jitter. With `pareto`, half of the packets get at most 5% of it, and about 5% get \
+         all of it."),
+    key!("loss", SHARE, default "0%", "The percentage of packets that are dropped."),
+    key!("duplicate", SHARE, default "0%", "The percentage of packets that are delivered twice."),
+    key!("reorder", SHARE, default "0%",
+        "The percentage of packets that skip the delay and overtake others. Requires `latency` or `jitter`."),
+    key!("bandwidth", BANDWIDTH, unset "unlimited", "The bandwidth of each directed link, such as `10Mbit/s`."),
+    key!("queue", Shape::Duration(1, LINK_QUEUE_MS), unset "the maximum, 2s",
+        "How long a packet may wait for bandwidth before it is dropped. Requires `bandwidth`."),
+    key!("stalls", Shape::Duration(1, LINK_STALL_MAX_MS), unset "no stalls",
+        "Each link repeatedly stalls for up to this long and then delivers all waiting packets at once."),
+    key!("after_pause", Shape::Duration(1, LINK_STALL_MAX_MS), unset "no extra delay",
+        "Packets sent to a paused node arrive up to this long after it resumes. Each link gets its own delay."),
+    FOR,
+    key!("at_least", COUNT, derived "one for each value of `between`",
+        "The number of these faults in every run. They are spread over the fault phase."),
+];
+
 impl Kind for Links {
     const NAME: &'static str = "links";
-    const ABOUT: &'static str = "packets are held, lost, duplicated, overtaken, beside all other faults";
-    const KEYS: &'static [KeyDoc] = &[
-        ("between", "which links, a list of nodes, clients, all, one-node, random-pairs (default nodes)"),
-        ("latency", "every packet is held so long, up to 1s, such as 5ms or [2ms, 20ms]"),
-        ("jitter", "and up to so much longer, up to 1s, such as 50ms or [10ms, 100ms]"),
-        ("distribution", "of the jitter: uniform, normal or pareto (default uniform)"),
-        ("loss", "share of the packets that is lost, such as 1%, up to 50%"),
-        ("duplicate", "share of the packets that comes twice, up to 50%"),
-        ("reorder", "share of the packets that is not held, and overtakes those that are, up to 50%"),
-        ("bandwidth", "of each directed link, such as 500kbit/s, 10Mbit/s or 1Gbit/s"),
-        ("queue", "how long packets may wait for that bandwidth, 1ms to 2s; the next ones are lost (default 2s)"),
-        (
-            "stalls",
-            "now and then a link stands still for up to so long, up to 10s, and then lets go of everything at once",
-        ),
-        (
-            "after_pause",
-            "what is sent to a paused node arrives up to so long after it goes on, up to 10s, each link at its own time",
-        ),
-        FOR,
-        ("at_least", "so many in every run, spread over the phase (default: each scope once)"),
-    ];
+    const ABOUT: &'static str =
+        "delays, drops, duplicates and reorders packets; runs concurrently with all other faults";
+    const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const IS_BACKGROUND: bool = true;
     const OF_PAIRS: Option<Pairs<'static>> =
-        Some(Pairs { does: "impair", alone: "nobody could tell whose delay it is", pairs: &[] });
+        Some(Pairs { does: "impair", alone: "a measured delay could not be attributed to either fault", pairs: &[] });
     type Variant = (LinkScope, LinkRanges);
     type State = ();
 
@@ -177,18 +192,21 @@ fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
     };
     let held_at_least_ms = ranges.latency.min_ms + ranges.jitter.min_ms;
     if held_at_least_ms == 0 && !ranges.conditions.is_bad() {
-        let what = "links does nothing to packets: it would never bite";
-        reader.note(Mistake::new(fields.place, what).mend("add latency, jitter, loss, duplicate, bandwidth or stalls"));
+        let what = "this `links` fault does not affect any packet";
+        reader.note(
+            Mistake::new(fields.place, what)
+                .mend("add `latency`, `jitter`, `loss`, `duplicate`, `bandwidth` or `stalls`"),
+        );
         return None;
     }
     if held_at_least_ms == 0 && ranges.conditions.reorder_per_million > 0 {
-        let what = "reorder lets packets overtake those that are held, but none is held";
-        reader.note(Mistake::new(fields.place, what).mend("add latency or jitter"));
+        let what = "`reorder` lets packets overtake delayed packets, but no packet is delayed";
+        reader.note(Mistake::new(fields.place, what).mend("add `latency` or `jitter`"));
         return None;
     }
     if ranges.conditions.queue_ms > 0 && ranges.conditions.bandwidth_bytes_per_s == 0 {
-        let what = "queue says how long packets wait for a bandwidth, but there is no limit";
-        reader.note(Mistake::new(fields.place, what).mend("add bandwidth, or remove queue"));
+        let what = "`queue` has no effect without a bandwidth limit";
+        reader.note(Mistake::new(fields.place, what).mend("add `bandwidth`, or remove `queue`"));
         return None;
     }
     Some(ranges)
@@ -202,8 +220,8 @@ fn read_scopes(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> 
     read_variants(items, reader, |item, reader| {
         let scope: LinkScope = reader.word(item, "between", &allowed, |word| word.parse().ok())?;
         if nodes.is_some_and(|nodes| nodes < scope.nodes_min()) {
-            let what = format!("there are no links of the scope {scope} in a cluster of one node");
-            reader.note(Mistake::new(item.place, what).mend("raise cluster.nodes to 2, or remove the scope"));
+            let what = format!("`between: {scope}` selects no links in a cluster of one node");
+            reader.note(Mistake::new(item.place, what).mend("raise `cluster.nodes` to 2, or use `between: clients`"));
             return None;
         }
         Some(scope)
@@ -218,12 +236,12 @@ fn read_number<T>(
     reader: &mut Reader,
 ) -> Option<T> {
     let Value::Text(text) = &node.value else {
-        reader.note(Mistake::new(node.place, format!("{name} can't be {}", node.describe())).allowed(allowed));
+        reader.note(Mistake::new(node.place, format!("`{name}` cannot be {}", node.describe())).allowed(allowed));
         return None;
     };
     let parsed = parse(text);
     if parsed.is_none() {
-        reader.note(Mistake::new(node.place, format!("{name} can't be `{text}`")).allowed(allowed));
+        reader.note(Mistake::new(node.place, format!("`{name}` cannot be `{text}`")).allowed(allowed));
     }
     parsed
 }

@@ -12,7 +12,8 @@ use super::super::kind::{AT_LEAST, FOR, FaultContext, Kind, Pairs, QUIET, WEIGHT
 use super::super::nodes::pairs;
 use super::super::partition_shape::draw_blocked;
 use super::super::{ActiveFaults, Done, Evidence, Pair, PartitionShape, Requirements};
-use crate::reading::{Fields, KeyDoc, Mistake, Reader, join};
+use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Reader, Shape, join};
+use crate::{key, key_docs};
 
 /// Directed pairs of one partition, at most: a plan names each of them.
 const PAIRS_MAX: u64 = 500_000;
@@ -38,18 +39,29 @@ pub struct Before {
     is_blocked: bool,
 }
 
+const SHAPES: &[&str] = &["halves", "random-halves", "isolate-one", "majorities-ring", "bridge", "one-way", "clients"];
+
+const PARAMETERS: &[KeySpec] = &[
+    key!(
+        "shapes",
+        Shape::OneOrMore(&Shape::Word(SHAPES)),
+        required,
+        "The partition shapes: `halves`, `random-halves`, `isolate-one`, `majorities-ring`, `bridge`, \
+         `one-way` or `clients`."
+    ),
+    FOR,
+    QUIET,
+    AT_LEAST,
+    WEIGHT,
+];
+
 impl Kind for Partition {
     const NAME: &'static str = "partition";
-    const ABOUT: &'static str = "packets between nodes are dropped";
-    const KEYS: &'static [KeyDoc] = &[
-        ("shapes", "a list of halves, random-halves, isolate-one, majorities-ring, bridge, one-way, clients"),
-        FOR,
-        QUIET,
-        AT_LEAST,
-        WEIGHT,
-    ];
+    const ABOUT: &'static str = "drops all packets between groups of nodes, or between clients and nodes";
+    const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const OF_PAIRS: Option<Pairs<'static>> =
-        Some(Pairs { does: "block", alone: "healing one could not be proven", pairs: &[] });
+        Some(Pairs { does: "block", alone: "the healing of either fault could not be verified", pairs: &[] });
     type Variant = PartitionShape;
     type State = Before;
 
@@ -59,7 +71,7 @@ impl Kind for Partition {
         let node = fields.need("shapes", reader)?;
         let items = reader.one_or_more(node, "shapes", &allowed)?;
         read_variants(items, reader, |item, reader| {
-            let shape: PartitionShape = reader.word(item, "a shape", &allowed, |word| word.parse().ok())?;
+            let shape: PartitionShape = reader.word(item, "shapes", &allowed, |word| word.parse().ok())?;
             match nodes.map_or(Ok(()), |nodes| fits(shape, nodes)) {
                 Ok(()) => Some(shape),
                 Err((what, mend, possible)) => {
@@ -128,8 +140,8 @@ impl Kind for Partition {
             evidence.say(format!("No packet was lost from {}.", named(&silent)));
         }
         evidence.say(match context.others.blocked.len() {
-            0 => "Nothing is to be blocked any more.".to_owned(),
-            left => format!("Only the {left} pairs of other partitions are to be blocked."),
+            0 => "No pair should remain blocked.".to_owned(),
+            left => format!("Only the {left} pairs of other partitions should remain blocked."),
         });
         evidence.bit = Some(before.is_blocked && total > 0);
         evidence.healed = Some(is_healed);
@@ -156,14 +168,15 @@ fn fits(shape: PartitionShape, nodes: u16) -> Result<(), (String, String, Vec<St
         PartitionShape::ALL.iter().filter(|shape| is_possible(shape)).map(ToString::to_string).collect()
     };
     if nodes < shape.nodes_min() {
-        let what = format!("the partition {shape} needs {} nodes, but the cluster has {nodes}", shape.nodes_min());
-        let mend = format!("raise cluster.nodes to {}, or remove the shape", shape.nodes_min());
+        let what =
+            format!("the partition shape `{shape}` needs {} nodes, but the cluster has {nodes}", shape.nodes_min());
+        let mend = format!("raise `cluster.nodes` to {}, or remove the shape", shape.nodes_min());
         return Err((what, mend, possible(&|shape| nodes >= shape.nodes_min())));
     }
     if shape.pairs_max(nodes) > PAIRS_MAX {
         let pairs = shape.pairs_max(nodes);
         let what =
-            format!("the partition {shape} of {nodes} nodes blocks {pairs} pairs, a plan has at most {PAIRS_MAX}");
+            format!("the shape `{shape}` blocks {pairs} pairs among {nodes} nodes, but the limit is {PAIRS_MAX}");
         let mend = "remove the shape, or make the cluster smaller".to_owned();
         return Err((what, mend, possible(&|shape| shape.pairs_max(nodes) <= PAIRS_MAX)));
     }

@@ -9,10 +9,11 @@ use hearsay_core::NodeId;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
-use super::super::kind::{FaultContext, Kind, NODES_KEYS, draw_nodes, milliseconds, read_sizes, size_code};
+use super::super::kind::{FaultContext, Kind, NODES_PARAMETERS, draw_nodes, milliseconds, read_sizes, size_code};
 use super::super::nodes::node_names;
 use super::super::{ActiveFaults, Done, Evidence, PausedProcess, Requirements, Size};
-use crate::reading::{Fields, KeyDoc, Reader};
+use crate::key_docs;
+use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
 /// SIGSTOP; healing lets them go on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,8 +26,9 @@ pub struct Pause {
 
 impl Kind for Pause {
     const NAME: &'static str = "pause";
-    const ABOUT: &'static str = "nodes are frozen, and go on";
-    const KEYS: &'static [KeyDoc] = NODES_KEYS;
+    const ABOUT: &'static str = "freezes nodes with SIGSTOP and then resumes them";
+    const KEYS: &'static [KeyDoc] = key_docs!(NODES_PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = NODES_PARAMETERS;
     type Variant = Size;
     /// Each process when it stood still; `None`: there was none.
     type State = BTreeMap<NodeId, Option<PausedProcess>>;
@@ -78,12 +80,16 @@ impl Kind for Pause {
             };
             bit &= stood_still;
             if context.others.paused.contains(&node) {
-                evidence.say(format!("{node} stays paused, another fault holds it."));
+                evidence.say(format!("{node} stays paused because another fault is active on it."));
                 continue;
             }
             let goes_on = context.primitives.resume(evidence, node).await?;
             healed &= goes_on;
-            evidence.say(if goes_on { format!("{node} goes on.") } else { format!("{node} does not go on.") });
+            evidence.say(if goes_on {
+                format!("{node} has been resumed.")
+            } else {
+                format!("{node} could not be resumed.")
+            });
         }
         evidence.bit = Some(bit);
         evidence.healed = Some(healed);
@@ -92,12 +98,14 @@ impl Kind for Pause {
 
     fn bit_words(&self, made: &Evidence, healed: Option<&Evidence>) -> String {
         match healed.and_then(|healed| healed.sum("_cpu_while_paused_ns")) {
-            Some(used) => format!("stopped in {}, {} us of CPU used", milliseconds(made.took_us), used / 1000),
-            None => "stopped, nothing handled".to_owned(),
+            Some(used) => {
+                format!("paused in {}, {} us of CPU time used while paused", milliseconds(made.took_us), used / 1000)
+            }
+            None => "paused, no events handled".to_owned(),
         }
     }
 
     fn healed_words(&self, _healed: &Evidence) -> String {
-        "going on".to_owned()
+        "resumed".to_owned()
     }
 }

@@ -15,7 +15,8 @@ use super::super::kind::{AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, WEIGHT
 use super::super::nodes::node_names;
 use super::super::{DiskMode, Done, Evidence, KillTime, Size};
 use super::slow_disk::DISK_WAIT_MAX_MS;
-use crate::reading::{Fields, KeyDoc, Reader};
+use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape};
+use crate::{key, key_docs};
 
 /// How long disks hold their syncs before a power cut: long enough for clients to hear of a few writes that are not synced, too short
 /// for a time-out.
@@ -27,8 +28,8 @@ const SUBJECT_UNSYNCED_WITHIN: Duration = Duration::from_secs(4);
 /// Between two looks for it.
 const LOOK: Duration = Duration::from_millis(1);
 
-const TORN: KeyDoc =
-    ("torn", "false: all that was not synced is lost (default true: half of the cuts leave parts of it)");
+const TORN: KeySpec = key!("torn", Shape::Boolean, default "true",
+    "If true, half of the power cuts leave parts of the unsynced data on disk. If false, all unsynced data is lost.");
 
 /// The disks hold their syncs for a while, then SIGKILL, all at once, and what was not synced is gone; healing starts them again with
 /// what is left. What a node acknowledges while its syncs are held it acknowledges too early.
@@ -46,11 +47,14 @@ pub struct PowerCut {
     pub seed: u64,
 }
 
+const PARAMETERS: &[KeySpec] = &[NODES, FOR, TORN, QUIET, AT_LEAST, WEIGHT];
+
 impl Kind for PowerCut {
     const NAME: &'static str = "power-cut";
     const ABOUT: &'static str =
-        "nodes are killed at once while their disks hold back syncs; what was not synced is lost or torn";
-    const KEYS: &'static [KeyDoc] = &[NODES, FOR, TORN, QUIET, AT_LEAST, WEIGHT];
+        "delays the syncs of some nodes and then kills them; unsynced data is lost or partly written";
+    const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const TAKES_DOWN: bool = true;
     /// How many nodes, and whether parts of what was not synced may stay.
     type Variant = (Size, bool);
@@ -84,7 +88,7 @@ impl Kind for PowerCut {
 
     fn problems(&self, _duration_ms: u64) -> Vec<String> {
         let hold_ms = self.hold_ms;
-        let long = || format!("holds syncs for {hold_ms} ms: hold_ms is at most {DISK_WAIT_MAX_MS}");
+        let long = || format!("has hold_ms {hold_ms}, but the maximum is {DISK_WAIT_MAX_MS}");
         (hold_ms > DISK_WAIT_MAX_MS).then(long).into_iter().collect()
     }
 
@@ -101,7 +105,7 @@ impl Kind for PowerCut {
             }
             None => {
                 evidence.number("plain_disks", self.nodes.len() as u64);
-                evidence.say("The disks are plain directories: what was not synced is still there.");
+                evidence.say("The disks are plain directories, so unsynced data was not lost.");
                 context.primitives.kill(evidence, &self.nodes, KillTime::Now).await?
             }
         };
@@ -116,7 +120,7 @@ impl Kind for PowerCut {
 
     fn bit_words(&self, made: &Evidence, _healed: Option<&Evidence>) -> String {
         if made.get("plain_disks").is_some() {
-            return "killed; weaker: plain disks, nothing unsynced was lost".to_owned();
+            return "killed only: the disks are plain directories, so no unsynced data was lost".to_owned();
         }
         let held_ms = made.get("held_us").map_or(self.hold_ms, |held_us| held_us / 1000);
         let (lost, kept, what) = match made.get("batches_lost") {
@@ -124,6 +128,6 @@ impl Kind for PowerCut {
             None => (made.shown("bytes_lost"), made.shown("bytes_kept"), "unsynced bytes"),
         };
         let kept = if self.torn { format!(" and {kept} kept") } else { String::new() };
-        format!("syncs held for {held_ms} ms, killed, {lost} {what} lost{kept}")
+        format!("syncs delayed for {held_ms} ms, killed, {lost} {what} lost{kept}")
     }
 }

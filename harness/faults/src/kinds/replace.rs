@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 use super::super::kind::{FaultContext, Kind};
 use super::super::nodes::node_name;
 use super::super::{Done, Evidence, KillTime, RingChange};
-use super::join::{RING_KEYS, settle, start_spare};
-use crate::reading::{Fields, KeyDoc, Reader};
+use super::join::{RING_PARAMETERS, settle, start_spare};
+use crate::key_docs;
+use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
 /// A member is killed, its disk is lost, and a spare node takes its place.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,8 +28,9 @@ pub struct Replace {
 impl Kind for Replace {
     const NAME: &'static str = "replace";
     const ABOUT: &'static str =
-        "the ring changes: a member is killed and its disk lost, and a spare node takes its place";
-    const KEYS: &'static [KeyDoc] = RING_KEYS;
+        "changes the ring: a member is killed and loses its disk, and a spare node takes its place";
+    const KEYS: &'static [KeyDoc] = key_docs!(RING_PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = RING_PARAMETERS;
     type Variant = ();
     /// Whether it was made.
     type State = bool;

@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 use super::super::kind::{FaultContext, Kind};
 use super::super::nodes::node_name;
 use super::super::{Done, Evidence, RingChange};
-use super::join::{RING_KEYS, settle};
-use crate::reading::{Fields, KeyDoc, Reader};
+use super::join::{RING_PARAMETERS, settle};
+use crate::key_docs;
+use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
 /// How often a node is told to leave until it answers.
 const TRIES: usize = 3;
@@ -26,8 +27,9 @@ pub struct Retire {
 
 impl Kind for Retire {
     const NAME: &'static str = "retire";
-    const ABOUT: &'static str = "the ring changes: a member hands over what it has and leaves for good";
-    const KEYS: &'static [KeyDoc] = RING_KEYS;
+    const ABOUT: &'static str = "changes the ring: a member hands off its data and leaves permanently";
+    const KEYS: &'static [KeyDoc] = key_docs!(RING_PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = RING_PARAMETERS;
     type Variant = ();
     /// Whether it was made.
     type State = bool;
@@ -65,10 +67,10 @@ impl Kind for Retire {
         }
         let bit = matches!(told, Ok(ClientResponse::Ring(_)));
         evidence.say(match told {
-            Ok(ClientResponse::Ring(_)) => format!("{node} was told to leave for good."),
-            Ok(ClientResponse::Failed(error)) => format!("{node} does not leave: {}.", error.message),
-            Ok(_) => format!("{node} gave another request's answer."),
-            Err(reason) => format!("{node} does not leave: {reason}."),
+            Ok(ClientResponse::Ring(_)) => format!("{node} was asked to leave permanently."),
+            Ok(ClientResponse::Failed(error)) => format!("{node} did not start to leave: {}.", error.message),
+            Ok(_) => format!("{node} answered with the wrong type of response."),
+            Err(reason) => format!("{node} did not start to leave: {reason}."),
         });
         evidence.bit = Some(bit);
         Ok(bit)

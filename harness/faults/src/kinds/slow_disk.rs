@@ -13,7 +13,8 @@ use super::super::kind::{
 };
 use super::super::nodes::node_names;
 use super::super::{DiskMode, Done, Evidence, Requirements, Size, Syncs};
-use crate::reading::{Fields, KeyDoc, Reader, Span};
+use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape, Span};
+use crate::{key, key_docs};
 
 /// Longest time that a disk makes a sync wait.
 pub(super) const DISK_WAIT_MAX_MS: u64 = 1_000;
@@ -21,7 +22,7 @@ const SYNC_DEFAULT: Span = Span { min_ms: 5, max_ms: 50 };
 
 /// What is said of disks that are plain directories.
 pub(super) const PLAIN: &str =
-    "The disks are plain directories, whose syncs can't be touched: `hearsay doctor` names the mend.";
+    "The disks are plain directories, so disk faults cannot be injected. Run `hearsay doctor` for the fix.";
 
 /// Every sync takes longer; healing ends that.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,17 +35,21 @@ pub struct SlowDisk {
     pub sync_ms: u64,
 }
 
+const PARAMETERS: &[KeySpec] = &[
+    NODES,
+    key!("sync", Shape::Range(&Shape::Duration(1, DISK_WAIT_MAX_MS)), default "[5ms, 50ms]",
+        "The delay that is added to each sync."),
+    FOR,
+    QUIET,
+    AT_LEAST,
+    WEIGHT,
+];
+
 impl Kind for SlowDisk {
     const NAME: &'static str = "slow-disk";
-    const ABOUT: &'static str = "every sync of some nodes takes longer";
-    const KEYS: &'static [KeyDoc] = &[
-        NODES,
-        ("sync", "how much longer each sync takes, such as 20ms or [5ms, 50ms] (default [5ms, 50ms])"),
-        FOR,
-        QUIET,
-        AT_LEAST,
-        WEIGHT,
-    ];
+    const ABOUT: &'static str = "delays every sync on some nodes";
+    const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const NEEDS_DISKS: bool = true;
     type Variant = (Size, Span);
     type State = ();
@@ -69,7 +74,7 @@ impl Kind for SlowDisk {
 
     fn problems(&self, _duration_ms: u64) -> Vec<String> {
         let sync_ms = self.sync_ms;
-        let wrong = || format!("has sync_ms {sync_ms}: it is 1 to {DISK_WAIT_MAX_MS}");
+        let wrong = || format!("has sync_ms {sync_ms}, but it must be from 1 to {DISK_WAIT_MAX_MS}");
         (sync_ms == 0 || sync_ms > DISK_WAIT_MAX_MS).then(wrong).into_iter().collect()
     }
 
@@ -81,7 +86,7 @@ impl Kind for SlowDisk {
         let slow = DiskMode::Slow(Duration::from_millis(self.sync_ms));
         match context.primitives.set_disks(&self.nodes, slow).await? {
             Some(before) => {
-                note(evidence, before, "before");
+                note(evidence, before, "before the fault");
                 evidence.say(format!("From now on every sync takes {} ms longer.", self.sync_ms));
             }
             None => {
@@ -94,7 +99,7 @@ impl Kind for SlowDisk {
 
     async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let during = context.primitives.set_disks(&self.nodes, DiskMode::Well).await?;
-        note(evidence, during.unwrap_or_default(), "meanwhile");
+        note(evidence, during.unwrap_or_default(), "during the fault");
         evidence.bit =
             Some(during.is_some_and(|syncs| syncs.done > 0 && syncs.shortest_ns >= self.sync_ms * 1_000_000));
         evidence.healed = Some(true);
@@ -108,11 +113,11 @@ impl Kind for SlowDisk {
             Some(us) => milliseconds(us),
             None => "an unknown time".to_owned(),
         };
-        format!("{} syncs took {} each, {} before", healed.shown("syncs"), time(healed), time(made))
+        format!("{} syncs took {} on average, compared with {} before", healed.shown("syncs"), time(healed), time(made))
     }
 
     fn healed_words(&self, _healed: &Evidence) -> String {
-        "as quick as before".to_owned()
+        "sync delay removed".to_owned()
     }
 }
 
@@ -121,5 +126,5 @@ fn note(evidence: &mut Evidence, syncs: Syncs, when: &str) {
     evidence.number("syncs", syncs.done);
     evidence.number("sync_mean_us", mean_us);
     evidence.number("sync_shortest_us", shortest_us);
-    evidence.say(format!("{} syncs {when} took {mean_us} us each, the quickest {shortest_us} us.", syncs.done));
+    evidence.say(format!("{} syncs {when} took {mean_us} us on average, the fastest {shortest_us} us.", syncs.done));
 }

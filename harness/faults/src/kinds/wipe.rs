@@ -7,10 +7,13 @@ use hearsay_core::NodeId;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
-use super::super::kind::{AT_LEAST, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET, WEIGHT, draw_nodes};
+use super::super::kind::{
+    AT_LEAST_ONE, EMPTY_QUIET_MS, FOR, FaultContext, Kind, QUIET_WHEN_EMPTIED, WEIGHT, draw_nodes,
+};
 use super::super::nodes::node_name;
 use super::super::{Disk, Done, Evidence, KillTime, Size};
-use crate::reading::{Fields, KeyDoc, Reader};
+use crate::key_docs;
+use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
 /// SIGKILL and removal of the disk's content; healing starts it again, empty.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,10 +24,13 @@ pub struct Wipe {
     pub node: NodeId,
 }
 
+const PARAMETERS: &[KeySpec] = &[FOR, QUIET_WHEN_EMPTIED, AT_LEAST_ONE, WEIGHT];
+
 impl Kind for Wipe {
     const NAME: &'static str = "wipe";
-    const ABOUT: &'static str = "one node is killed, and started again with an empty disk";
-    const KEYS: &'static [KeyDoc] = &[FOR, QUIET, AT_LEAST, WEIGHT];
+    const ABOUT: &'static str = "kills one node and restarts it with an empty disk";
+    const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const TAKES_DOWN: bool = true;
     type Variant = ();
     /// Whether it bit.
@@ -67,6 +73,6 @@ impl Kind for Wipe {
     }
 
     fn healed_words(&self, _healed: &Evidence) -> String {
-        "started again, empty".to_owned()
+        "restarted with an empty disk".to_owned()
     }
 }

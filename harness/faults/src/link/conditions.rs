@@ -203,11 +203,11 @@ impl LinkConditions {
     pub(crate) fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         if !self.is_bad() {
-            problems.push("does nothing to packets: it would never bite".to_owned());
+            problems.push("does not affect any packet".to_owned());
         }
         for (what, value_ms) in [("latency_ms", self.latency_ms), ("jitter_ms", self.jitter_ms)] {
             if value_ms > LINK_DELAY_MAX_MS {
-                problems.push(format!("has {what} {value_ms}: at most {LINK_DELAY_MAX_MS}"));
+                problems.push(format!("has {what} {value_ms}, but the maximum is {LINK_DELAY_MAX_MS}"));
             }
         }
         for (what, share) in [
@@ -216,21 +216,21 @@ impl LinkConditions {
             ("reorder_per_million", self.reorder_per_million),
         ] {
             if share > LINK_SHARE_MAX_PER_MILLION {
-                problems.push(format!("has {what} {share}: at most {LINK_SHARE_MAX_PER_MILLION}"));
+                problems.push(format!("has {what} {share}, but the maximum is {LINK_SHARE_MAX_PER_MILLION}"));
             }
         }
         for (what, value_ms) in [("stall_ms", self.stall_ms), ("after_pause_ms", self.after_pause_ms)] {
             if value_ms > LINK_STALL_MAX_MS {
-                problems.push(format!("has {what} {value_ms}: at most {LINK_STALL_MAX_MS}"));
+                problems.push(format!("has {what} {value_ms}, but the maximum is {LINK_STALL_MAX_MS}"));
             }
         }
         if self.queue_ms > LINK_QUEUE_MS {
-            problems.push(format!("has queue_ms {}: at most {LINK_QUEUE_MS}", self.queue_ms));
+            problems.push(format!("has queue_ms {}, but the maximum is {LINK_QUEUE_MS}", self.queue_ms));
         }
         let bandwidth = self.bandwidth_bytes_per_s;
         if bandwidth > 0 && !LINK_BANDWIDTH_BYTES_PER_S.contains(&bandwidth) {
             let (least, most) = (LINK_BANDWIDTH_BYTES_PER_S.start(), LINK_BANDWIDTH_BYTES_PER_S.end());
-            problems.push(format!("has bandwidth_bytes_per_s {bandwidth}: it is {least} to {most}"));
+            problems.push(format!("has bandwidth_bytes_per_s {bandwidth}, but it must be from {least} to {most}"));
         }
         problems
     }

@@ -76,8 +76,9 @@ impl Tally {
             evidence.number(name, count);
         }
         evidence.say(format!(
-            "{} packets came to the bad links: {} held (half of them for {}, 99 % for {}, at most {}), {} lost, {} lost in a \
-             full queue, {} delivered twice, {} overtook others.",
+            "{} packets entered the degraded links: {} delayed (median {}, 99th percentile {}, at most {}), \
+             {} lost, {} lost in a \
+             full queue, {} delivered twice, {} were reordered.",
             self.packets,
             self.held,
             milliseconds(self.delay_us(50.0)),
@@ -97,9 +98,10 @@ pub fn text(evidence: &Evidence, pairs: usize) -> String {
     let mut parts = Vec::new();
     if number("packets_held") > 0 {
         let (p50, p99) = (milliseconds(number("delay_p50_us")), milliseconds(number("delay_p99_us")));
-        parts.push(format!("{} packets held, p50 {p50}, p99 {p99}", number("packets_held")));
+        parts.push(format!("{} packets delayed, p50 {p50}, p99 {p99}", number("packets_held")));
     }
-    for (name, what) in [("packets_lost", "lost"), ("packets_duplicated", "doubled"), ("packets_reordered", "overtook")]
+    for (name, what) in
+        [("packets_lost", "lost"), ("packets_duplicated", "duplicated"), ("packets_reordered", "reordered")]
     {
         if number(name) > 0 {
             parts.push(format!("{} {what}", number(name)));
@@ -111,8 +113,8 @@ pub fn text(evidence: &Evidence, pairs: usize) -> String {
 /// The evidence that they are good again, for the report's line.
 pub fn healed_text(heal: &Evidence) -> String {
     match heal.numbers.get("probe_after_us") {
-        Some(&after_us) => format!("links good, {} per way", milliseconds(after_us)),
-        None => "links good".to_owned(),
+        Some(&after_us) => format!("links restored, {} one-way delay", milliseconds(after_us)),
+        None => "links restored".to_owned(),
     }
 }
 
@@ -152,10 +154,10 @@ mod tests {
         let mut counted = tally(&[20, 21, 22], 2);
         counted.reordered = 1;
         counted.tell(&mut evidence);
-        assert_eq!(text(&evidence, 4), "3 packets held, p50 21.0 ms, p99 22.0 ms, 2 lost, 1 overtook");
+        assert_eq!(text(&evidence, 4), "3 packets delayed, p50 21.0 ms, p99 22.0 ms, 2 lost, 1 reordered");
         assert_eq!(text(&Evidence::new("f1", Step::Inject), 4), "4 directed pairs");
-        assert_eq!(healed_text(&evidence), "links good");
+        assert_eq!(healed_text(&evidence), "links restored");
         evidence.number("probe_after_us", 120);
-        assert_eq!(healed_text(&evidence), "links good, 0.12 ms per way");
+        assert_eq!(healed_text(&evidence), "links restored, 0.12 ms one-way delay");
     }
 }

@@ -16,10 +16,10 @@ pub fn read_text(path: &Path, bytes_max: u64) -> io::Result<String> {
         return Err(io::ErrorKind::IsADirectory.into());
     }
     if !metadata.is_file() {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is a device or a pipe, no regular file"));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "not a regular file (it is a device or a pipe)"));
     }
     let too_large = |bytes: u64| {
-        let message = format!("it has {bytes} bytes or more, and may have at most {bytes_max}");
+        let message = format!("the file has at least {bytes} bytes, but the limit is {bytes_max}");
         io::Error::new(io::ErrorKind::FileTooLarge, message)
     };
     if metadata.len() > bytes_max {
@@ -80,7 +80,7 @@ mod tests {
         nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).unwrap();
         for path in [Path::new("/dev/zero"), &pipe] {
             let error = read_text(path, 1_000).unwrap_err();
-            assert!(error.to_string().contains("no regular file"), "{}: {error}", path.display());
+            assert!(error.to_string().contains("not a regular file"), "{}: {error}", path.display());
         }
     }
 

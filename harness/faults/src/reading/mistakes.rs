@@ -38,6 +38,16 @@ impl Mistake {
         Mistake { place, what: cut_lines(&what.into()), allowed: None, mend: None }
     }
 
+    /// A range that does not have exactly two elements.
+    pub(crate) fn range_length(place: Place, key: &str, length: usize) -> Mistake {
+        Mistake::new(place, format!("the range `{key}` needs 2 elements, but has {length}"))
+    }
+
+    /// A range whose bounds are reversed.
+    pub(crate) fn range_order(place: Place, key: &str) -> Mistake {
+        Mistake::new(place, format!("the minimum of `{key}` is greater than its maximum")).mend("swap the two values")
+    }
+
     /// With what may stand there.
     pub fn allowed(mut self, allowed: impl Into<String>) -> Mistake {
         self.allowed = Some(allowed.into());
@@ -54,11 +64,11 @@ impl Mistake {
 /// All mistakes of a file, in the order of their places. Shown as
 ///
 /// ```text
-/// my.yaml:9:17: write_level `three` needs 3 replicas, but there are 2 of each key
+/// my.yaml:9:17: `write_level: three` needs 3 replicas, but `cluster.replication` is 2
 ///   9 |     write_level: three
 ///     |                  ^
-///   allowed: one, two, quorum, all, or a number from 1 to 2
-///   mend: raise cluster.replication to 3, or lower the level
+/// allowed: one, two, quorum, all, or a number from 1 to 2
+/// help: raise `cluster.replication` to 3, or lower the level
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mistakes {
@@ -82,7 +92,8 @@ impl fmt::Display for Mistakes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (position, mistake) in self.mistakes.iter().enumerate() {
             if position > 0 {
-                f.write_str("\n")?;
+                // The caller prefixes the first error.
+                f.write_str("\nerror: ")?;
             }
             let Place { line, column } = mistake.place;
             write!(f, "{}:{line}:{column}: {}", self.file, mistake.what)?;
@@ -96,10 +107,10 @@ impl fmt::Display for Mistakes {
                 write!(f, "\n  {:width$} | {:indent$}^", "", "", width = number.len())?;
             }
             if let Some(allowed) = &mistake.allowed {
-                write!(f, "\n  allowed: {allowed}")?;
+                write!(f, "\nallowed: {allowed}")?;
             }
             if let Some(mend) = &mistake.mend {
-                write!(f, "\n  mend: {mend}")?;
+                write!(f, "\nhelp: {mend}")?;
             }
         }
         Ok(())

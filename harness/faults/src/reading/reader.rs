@@ -8,6 +8,7 @@ use std::ops::RangeInclusive;
 use hearsay_checkers::nearest;
 
 use super::mistakes::{Mistake, Place};
+use super::spec::KeySpec;
 use super::tree::{Key, Node, Value};
 
 /// An inclusive range of lengths, in milliseconds.
@@ -25,7 +26,7 @@ pub type KeyDoc = (&'static str, &'static str);
 /// Longest duration, in milliseconds, of whatever is waited for: an hour.
 pub const DURATION_MAX_MS: u64 = 3_600_000;
 
-const DURATIONS_ALLOWED: &str = "a number with its unit, in whole milliseconds: 1500ms, 1.5s, 2m, 1h 30m";
+const DURATIONS_ALLOWED: &str = "a duration with a unit, such as 1500ms, 1.5s or 1m 30s; the resolution is 1ms";
 
 /// Collects the mistakes.
 #[derive(Default)]
@@ -40,29 +41,46 @@ pub struct Fields<'a> {
     pub place: Place,
     /// What it is, such as `cluster`.
     name: &'a str,
-    keys: &'static [KeyDoc],
+    keys: Vec<KnownKey>,
     entries: &'a [(Key, Node)],
 }
 
+/// A key that a map may have.
+struct KnownKey {
+    name: &'static str,
+    alias: Option<&'static str>,
+    description: &'static str,
+}
+
+impl KnownKey {
+    fn matches(&self, key: &Key) -> bool {
+        self.name == key.name || self.alias == Some(key.name.as_str())
+    }
+}
+
 impl<'a> Fields<'a> {
-    /// The value of a key.
+    fn known(&self, key: &str) -> &KnownKey {
+        let known = self.keys.iter().find(|known| known.name == key);
+        known.unwrap_or_else(|| panic!("{key} is missing in the keys of {}", self.name))
+    }
+
+    /// The value of a key, given under its name or its alias.
     pub fn get(&self, key: &str) -> Option<&'a Node> {
-        assert!(self.keys.iter().any(|(known, _)| *known == key), "{key} is missing in the keys of {}", self.name);
-        self.entries.iter().find(|(found, _)| found.name == key).map(|(_, node)| node)
+        let known = self.known(key);
+        self.entries.iter().find(|(found, _)| known.matches(found)).map(|(_, node)| node)
     }
 
     /// Whether there may be such a key at all.
     pub fn knows(&self, key: &str) -> bool {
-        self.keys.iter().any(|(known, _)| *known == key)
+        self.keys.iter().any(|known| known.name == key)
     }
 
-    /// The value of a key that may not be left out.
+    /// The value of a required key. Notes an error if the key is missing.
     pub fn need(&self, key: &'static str, reader: &mut Reader) -> Option<&'a Node> {
         let found = self.get(key);
         if found.is_none() {
-            let meaning = self.keys.iter().find(|(known, _)| *known == key).map_or("", |(_, meaning)| meaning);
-            let mistake = Mistake::new(self.place, format!("{} has no `{key}`", self.name));
-            reader.note(mistake.mend(format!("add `{key}`: {meaning}")));
+            let mistake = Mistake::new(self.place, format!("missing key `{key}` in {}", quoted(self.name)));
+            reader.note(mistake.mend(format!("add `{key}`. {}", self.known(key).description)));
         }
         found
     }
@@ -81,21 +99,41 @@ impl Reader {
 
     /// Notes that something of another type belongs there.
     pub fn wrong_type(&mut self, node: &Node, name: &str, allowed: impl Into<String>) {
-        let what = format!("{name} can't be {}", node.describe());
+        let what = format!("{} cannot be {}", quoted(name), node.describe());
         self.note(Mistake::new(node.place, what).allowed(allowed));
     }
 
     /// A map with known keys; unknown ones are noted.
     pub fn fields<'a>(&mut self, node: &'a Node, name: &'a str, keys: &'static [KeyDoc]) -> Option<Fields<'a>> {
-        let allowed = || join(keys.iter().map(|(key, _)| *key));
+        let keys = keys.iter().map(|&(name, description)| KnownKey { name, alias: None, description });
+        self.known_fields(node, name, keys.collect())
+    }
+
+    /// A map with the keys of a table. Notes unknown keys, and keys that are given under both their name and their alias.
+    pub fn section<'a>(&mut self, node: &'a Node, name: &'a str, keys: &[KeySpec]) -> Option<Fields<'a>> {
+        let keys = keys.iter().map(|key| KnownKey { name: key.name, alias: key.alias, description: key.description });
+        self.known_fields(node, name, keys.collect())
+    }
+
+    fn known_fields<'a>(&mut self, node: &'a Node, name: &'a str, keys: Vec<KnownKey>) -> Option<Fields<'a>> {
+        let names = || keys.iter().map(|known| known.name);
         let Value::Map(entries) = &node.value else {
-            self.wrong_type(node, name, format!("a map with the keys {}", allowed()));
+            self.wrong_type(node, name, format!("a map with the keys {}", join(names())));
             return None;
         };
-        for (key, _) in entries {
-            if !keys.iter().any(|(known, _)| *known == key.name) {
-                let mistake = Mistake::new(key.place, format!("{name} has no key `{}`", key.name)).allowed(allowed());
-                self.note(with_nearest(mistake, &key.name, keys.iter().map(|(key, _)| *key)));
+        for (position, (key, _)) in entries.iter().enumerate() {
+            match keys.iter().find(|known| known.matches(key)) {
+                None => {
+                    let mistake = Mistake::new(key.place, format!("unknown key `{}` in {}", key.name, quoted(name)));
+                    self.note(with_nearest(mistake.allowed(join(names())), &key.name, names()));
+                }
+                Some(known @ KnownKey { alias: Some(alias), .. })
+                    if entries[..position].iter().any(|(earlier, _)| known.matches(earlier)) =>
+                {
+                    let what = format!("`{}` and `{alias}` are two names for the same key", known.name);
+                    self.note(Mistake::new(key.place, what).mend(format!("remove `{alias}`")));
+                }
+                Some(_) => {}
             }
         }
         // Of an empty or nested map the place is where its first key would be: the line is what matters.
@@ -113,18 +151,21 @@ impl Reader {
         let Value::Map(entries) = &node.value else {
             let example = choices[0].0;
             let allowed = format!("{}, with its parameters, such as {{{example}: {{...}}}}", allowed());
-            self.wrong_type(node, &format!("a {name}"), allowed);
+            let what = format!("a {name} must be a map, but this is {}", node.describe());
+            self.note(Mistake::new(node.place, what).allowed(allowed));
             return None;
         };
         let mut known = None;
         for (key, value) in entries {
             if !choices.iter().any(|(choice, _)| *choice == key.name) {
-                let mistake = Mistake::new(key.place, format!("there is no {name} `{}`", key.name)).allowed(allowed());
+                let mistake = Mistake::new(key.place, format!("unknown {name} `{}`", key.name)).allowed(allowed());
                 self.note(with_nearest(mistake, &key.name, choices.iter().map(|(key, _)| *key)));
             } else if known.is_some() {
-                let mistake = Mistake::new(key.place, format!("`{}` is a second {name} in the same place", key.name));
+                let mistake = Mistake::new(key.place, format!("`{}` is a second {name} in the same map", key.name));
                 self.note(
-                    mistake.allowed(allowed()).mend("only one is possible here; in a list, begin a new item with `-`"),
+                    mistake
+                        .allowed(allowed())
+                        .mend(format!("give only one {name} here; in a list, start each item with `-`")),
                 );
             } else {
                 known = Some((key, value));
@@ -140,7 +181,7 @@ impl Reader {
     pub fn list<'a>(&mut self, node: &'a Node, name: &str, allowed: &str) -> Option<&'a [Node]> {
         match &node.value {
             Value::List(items) if items.is_empty() => {
-                self.note(Mistake::new(node.place, format!("{name} is empty")).allowed(allowed));
+                self.note(Mistake::new(node.place, format!("`{name}` is empty")).allowed(allowed));
                 None
             }
             Value::List(items) => Some(items),
@@ -170,19 +211,19 @@ impl Reader {
         }
     }
 
-    /// A whole number in a range.
+    /// An integer in a range. It may be quoted.
     pub fn number<T>(&mut self, node: &Node, name: &str, range: RangeInclusive<u64>) -> Option<T>
     where
         T: TryFrom<u64>,
     {
-        let allowed = format!("a whole number from {} to {}", range.start(), range.end());
-        let Value::Integer(number) = node.value else {
+        let allowed = format!("an integer from {} to {}", range.start(), range.end());
+        let Some(number) = integer(node) else {
             self.wrong_type(node, name, allowed);
             return None;
         };
         let inside = u64::try_from(number).ok().filter(|number| range.contains(number));
         if inside.is_none() {
-            self.note(Mistake::new(node.place, format!("{name} can't be {number}")).allowed(allowed));
+            self.note(Mistake::new(node.place, format!("`{name}` cannot be {number}")).allowed(allowed));
         }
         inside.and_then(|number| T::try_from(number).ok())
     }
@@ -195,16 +236,16 @@ impl Reader {
         let Value::List(ends) = &node.value else {
             return self.number(node, name, range).map(|number: T| (number, number));
         };
-        let allowed = format!("a smallest and a largest from {} to {}, such as [3, 7]", range.start(), range.end());
+        let allowed =
+            format!("an integer from {} to {}, or a range [min, max] such as [3, 7]", range.start(), range.end());
         let [least, most] = ends.as_slice() else {
-            self.note(Mistake::new(node.place, format!("{name} has {} numbers", ends.len())).allowed(allowed));
+            self.note(Mistake::range_length(node.place, name, ends.len()).allowed(allowed));
             return None;
         };
         let (least, most) = (self.number::<T>(least, name, range.clone()), self.number::<T>(most, name, range));
         let (least, most) = (least?, most?);
         if least > most {
-            let mistake = Mistake::new(node.place, format!("{name} has its largest before its smallest"));
-            self.note(mistake.allowed(allowed).mend("exchange the two"));
+            self.note(Mistake::range_order(node.place, name).allowed(allowed));
             return None;
         }
         Some((least, most))
@@ -233,7 +274,7 @@ impl Reader {
         };
         let parsed = parse(&word);
         if parsed.is_none() {
-            let mistake = Mistake::new(node.place, format!("{name} can't be `{word}`")).allowed(allowed);
+            let mistake = Mistake::new(node.place, format!("`{name}` cannot be `{word}`")).allowed(allowed);
             self.note(with_nearest(mistake, &word, allowed.split(", ")));
         }
         parsed
@@ -252,21 +293,21 @@ impl Reader {
 
     /// A duration in milliseconds.
     pub fn duration_ms(&mut self, node: &Node, name: &str, range_ms: RangeInclusive<u64>) -> Option<u64> {
-        let Value::Text(text) = &node.value else {
+        let (Value::Text(text), None) = (&node.value, integer(node)) else {
             self.wrong_type(node, name, DURATIONS_ALLOWED);
-            if let (Value::Integer(number), Some(mistake)) = (&node.value, self.mistakes.last_mut()) {
-                mistake.mend = Some(format!("add the unit: {number}s or {number}ms"));
+            if let (Some(number), Some(mistake)) = (integer(node), self.mistakes.last_mut()) {
+                mistake.mend = Some(format!("add a unit: {number}s or {number}ms"));
             }
             return None;
         };
         let Some(duration_ms) = parse_duration_ms(text) else {
-            self.note(Mistake::new(node.place, format!("{name} can't be `{text}`")).allowed(DURATIONS_ALLOWED));
+            self.note(Mistake::new(node.place, format!("`{name}` cannot be `{text}`")).allowed(DURATIONS_ALLOWED));
             return None;
         };
         if !range_ms.contains(&duration_ms) {
-            let allowed = format!("from {} to {}", show_ms(*range_ms.start()), show_ms(*range_ms.end()));
+            let allowed = format!("a duration from {} to {}", show_ms(*range_ms.start()), show_ms(*range_ms.end()));
             let way = if duration_ms < *range_ms.start() { "short" } else { "long" };
-            self.note(Mistake::new(node.place, format!("{name} is too {way}: {text}")).allowed(allowed));
+            self.note(Mistake::new(node.place, format!("`{name}` is too {way}: {text}")).allowed(allowed));
             return None;
         }
         Some(duration_ms)
@@ -274,20 +315,18 @@ impl Reader {
 
     /// `3s`, or `[2s, 4s]` for anything between.
     pub fn span(&mut self, node: &Node, name: &str, range_ms: RangeInclusive<u64>) -> Option<Span> {
-        const ALLOWED: &str = "a duration such as 3s, or a shortest and a longest such as [2s, 4s]";
+        const ALLOWED: &str = "a duration such as 3s, or a range [min, max] such as [2s, 4s]";
         match &node.value {
             Value::List(ends) => {
                 let [shortest, longest] = ends.as_slice() else {
-                    let what = format!("{name} has {} durations", ends.len());
-                    self.note(Mistake::new(node.place, what).allowed(ALLOWED));
+                    self.note(Mistake::range_length(node.place, name, ends.len()).allowed(ALLOWED));
                     return None;
                 };
                 let min_ms = self.duration_ms(shortest, name, range_ms.clone());
                 let max_ms = self.duration_ms(longest, name, range_ms);
                 let span = Span { min_ms: min_ms?, max_ms: max_ms? };
                 if span.min_ms > span.max_ms {
-                    let what = format!("{name} has its longest before its shortest");
-                    self.note(Mistake::new(node.place, what).allowed(ALLOWED).mend("exchange the two"));
+                    self.note(Mistake::range_order(node.place, name).allowed(ALLOWED));
                     return None;
                 }
                 Some(span)
@@ -301,6 +340,20 @@ impl Reader {
             }
         }
     }
+}
+
+/// The value of an integer, whether or not it is quoted.
+fn integer(node: &Node) -> Option<i128> {
+    match &node.value {
+        Value::Integer(number) => Some(*number),
+        Value::Text(text) => text.parse().ok(),
+        _ => None,
+    }
+}
+
+/// Puts the name of a key in backticks. A phrase such as "the campaign" stays as it is.
+fn quoted(name: &str) -> String {
+    if name.contains(' ') { name.to_owned() } else { format!("`{name}`") }
 }
 
 /// `a, b, c`.
@@ -328,7 +381,7 @@ pub fn show_ms(duration_ms: u64) -> String {
 
 fn with_nearest<'a>(mistake: Mistake, word: &str, candidates: impl Iterator<Item = &'a str>) -> Mistake {
     match nearest(word, candidates) {
-        Some(candidate) => mistake.mend(format!("write `{candidate}`?")),
+        Some(candidate) => mistake.mend(format!("did you mean `{candidate}`?")),
         None => mistake,
     }
 }

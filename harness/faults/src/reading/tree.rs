@@ -55,20 +55,20 @@ impl Node {
         serde_yaml::from_str_with_options::<Node>(text, options).map_err(|error| {
             let place = error.location().map_or(Place { line: 1, column: 1 }, Place::from);
             let message = error.without_snippet().to_string();
-            Mistake::new(place, format!("this is no YAML: {}", first_line(&message)))
+            Mistake::new(place, format!("invalid YAML: {}", first_line(&message)))
         })
     }
 
     /// What it is, for messages: `the number 5`, `a list`, ...
     pub fn describe(&self) -> String {
         match &self.value {
-            Value::Null => "nothing".to_owned(),
-            Value::Bool(flag) => format!("the flag {flag}"),
+            Value::Null => "empty".to_owned(),
+            Value::Bool(flag) => format!("the boolean {flag}"),
             Value::Integer(number) => format!("the number {number}"),
             Value::Float(number) => format!("the number {number}"),
             Value::Text(text) => format!("`{text}`"),
             Value::List(_) => "a list".to_owned(),
-            Value::Map(_) => "a map of keys".to_owned(),
+            Value::Map(_) => "a map".to_owned(),
         }
     }
 }
@@ -108,7 +108,7 @@ impl<'de> Visitor<'de> for ValueVisitor {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("any YAML")
+        f.write_str("a YAML value")
     }
     fn visit_unit<E: de::Error>(self) -> Result<Value, E> {
         Ok(Value::Null)

@@ -14,10 +14,7 @@ const FILE_SIZE_MAX: u64 = 1 << 20;
 #[derive(Debug, thiserror::Error)]
 pub enum CampaignError {
     /// Neither a name of one that ships nor a file.
-    #[error(
-        "there is no campaign `{name}`\n  allowed: {known}, or the path of a file\n  mend: {mend}",
-        mend = mend_of(name)
-    )]
+    #[error("unknown campaign `{name}`\nhelp: {help}", help = mend_of(name))]
     Unknown {
         /// As asked for.
         name: String,
@@ -25,7 +22,7 @@ pub enum CampaignError {
         known: String,
     },
     /// The file can't be read.
-    #[error("the campaign file {} can't be read: {source}\n  mend: check the path and its permissions", path.display())]
+    #[error("cannot read the campaign file {}: {source}\nhelp: check the path and its permissions", path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
@@ -46,8 +43,8 @@ fn shipped() -> impl Iterator<Item = &'static str> {
 
 fn mend_of(name: &str) -> String {
     match hearsay_checkers::nearest(name, shipped()) {
-        Some(meant) => format!("write `{meant}`?"),
-        None => "run `hearsay list`, or check the path".to_owned(),
+        Some(meant) => format!("did you mean `{meant}`?"),
+        None => "run `hearsay list --all` for the shipped campaigns, or give the path of a file".to_owned(),
     }
 }
 

@@ -20,7 +20,7 @@ mod tests;
 
 pub use crate::bounds::{FAULTS_MAX, NODES_MAX, PROCESSES_MAX, is_campaign_name};
 pub use expected::{expected, expects_less};
-pub use keys::SECTIONS;
+pub use keys::{CAMPAIGN_KEYS, SECTIONS};
 pub use load::{CampaignError, load};
 pub use parse::parse;
 pub use types::{Campaign, FaultSchedule, Phases, Swarm};

@@ -8,7 +8,8 @@ use hearsay_core::{ClusterConfig, Conflict, Detection, Hints, NodeId, ReadRepair
 use hearsay_workloads::{Expectation, OPERATIONS_MAX, RESTARTS, WorkloadSpec};
 
 use super::expected::expected;
-use super::keys::{CAMPAIGN_KEYS, CLUSTER_KEYS, PHASES_KEYS};
+use super::keys::cluster::{CLUSTER_KEYS, YEAR_MS};
+use super::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
 use super::parse_faults::read_faults;
 use super::parse_news::read_dissemination;
 use super::parse_ring::check_ring;
@@ -18,10 +19,9 @@ use super::parse_subject::{
 use super::parse_swarm::{Around, read_swarm};
 use super::parse_workload::read_workload;
 use super::types::{Campaign, Phases, Swarm};
-use crate::bounds::{NODES_MAX, PROCESSES_MAX, is_campaign_name};
+use crate::bounds::{NAMES_ALLOWED, NODES_MAX, PROCESSES_MAX, is_campaign_name};
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Mistakes, Node, Place, Reader, Value, join, show_ms};
 
-const YEAR_MS: u64 = 365 * 86_400_000;
 const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
 
 /// Parses the text of a campaign; `file` is how messages call it.
@@ -50,10 +50,10 @@ pub(super) fn parse_in(file: &str, text: &str, folder: &Path) -> Result<Campaign
 }
 
 fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Campaign> {
-    let fields = reader.fields(root, "the campaign", CAMPAIGN_KEYS)?;
+    let fields = reader.section(root, "the campaign", CAMPAIGN_KEYS)?;
     let name = fields.need("campaign", reader).and_then(|node| read_name(node, reader));
     let about = match fields.get("about") {
-        Some(node) => reader.text(node, "about", "a sentence").map(str::to_owned),
+        Some(node) => reader.text(node, "about", "a string").map(str::to_owned),
         None => Some(String::new()),
     };
     let mut subject = fields.get("subject").map(|node| read_subject(node, folder, reader));
@@ -94,14 +94,14 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
             .and_then(|node| read_expectations(node, of_workload, subject.is_some(), reader)),
     };
     if let (None, Some(WorkloadSpec::Data(data)), Some(node)) = (&subject, of_workload, fields.get("workload")) {
-        let what = format!("our own nodes have no data of the workload {}", data.data.name());
-        reader.note(Mistake::new(node.place, what).mend("name a `subject`, or take another workload"));
+        let what = format!("Hearsay's own node does not support the `{}` workload", data.data.name());
+        reader.note(Mistake::new(node.place, what).mend("add a `subject`, or use another workload"));
     }
     if let (None, Some(Some(schedule)), Some(node)) = (&subject, &faults, fields.get("faults"))
         && schedule.at_leader
     {
-        let mistake = Mistake::new(node.place, "our own nodes have no leader");
-        reader.note(mistake.mend("leave out faults.target"));
+        let mistake = Mistake::new(node.place, "Hearsay's own cluster has no leader");
+        reader.note(mistake.mend("remove `faults.target`"));
     }
     if subject.is_some() {
         let faults = faults.as_ref().and_then(Option::as_ref).zip(fields.get("faults"));
@@ -147,15 +147,15 @@ fn has_promise(workload: &WorkloadSpec) -> bool {
 }
 
 fn read_name(node: &Node, reader: &mut Reader) -> Option<String> {
-    const ALLOWED: &str = "1 to 64 small letters, digits and -, such as my-campaign";
-    reader.word(node, "the campaign's name", ALLOWED, |name| is_campaign_name(name).then(|| name.to_owned()))
+    let allowed = format!("{NAMES_ALLOWED}, such as my-campaign");
+    reader.word(node, "campaign", &allowed, |name| is_campaign_name(name).then(|| name.to_owned()))
 }
 
 /// Beyond so many nodes heartbeats are rarer by default, in proportion, up to the largest cluster of processes.
 const CROWD_NODES: u16 = 25;
 
 fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
-    let fields = reader.fields(node, "cluster", CLUSTER_KEYS)?;
+    let fields = reader.section(node, "cluster", CLUSTER_KEYS)?;
     let mistakes_before = reader.mistakes.len();
     let default = ClusterConfig::default();
     let nodes: Option<u16> =
@@ -169,9 +169,9 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     if let (Some(nodes), Some(replication), Some(node)) = (nodes, replication, fields.get("replication"))
         && u16::from(replication) > nodes
     {
-        let what = format!("replication {replication} needs {replication} nodes, but the cluster has {nodes}");
-        let mistake = Mistake::new(node.place, what).allowed(format!("a whole number from 1 to {nodes}"));
-        reader.note(mistake.mend(format!("raise cluster.nodes to {replication}, or lower the replication")));
+        let what = format!("`replication: {replication}` needs {replication} nodes, but the cluster has {nodes}");
+        let mistake = Mistake::new(node.place, what).allowed(format!("an integer from 1 to {nodes}"));
+        reader.note(mistake.mend(format!("raise `cluster.nodes` to {replication}, or lower `replication`")));
     }
     let dissemination = match fields.get("dissemination") {
         Some(node) => read_dissemination(node, reader).map(Some),
@@ -182,7 +182,7 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         None => Some(default_ms),
     };
     let request_timeout_ms = duration("request_timeout", default.request_timeout_ms, 1, DURATION_MAX_MS);
-    let repair_patience_ms = duration("repair_patience", default.repair_patience_ms, 1, DURATION_MAX_MS);
+    let repair_patience_ms = duration("repair_timeout", default.repair_patience_ms, 1, DURATION_MAX_MS);
     // Each node has dozens of peers in a large cluster that shares one machine: their heartbeats alone would fill it. Over partial
     // views the nodes see to that themselves.
     let has_partial_views =
@@ -202,11 +202,12 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
         let place =
             fields.get("heartbeat_timeout").or(fields.get("heartbeat_interval")).map_or(node.place, |n| n.place);
         let what = format!(
-            "heartbeat_timeout {} is less than two of heartbeat_interval {}: one late heartbeat makes a peer dead",
+            "`heartbeat_timeout` ({}) is less than twice `heartbeat_interval` ({}), so one late heartbeat would mark a \
+             peer down",
             show_ms(timeout_ms),
             show_ms(interval_ms)
         );
-        let mend = format!("make the time-out at least {}", show_ms(2 * interval_ms));
+        let mend = format!("set `heartbeat_timeout` to at least {}", show_ms(2 * interval_ms));
         reader.note(Mistake::new(place, what).mend(mend));
     }
     if let (Some(grace_ms), Some(request_ms)) = (tombstone_grace_ms, request_timeout_ms)
@@ -214,11 +215,11 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     {
         let place = fields.get("tombstone_grace").map_or(node.place, |node| node.place);
         let what = format!(
-            "tombstone_grace {} is less than request_timeout {}: a delete could expire before it is written",
+            "`tombstone_grace` ({}) is less than `request_timeout` ({}), so a delete could expire before it is written",
             show_ms(grace_ms),
             show_ms(request_ms)
         );
-        reader.note(Mistake::new(place, what).mend("make the grace longer: its default is 10d"));
+        reader.note(Mistake::new(place, what).mend("raise `tombstone_grace`; its default is 10d"));
     }
     let vnodes = match fields.get("vnodes") {
         Some(node) => reader.number(node, "vnodes", 1..=ClusterConfig::VNODES_MAX.into()),
@@ -345,14 +346,22 @@ fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterConfig> {
     if let Err(error) = config.validate()
         && reader.mistakes.len() == mistakes_before
     {
-        reader.note(Mistake::new(node.place, format!("the nodes would refuse this cluster: {error}")));
+        reader.note(with_help(node.place, &format!("invalid cluster settings: {error}")));
     }
     Some(config)
 }
 
+/// Converts an error message that may end in a `help:` line, so that the help is shown below the source line.
+pub(super) fn with_help(place: Place, message: &str) -> Mistake {
+    match message.rsplit_once("\nhelp: ") {
+        Some((what, help)) => Mistake::new(place, what).mend(help),
+        None => Mistake::new(place, message),
+    }
+}
+
 /// The phases, and the place to point at when they are too short for the faults.
 fn read_phases(node: &Node, faults: Option<&Node>, reader: &mut Reader) -> Option<(Phases, Place)> {
-    let fields = reader.fields(node, "phases", PHASES_KEYS)?;
+    let fields = reader.section(node, "phases", PHASES_KEYS)?;
     let mut phase = |key: &'static str, default_ms: u64| match fields.get(key) {
         Some(node) => reader.duration_ms(node, key, 0..=DURATION_MAX_MS),
         None => Some(default_ms),
@@ -367,8 +376,8 @@ fn read_phases(node: &Node, faults: Option<&Node>, reader: &mut Reader) -> Optio
         None => Some(0),
     };
     if let (None, Some(phase), Some(1..)) = (faults, faults_node, faults_ms) {
-        let mistake = Mistake::new(phase.place, "there is a phase for faults, but no faults are listed");
-        reader.note(mistake.mend("list some under `faults`, or make the warm-up longer and remove phases.faults"));
+        let mistake = Mistake::new(phase.place, "`phases.faults` is set, but the campaign has no faults");
+        reader.note(mistake.mend("add a `faults` section, or use `phases.warmup` instead of `phases.faults`"));
     }
     let phases = Phases {
         warmup_ms: warmup_ms?,
@@ -382,24 +391,27 @@ fn read_phases(node: &Node, faults: Option<&Node>, reader: &mut Reader) -> Optio
 fn check_size(workload: &WorkloadSpec, rate: Place, phases: &Phases, place: Place, reader: &mut Reader) {
     let load_ms = phases.load_ms();
     if load_ms == 0 {
-        let mistake = Mistake::new(place, "the phases are empty: no operation would be done");
-        reader.note(mistake.mend("give `warmup`, `faults` or `healed` some time, such as 5s"));
+        let mistake = Mistake::new(place, "all phases have length 0, so no operation would run");
+        reader.note(mistake.mend("set `warmup`, `faults` or `healed` to a duration such as 5s"));
     }
     let operations = load_ms * u64::from(workload.rate_per_s()) / 1000;
     if operations > OPERATIONS_MAX {
-        let what = format!("{operations} operations are too many for a run of {}", show_ms(load_ms));
-        let mistake = Mistake::new(rate, what).allowed(format!("up to {OPERATIONS_MAX} operations in all"));
-        reader.note(mistake.mend("lower the rate, or shorten the phases"));
+        let what = format!("a run of {} at this rate has too many operations: {operations}", show_ms(load_ms));
+        let mistake = Mistake::new(rate, what).allowed(format!("up to {OPERATIONS_MAX} operations per run"));
+        reader.note(mistake.mend("lower `rate`, or shorten the phases"));
     }
 }
 
 fn read_limits(node: &Node, is_subject: bool, reader: &mut Reader) -> Option<BTreeMap<String, (u64, u64)>> {
     if is_subject {
-        reader.note(Mistake::new(node.place, "nodes of a subject tell no counters").mend("leave out `limits`"));
+        reader.note(
+            Mistake::new(node.place, "`limits` cannot be checked, because the nodes of a subject report no counters")
+                .mend("remove `limits`"),
+        );
     }
     let mut limits = BTreeMap::new();
     for (counter, value) in
-        reader.map(node, "limits", "a counter and its most on each line, such as hints_dropped: 0")?
+        reader.map(node, "limits", "a map from counters to maximums or ranges, such as {hints_dropped: 0}")?
     {
         let limit = match value.value {
             Value::List(_) => reader.range(value, &counter.name, 0..=u64::MAX),
@@ -417,8 +429,7 @@ fn read_expectations(
     reader: &mut Reader,
 ) -> Option<BTreeMap<String, Expectation>> {
     let words = || join(["holds", "violated", "any"]);
-    let entries =
-        reader.map(node, "expect", "a checker and its expectation on each line, such as convergence: holds")?;
+    let entries = reader.map(node, "expect", "a map from checkers to verdicts, such as {convergence: holds}")?;
     let mut checkers = workload.map_or_else(Vec::new, |workload| workload.checkers().to_vec());
     let mut on_demand = workload.map_or_else(Vec::new, |workload| workload.checkers_on_demand());
     if is_subject {
@@ -436,8 +447,10 @@ fn read_expectations(
             && !on_demand.contains(&checker.name.as_str())
         {
             let what = match is_subject && is_of_our_nodes(&checker.name) {
-                true => format!("`{}` is not applicable: nodes of a subject do not tell what they store", checker.name),
-                false => format!("the workload {} has no checker `{}`", workload.name(), checker.name),
+                true => {
+                    format!("`{}` is not applicable to a subject, whose nodes do not report their data", checker.name)
+                }
+                false => format!("the `{}` workload has no checker `{}`", workload.name(), checker.name),
             };
             let known = [checkers.as_slice(), &on_demand].concat();
             let mistake = Mistake::new(checker.place, what).allowed(join(known.iter().copied()));

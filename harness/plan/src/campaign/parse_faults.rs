@@ -9,7 +9,7 @@ use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::kinds::{self, FAULT_KINDS};
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Place, Reader, show_ms};
 
-const AT_ONCE_MAX: u64 = 4;
+pub(super) const CONCURRENT_MAX: u64 = 4;
 const KINDS_EXAMPLE: &str = "a list such as [{crash: {nodes: one, for: 2s}}, {wipe: {for: 2s}}]";
 
 /// `nodes` is unknown after a mistake there; `phase`: length and place of the fault phase.
@@ -20,11 +20,11 @@ pub(super) fn read_faults(
     reader: &mut Reader,
 ) -> Option<FaultSchedule> {
     let noted_before = reader.mistakes.len();
-    let fields = reader.fields(node, "faults", FAULTS_KEYS)?;
+    let fields = reader.section(node, "faults", FAULTS_KEYS)?;
     let between =
         fields.need("between", reader).and_then(|node| reader.span(node, "between", FAULT_MIN_MS..=DURATION_MAX_MS));
-    let at_once = match fields.get("at_once") {
-        Some(node) => reader.number(node, "at_once", 1..=AT_ONCE_MAX),
+    let at_once = match fields.get("max_concurrent") {
+        Some(node) => reader.number(node, "max_concurrent", 1..=CONCURRENT_MAX),
         None => Some(1),
     };
     let items = fields.need("kinds", reader).and_then(|node| reader.list(node, "kinds", KINDS_EXAMPLE));
@@ -50,20 +50,20 @@ pub(super) fn read_faults(
     }
     let required: u64 = schedule.kinds.iter().map(|kind| u64::from(kind.at_least)).sum();
     if required > FAULTS_MAX as u64 {
-        let mistake = Mistake::new(node.place, format!("{required} faults in every run are too many"));
-        reader.note(mistake.allowed(format!("up to {FAULTS_MAX} in all")).mend("lower `at_least`"));
+        let mistake = Mistake::new(node.place, format!("every run would have {required} faults, which is too many"));
+        reader.note(mistake.allowed(format!("up to {FAULTS_MAX} faults per run")).mend("lower `at_least`"));
         return None;
     }
     let (phase_ms, place) = phase?;
     if schedule.required_ms() > phase_ms {
         let required_ms = schedule.required_ms().next_multiple_of(100);
         let what = format!(
-            "the faults that every run has need {} at their shortest, but the phase for them takes {}",
+            "the required faults need at least {}, but the fault phase lasts only {}",
             show_ms(required_ms),
             show_ms(phase_ms)
         );
         let mend = format!(
-            "make phases.faults at least {}, shorten `for`, `between` or `quiet`, or list fewer faults",
+            "raise `phases.faults` to {}, shorten `for`, `between` or `quiet`, or list fewer faults",
             show_ms(required_ms.next_multiple_of(1000))
         );
         reader.note(Mistake::new(place, what).mend(mend));

@@ -5,7 +5,9 @@ use hearsay_core::ClusterConfig;
 use hearsay_core::dissemination::{BroadcastKind, DisseminationConfig, MembershipKind};
 use hearsay_workloads::{KeyChoice, Level, Mix, PublishSpec, RegisterSpec, WorkloadSpec};
 
-use super::keys::{AT_MOST_KEYS, BROADCAST_KEYS, DISSEMINATION_KEYS, OPTIONS_KEYS};
+use super::keys::cluster::DISSEMINATION_KEYS;
+use super::keys::workload::{AT_MOST_KEYS, BROADCAST_KEYS, OPTIONS_KEYS};
+use super::parse::with_help;
 use super::parse_workload::ReadWorkload;
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Reader};
 
@@ -13,7 +15,7 @@ const OVERDUE_SKIP_DEFAULT_MS: u64 = 1_000;
 
 /// Reads `cluster.dissemination`.
 pub(super) fn read_dissemination(node: &Node, reader: &mut Reader) -> Option<DisseminationConfig> {
-    let fields = reader.fields(node, "dissemination", DISSEMINATION_KEYS)?;
+    let fields = reader.section(node, "dissemination", DISSEMINATION_KEYS)?;
     let mut config = DisseminationConfig::default();
     let mut good = true;
     if let Some(node) = fields.get("protocol") {
@@ -51,7 +53,7 @@ pub(super) fn read_dissemination(node: &Node, reader: &mut Reader) -> Option<Dis
         config.hyparview.passive_max = config.hyparview.passive_max.max(config.hyparview.active_max);
     }
     if let Err(error) = config.validate() {
-        reader.note(Mistake::new(node.place, format!("the nodes would refuse this: {error}")));
+        reader.note(with_help(node.place, &format!("invalid cluster settings: {error}")));
         return None;
     }
     good.then_some(config)
@@ -65,7 +67,7 @@ pub(super) fn read_news(
     reader: &mut Reader,
 ) -> Option<ReadWorkload> {
     let keys = if name == "options" { OPTIONS_KEYS } else { BROADCAST_KEYS };
-    let fields = reader.fields(node, name, keys)?;
+    let fields = reader.section(node, name, keys)?;
     let clients = fields.need("clients", reader).and_then(|node| reader.number(node, "clients", 1..=10_000));
     let rate = fields.need("rate", reader).and_then(|node| {
         let rate_per_s = reader.number(node, "rate", 1..=1_000_000)?;
@@ -75,7 +77,7 @@ pub(super) fn read_news(
         Some(node) => reader.number(node, "sticky", 0..=clients.map_or(10_000, u64::from)),
         None => Some(0),
     };
-    let shared_percent = match keys.iter().any(|(key, _)| *key == "shared").then(|| fields.get("shared")).flatten() {
+    let shared_percent = match fields.knows("shared").then(|| fields.get("shared")).flatten() {
         Some(node) => reader.number(node, "shared", 0..=99),
         None => Some(0),
     };
@@ -91,15 +93,15 @@ pub(super) fn read_news(
     if let Some(cluster) = cluster {
         let nodes = cluster.members.len();
         if cluster.dissemination.is_none() {
-            let mistake = Mistake::new(node.place, format!("{name} needs nodes that spread news"));
-            reader.note(mistake.mend("add `dissemination: {protocol: plumtree}` to cluster"));
+            let mistake = Mistake::new(node.place, format!("the `{name}` workload needs `cluster.dissemination`"));
+            reader.note(mistake.mend("add `dissemination: {protocol: plumtree}` to `cluster`"));
             return None;
         }
         if usize::from(cluster.replication) != nodes {
-            let mistake = Mistake::new(node.place, format!("{name} is compared on all nodes, as replicas are"));
-            let (most, mend) = (ClusterConfig::REPLICATION_MAX, format!("set cluster.replication to {nodes}"));
+            let mistake = Mistake::new(node.place, format!("the `{name}` workload needs every node to be a replica"));
+            let (most, mend) = (ClusterConfig::REPLICATION_MAX, format!("set `cluster.replication` to {nodes}"));
             reader.note(mistake.mend(if nodes > most.into() {
-                format!("set cluster.nodes to {most} or less")
+                format!("set `cluster.nodes` to {most} or less")
             } else {
                 mend
             }));
@@ -132,7 +134,7 @@ pub(super) fn read_news(
 
 /// Reads `at_most`: shares of the deliveries, which may be several times as many as these.
 fn read_at_most(node: &Node, reader: &mut Reader) -> Option<GossipBounds> {
-    let fields = reader.fields(node, "at_most", AT_MOST_KEYS)?;
+    let fields = reader.section(node, "at_most", AT_MOST_KEYS)?;
     let mut bounds = GossipBounds::default();
     let mut good = true;
     for (key, target) in [
@@ -141,10 +143,10 @@ fn read_at_most(node: &Node, reader: &mut Reader) -> Option<GossipBounds> {
         ("control", &mut bounds.control_percent),
         ("evictions", &mut bounds.evictions_percent),
         ("incarnations", &mut bounds.incarnations_percent),
-        ("left", &mut bounds.left_percent),
+        ("table_entries", &mut bounds.left_percent),
     ] {
         if let Some(node) = fields.get(key) {
-            let share = "a share of the deliveries in percent, 0% to 10000%";
+            let share = "a percentage of the deliveries, from 0% to 10000%";
             let percent = reader.word(node, key, share, |text| {
                 text.strip_suffix('%')?.parse().ok().filter(|percent| *percent <= 10_000)
             });

@@ -18,8 +18,9 @@ fn count(schedule: &FaultSchedule, is_counted: impl Fn(&Variant) -> bool) -> u64
 pub(super) fn check_spares(schedule: &FaultSchedule, node: &Node, reader: &mut Reader) {
     let needed = count(schedule, |variant| matches!(variant, Variant::Join | Variant::Replace));
     if needed > u64::from(schedule.spares) {
-        let what = format!("{needed} joins and replacements, but {} spare nodes", schedule.spares);
-        reader.note(Mistake::new(node.place, what).mend(format!("write `spares: {needed}` under `faults`")));
+        let what =
+            format!("the `join` and `replace` faults need {needed} spare nodes, but `spares` is {}", schedule.spares);
+        reader.note(Mistake::new(node.place, what).mend(format!("set `spares: {needed}` under `faults`")));
     }
 }
 
@@ -38,16 +39,15 @@ pub(super) fn check_ring(
     let retired = count(schedule, |variant| matches!(variant, Variant::Retire));
     let (members, replication) = (config.members.len() as u64, u64::from(config.replication));
     if members < replication + retired {
-        let what = format!(
-            "of {members} nodes {retired} leave for good: too few are left for {replication} replicas of each key"
-        );
-        let mend = format!("raise cluster.nodes to {}, or lower `at_least` of retire", replication + retired);
+        let what =
+            format!("retiring {retired} of {members} nodes leaves too few for {replication} replicas of each key");
+        let mend = format!("raise `cluster.nodes` to {}, or lower `at_least` of `retire`", replication + retired);
         reader.note(Mistake::new(node.place, what).mend(mend));
     }
     if let Some(Node { value: Value::Map(bounds), .. }) = swarm
         && let Some((key, _)) = bounds.iter().find(|(key, _)| !["faults", "mix"].contains(&key.name.as_str()))
     {
-        let what = format!("a swarm can't draw `{}` of a campaign in which the ring changes", key.name);
+        let what = format!("`swarm` cannot vary `{}` in a campaign that changes the ring", key.name);
         reader.note(Mistake::new(key.place, what).mend("keep only `faults` and `mix` under `swarm`"));
     }
 }

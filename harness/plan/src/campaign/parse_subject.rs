@@ -6,7 +6,8 @@ use std::path::Path;
 use hearsay_core::{ClusterConfig, NodeId};
 use hearsay_workloads::{Expectation, WorkloadSpec};
 
-use super::keys::SUBJECT_CLUSTER_KEYS;
+use super::keys::cluster::SUBJECT_CLUSTER_KEYS;
+use super::parse::with_help;
 use super::types::FaultSchedule;
 use crate::bounds::PROCESSES_MAX;
 use crate::subject::{self, Subject};
@@ -15,11 +16,11 @@ use hearsay_faults::{FaultKind, Variant};
 
 /// Reads `subject`; its file is looked for from the folder `from`.
 pub(super) fn read_subject(node: &Node, from: &Path, reader: &mut Reader) -> Option<Subject> {
-    let name = reader.text(node, "subject", "the name of a system that ships, or the path of a file")?;
+    let name = reader.text(node, "subject", "the name of a shipped subject, or the path of a subject file")?;
     match subject::load(name, from) {
         Ok(subject) => Some(subject),
         Err(error) => {
-            reader.note(Mistake::new(node.place, error.to_string()));
+            reader.note(with_help(node.place, &error.to_string()));
             None
         }
     }
@@ -32,7 +33,7 @@ pub(super) fn read_subject_cluster(
     reader: &mut Reader,
 ) -> Option<ClusterConfig> {
     let cluster = match fields.get("cluster") {
-        Some(node) => Some(reader.fields(node, "cluster", SUBJECT_CLUSTER_KEYS)?),
+        Some(node) => Some(reader.section(node, "cluster", SUBJECT_CLUSTER_KEYS)?),
         None => None,
     };
     let given = |key| cluster.as_ref().and_then(|cluster| cluster.get(key));
@@ -49,15 +50,15 @@ pub(super) fn read_subject_cluster(
 }
 
 fn add_arguments(node: &Node, subject: &mut Subject, reader: &mut Reader) {
-    for item in reader.list(node, "arguments", "a list of words").unwrap_or_default() {
+    for item in reader.list(node, "arguments", "a list of strings").unwrap_or_default() {
         let word = match item.value {
             Value::Integer(number) => Some(number.to_string()),
-            _ => reader.text(item, "arguments", "a word; put it in quotes").map(str::to_owned),
+            _ => reader.text(item, "arguments", "a string; put the value in quotes").map(str::to_owned),
         };
         subject.rejoin.iter_mut().for_each(|rejoin| rejoin.start.extend(word.clone()));
         subject.start.extend(word);
     }
-    subject.problems().into_iter().for_each(|problem| reader.note(Mistake::new(node.place, problem)));
+    subject.problems().into_iter().for_each(|problem| reader.note(with_help(node.place, &problem)));
 }
 
 /// What is expected where the campaign says nothing: what the subject promises of this kind of data. Without a promise that can be judged
@@ -74,12 +75,15 @@ pub(super) fn promised(
     match subject.promises.get(data) {
         Some(model) if known.contains(&model.as_str()) => return Some([(model.clone(), Expectation::Holds)].into()),
         Some(model) => {
-            let what = format!("{system} promises `{model}`, which is no checker of the workload {data}");
+            let what =
+                format!("the subject {system} promises `{model}`, but the `{data}` workload has no such checker");
             reader.note_nearest(mistake(what), model, &known);
         }
         None => reader.note(
-            mistake(format!("{system} promises nothing of the workload {data}, so nothing would be judged"))
-                .mend("name a checker under `expect` here, or under `promises` in the subject's file"),
+            mistake(format!(
+                "the subject {system} promises nothing for the `{data}` workload, so nothing would be checked"
+            ))
+            .mend("add a checker to `expect` in this campaign, or to `promises` in the subject file"),
         ),
     }
     None
@@ -94,7 +98,7 @@ pub(super) fn check_subject(
     if let Some((workload, node)) = workload
         && (workload.kind().is_news() || matches!(workload, WorkloadSpec::Scan(_)))
     {
-        let what = format!("the workload {} is about our own nodes, not about a subject", workload.name());
+        let what = format!("the `{}` workload runs only on Hearsay's own node, not on a subject", workload.name());
         reader.note(
             Mistake::new(node.place, what)
                 .allowed("register, set, counter, cas, list-append, bank, queue, lock, watch, revision"),
@@ -102,16 +106,17 @@ pub(super) fn check_subject(
     }
     let Some((schedule, node)) = faults else { return };
     let ours = |variant: &Variant| match variant {
-        Variant::Join | Variant::Retire | Variant::Replace => {
-            Some("a subject's ring can't be changed; its members leave and join by `leave: {join: empty}`")
-        }
+        Variant::Join | Variant::Retire | Variant::Replace => Some((
+            "the `join`, `retire` and `replace` faults are not available for a subject",
+            "use `leave: {nodes: one, join: empty}` to remove a member and add it again",
+        )),
         Variant::Clock { drift_ppb, .. } if *drift_ppb != (0, 0) => {
-            Some("the wall clocks of a subject can be off, but not drift")
+            Some(("the clocks of a subject can have an offset, but cannot drift", "remove `drift`"))
         }
         _ => None,
     };
-    for reason in schedule.kinds.iter().filter_map(|kind| kind.variants.first().and_then(ours)) {
-        reader.note(Mistake::new(node.place, reason).mend("leave that out"));
+    for (reason, help) in schedule.kinds.iter().filter_map(|kind| kind.variants.first().and_then(ours)) {
+        reader.note(Mistake::new(node.place, reason).mend(help));
     }
 }
 
@@ -126,16 +131,18 @@ pub(super) fn check_maelstrom(
     if let Some((workload, node)) = workload
         && speaks_it != (workload.name() == "maelstrom")
     {
-        let what = "the workload `maelstrom` and the client `maelstrom` of a subject belong together";
-        reader.note(Mistake::new(node.place, what).mend("`hearsay maelstrom test` writes such campaigns"));
+        let what = "the `maelstrom` workload and the `maelstrom` client can only be used together";
+        reader
+            .note(Mistake::new(node.place, what).mend("run `hearsay maelstrom test`, which generates such a campaign"));
     }
     let is_of_links = |kind: &FaultKind| kind.variants.iter().any(|variant| matches!(variant, Variant::Links(..)));
     if let Some((schedule, node)) = faults
         && speaks_it
         && schedule.kinds.iter().any(is_of_links)
     {
-        let what = "the messages of these nodes take no link that could be made bad";
-        reader.note(Mistake::new(node.place, what).mend("give `latency_ms` in the subject's client.maelstrom"));
+        let what = "the `links` fault is not available for Maelstrom nodes, which use no real network";
+        reader
+            .note(Mistake::new(node.place, what).mend("set `client.maelstrom.latency_ms` in the subject file instead"));
     }
 }
 

@@ -7,6 +7,7 @@ use hearsay_core::{ClusterConfig, Hints, ReadRepair, Value};
 use hearsay_workloads::{Expectation, LEVELS_ALLOWED, Level, OPERATIONS_MAX, WRITE_LEVELS_ALLOWED, WorkloadSpec};
 
 use super::keys::SWARM_KEYS;
+use super::keys::cluster::YEAR_MS;
 use super::parse_faults::read_faults;
 use super::types::{Phases, Swarm};
 use crate::bounds::NODES_MAX;
@@ -18,7 +19,6 @@ const NEEDS_BLOCKING: [&str; 2] = ["monotonic-quorum-reads", "linearizable"];
 const READ_REPAIRS: &str = "blocking, async, none";
 /// Keys that change what is promised: expectations that a campaign names itself would be of another cluster.
 const NEEDS_PROMISE: [&str; 5] = ["read_level", "write_level", "hints", "sloppy", "tombstone_grace"];
-const YEAR_MS: u64 = 365 * 86_400_000;
 
 /// The rest of the campaign.
 pub(super) struct Around<'a> {
@@ -40,7 +40,7 @@ pub(super) fn read_swarm(
     reader: &mut Reader,
 ) -> Option<Swarm> {
     let noted_before = reader.mistakes.len();
-    let fields = reader.fields(node, "swarm", SWARM_KEYS)?;
+    let fields = reader.section(node, "swarm", SWARM_KEYS)?;
     let swarm = Swarm {
         nodes: range(&fields, "nodes", NODES_MAX.into(), reader),
         replication: range(&fields, "replication", ClusterConfig::REPLICATION_MAX.into(), reader),
@@ -77,8 +77,11 @@ pub(super) fn read_swarm(
     };
     for node in NEEDS_PROMISE.iter().filter_map(|key| fields.get(key)).filter(|_| !around.by_promise) {
         let mistake =
-            Mistake::new(node.place, "what is drawn here changes what the cluster promises, and `expect` stays");
-        reader.note(mistake.mend("leave out `expect`: then each run is judged by the promise of its own cluster"));
+            Mistake::new(node.place, "varying this setting changes the cluster's guarantees, but `expect` is fixed");
+        reader.note(
+            mistake
+                .mend("remove `expect`, so that each run is checked against the guarantees of its own configuration"),
+        );
     }
     if reader.mistakes.len() > noted_before {
         return None;
@@ -94,9 +97,9 @@ pub(super) fn read_swarm(
             let noted = reader.mistakes.len();
             read_faults(faults, Some(nodes), Some((around.phases.faults_ms, around.place)), reader);
             for mistake in &mut reader.mistakes[noted..] {
-                mistake.what = format!("with {nodes} nodes, as swarm.nodes allows: {}", mistake.what);
+                mistake.what = format!("with {nodes} nodes, which `swarm.nodes` allows: {}", mistake.what);
                 mistake.mend =
-                    mistake.mend.take().map(|mend| mend.replace("cluster.nodes", "the least of swarm.nodes"));
+                    mistake.mend.take().map(|mend| mend.replace("`cluster.nodes`", "the minimum of `swarm.nodes`"));
             }
             if reader.mistakes.len() > noted {
                 break;
@@ -129,9 +132,9 @@ fn levels(fields: &Fields<'_>, key: &'static str, reader: &mut Reader) -> Vec<Le
 }
 
 fn is_as_given(fields: &Fields<'_>, key: &str, reader: &mut Reader) -> Option<bool> {
-    reader.word(fields.get(key)?, key, "drawn, as-given", |word| match word {
-        "drawn" => Some(false),
-        "as-given" => Some(true),
+    reader.word(fields.get(key)?, key, "random, fixed", |word| match word {
+        "random" | "drawn" => Some(false),
+        "fixed" | "as-given" => Some(true),
         _ => None,
     })
 }
@@ -155,9 +158,9 @@ fn read_repairs(node: &Node, around: &Around<'_>, reader: &mut Reader) -> Option
             _ => None,
         })?;
         if let Some(checker) = needs.filter(|_| repair != ReadRepair::Blocking) {
-            let what = format!("{checker} is expected to hold, and only blocking read repair promises that");
+            let what = format!("`{checker}` is expected to hold, but only blocking read repair guarantees it");
             let mistake = Mistake::new(item.place, what).allowed("blocking");
-            reader.note(mistake.mend(format!("leave it out here, or expect `any` of {checker}")));
+            reader.note(mistake.mend(format!("remove this value, or expect `{checker}: any`")));
             return None;
         }
         Some(repair)
@@ -172,9 +175,11 @@ fn check_sizes(fields: &Fields<'_>, swarm: &Swarm, around: &Around<'_>, reader: 
     let (least, most) = swarm.replication.unwrap_or((own, own));
     if u16::from(least) > nodes_min {
         let place = fields.get("nodes").or(fields.get("replication")).map_or(fields.place, |node| node.place);
-        let what = format!("{nodes_min} nodes can't hold {least} replicas of each key");
-        reader
-            .note(Mistake::new(place, what).mend(format!("begin swarm.nodes at {least}, or swarm.replication lower")));
+        let what = format!("{nodes_min} nodes cannot hold {least} replicas of each key");
+        reader.note(
+            Mistake::new(place, what)
+                .mend(format!("raise the minimum of `swarm.nodes` to {least}, or lower `swarm.replication`")),
+        );
         return;
     }
     let Some(node) = fields.get("replication") else { return };
@@ -191,16 +196,20 @@ fn check_sizes(fields: &Fields<'_>, swarm: &Swarm, around: &Around<'_>, reader: 
     for replication in least..=most {
         let (needed_read, needed_write) = needed(replication);
         if needed_read.max(needed_write) > replication {
-            let what = format!("with {replication} replicas the levels {read} and {write} ask for more than there are");
-            reader.note(Mistake::new(node.place, what).mend("begin swarm.replication higher, or use the level quorum"));
+            let what = format!("read level {read} or write level {write} needs more than {replication} replicas");
+            reader.note(
+                Mistake::new(node.place, what)
+                    .mend("raise the minimum of `swarm.replication`, or use the level `quorum`"),
+            );
             return;
         }
         if !around.by_promise && overlap(own) && !overlap(replication) {
             let what = format!(
-                "with {replication} replicas reads at {read} can miss writes at {write}, which with {own} they can't: the \
-                 expectations would be of another cluster"
+                "reads at {read} can miss writes at {write} with {replication} replicas, \
+                 but not with the {own} replicas that \
+                 `expect` assumes"
             );
-            reader.note(Mistake::new(node.place, what).mend("use the level quorum, or narrow swarm.replication"));
+            reader.note(Mistake::new(node.place, what).mend("use the level `quorum`, or narrow `swarm.replication`"));
             return;
         }
     }
@@ -210,8 +219,12 @@ fn check_rate(fields: &Fields<'_>, swarm: &Swarm, around: &Around<'_>, reader: &
     let (Some(node), Some((_, most))) = (fields.get("rate"), swarm.rate_per_s) else { return };
     let operations = around.phases.load_ms().saturating_mul(u64::from(most)) / 1000;
     if operations > OPERATIONS_MAX {
-        let mistake = Mistake::new(node.place, format!("{operations} operations are too many for a run"));
-        reader
-            .note(mistake.allowed(format!("up to {OPERATIONS_MAX} operations in all")).mend("lower the largest rate"));
+        let mistake =
+            Mistake::new(node.place, format!("a run at the maximum rate has too many operations: {operations}"));
+        reader.note(
+            mistake
+                .allowed(format!("up to {OPERATIONS_MAX} operations per run"))
+                .mend("lower the maximum of `swarm.rate`"),
+        );
     }
 }

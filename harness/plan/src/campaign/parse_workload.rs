@@ -6,13 +6,10 @@ use hearsay_workloads::{
     RegisterSpec, ScanSpec, SetSpec, WRITE_LEVELS_ALLOWED, WorkloadSpec,
 };
 
-use super::keys::{
-    BANK_MIX_KEYS, COUNTER_KEYS, COUNTER_MIX_KEYS, DATA_KEYS, DATA_MIX_KEYS, HOT_KEYS, LOCK_MIX_KEYS, MAELSTROM_KEYS,
-    MIX_KEYS, QUEUE_MIX_KEYS, REGISTER_KEYS, REVISION_MIX_KEYS, SCAN_KEYS, SCAN_MIX_KEYS, SET_KEYS, SET_MIX_KEYS,
-    WATCH_MIX_KEYS, WORKLOAD_KEYS,
-};
+use super::keys::workload::{HOT_KEYS, WORKLOAD_KEYS};
 use super::parse_news::read_news;
-use hearsay_faults::reading::{DURATION_MAX_MS, Fields, KeyDoc, Mistake, Node, Place, Reader};
+use hearsay_faults::key_docs;
+use hearsay_faults::reading::{DURATION_MAX_MS, Fields, KeySpec, Mistake, Node, Omitted, Place, Reader, Shape};
 
 const OVERDUE_SKIP_DEFAULT_MS: u64 = 1_000;
 const GROUPS_DEFAULT: u32 = 5;
@@ -28,27 +25,14 @@ pub(super) struct ReadWorkload {
 
 /// Reads `workload`.
 pub(super) fn read_workload(node: &Node, cluster: Option<&ClusterConfig>, reader: &mut Reader) -> Option<ReadWorkload> {
-    let (kind, parameters) = reader.choice(node, "workload", WORKLOAD_KEYS)?;
+    let (kind, parameters) = reader.choice(node, "workload", key_docs!(WORKLOAD_KEYS))?;
     let name = kind.name.as_str();
     if matches!(name, "broadcast" | "options") {
         return read_news(name, parameters, cluster, reader);
     }
-    let (keys, mix_keys) = match name {
-        "register" => (REGISTER_KEYS, MIX_KEYS),
-        "set" => (SET_KEYS, SET_MIX_KEYS),
-        "counter" => (COUNTER_KEYS, COUNTER_MIX_KEYS),
-        "scan" => (SCAN_KEYS, SCAN_MIX_KEYS),
-        "cas" | "list-append" => (DATA_KEYS, DATA_MIX_KEYS),
-        "bank" => (DATA_KEYS, BANK_MIX_KEYS),
-        "queue" => (DATA_KEYS, QUEUE_MIX_KEYS),
-        "lock" => (DATA_KEYS, LOCK_MIX_KEYS),
-        "watch" => (DATA_KEYS, WATCH_MIX_KEYS),
-        "revision" => (DATA_KEYS, REVISION_MIX_KEYS),
-        "maelstrom" => (MAELSTROM_KEYS, DATA_MIX_KEYS),
-        other => unreachable!("the workload {other} has keys, but no reader"),
-    };
-    let fields = reader.fields(parameters, name, keys)?;
-    let (load, mix, rate_place) = read_load(&fields, (keys, mix_keys), cluster, reader)?;
+    let keys = nested_keys(named(WORKLOAD_KEYS, name));
+    let fields = reader.section(parameters, name, keys)?;
+    let (load, mix, rate_place) = read_load(&fields, named(keys, "mix"), cluster, reader)?;
     if let Some(mut data) = DataType::named(name) {
         if let DataType::Maelstrom(maelstrom) = &mut data {
             *maelstrom = read_maelstrom(&fields, reader)?;
@@ -64,11 +48,28 @@ pub(super) fn read_workload(node: &Node, cluster: Option<&ClusterConfig>, reader
     Some(ReadWorkload { spec, rate_place })
 }
 
+fn named(keys: &'static [KeySpec], name: &str) -> &'static KeySpec {
+    keys.iter().find(|key| key.name == name).unwrap_or_else(|| panic!("the table has no key {name}"))
+}
+
+fn nested_keys(key: &KeySpec) -> &'static [KeySpec] {
+    let Shape::Map(keys) = key.shape else { panic!("{} is not a map", key.name) };
+    keys
+}
+
+/// The default that the table states for a key.
+fn default_of(key: &KeySpec) -> Node {
+    let Omitted::Default(yaml) = key.omitted else { panic!("{} has no default", key.name) };
+    Node::parse(yaml).expect("a default is valid YAML")
+}
+
 fn read_set(load: RegisterSpec, mix: Weights, parameters: &Node, reader: &mut Reader) -> Option<SetSpec> {
     if mix.update > 0 && mix.remove > 0 {
-        let what = "an update writes again what it has read, and so brings back what is removed meanwhile";
+        let what = "`update` cannot be combined with `remove`: an update rewrites the \
+            elements that it read, which would \
+                    restore concurrently removed ones";
         let mistake = Mistake::new(parameters.place, what);
-        reader.note(mistake.mend("leave `update` or `remove` out of the mix"));
+        reader.note(mistake.mend("use only one of them in `mix`"));
         return None;
     }
     Some(SetSpec { load, updates_percent: share(mix.update, mix.add) })
@@ -106,7 +107,7 @@ fn share(of: u32, others: u32) -> u32 {
 /// Load and keys, which all workloads have, with the weights and the place of the rate.
 fn read_load(
     fields: &Fields<'_>,
-    (keys_known, mix_keys): (&[KeyDoc], &'static [KeyDoc]),
+    mix_key: &KeySpec,
     cluster: Option<&ClusterConfig>,
     reader: &mut Reader,
 ) -> Option<(RegisterSpec, Weights, Place)> {
@@ -116,17 +117,19 @@ fn read_load(
         let rate_per_s = reader.number(node, "rate", 1..=1_000_000)?;
         Some((rate_per_s, node.place))
     });
-    let mix = fields.need("mix", reader).and_then(|node| read_mix(node, mix_keys, reader));
-    let has = |key: &str| keys_known.iter().any(|(known, _)| *known == key);
-    let of_registers = has("read_primaries");
+    let mix = read_mix(fields.get("mix").unwrap_or(&default_of(mix_key)), nested_keys(mix_key), reader);
+    let of_registers = fields.knows("read_primaries");
     let read_primaries =
         if of_registers { read_primaries(fields, "read_primaries", cluster, reader) } else { Some(None) };
     let write_primaries =
         if of_registers { self::read_primaries(fields, "write_primaries", cluster, reader) } else { Some(None) };
-    let success_in_faults_percent = match has("success_in_faults").then(|| fields.get("success_in_faults")).flatten() {
-        Some(node) => reader.word(node, "success_in_faults", "a share in percent, 1% to 100%", parse_percent).map(Some),
-        None => Some(None),
-    };
+    let success_in_faults_percent =
+        match fields.knows("success_in_faults").then(|| fields.get("success_in_faults")).flatten() {
+            Some(node) => {
+                reader.word(node, "success_in_faults", "a percentage from 1% to 100%", parse_percent).map(Some)
+            }
+            None => Some(None),
+        };
     let read_level = read_level(fields, "read_level", cluster, reader);
     let write_level = self::read_level(fields, "write_level", cluster, reader);
     let sticky_clients = match fields.get("sticky") {
@@ -158,7 +161,7 @@ fn read_load(
         None => Some(None),
     };
     // Sets and counters have the size that they have.
-    let sized = keys_known.iter().any(|(key, _)| *key == "value_bytes");
+    let sized = fields.knows("value_bytes");
     let value_bytes = match sized.then(|| fields.get("value_bytes")).flatten() {
         Some(node) => reader.number(node, "value_bytes", 1..=Value::LENGTH_MAX as u64),
         None => Some(0),
@@ -205,15 +208,15 @@ fn read_primaries(
 ) -> Option<Option<Level>> {
     let Some(node) = fields.get(key) else { return Some(None) };
     if cluster.is_some_and(|cluster| !cluster.sloppy) {
-        let what = format!("{key} asks for the key's own replicas, and without cluster.sloppy there are no others");
-        reader.note(Mistake::new(node.place, what).mend("set cluster.sloppy: true, or remove it"));
+        let what = format!("`{key}` has no effect without sloppy quorums, where all replicas are primary");
+        reader.note(Mistake::new(node.place, what).mend(format!("set `cluster.sloppy: true`, or remove `{key}`")));
         return None;
     }
     read_level(fields, key, cluster, reader).map(Some)
 }
 
 fn read_hot(node: &Node, keys: Option<u32>, reader: &mut Reader) -> Option<Hot> {
-    let fields = reader.fields(node, "hot", HOT_KEYS)?;
+    let fields = reader.section(node, "hot", HOT_KEYS)?;
     let hot =
         fields.need("keys", reader).and_then(|node| reader.number(node, "keys", 1..=keys.map_or(1_000_000, u64::from)));
     let share = fields.need("share", reader).and_then(|node| reader.number(node, "share", 1..=100));
@@ -232,11 +235,11 @@ struct Weights {
     scan: u32,
 }
 
-fn read_mix(node: &Node, keys: &'static [KeyDoc], reader: &mut Reader) -> Option<Weights> {
-    let fields = reader.fields(node, "mix", keys)?;
+fn read_mix(node: &Node, keys: &[KeySpec], reader: &mut Reader) -> Option<Weights> {
+    let fields = reader.section(node, "mix", keys)?;
     let mut mix = Weights::default();
     let mut all_read = true;
-    for (key, _) in keys {
+    for KeySpec { name: key, .. } in keys {
         let Some(node) = fields.get(key) else { continue };
         let weight = match *key {
             "read" | "watch" | "revision" => &mut mix.read,
@@ -254,8 +257,8 @@ fn read_mix(node: &Node, keys: &'static [KeyDoc], reader: &mut Reader) -> Option
         }
     }
     if mix == Weights::default() && all_read {
-        let mistake = Mistake::new(node.place, "the mix is empty: no operation can be drawn");
-        let example = keys.iter().map(|(key, _)| format!("{key}: 20")).collect::<Vec<_>>().join(", ");
+        let mistake = Mistake::new(node.place, "`mix` has no operation with a weight above 0");
+        let example = keys.iter().map(|key| format!("{}: 20", key.name)).collect::<Vec<_>>().join(", ");
         reader.note(mistake.allowed(format!("weights such as {{{example}}}, at least one above 0")));
         return None;
     }
@@ -268,7 +271,8 @@ fn read_level(
     cluster: Option<&ClusterConfig>,
     reader: &mut Reader,
 ) -> Option<Level> {
-    let node = fields.need(key, reader)?;
+    // A quorum is valid for every number of replicas.
+    let Some(node) = fields.get(key) else { return Some(Level::Quorum) };
     let allowed = if key == "write_level" { WRITE_LEVELS_ALLOWED } else { LEVELS_ALLOWED };
     let fits = |level: &Level| *level != Level::Any || key == "write_level";
     let level: Level = reader.word(node, key, allowed, |word| word.parse().ok().filter(fits))?;
@@ -278,10 +282,10 @@ fn read_level(
         let names =
             [Level::One, Level::Two, Level::Three].into_iter().filter(|level| level.needed(replication) <= replication);
         let names = names.map(|level| format!("{level}, ")).collect::<String>();
-        let what = format!("{key} {level} needs {needed} replicas, but cluster.replication is {replication}");
+        let what = format!("`{key}: {level}` needs {needed} replicas, but `cluster.replication` is {replication}");
         let mistake = Mistake::new(node.place, what);
         let mistake = mistake.allowed(format!("{names}quorum, all, or a number from 1 to {replication}"));
-        reader.note(mistake.mend(format!("raise cluster.replication to {needed}, or lower the level")));
+        reader.note(mistake.mend(format!("raise `cluster.replication` to {needed}, or lower the level")));
         return None;
     }
     Some(level)

@@ -119,6 +119,10 @@ const CASES: &[&[(&str, &str)]] = &[
         ("        nodes: [one, majority]", "        nodes: one\n        at_least: 1000"),
     ],
     &[("        for: [2s, 3s]", "        for: 100ms\n        at_least: 1001")],
+    // Aliases and quoted numbers.
+    &[("  nodes: 5", "  nodes: 5\n  repair_timeout: 1s\n  repair_patience: 1s")],
+    &[("nodes: 5", "nodes: \"5x\"")],
+    &[("warmup: 1s", "warmup: \"1\"")],
     // Bad links.
     &[("    - wipe:\n        for: 2s\n", "    - links: {for: 5s}\n")],
     &[(
@@ -178,7 +182,7 @@ fn a_cluster_without_faults_has_no_phase_for_them() {
     let expect = BASE.find("expect:").expect("the base has expectations");
     let text = format!("{}{}", &BASE[..until], &BASE[expect..]);
     let message = parse("my.yaml", &text).expect_err("a phase without faults").to_string();
-    assert!(message.starts_with("my.yaml:16:11: there is a phase for faults, but no faults are listed"), "{message}");
+    assert!(message.starts_with("my.yaml:16:11: `phases.faults` is set, but the campaign has no faults"), "{message}");
     let campaign = parse("my.yaml", &text.replace("  faults: 30s\n", "")).expect("load alone is a campaign");
     assert_eq!((campaign.faults, campaign.phases.faults_ms, campaign.phases.load_ms()), (None, 0, 2_000));
 }
@@ -205,6 +209,22 @@ fn every_workload_has_operations_of_its_own() {
     let hot = workload("register", &[("keys: 10", "keys: 10\n    hot: {keys: 2, share: 80}\n    value_bytes: 65536")]);
     let hot = hot.load();
     assert_eq!((hot.hot.map(|hot| (hot.keys, hot.share_percent)), hot.value_bytes), (Some((2, 80)), 65_536));
+}
+
+#[test]
+fn five_lines_are_a_campaign() {
+    let text = "campaign: small
+cluster: {nodes: \"3\"}
+workload: {register: {keys: 5, clients: 4, rate: 100}}
+phases: {faults: 10s}
+faults: {between: 1s, kinds: [{crash: {nodes: one, for: 2s}}]}
+";
+    let campaign = parse("small.yaml", text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
+    let load = campaign.workload.load();
+    assert_eq!((campaign.nodes(), load.read_level, load.write_level), (3, Level::Quorum, Level::Quorum));
+    assert_eq!((load.mix.read, load.mix.write, load.mix.delete), (50, 50, 0));
+    assert_eq!(campaign.expect["linearizable"], Expectation::Holds);
+    assert!(!crate::make_plan(&campaign, 1).faults.is_empty());
 }
 
 #[test]
@@ -305,21 +325,16 @@ fn sizes_of_clusters() {
 fn campaigns_are_found_by_name_and_path() {
     assert_eq!(load("quickstart").expect("it ships").name, "quickstart");
     let unknown = load("quickstat").expect_err("no such").to_string();
-    assert!(
-        unknown.starts_with("there is no campaign `quickstat`\n  allowed: ")
-            && unknown.contains("quickstart, ")
-            && unknown.ends_with("\n  mend: write `quickstart`?"),
-        "{unknown}"
-    );
+    assert_eq!(unknown, "unknown campaign `quickstat`\nhelp: did you mean `quickstart`?");
     let missing = load("no/such.yaml").expect_err("no such").to_string();
-    assert!(missing.starts_with("the campaign file no/such.yaml can't be read: "), "{missing}");
+    assert!(missing.starts_with("cannot read the campaign file no/such.yaml: "), "{missing}");
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("mine.yaml");
     std::fs::write(&path, BASE).expect("it is written");
     assert_eq!(load(path.to_str().expect("UTF-8")).expect("it is right").name, "base");
     std::fs::write(&path, BASE.replace("nodes: 5", "nodes: -5")).expect("it is written");
     let message = load(path.to_str().expect("UTF-8")).expect_err("it is wrong").to_string();
-    assert!(message.contains("mine.yaml:4:10: nodes can't be -5"), "{message}");
+    assert!(message.contains("mine.yaml:4:10: `nodes` cannot be -5"), "{message}");
     std::fs::write(&path, [0xff, 0xfe, 0x00]).expect("it is written");
     assert!(load(path.to_str().expect("UTF-8")).is_err());
     assert!(load(folder.path().to_str().expect("UTF-8")).is_err(), "a folder is no campaign");

@@ -83,13 +83,16 @@ impl Configuration {
         if !(1..=ClusterConfig::REPLICATION_MAX).contains(&replication) || u16::from(replication) > self.nodes {
             let (most, nodes) = (ClusterConfig::REPLICATION_MAX, self.nodes);
             return Some(format!(
-                "{nodes} nodes can't hold {replication} replicas of each key: choose 1 to {most}, and as many nodes"
+                "{nodes} nodes cannot hold {replication} replicas of each key\nhelp: use 1 to {most} replicas, \
+                 and at least as many nodes"
             ));
         }
         let levels = [Some(self.read), Some(self.write), self.read_primaries, self.write_primaries];
         let level = levels.into_iter().flatten().find(|level| level.needed(replication) > replication)?;
         let needed = level.needed(replication);
-        Some(format!("the level {level} needs {needed} replicas, but each key has {replication}: choose a lower one"))
+        Some(format!(
+            "the level {level} needs {needed} replicas, but each key has {replication}\nhelp: use a lower level"
+        ))
     }
 
     /// Whether other nodes than the key's own may take writes and serve reads.
@@ -115,15 +118,15 @@ impl Configuration {
         let all = self.replication;
         if read + write <= all {
             return Err(if self.has_stand_ins() {
-                "other nodes stand in for replicas out of reach: a read may miss an acknowledged write".to_owned()
+                "fallback replicas can replace unreachable ones, so a read may miss an acknowledged write".to_owned()
             } else if self.may_be_hint(self.write) {
-                "a write at any may be in a hint alone, and no read asks for hints".to_owned()
+                "a write at level any may exist only as a hint, and reads do not see hints".to_owned()
             } else {
-                format!("{read} + {write} is not above {all}: a read may miss an acknowledged write")
+                format!("R + W = {read} + {write} does not exceed N = {all}, so a read may miss an acknowledged write")
             });
         }
         self.has_second_disk(write)?;
-        Ok(format!("{read} + {write} > {all}: a read sees every acknowledged write"))
+        Ok(format!("R + W = {read} + {write} exceeds N = {all}, so a read sees every acknowledged write"))
     }
 
     /// Whether every read asks a replica that has what an earlier read returned.
@@ -133,40 +136,43 @@ impl Configuration {
         self.has_second_disk(read)?;
         let is_repaired = self.read_repair == ReadRepair::Blocking;
         if read == all && (is_repaired || !self.lost_disks) {
-            return Ok(format!("a read asks all {all} replicas"));
+            return Ok(format!("a read contacts all {all} replicas"));
         }
         if 2 * read <= all {
             return Err(if self.has_stand_ins() {
-                "other nodes stand in for replicas out of reach: the next read may ask others".to_owned()
+                "fallback replicas can replace unreachable ones, so two reads may contact different nodes".to_owned()
             } else {
-                format!("a read asks {read} of {all} replicas, and the next one may ask others")
+                format!("a read contacts {read} of {all} replicas, so the next read may contact different ones")
             });
         }
         if !is_repaired {
-            return Err("a read may return what most replicas lack, and does not wait until they have it".to_owned());
+            return Err("without blocking read repair, a read may return a value that most replicas lack".to_owned());
         }
-        Ok(format!("{read} of {all} replicas have what a read returns, and the next one asks one of them"))
+        Ok(format!(
+            "{read} of {all} replicas store the value that a read returns, and the next read contacts one of them"
+        ))
     }
 
     /// Whether clients read the copy that they write: each keeps to one node, and that has every key.
     pub(super) fn own_copy(&self) -> Option<String> {
         let has_all = self.nodes == u16::from(self.replication) && !self.lost_disks && self.remembers_deletes().is_ok();
-        (self.sticky && has_all).then(|| "each client keeps to one node, and that has every key".to_owned())
+        (self.sticky && has_all)
+            .then(|| "each client always uses the same node, and every node stores every key".to_owned())
     }
 
     /// Whether what was acknowledged stays.
     pub(super) fn kept(&self) -> Answer {
         self.remembers_deletes()?;
         self.has_second_disk(if self.may_be_hint(self.write) { 1 } else { self.write.needed(self.replication) })?;
-        Ok("what is acknowledged is on a disk that stays, or on two".to_owned())
+        Ok("an acknowledged write is on two disks, or on one that is never lost".to_owned())
     }
 
     /// Whether what was acknowledged comes to all replicas.
     pub(super) fn equal(&self) -> Answer {
         self.kept()?;
         match self.compares {
-            true => Ok("replicas compare what they store until they are equal".to_owned()),
-            false => Err("replicas do not compare what they store, so one may lack something for ever".to_owned()),
+            true => Ok("anti-entropy repairs the replicas until they are equal".to_owned()),
+            false => Err("anti-entropy is disabled, so a replica may miss a write permanently".to_owned()),
         }
     }
 
@@ -174,13 +180,13 @@ impl Configuration {
         if copies > 1 || !self.lost_disks {
             return Ok(());
         }
-        Err("it may be on one disk alone, and that one may be lost".to_owned())
+        Err("a value may be on only one disk, and that disk may be lost".to_owned())
     }
 
     fn remembers_deletes(&self) -> Result<(), String> {
         if self.conflict == Conflict::Dcc || self.outage_ms < self.tombstone_grace_ms {
             return Ok(());
         }
-        Err("a replica that is away for longer than deletes are remembered brings back what was deleted".to_owned())
+        Err("a replica that is unreachable for longer than the tombstone grace period restores deleted keys".to_owned())
     }
 }

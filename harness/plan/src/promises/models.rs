@@ -22,9 +22,9 @@ pub enum Standing {
 impl fmt::Display for Standing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
-            Standing::Promised => "promised",
-            Standing::WhileClocksAgree => "while no clock is off",
-            Standing::NotPromised => "not promised",
+            Standing::Promised => "guaranteed",
+            Standing::WhileClocksAgree => "if clocks agree",
+            Standing::NotPromised => "not guaranteed",
         })
     }
 }
@@ -106,8 +106,8 @@ pub fn promises(configuration: &Configuration) -> Vec<Promise> {
         Promise { model, standing, reason }
     });
     let reason = match conflict {
-        Conflict::Lww => "of two concurrent changes one is lost",
-        Conflict::Dcc => "concurrent writes stay beside each other, so a key has no single value",
+        Conflict::Lww => "last-write-wins discards one of two concurrent changes",
+        Conflict::Dcc => "concurrent writes are kept as siblings, so a key has no single value",
     };
     let others = others.into_iter().map(|&(model, ..)| Promise {
         model,

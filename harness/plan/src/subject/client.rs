@@ -75,7 +75,7 @@ impl<'de> Visitor<'de> for NameOrMap {
         match Keys::deserialize(MapAccessDeserializer::new(map))? {
             Keys { program: Some(command), shared, maelstrom: None } => Ok(Client::Program { command, shared }),
             Keys { program: None, shared: false, maelstrom: Some(network) } => Ok(Client::Maelstrom(network)),
-            _ => Err(Error::custom(format!("`client` has to be {ALLOWED}"))),
+            _ => Err(Error::custom(format!("`client` must be {ALLOWED}"))),
         }
     }
 }

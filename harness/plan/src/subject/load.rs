@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use hearsay_faults::reading::{cut_lines, join, read_text};
+use hearsay_faults::reading::{KeySpec, Mistakes, Node, Omitted, Reader, Shape, Value, cut_lines, join, read_text};
 
-use super::Subject;
+use super::{SUBJECT_KEYS, Subject};
 
 /// Largest subject file, in bytes.
 const FILE_SIZE_MAX: u64 = 1 << 20;
@@ -13,7 +13,7 @@ const FILE_SIZE_MAX: u64 = 1 << 20;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SubjectError {
     /// Neither a name of one that ships nor a file.
-    #[error("there is no subject `{name}`\n  allowed: {known}, or the path of a file\n  mend: {mend}")]
+    #[error("unknown subject `{name}`\nallowed: {known}, or the path of a file\nhelp: {mend}")]
     Unknown {
         /// As asked for.
         name: String,
@@ -23,7 +23,7 @@ pub enum SubjectError {
         mend: String,
     },
     /// The file can't be read.
-    #[error("the subject file {} can't be read: {reason}\n  mend: check the path and its permissions", path.display())]
+    #[error("cannot read the subject file {}: {reason}\nhelp: check the path and its permissions", path.display())]
     Unreadable {
         /// The file.
         path: PathBuf,
@@ -31,11 +31,11 @@ pub enum SubjectError {
         reason: String,
     },
     /// The file is no subject.
-    #[error("{file}: {message}")]
+    #[error("{file}:{}{message}", if message.starts_with(|c: char| c.is_ascii_digit()) { "" } else { " " })]
     Malformed {
         /// How it was named.
         file: String,
-        /// What and where, with the line.
+        /// The errors. They begin with `LINE:COLUMN: ` where the position is known.
         message: String,
     },
 }
@@ -52,8 +52,8 @@ pub fn load(name_or_path: &str, from: &Path) -> Result<Subject, SubjectError> {
     if !name_or_path.contains('/') && path.extension().is_none() && !path.exists() {
         let names = || hearsay_workloads::subjects().iter().map(|(name, _)| *name);
         let mend = match hearsay_checkers::nearest(name_or_path, names()) {
-            Some(meant) => format!("write `{meant}`?"),
-            None => "run `hearsay list`, or check the path".to_owned(),
+            Some(meant) => format!("did you mean `{meant}`?"),
+            None => "run `hearsay list` for the shipped subjects, or check the path".to_owned(),
         };
         return Err(SubjectError::Unknown { name: name_or_path.to_owned(), known: join(names()), mend });
     }
@@ -72,9 +72,39 @@ pub fn load(name_or_path: &str, from: &Path) -> Result<Subject, SubjectError> {
 /// What is wrong in it.
 fn parse(file: &str, text: &str) -> Result<Subject, SubjectError> {
     let malformed = |message: String| SubjectError::Malformed { file: file.to_owned(), message };
-    let subject: Subject = serde_yaml::from_str(text).map_err(|error| malformed(cut_lines(&error.to_string())))?;
+    let subject: Subject = serde_yaml::from_str(text).map_err(|error| {
+        malformed(key_errors(file, text).unwrap_or_else(|| {
+            let message = error.to_string();
+            cut_lines(message.strip_prefix("error: ").unwrap_or(&message))
+        }))
+    })?;
     let problems = subject.problems();
-    if problems.is_empty() { Ok(subject) } else { Err(malformed(problems.join("\n  "))) }
+    if problems.is_empty() { Ok(subject) } else { Err(malformed(problems.join(&format!("\nerror: {file}: ")))) }
+}
+
+/// Reports all unknown, missing and doubly named keys in the same format as for campaigns, without the leading file name.
+///
+/// The deserializer stops at the first error and cannot suggest a key.
+fn key_errors(file: &str, text: &str) -> Option<String> {
+    let mut reader = Reader::default();
+    check_keys(&Node::parse(text).ok()?, "the subject", SUBJECT_KEYS, &mut reader);
+    if reader.mistakes.is_empty() {
+        return None;
+    }
+    let errors = Mistakes::new(file, text, reader.mistakes).to_string();
+    errors.strip_prefix(&format!("{file}:")).map(str::to_owned)
+}
+
+fn check_keys(node: &Node, name: &str, keys: &[KeySpec], reader: &mut Reader) {
+    let Some(fields) = reader.section(node, name, keys) else { return };
+    for key in keys {
+        let value = if key.omitted == Omitted::Required { fields.need(key.name, reader) } else { fields.get(key.name) };
+        if let Some(value @ Node { value: Value::Map(_), .. }) = value
+            && let Shape::Map(nested) | Shape::Either(&[.., Shape::Map(nested)]) = key.shape
+        {
+            check_keys(value, key.name, nested, reader);
+        }
+    }
 }
 
 #[cfg(test)]
@@ -108,8 +138,12 @@ mod tests {
             assert_eq!(parse("again.yaml", &serde_yaml::to_string(&subject).unwrap()), Ok(subject));
         }
         for (bad, told) in [
-            ("client: {programm: [client]}", "programm"),
-            ("client: {shared: true}", "`client` has to be"),
+            ("client: {programm: [client]}", "mine.yaml:3:10: unknown key `programm` in `client`"),
+            ("client: {programm: [client]}", "\nhelp: did you mean `program`?"),
+            ("client: etcd\nbeside: [[a]]\nsidecars: [[b]]", "two names for the same key"),
+            ("nodes: 1", "missing key `client` in the subject"),
+            ("client: etcd\nnodes: many", "line 4 column 8"),
+            ("client: {shared: true}", "`client` must be"),
             ("client: {program: []}", "`client` has an empty command"),
             ("client: etcd\nready: {run: []}", "`ready` has an empty command"),
             ("client: etcd\nready: {status: 200}", "no `http`"),
@@ -133,16 +167,20 @@ mod tests {
         let campaign = campaign::load(&file.display().to_string()).unwrap_or_else(|error| panic!("{error}"));
         let subject = campaign.subject.expect("it names one");
         assert_eq!((subject.start[2].as_str(), subject.folder.as_path()), ("7000", folder.path()));
-        for (expect, told) in [("", "nothing would be judged"), ("expect: {convergence: holds}", "is not applicable")] {
+        for (expect, told) in [("", "nothing would be checked"), ("expect: {convergence: holds}", "is not applicable")]
+        {
             std::fs::write(&file, text.replace("expect: {serializable: holds}", expect)).unwrap();
             let refused = campaign::load(&file.display().to_string()).unwrap_err().to_string();
             assert!(refused.contains(told), "{refused}");
         }
         std::fs::write(&file, text.replace("mine.yaml", "other.yaml")).unwrap();
         let missing = campaign::load(&file.display().to_string()).unwrap_err().to_string();
-        assert!(missing.contains("campaign.yaml:2:10") && missing.contains("other.yaml can't be read"), "{missing}");
+        assert!(
+            missing.contains("campaign.yaml:2:10") && missing.contains("cannot read the subject file"),
+            "{missing}"
+        );
         std::fs::write(&file, text.replace("subject: mine.yaml", "cluster: {nodes: 3}")).unwrap();
         let ours = campaign::load(&file.display().to_string()).unwrap_err().to_string();
-        assert!(ours.contains("our own nodes have no data of the workload list-append"), "{ours}");
+        assert!(ours.contains("does not support the `list-append` workload"), "{ours}");
     }
 }

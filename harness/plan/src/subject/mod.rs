@@ -7,6 +7,7 @@
 //! Whatever has the type is checked: its commands name no placeholder that there is not.
 
 mod client;
+mod keys;
 mod load;
 mod maelstrom;
 mod place;
@@ -16,9 +17,11 @@ mod standard;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use hearsay_faults::reading::join;
 use serde::{Deserialize, Serialize};
 
 pub use client::Client;
+pub use keys::SUBJECT_KEYS;
 pub use load::{SubjectError, load};
 pub use maelstrom::{LatencyDistribution, MaelstromNetwork, Topology};
 pub use place::{PLACEHOLDERS, Place};
@@ -47,7 +50,7 @@ pub struct Subject {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop_signal: Option<StopSignal>,
     /// Further processes of each node, started after the first and killed, paused and ended with it.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, alias = "sidecars", skip_serializing_if = "Vec::is_empty")]
     pub beside: Vec<Command>,
     /// Done at each node before its first start, one after the other.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -83,7 +86,7 @@ pub struct Subject {
     pub install: String,
     /// Where its commands are run, seen from the folder of its file, which it is unless the file says otherwise. Empty: where the
     /// harness is.
-    #[serde(default, skip_serializing_if = "is_empty")]
+    #[serde(default, alias = "directory", skip_serializing_if = "is_empty")]
     pub folder: PathBuf,
     /// Its processes refuse to run as root, so they see themselves as another user.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -142,7 +145,7 @@ impl Subject {
         let ready = self.ready.tcp.iter().chain(&self.ready.http).chain(self.ready.run.iter().flatten());
         let named = |name: &'static str| move |text| (name, text);
         (self.start.iter().map(named("start")))
-            .chain(self.beside.iter().flatten().map(named("beside")))
+            .chain(self.beside.iter().flatten().map(named("sidecars")))
             .chain(self.prepare.iter().flatten().map(named("prepare")))
             .chain(self.leave.iter().flatten().map(named("leave")))
             .chain(rejoin.map(named("rejoin")))
@@ -157,13 +160,17 @@ impl Subject {
         let mut problems = Vec::new();
         if !crate::bounds::is_campaign_name(&self.name) {
             let name = &self.name;
-            problems.push(format!("`{name}` is no name: allowed are 1 to 64 small letters, digits and -"));
+            problems.push(format!("invalid subject name `{name}`\nhelp: use {}", crate::bounds::NAMES_ALLOWED));
         }
         if !(1..=crate::bounds::PROCESSES_MAX).contains(&self.nodes) {
-            problems.push(format!("nodes can't be {}: allowed is 1 to {}", self.nodes, crate::bounds::PROCESSES_MAX));
+            problems.push(format!(
+                "`nodes` cannot be {}\nhelp: use a number from 1 to {}",
+                self.nodes,
+                crate::bounds::PROCESSES_MAX
+            ));
         }
         let commands = [("start", &self.start)].into_iter();
-        let commands = commands.chain(self.beside.iter().map(|command| ("beside", command)));
+        let commands = commands.chain(self.beside.iter().map(|command| ("sidecars", command)));
         let commands = commands.chain(self.prepare.iter().map(|command| ("prepare", command)));
         let commands = commands.chain(self.leave.iter().map(|command| ("leave", command)));
         let rejoin = self.rejoin.iter().flat_map(|rejoin| rejoin.before.iter().chain([&rejoin.start]));
@@ -172,17 +179,22 @@ impl Subject {
         let commands = commands.chain(self.client.program().map(|command| ("client", command)));
         problems.extend(self.ready.problem());
         for (key, _) in commands.filter(|(_, command)| command.first().is_none_or(String::is_empty)) {
-            problems.push(format!("`{key}` has an empty command: its first word is the program"));
+            problems.push(format!("`{key}` has an empty command\nhelp: give a list of the program and its arguments"));
         }
         for (key, text) in self.texts() {
             for unknown in place::unknown_placeholders(text) {
                 let mend = hearsay_checkers::nearest(unknown, PLACEHOLDERS.iter().map(|(name, _)| *name));
-                let mend = mend.map_or_else(String::new, |meant| format!("; write {{{meant}}}?"));
-                problems.push(format!("`{key}` has `{{{unknown}}}`, which nothing stands for{mend}"));
+                let mend = mend.map_or_else(
+                    || format!("the placeholders are {}", join(PLACEHOLDERS.iter().map(|(name, _)| *name))),
+                    |meant| format!("did you mean `{{{meant}}}`?"),
+                );
+                problems.push(format!("unknown placeholder `{{{unknown}}}` in `{key}`\nhelp: {mend}"));
             }
         }
         for name in self.files.keys().filter(|name| name.is_empty() || name.contains('/') || name.starts_with('.')) {
-            problems.push(format!("`files` has `{name}`: a plain file name is allowed, without folders"));
+            problems.push(format!(
+                "invalid file name `{name}` in `files`\nhelp: use a name without `/` that does not start with `.`"
+            ));
         }
         problems
     }

@@ -5,13 +5,13 @@ use hearsay_core::NodeId;
 /// Every placeholder, with its meaning.
 pub const PLACEHOLDERS: &[(&str, &str)] = &[
     ("node", "the node's name, such as n1"),
-    ("number", "its number, from 1"),
-    ("address", "its IP address"),
-    ("data", "the folder of its disk"),
-    ("files", "the folder with its `files`"),
-    ("members", "what `member` says of each node, with commas between them"),
-    ("others", "the same of all nodes but this one"),
-    ("first", "the address of the first node; {n2} is that of the second, and so on"),
+    ("number", "the node's number, starting at 1"),
+    ("address", "the node's IP address"),
+    ("data", "the node's data directory, which disk faults affect"),
+    ("files", "the directory that contains the node's `files`"),
+    ("members", "the `member` template filled in for every node, separated by commas"),
+    ("others", "the same list as `{members}`, without this node"),
+    ("first", "the address of the first node; `{n2}` is the address of the second, and so on"),
 ];
 
 /// A node, and what is around it.

@@ -31,14 +31,16 @@ impl Ready {
     pub(super) fn problem(&self) -> Option<String> {
         match (&self.tcp, &self.http, self.status) {
             (Some(address), ..) if !address.contains(':') => {
-                Some(format!("`ready` has the address `{address}`, without a port; write \"{{address}}:PORT\""))
+                Some(format!("the address `{address}` in `ready.tcp` has no port\nhelp: write \"{{address}}:PORT\""))
             }
             (_, Some(url), _) if !url.starts_with("http://") => Some(format!(
-                "`ready` has `{url}`, which does not begin with http://; for TLS write `run: [curl, ...]`"
+                "the URL `{url}` in `ready.http` does not begin with http://\nhelp: for TLS, use `run: [curl, ...]`"
             )),
-            (_, None, Some(_)) => Some("`ready` has a `status`, and no `http` that is answered with it".to_owned()),
+            (_, None, Some(_)) => {
+                Some("`ready` has a `status` but no `http`\nhelp: add `http`, or remove `status`".to_owned())
+            }
             (.., Some(status @ (..100 | 600..))) => {
-                Some(format!("`ready` has the status {status}: allowed is 100 to 599"))
+                Some(format!("`ready.status` cannot be {status}\nhelp: use a status from 100 to 599"))
             }
             _ => None,
         }

@@ -25,20 +25,11 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str) -> String {
         ""
     };
     let path = format!("{path:?}");
-    let mix = match workload {
-        "set" | "counter" => "{read: 20, add: 80}",
-        "bank" => "{read: 20, transfer: 80}",
-        "queue" => "{enqueue: 50, dequeue: 50}",
-        "lock" => "{acquire: 100}",
-        "watch" => "{write: 50, watch: 50}",
-        "revision" => "{write: 30, delete: 20, revision: 50}",
-        _ => "{read: 50, write: 50}",
-    };
     format!(
         "campaign: {name}\n\
-         about: what {name} promises, while its nodes are cut off, killed, paused and lose power\n\
+         about: checks the guarantees of {name} under partitions, crashes, pauses and power cuts\n\
          subject: {path}\n\
-         workload:\n  {workload}: {{keys: 5, clients: 6, rate: 100, mix: {mix}, read_level: quorum, write_level: quorum}}\n\
+         workload:\n  {workload}: {{keys: 5, clients: 6, rate: 100}}\n\
          phases: {{warmup: 3s, faults: 40s, healed: 5s}}\n\
          faults:\n  between: [1s, 3s]\n  kinds:\n{crowd}\
          \x20   - crash: {{nodes: [one, all], for: [1s, 3s]}}\n\

@@ -1,0 +1,101 @@
+//! Every key of a subject file, with its type, default and meaning.
+//!
+//! Error messages, the JSON Schema and the reference page use these tables. A test compares them with the fields of
+//! [`Subject`](super::Subject).
+
+use hearsay_faults::key;
+use hearsay_faults::reading::{KeySpec, Shape};
+
+use crate::bounds::{NAME, PROCESSES_MAX};
+
+const COMMAND: Shape = Shape::List(&Shape::Scalar);
+const COMMANDS: Shape = Shape::List(&COMMAND);
+
+/// The top-level keys of a subject file. The nested keys are reached through their shapes.
+pub const SUBJECT_KEYS: &[KeySpec] = &[
+    key!("subject", NAME, required, "The name of the system under test."),
+    key!("about", Shape::Scalar, unset "no description", "One sentence that describes the system."),
+    key!("nodes", Shape::Integer(1, PROCESSES_MAX as u64), default "3",
+        "The number of nodes, unless the campaign sets `cluster.nodes`."),
+    key!("start", COMMAND, required, "The command that starts a node. The process must stay in the foreground."),
+    key!("stop_signal", Shape::Word(&["SIGTERM", "SIGINT", "SIGQUIT"]), unset "SIGTERM",
+        "The signal that makes a node shut down gracefully."),
+    key!("sidecars", COMMANDS, default "[]",
+        "Commands for additional processes of each node. They start after the main process, and are killed, paused and \
+         stopped with it.")
+    .formerly("beside"),
+    key!("prepare", COMMANDS, default "[]",
+        "Commands that run in order on each node before its first start, and before a start with an empty disk."),
+    key!("leave", COMMANDS, default "[]",
+        "Commands that remove a running node from the cluster before it rejoins with an empty disk. They run on the \
+         clients' network, and each must finish within a minute."),
+    key!("rejoin", Shape::Map(REJOIN_KEYS), unset "`prepare` and `start` are used",
+        "How to start a node whose disk was emptied."),
+    key!("files", Shape::Dictionary("file name", &Shape::Scalar), default "{}",
+        "Files to create for each node in the directory `{files}`, with their contents. No fault affects them."),
+    key!("environment", Shape::Dictionary("variable", &Shape::Scalar), default "{}",
+        "Environment variables for the processes of a node."),
+    key!("member", Shape::Scalar, default "\"{address}\"",
+        "The template for each node's entry in `{members}` and `{others}`."),
+    key!("ready", Shape::Map(READY_KEYS), default "{}",
+        "Readiness checks. A node is ready when all given checks pass and it answers a read."),
+    key!(
+        "client",
+        Shape::Either(&[Shape::Text("built-in client"), Shape::Map(CLIENT_KEYS)]),
+        required,
+        "The client: the name of a built-in client, `maelstrom`, or a map with either `program` or `maelstrom`."
+    ),
+    key!("promises", Shape::Dictionary("workload", &Shape::Text("checker")), default "{}",
+        "The system's guarantee for each workload, such as `{register: linearizable}`. A campaign without `expect` \
+         requires it to hold."),
+    key!("version", COMMAND, default "[]", "A command that prints the system's version, for the report."),
+    key!("install", Shape::Scalar, unset "no hint",
+        "The shell command that installs the system. Hearsay shows it if the program is missing, but never runs it."),
+    key!("directory", Shape::Text("path"), unset "the directory of the subject file",
+        "The working directory of all commands, relative to the subject file.")
+    .formerly("folder"),
+    key!("not_root", Shape::Boolean, default "false",
+        "Whether the processes see themselves as the user `nobody`, for programs that refuse to run as root. They \
+         still own their files."),
+];
+
+const REJOIN_KEYS: &[KeySpec] = &[
+    key!("before", COMMANDS, default "[]", "Commands that run on the node first, instead of `prepare`."),
+    key!("start", COMMAND, required, "The command that starts the node, instead of the top-level `start`."),
+];
+
+const READY_KEYS: &[KeySpec] = &[
+    key!("tcp", Shape::Pattern { label: "HOST:PORT", regex: ":", example: "{address}:6379" }, unset "not checked",
+        "An address that must accept connections, such as `\"{address}:6379\"`."),
+    key!("http", Shape::Pattern { label: "http:// URL", regex: "^http://", example: "http://{address}:2379/health" },
+        unset "not checked", "A URL that must respond, such as `\"http://{address}:2379/health\"`."),
+    key!("status", Shape::Integer(100, 599), unset "any status from 200 to 299", "The status that `http` must return."),
+    key!("run", COMMAND, unset "not checked", "A command that must exit successfully."),
+];
+
+const CLIENT_KEYS: &[KeySpec] = &[
+    key!("program", COMMAND, unset "none",
+        "The command of a client program. It reads JSON requests from standard input and writes JSON responses to \
+         standard output, one per line."),
+    key!("shared", Shape::Boolean, default "false",
+        "With `program`, whether one process serves all clients and may respond in any order. Otherwise each client \
+         has its own process."),
+    key!("maelstrom", Shape::Map(MAELSTROM_KEYS), unset "none",
+        "The nodes use Maelstrom's protocol on standard input and output. The map configures the network between \
+         them."),
+];
+
+const TOPOLOGIES: &[&str] = &["line", "grid", "tree2", "tree3", "tree4", "total"];
+
+const MAELSTROM_KEYS: &[KeySpec] = &[
+    key!("latency_ms", Shape::Integer(0, u32::MAX as u64), default "0",
+        "The mean latency of messages between nodes, in milliseconds. Messages from and to clients are not delayed."),
+    key!("latency_dist", Shape::Word(&["constant", "uniform", "exponential"]), default "constant",
+        "The distribution of the latency. `uniform` ranges from 0 to twice the mean."),
+    key!(
+        "topology",
+        Shape::Either(&[Shape::Word(TOPOLOGIES), Shape::FormerWord(&["tree"])]),
+        default "grid",
+        "The neighbors that each node is given in the `broadcast` workload."
+    ),
+];
