@@ -30,6 +30,9 @@ const NONSTANDARD: &[(&[&str], &str)] = &[
     (&["rules of the house"], "repository conventions"),
 ];
 
+/// This file lists the released wording of messages, which the hashes of simulated runs depend on.
+const RELEASED_WORDING: &str = "harness/sim/src/hashed_wording.rs";
+
 /// A piece of text and the line on which it starts.
 type Passage = (usize, String);
 
@@ -112,7 +115,7 @@ fn assert_standard_terms(ending: &str, passages: fn(&str) -> Vec<Passage>) {
     for path in files(&top(), ending) {
         let name = relative(&path);
         let is_test = name.split('/').any(|part| part == "tests" || part.ends_with("tests.rs"));
-        if is_test && ending != ".md" {
+        if (is_test && ending != ".md") || name == RELEASED_WORDING {
             continue;
         }
         for (line, text) in passages(&read(&path)) {
