@@ -126,10 +126,10 @@ impl<'a> ClusterProbe<'a> {
                 ClientResponse::Entries { entries, more } => {
                     let ascending = entries.is_sorted_by(|a, b| a.key < b.key);
                     if !ascending || entries.first().is_some_and(|first| Some(&first.key) <= after.as_ref()) {
-                        return Err("its keys came out of order".to_owned());
+                        return Err("it returned its keys out of order".to_owned());
                     }
                     if more && entries.is_empty() {
-                        return Err("it promised more entries and gave none".to_owned());
+                        return Err("it announced more entries but returned none".to_owned());
                     }
                     all.extend(entries);
                     if !more {
@@ -159,7 +159,7 @@ impl<'a> ClusterProbe<'a> {
                 return Ok(waited);
             }
             if waited >= within {
-                return Err(format!("after {:.0} s still: {}", within.as_secs_f64(), summary(&missing)));
+                return Err(format!("after {:.0} s of waiting: {}", within.as_secs_f64(), summary(&missing)));
             }
             self.primitives.sleep(self.look_interval).await;
         }
@@ -193,7 +193,8 @@ impl<'a> ClusterProbe<'a> {
     async fn look_from_outside(&self, required: &Requirements, active: &ActiveFaults) -> Vec<String> {
         if !active.blocked.is_empty() || !active.absent.is_empty() {
             return vec![
-                "another fault is in force, and nodes that say nothing of themselves are judged without".to_owned(),
+                "another fault is active, and a third-party node can only be checked while no fault is active"
+                    .to_owned(),
             ];
         }
         let serving = required.ready.iter().chain(&required.linked).chain(&required.reached);
@@ -224,6 +225,6 @@ fn status_of(node: NodeId, response: ClientResponse) -> Result<StatusReport, Str
 fn no_answer(response: ClientResponse) -> String {
     match response {
         ClientResponse::Failed(error) => error.message,
-        _ => "it gave another request's answer".to_owned(),
+        _ => "it sent a response of the wrong type".to_owned(),
     }
 }

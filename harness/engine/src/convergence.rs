@@ -9,7 +9,7 @@ use hearsay_core::{ClusterConfig, Hints, Key, LocalEntry, NodeId, StatusReport, 
 use hearsay_workloads::DataKind;
 
 use super::client::{FOREIGN_VALUE, decode_value};
-use super::proof::Statuses;
+use super::proof::{Statuses, counted};
 
 /// What every node stores, or why it could not be looked at.
 pub type Scans = BTreeMap<NodeId, Result<Vec<LocalEntry>, String>>;
@@ -22,7 +22,7 @@ pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) 
     for (&node, scan) in scans {
         match scan {
             Ok(entries) => entries.iter().for_each(|entry| by_key.entry(&entry.key).or_default().push((node, entry))),
-            Err(reason) => differing.push(format!("{node} could not be looked at ({reason})")),
+            Err(reason) => differing.push(format!("{node} could not be scanned ({reason})")),
         }
     }
     for (key, copies) in by_key {
@@ -38,8 +38,8 @@ pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) 
             differing.push(format!("{name}: {first_node} holds {}, {node} holds {}", shown(first), shown(other)));
         } else if copies.len() != replication {
             let nodes = copies.iter().map(|(node, _)| node.to_string()).collect::<Vec<_>>().join(" ");
-            let held = copies.len();
-            differing.push(format!("{name}: {} is held by {held} nodes ({nodes}), not {replication}", shown(first)));
+            let held = counted(copies.len() as u64, "node");
+            differing.push(format!("{name}: {} is stored on {held} ({nodes}), expected {replication}", shown(first)));
         }
     }
     differing
@@ -55,9 +55,9 @@ pub fn kept(statuses: &Statuses) -> Vec<String> {
     let told = |(node, status): (&NodeId, &Result<StatusReport, String>)| match status {
         Ok(status) => match status.counters.get("hints_pending") {
             None | Some(0) => None,
-            Some(records) => Some(format!("{node} has {records} writes for other nodes that it has not handed over.")),
+            Some(records) => Some(format!("{node} still has {} to deliver to other nodes.", counted(*records, "hint"))),
         },
-        Err(reason) => Some(format!("{node} does not say what it keeps for others: {reason}.")),
+        Err(reason) => Some(format!("{node} did not report its pending hints: {reason}.")),
     };
     statuses.iter().filter_map(told).collect()
 }
@@ -109,9 +109,9 @@ fn shown(entry: &LocalEntry) -> String {
     match &entry.value {
         Some(value) => {
             let start = value.0.get(..20).unwrap_or(&value.0);
-            format!("{} of {stamp}", start.escape_ascii())
+            format!("{} (stamp {stamp})", start.escape_ascii())
         }
-        None => format!("a tombstone of {stamp}"),
+        None => format!("a tombstone (stamp {stamp})"),
     }
 }
 
@@ -147,11 +147,11 @@ mod tests {
     fn what_differs_is_named() {
         let (new, old) = (entry("x", 5, Some("7")), entry("x", 4, Some("6")));
         let all = scans([&[&new], &[&old], &[]]);
-        assert_eq!(differing(&all, 2, false), ["x: n1 holds 7 of 5, n2 holds 6 of 4"]);
+        assert_eq!(differing(&all, 2, false), ["x: n1 holds 7 (stamp 5), n2 holds 6 (stamp 4)"]);
         let all = scans([&[&new], &[], &[]]);
-        assert_eq!(differing(&all, 2, false), ["x: 7 of 5 is held by 1 nodes (n1), not 2"]);
+        assert_eq!(differing(&all, 2, false), ["x: 7 (stamp 5) is stored on 1 node (n1), expected 2"]);
         let all = scans([&[&new], &[&new], &[&new]]);
-        assert_eq!(differing(&all, 2, false), ["x: 7 of 5 is held by 3 nodes (n1 n2 n3), not 2"]);
+        assert_eq!(differing(&all, 2, false), ["x: 7 (stamp 5) is stored on 3 nodes (n1 n2 n3), expected 2"]);
         // Equal values under different stamps are different versions still.
         let all = scans([&[&entry("x", 5, Some("7"))], &[&entry("x", 4, Some("7"))], &[]]);
         assert_eq!(differing(&all, 2, false).len(), 1);
@@ -177,7 +177,7 @@ mod tests {
     fn a_node_that_says_nothing_is_not_equal() {
         let mut all = scans([&[], &[], &[]]);
         all.insert(NodeId(2), Err("timed out".to_owned()));
-        assert_eq!(differing(&all, 2, false), ["n2 could not be looked at (timed out)"]);
+        assert_eq!(differing(&all, 2, false), ["n2 could not be scanned (timed out)"]);
         assert_eq!(final_entries(&all, DataKind::Register).1, ["n2: timed out"]);
     }
 
@@ -203,7 +203,7 @@ mod tests {
         statuses.insert(NodeId(2), status(Some(3)));
         statuses.insert(NodeId(3), Err("timed out".to_owned()));
         let told = kept(&statuses);
-        assert_eq!(told[0], "n2 has 3 writes for other nodes that it has not handed over.");
+        assert_eq!(told[0], "n2 still has 3 hints to deliver to other nodes.");
         assert_eq!((told.len(), told[1].contains("timed out")), (2, true));
     }
 

@@ -110,7 +110,7 @@ pub fn judged_report(
             operations = operations_of_case(case, &run_outcome.phases);
             let is_ok = |operation: &Operation| operation.outcome == OperationOutcome::Ok;
             if !case.history.operations.iter().any(is_ok) && operations.iter().all(|phase| phase.ok == 0) {
-                let message = "no operation ever succeeded: there is nothing to judge".to_owned();
+                let message = "no operation succeeded, so there is nothing to check".to_owned();
                 problems.push(Problem { kind: ProblemKind::NothingRan, message });
             }
             let ended = run_outcome.phases.last().map_or(0, |phase| phase.to);
@@ -164,19 +164,22 @@ pub fn about(plan: &Plan) -> String {
         0 => String::new(),
         spares => format!(" and {spares} spare"),
     };
-    let planted = plan.planted.as_ref().map_or(String::new(), |bug| format!("; THE BUG {bug} IS PLANTED"));
+    let planted = plan.planted.as_ref().map_or(String::new(), |bug| format!("; PLANTED BUG: {bug}"));
     // What is left of a plan that was shrunk is often one of a thing.
     let several = |count: usize, one: &str| if count == 1 { format!("1 {one}") } else { format!("{count} {one}s") };
     let nodes = several(cluster.members.len(), "node");
     let whose = match &plan.subject {
-        Some(subject) => format!("{nodes} of {}", subject.name),
+        Some(subject) => format!("{} on {nodes}", subject.name),
         None => {
             let replicas = several(cluster.replication.into(), "replica");
-            format!("{nodes}{spares}, {replicas}, read repair {}", format!("{:?}", cluster.read_repair).to_lowercase())
+            format!(
+                "{nodes}{spares}, {replicas} per key, read repair: {}",
+                format!("{:?}", cluster.read_repair).to_lowercase()
+            )
         }
     };
     format!(
-        "{whose}; {}, {}, reads at {}, writes at {}; {}, {}{planted}",
+        "{whose}; {}, {}, read level {}, write level {}; {}, {}{planted}",
         several(register.clients as usize, "client"),
         several(register.keys as usize, "key"),
         register.read_level,

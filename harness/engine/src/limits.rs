@@ -14,11 +14,11 @@ pub(super) fn judge_limits(limits: &BTreeMap<String, (u64, u64)>, counted: &BTre
     let (mut kinds, mut evidence) = (Vec::new(), BTreeMap::new());
     for (name, (least, most)) in limits {
         let Some(count) = counted.get(name) else {
-            missing.push(format!("No node told of a counter {name}: metrics.jsonl has the names that there are."));
+            missing.push(format!("No node reported a counter named {name}. See metrics.jsonl for the valid names."));
             continue;
         };
         evidence.insert(name.clone(), *count as f64);
-        let sentence = format!("The nodes counted {count} {name}; the campaign allows {least} to {most}.");
+        let sentence = format!("The counter {name} totals {count}; the campaign allows {least} to {most}.");
         if (least..=most).contains(&count) {
             kept.push(sentence);
         } else {

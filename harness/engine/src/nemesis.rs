@@ -123,7 +123,12 @@ impl<'a> Nemesis<'a> {
                     if delay > 0 && due + self.faults[index].duration_ms * MILLISECOND > self.faults_end =>
                 {
                     let report = report_of(&self.faults[index].id, self.fault(index));
-                    self.leave_out(index, report, "earlier faults took its time".to_owned(), None)?;
+                    self.leave_out(
+                        index,
+                        report,
+                        "earlier faults ran late, so it no longer fits in the fault phase".to_owned(),
+                        None,
+                    )?;
                 }
                 _ => self.take_step(step, index).await?,
             }
@@ -140,7 +145,7 @@ impl<'a> Nemesis<'a> {
         if ended {
             self.proofs.clear();
             for report in self.reports.values_mut().filter(|report| !report.healed && report.from.is_some()) {
-                report.heal_evidence.push_str("; the run was ended before the cluster could prove it");
+                report.heal_evidence.push_str("; the run ended before recovery could be verified");
             }
         }
         Ok(())
@@ -153,7 +158,8 @@ impl<'a> Nemesis<'a> {
             for (_, report) in self.reports.iter_mut().filter(|(index, it)| self.unmet.contains(index) && it.healed) {
                 report.left_out = true;
                 report.bit_evidence =
-                    "left out: with one replica nodes speak only for clients, and none did across it".into();
+                    "skipped: with one replica, nodes only exchange client requests, and none crossed the partition"
+                        .into();
             }
         }
         self.reports.into_values().collect()
@@ -209,7 +215,7 @@ impl<'a> Nemesis<'a> {
             && let Err(reason) = self.others_ready(node, planned).await
         {
             // A second copy lost before the first was made good would lose data by the plan's fault, not the cluster's.
-            report.bit_evidence = format!("not made, {reason}");
+            report.bit_evidence = format!("not injected: {reason}");
             self.keep(&report, "skipped", None, Some(&report.bit_evidence))?;
             self.reports.insert(index, report);
             return Ok(());
@@ -269,7 +275,7 @@ impl<'a> Nemesis<'a> {
     ) -> Done<()> {
         report.left_out = true;
         let comma = if evidence.is_some() { "," } else { ":" };
-        report.bit_evidence = format!("left out{comma} {reason}");
+        report.bit_evidence = format!("skipped{comma} {reason}");
         let text = evidence.is_none().then_some(report.bit_evidence.as_str());
         self.keep(&report, "left-out", evidence, text)?;
         self.reports.insert(index, report);
@@ -288,7 +294,7 @@ impl<'a> Nemesis<'a> {
         // Other faults may hold a change of the ring up beyond its planned end, before any node has heard of it.
         let unheard_of = fault.ring_change().filter(|_| made_bit == Some(true) && evidence.bit == Some(false));
         self.environment.fault_ends(id);
-        let mut report = self.reports.remove(&index).expect("what was made has a report");
+        let mut report = self.reports.remove(&index).expect("an injected fault has a report");
         report.to = Some(self.environment.primitives().now());
         report.bit = evidence.bit.unwrap_or(false);
         report.bit_evidence = fault.told_bit(&made, Some(&evidence));
@@ -331,7 +337,7 @@ impl<'a> Nemesis<'a> {
 
     async fn others_ready(&self, emptied: NodeId, planned: &PlannedFault) -> Result<(), String> {
         if let Some(node) = self.probe.injector.active().absent.first() {
-            return Err(format!("another fault keeps {node} away"));
+            return Err(format!("another fault keeps {node} out of service"));
         }
         let ready = self.probe.members().into_iter().filter(|&node| node != emptied).collect();
         let required = Requirements { ready, ..Requirements::default() };
@@ -363,13 +369,13 @@ impl<'a> Nemesis<'a> {
     }
 
     fn note_proof(&mut self, (index, proof, late): ProofOfFault) {
-        let mut report = self.reports.remove(&index).expect("what is proven was made");
+        let mut report = self.reports.remove(&index).expect("a verified fault was injected");
         let (step, text) = match proof {
             Ok(took) => {
                 report.healed = true;
-                ("proven", format!("whole again {:.1} s later", took.as_secs_f64()))
+                ("proven", format!("recovered {:.1} s later", took.as_secs_f64()))
             }
-            Err(missing) => ("not-proven", format!("not proven by the cluster: {missing}")),
+            Err(missing) => ("not-proven", format!("recovery not verified {missing}")),
         };
         report.heal_evidence = format!("{}; {text}", report.heal_evidence);
         if let Some(late) = &late {

@@ -64,5 +64,5 @@ impl NonMembers {
 
 /// Why a fault is left out whose only node has left.
 pub fn left_before(node: NodeId) -> String {
-    format!("{node} had left the cluster for good before")
+    format!("{node} had already left the cluster permanently")
 }

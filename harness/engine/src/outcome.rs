@@ -55,10 +55,16 @@ impl RunOutcome {
         for fault in self.faults.clone().into_iter().filter(|fault| !fault.left_out) {
             let (id, name) = (&fault.id, &fault.name);
             if !fault.bit {
-                self.problem(ProblemKind::FaultDidNotBite, format!("{id} ({name}) never bit: {}", fault.bit_evidence));
+                self.problem(
+                    ProblemKind::FaultDidNotBite,
+                    format!("{id} ({name}) did not take effect: {}", fault.bit_evidence),
+                );
             } else if !fault.healed {
                 let reason = &fault.heal_evidence;
-                self.problem(ProblemKind::HealNotProven, format!("no proof that {id} ({name}) was healed: {reason}"));
+                self.problem(
+                    ProblemKind::HealNotProven,
+                    format!("could not verify that {id} ({name}) was healed: {reason}"),
+                );
             }
         }
     }

@@ -13,7 +13,7 @@ use super::convergence::{Scans, keeps, kept};
 use hearsay_faults::{ActiveFaults, Requirements};
 use hearsay_plan::{Plan, topology_at_end};
 
-use super::proof::{Neighbourhood, Statuses, list, missing};
+use super::proof::{Neighbourhood, Statuses, counted, list, missing};
 
 /// Keys named for each group of nodes.
 const KEYS_NAMED_MAX: usize = 5;
@@ -54,7 +54,7 @@ fn pending_on(cluster: &ClusterConfig, ring: &Ring, look: &LastLook<'_>) -> Vec<
     let mut told = Vec::new();
     for (node, scan) in look.scans {
         if let Err(reason) = scan {
-            told.push(format!("{node} could not be looked at: {reason}."));
+            told.push(format!("{node} could not be scanned: {reason}."));
         }
     }
     let differing = differing_keys(ring, look);
@@ -63,13 +63,16 @@ fn pending_on(cluster: &ClusterConfig, ring: &Ring, look: &LastLook<'_>) -> Vec<
     let all: BTreeSet<NodeId> = ring.members().collect();
     let whole = Requirements { ready: all.clone(), linked: all, ..Requirements::default() };
     let broken = missing(&whole, &ActiveFaults::default(), &Neighbourhood::on(ring), look.statuses);
-    told.extend(limited(broken.into_iter().map(|broken| format!("{broken}.")).collect(), "of that kind"));
+    told.extend(limited(
+        broken.into_iter().map(|broken| format!("{broken}.")).collect(),
+        "connectivity or readiness problems",
+    ));
     told.extend(limited(unseen_by_trees(ring, &differing, look.statuses), "pairs of nodes"));
     if keeps(cluster) {
         told.extend(limited(kept(look.statuses), "nodes"));
     }
     if cluster.merkle_interval_ms == 0 {
-        told.push("No node starts an exchange by itself: merkle_interval is 0.".to_owned());
+        told.push("Periodic Merkle exchanges are disabled, because merkle_interval is 0.".to_owned());
     }
     let involved: BTreeSet<NodeId> =
         differing.iter().flat_map(|key| key.behind.iter().chain(&key.ahead)).copied().collect();
@@ -81,7 +84,7 @@ fn limited(mut sentences: Vec<String>, what: &str) -> Vec<String> {
     if sentences.len() > SENTENCES_MAX {
         let more = sentences.len() - SENTENCES_MAX;
         sentences.truncate(SENTENCES_MAX);
-        sentences.push(format!("So it is with {more} more {what}."));
+        sentences.push(format!("{more} more {what} are not listed."));
     }
     sentences
 }
@@ -130,7 +133,7 @@ fn behind(differing: &[Differing<'_>]) -> Vec<String> {
         let more = keys.len().saturating_sub(KEYS_NAMED_MAX);
         let more = if more > 0 { format!(" and {more} more") } else { String::new() };
         let (are, behind) = (if behind.len() == 1 { "is" } else { "are" }, list(behind.iter()));
-        let than = if ahead.is_empty() { "any of their replicas".to_owned() } else { list(ahead.iter()) };
+        let than = if ahead.is_empty() { "a node that is not a replica".to_owned() } else { list(ahead.iter()) };
         let count = keys.len();
         let keys = if count == 1 { "key" } else { "keys" };
         format!("{behind} {are} behind {than} on {count} {keys}: {named}{more}.")
@@ -147,7 +150,7 @@ fn held_words(entry: &LocalEntry) -> String {
         None => "a tombstone".to_owned(),
         Some(value) => match decode_value(value) {
             Ok(number) => number.to_string(),
-            Err(_) => format!("{} bytes nobody wrote", value.0.len()),
+            Err(_) => format!("{} bytes that no client wrote", value.0.len()),
         },
     }
 }
@@ -156,7 +159,8 @@ fn held_words(entry: &LocalEntry) -> String {
 fn strangers(ring: &Ring, scans: &Scans) -> Vec<String> {
     let told = scans.iter().filter_map(|(&node, scan)| {
         let foreign = scan.iter().flatten().filter(|entry| !ring.is_replica(node, &entry.key)).count();
-        (foreign > 0).then(|| format!("{node} holds {foreign} keys that it does not replicate."))
+        (foreign > 0)
+            .then(|| format!("{node} stores {} for which it is not a replica.", counted(foreign as u64, "key")))
     });
     told.collect()
 }
@@ -185,7 +189,8 @@ fn unseen_by_trees(ring: &Ring, differing: &[Differing<'_>], statuses: &Statuses
             many => format!(" and {} more", many - 1),
         };
         format!(
-            "The Merkle roots of {behind} and {ahead} agree where {first}{others} differ: no exchange will find that."
+            "The Merkle roots of {behind} and {ahead} are equal although the nodes differ on {first}{others}. \
+             No exchange can detect this difference."
         )
     });
     told.collect()
@@ -203,12 +208,12 @@ fn exchanges(nodes: &BTreeSet<NodeId>, look: &LastLook<'_>) -> Vec<String> {
             count(status, name) - before.map_or(0, |(before, _)| count(before, name)).min(count(status, name))
         };
         let when = before.map_or_else(
-            || "since its start".to_owned(),
+            || "since it started".to_owned(),
             |(_, ago)| format!("in the last {:.1} s", ago as f64 / 1e9),
         );
         let sync = |name: &str| lately(&format!("sync_{name}"));
         let mut sentence = format!(
-            "{node} {when}: {} exchanges started, {} finished, {} given up, {} ranges found to differ, {} versions taken over",
+            "{node} {when}: {} exchanges started, {} finished, {} abandoned, {} differing ranges found, {} versions applied",
             sync("sessions_started"),
             sync("sessions_finished"),
             sync("sessions_abandoned"),
@@ -222,7 +227,7 @@ fn exchanges(nodes: &BTreeSet<NodeId>, look: &LastLook<'_>) -> Vec<String> {
         }
         let in_work = count(status, "requests_in_work");
         if in_work > 0 {
-            sentence.push_str(&format!(", {in_work} requests still in work"));
+            sentence.push_str(&format!(", {in_work} requests still in flight"));
         }
         Some(sentence + ".")
     });
@@ -291,9 +296,9 @@ mod tests {
         let expected = [
             "n3 is behind n1 n2 on 2 keys: k1 (n3 holds 6; newest: 7), k2 (n3 holds nothing; newest: a tombstone).",
             "n3 has no link to n1.",
-            "n1 in the last 15.0 s: 8 exchanges started, 0 finished, 0 given up, 0 ranges found to differ, 0 versions taken over.",
-            "n2 in the last 15.0 s: 8 exchanges started, 0 finished, 0 given up, 0 ranges found to differ, 0 versions taken over.",
-            "n3 in the last 15.0 s: 8 exchanges started, 0 finished, 0 given up, 0 ranges found to differ, 0 versions taken over.",
+            "n1 in the last 15.0 s: 8 exchanges started, 0 finished, 0 abandoned, 0 differing ranges found, 0 versions applied.",
+            "n2 in the last 15.0 s: 8 exchanges started, 0 finished, 0 abandoned, 0 differing ranges found, 0 versions applied.",
+            "n3 in the last 15.0 s: 8 exchanges started, 0 finished, 0 abandoned, 0 differing ranges found, 0 versions applied.",
         ];
         assert_eq!(told(&scans, &seen), expected);
     }
@@ -303,7 +308,8 @@ mod tests {
         let new = entry("k1", 5, Some(7));
         let scans = scans([std::slice::from_ref(&new), std::slice::from_ref(&new), &[]]);
         let told = told(&scans, &statuses([1, 2, 1], 2));
-        let unseen = "The Merkle roots of n3 and n1 agree where k1 differ: no exchange will find that.";
+        let unseen = "The Merkle roots of n3 and n1 are equal although the nodes differ on k1. \
+                      No exchange can detect this difference.";
         assert!(told.iter().any(|sentence| sentence == unseen), "{told:#?}");
     }
 
@@ -324,6 +330,6 @@ mod tests {
         let mut seen = statuses([1, 1, 1], 2);
         seen.insert(n(2), Err("timed out".to_owned()));
         let told = told(&scans, &seen);
-        assert_eq!(told[..2], ["n2 could not be looked at: timed out.", "n2 gives no status (timed out)."]);
+        assert_eq!(told[..2], ["n2 could not be scanned: timed out.", "n2 did not report its status (timed out)."]);
     }
 }

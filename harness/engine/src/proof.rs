@@ -69,7 +69,7 @@ impl Neighbourhood {
 /// Nodes that gave no answer along the clients' path.
 pub fn unreached<T>(answers: &BTreeMap<NodeId, Result<T, String>>) -> Vec<String> {
     let silent = answers.iter().filter_map(|(node, answer)| Some((node, answer.as_ref().err()?)));
-    silent.map(|(node, reason)| format!("clients do not reach {node} ({reason})")).collect()
+    silent.map(|(node, reason)| format!("clients cannot reach {node} ({reason})")).collect()
 }
 
 /// What is still missing; empty when it is proven. Nodes that other faults keep away, and links that they cut, are not
@@ -87,7 +87,7 @@ pub fn missing(
     for &node in asked.collect::<BTreeSet<_>>().into_iter().filter(|node| present(node)) {
         if let Err(reason) = said(statuses, node) {
             silent.insert(node);
-            missing.push(format!("{node} gives no status ({reason})"));
+            missing.push(format!("{node} did not report its status ({reason})"));
         }
     }
     for (&node, &former) in &required.restarted_from {
@@ -116,7 +116,7 @@ pub fn missing(
             let Ok(status) = said(statuses, node) else { continue };
             match status.peers.iter().find(|known| known.peer == peer) {
                 Some(known) if known.linked && known.alive => {}
-                Some(known) if known.linked => missing.push(format!("{node} holds {peer} for dead")),
+                Some(known) if known.linked => missing.push(format!("{node} has marked {peer} as down")),
                 Some(_) | None => missing.push(format!("{node} has no link to {peer}")),
             }
         }
@@ -136,6 +136,11 @@ pub fn summary(missing: &[String]) -> String {
 /// Node names with spaces between them.
 pub fn list<'a>(nodes: impl Iterator<Item = &'a NodeId>) -> String {
     nodes.map(NodeId::to_string).collect::<Vec<_>>().join(" ")
+}
+
+/// A count with its noun, such as `1 key` or `2 keys`.
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
 fn said(statuses: &Statuses, node: NodeId) -> Result<&StatusReport, &str> {
@@ -198,12 +203,12 @@ mod tests {
         let none = ActiveFaults::default();
         let mut statuses = healthy();
         statuses.insert(n(2), Err("timed out".to_owned()));
-        check(&everything(), &none, &statuses, &["n2 gives no status (timed out)"]);
+        check(&everything(), &none, &statuses, &["n2 did not report its status (timed out)"]);
 
         let mut statuses = healthy();
         change(&mut statuses, 1, |status| status.peers[0].alive = false);
         change(&mut statuses, 3, |status| status.peers[1] = PeerStatus { peer: n(2), linked: false, alive: false });
-        check(&everything(), &none, &statuses, &["n1 holds n2 for dead", "n3 has no link to n2"]);
+        check(&everything(), &none, &statuses, &["n1 has marked n2 as down", "n3 has no link to n2"]);
 
         let mut statuses = healthy();
         change(&mut statuses, 3, |status| {
@@ -244,7 +249,7 @@ mod tests {
     fn who_gives_no_answer_is_not_reached() {
         let mut answers = healthy();
         answers.insert(n(3), Err("timed out".to_owned()));
-        assert_eq!(unreached(&answers), ["clients do not reach n3 (timed out)"]);
+        assert_eq!(unreached(&answers), ["clients cannot reach n3 (timed out)"]);
     }
 
     #[test]

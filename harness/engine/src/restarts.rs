@@ -20,7 +20,7 @@ pub(super) fn judge_restarts(expectation: Expectation, problems: &mut Vec<Proble
         judgement: if ended.is_empty() { Judgement::Holds } else { Judgement::Violated },
         liveness: false,
         explanation: match ended.is_empty() {
-            true => vec!["No node ended by itself.".to_owned()],
+            true => vec!["No node exited unexpectedly.".to_owned()],
             false => ended.into_iter().map(|problem| problem.message).collect(),
         },
         operations: Vec::new(),
@@ -40,7 +40,7 @@ mod tests {
 
     #[test]
     fn a_node_that_ends_is_what_the_campaign_says() {
-        let problem = |kind| Problem { kind, message: "n1 ended by itself".to_owned() };
+        let problem = |kind| Problem { kind, message: "n1 exited unexpectedly".to_owned() };
         let table = [
             (Expectation::Violated, true, Outcome::AsExpected),
             (Expectation::Violated, false, Outcome::Violation),

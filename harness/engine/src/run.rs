@@ -86,7 +86,7 @@ impl Run<'_> {
         self.environment.keep_observed(&outcome.observed(self.now()))?;
         outcome.undone = undone?;
         if let Err(missing) = faults? {
-            let message = format!("the cluster was not whole again after the faults: {missing}");
+            let message = format!("all faults were healed, but the cluster had not recovered {missing}");
             outcome.problem(ProblemKind::HealNotProven, message);
         }
         if self.environment.primitives().nodes_tell() {

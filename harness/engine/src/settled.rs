@@ -27,16 +27,16 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
     let mut missing = Vec::new();
     for (node, phase) in &required.phases {
         if *phase != Phase::Left && active.absent.contains(node) {
-            missing.push(format!("{node} is away, in the middle of its change of the ring"));
+            missing.push(format!("{node} is down in the middle of its ring change"));
         }
     }
-    missing.extend(running.iter().map(|node| format!("{node} has not ended")));
+    missing.extend(running.iter().map(|node| format!("{node} has not exited")));
     let mut views: BTreeMap<u64, NodeId> = BTreeMap::new();
     for (node, ring) in rings {
         let ring = match ring {
             Ok(ring) => ring,
             Err(reason) => {
-                missing.push(format!("{node} does not tell its ring ({reason})"));
+                missing.push(format!("{node} did not report its ring ({reason})"));
                 continue;
             }
         };
@@ -47,7 +47,7 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
             match phase_of(*member) {
                 Some(phase) if phase == *wanted => {}
                 Some(phase) => {
-                    missing.push(format!("{member} is {}, not {}, as {node} knows", phase.name(), wanted.name()));
+                    missing.push(format!("{member} is {}, not {}, as {node} sees it", phase.name(), wanted.name()));
                 }
                 None => missing.push(format!("{node} has not heard of {member}")),
             }
@@ -55,15 +55,15 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
         if required.settled {
             let changing = ring.members.iter().filter(|member| member.phase.is_changing());
             missing
-                .extend(changing.map(|member| format!("{} is {} as {node} knows", member.node, member.phase.name())));
+                .extend(changing.map(|member| format!("{} is {} as {node} sees it", member.node, member.phase.name())));
             if ring.ranges_unsure > 0 {
-                missing.push(format!("{node} has not made sure of {} of its ranges", ring.ranges_unsure));
+                missing.push(format!("{node} has not yet verified {} of its ranges", ring.ranges_unsure));
             }
         }
     }
     if required.settled && views.len() > 1 {
         let nodes: Vec<String> = views.values().map(ToString::to_string).collect();
-        missing.push(format!("{} know different members", nodes.join(" and ")));
+        missing.push(format!("{} disagree about the ring's members", nodes.join(" and ")));
     }
     missing
 }
@@ -113,7 +113,7 @@ mod tests {
         assert_eq!(unsettled(&required, &none, &rings, &[]), [""; 0]);
         let rings: Rings = [ring(1, 5, JOINED), ring(2, 4, JOINING), ring(3, 5, &JOINED[..2])].into();
         let missing = unsettled(&required, &none, &rings, &[]);
-        assert_eq!(missing, ["n3 is joining, not normal, as n2 knows", "n3 has not heard of n3"]);
+        assert_eq!(missing, ["n3 is joining, not normal, as n2 sees it", "n3 has not heard of n3"]);
         let away = ActiveFaults { absent: [n(3)].into(), ..ActiveFaults::default() };
         assert_eq!(unsettled(&required, &away, &Rings::new(), &[]).len(), 1, "whose node is away is not over");
     }
@@ -126,9 +126,9 @@ mod tests {
         assert_eq!(unsettled(&required, &none, &same, &[]), [""; 0]);
         let other: Rings = [ring(1, 5, JOINED), ring(2, 4, JOINING)].into();
         let missing = unsettled(&required, &none, &other, &[]);
-        assert_eq!(missing, ["n3 is joining as n2 knows", "n2 and n1 know different members"]);
+        assert_eq!(missing, ["n3 is joining as n2 sees it", "n2 and n1 disagree about the ring's members"]);
         let silent: Rings = [ring(1, 5, JOINED), (n(2), Err("timed out".to_owned()))].into();
-        assert_eq!(unsettled(&required, &none, &silent, &[]), ["n2 does not tell its ring (timed out)"]);
+        assert_eq!(unsettled(&required, &none, &silent, &[]), ["n2 did not report its ring (timed out)"]);
     }
 
     #[test]
@@ -137,7 +137,7 @@ mod tests {
         assert_eq!(to_have_ended(&required), [n(1)]);
         let rings: Rings = [ring(2, 5, &[(1, Phase::Left), (2, Phase::Normal)])].into();
         let away = ActiveFaults { absent: [n(1)].into(), ..ActiveFaults::default() };
-        assert_eq!(unsettled(&required, &away, &rings, &[n(1)]), ["n1 has not ended"]);
+        assert_eq!(unsettled(&required, &away, &rings, &[n(1)]), ["n1 has not exited"]);
         assert_eq!(unsettled(&required, &away, &rings, &[]), [""; 0]);
     }
 }

@@ -21,7 +21,7 @@ pub enum FaultStep {
 pub fn timeline(faults: &[PlannedFault]) -> Vec<(u64, FaultStep, usize)> {
     let mut steps = Vec::with_capacity(2 * faults.len());
     for (index, fault) in faults.iter().enumerate() {
-        assert!(fault.duration_ms > 0, "{} lasts no time at all: plans are checked for that", fault.id);
+        assert!(fault.duration_ms > 0, "{} has a duration of zero, which plan validation rejects", fault.id);
         steps.push((fault.at_ms, FaultStep::Inject, index));
         steps.push((fault.at_ms.saturating_add(fault.duration_ms), FaultStep::Heal, index));
     }

@@ -222,7 +222,7 @@ impl World {
     pub fn start(&mut self, node: NodeId) {
         let now = Time(self.now_ns());
         let state = &mut self.nodes[place(node)];
-        assert!(state.layer.is_none(), "{node} runs already");
+        assert!(state.layer.is_none(), "{node} is already running");
         state.start += 1;
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&self.config.seed.to_be_bytes());
@@ -405,7 +405,7 @@ impl World {
             }
         }
         let waiting = self.schedule.waiting();
-        assert!(waiting <= WAITING_MAX, "a storm: {waiting} messages are on their way at once");
+        assert!(waiting <= WAITING_MAX, "broadcast storm: {waiting} messages are in flight at once");
         for (to, message) in effects.send {
             if self.reaches(node, to) {
                 let latency = self.latency_ns(node, to);

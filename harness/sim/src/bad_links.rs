@@ -124,7 +124,7 @@ impl BadLinks {
 
     fn link(&mut self, pair: &Pair) -> Option<(&mut BadLink, &mut Tally)> {
         let link = self.pairs.get_mut(&pair_code(pair))?;
-        let (_, tally, _) = self.faults[link.fault].as_mut().expect("every bad link belongs to a fault in force");
+        let (_, tally, _) = self.faults[link.fault].as_mut().expect("every degraded link belongs to an active fault");
         Some((link, tally))
     }
 }

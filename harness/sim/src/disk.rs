@@ -72,7 +72,7 @@ impl Disk {
     /// The sync under way has ended; how many batches it made durable.
     pub(super) fn synced(&mut self) -> u64 {
         let count = self.in_flight.len() as u64;
-        assert!(count > 0, "no sync is under way");
+        assert!(count > 0, "no sync is in progress");
         for batch in std::mem::take(&mut self.in_flight) {
             self.apply(batch);
         }

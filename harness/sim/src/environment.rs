@@ -192,7 +192,7 @@ impl<'a> Simulation<'a> {
                 }
             } else {
                 let stepped = self.state.borrow_mut().step();
-                assert!(stepped, "nothing is to come, and the run has not ended");
+                assert!(stepped, "the event queue is empty, but the run has not ended");
             }
         }
     }
@@ -401,7 +401,7 @@ impl Environment for Simulation<'_> {
         serde_json::to_writer(&mut *fault_lines, line).expect("the store's own types always serialize");
         fault_lines.push(b'\n');
         let now = world.now();
-        world.hash.line(now, &fault_lines[begin..]);
+        world.hash.fault_line(now, &fault_lines[begin..]);
         Ok(())
     }
 

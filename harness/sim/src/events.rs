@@ -106,11 +106,13 @@ impl Events {
 /// What a node takes.
 pub(super) fn input(input: &Input, number: u64) -> String {
     match input {
-        Input::Peer { from, message: said } => format!("takes message {number} of {from}: {}", message(said)),
-        Input::Client { request_id, request: asked } => format!("takes request {}: {}", request_id.0, request(asked)),
-        Input::Deadline => "takes a deadline".to_owned(),
-        Input::Link { peer, state: Link::Up } => format!("hears that its link to {peer} is up"),
-        Input::Link { peer, state: Link::Down } => format!("hears that its link to {peer} is down"),
+        Input::Peer { from, message: said } => format!("receives message {number} from {from}: {}", message(said)),
+        Input::Client { request_id, request: asked } => {
+            format!("receives request {}: {}", request_id.0, request(asked))
+        }
+        Input::Deadline => "handles a timer".to_owned(),
+        Input::Link { peer, state: Link::Up } => format!("learns that its link to {peer} is up"),
+        Input::Link { peer, state: Link::Down } => format!("learns that its link to {peer} is down"),
     }
 }
 
@@ -125,8 +127,8 @@ pub(super) fn durable(batch: &WriteBatch) -> String {
         None => format!("\"{}\"", key.escape_ascii()),
     });
     let deletes = batch.deletes.iter().map(|key| match stored_key(key) {
-        Some(key) => format!("nothing for {}", text(&key)),
-        None => format!("nothing for \"{}\"", key.escape_ascii()),
+        Some(key) => format!("a deletion of {}", text(&key)),
+        None => format!("a deletion of \"{}\"", key.escape_ascii()),
     });
     format!("stores {}", puts.chain(deletes).collect::<Vec<_>>().join(", "))
 }
@@ -142,32 +144,32 @@ pub(super) fn reply(request: u64, response: &ClientResponse) -> String {
         ClientResponse::Siblings { values, .. } => {
             format!("{} siblings {}", values.len(), values.iter().map(value).collect::<Vec<_>>().join(", "))
         }
-        ClientResponse::Status(status) => format!("its status: {status:?}"),
+        ClientResponse::Status(status) => format!("status: {status:?}"),
         ClientResponse::Entries { entries, more } => format!("{} entries, more: {more}", entries.len()),
-        ClientResponse::Repaired { done, left_out } => format!("repaired {done:?}, left out {left_out:?}"),
+        ClientResponse::Repaired { done, left_out } => format!("repaired {done:?}, skipped {left_out:?}"),
         ClientResponse::Ring(report) => format!("{report:?}"),
         ClientResponse::Rows { rows, next } => listed(rows.len(), next.is_some()),
         ClientResponse::SiblingRows { rows, next } => listed(rows.len(), next.is_some()),
-        ClientResponse::Published { id } => format!("published, number {} of {}", id.sequence, id.origin),
+        ClientResponse::Published { id } => format!("published as message {} from {}", id.sequence, id.origin),
         ClientResponse::Deliveries { deliveries, missed, .. } => {
             format!("{} deliveries, {missed} missed", deliveries.len())
         }
         ClientResponse::Members { members, more } => format!("{} members, more: {more}", members.len()),
         ClientResponse::Options { options, more } => format!("{} options, more: {more}", options.len()),
         ClientResponse::OptionSet { version } => format!("changed, version {version}"),
-        ClientResponse::Overlay(report) => format!("{} neighbours", report.active.len()),
-        ClientResponse::Replicas(nodes) => format!("the replicas {nodes:?}"),
+        ClientResponse::Overlay(report) => format!("{} neighbors", report.active.len()),
+        ClientResponse::Replicas(nodes) => format!("replicas {nodes:?}"),
     };
     format!("answers request {request}: {said}")
 }
 
 pub(super) fn event(event: &NodeEvent) -> String {
     match event {
-        NodeEvent::PeerUp(peer) => format!("holds {peer} for alive"),
-        NodeEvent::PeerDown(peer) => format!("holds {peer} for dead"),
+        NodeEvent::PeerUp(peer) => format!("marks {peer} as up"),
+        NodeEvent::PeerDown(peer) => format!("marks {peer} as down"),
         NodeEvent::CatchingUp => "is catching up".to_owned(),
         NodeEvent::CaughtUp => "has caught up".to_owned(),
-        NodeEvent::Ring(sentence) => format!("says that {sentence}"),
+        NodeEvent::Ring(sentence) => format!("reports: {sentence}"),
         NodeEvent::Warning(sentence) => format!("warns: {sentence}"),
     }
 }
@@ -178,7 +180,7 @@ fn range(keys: &KeyRange) -> String {
 }
 
 fn listed(rows: usize, more: bool) -> String {
-    format!("{rows} rows, {}", if more { "more behind" } else { "no more" })
+    format!("{rows} rows, {}", if more { "more follow" } else { "last page" })
 }
 
 fn text(key: &Key) -> String {
@@ -206,7 +208,7 @@ fn request(request: &ClientRequest) -> String {
         ClientRequest::Status => "status".to_owned(),
         ClientRequest::Repair => "repair".to_owned(),
         ClientRequest::LocalScan { after, limit } => {
-            format!("scan behind {}, at most {limit}", after.as_ref().map_or("the start".to_owned(), text))
+            format!("scan after {}, at most {limit}", after.as_ref().map_or("the start".to_owned(), text))
         }
         ClientRequest::PutWith { key, value: written, options } => {
             let written = written.as_ref().map_or("deleted".to_owned(), value);
@@ -217,9 +219,9 @@ fn request(request: &ClientRequest) -> String {
             format!("scan {}, at most {limit} at {level}", range(keys))
         }
         ClientRequest::Publish { payload } => format!("publish {}", value(payload)),
-        ClientRequest::Deliveries { after, limit } => format!("deliveries behind {after}, at most {limit}"),
-        ClientRequest::Members { after, limit } => format!("members behind {after:?}, at most {limit}"),
-        ClientRequest::Options { after, limit } => format!("options behind {after:?}, at most {limit}"),
+        ClientRequest::Deliveries { after, limit } => format!("deliveries after {after}, at most {limit}"),
+        ClientRequest::Members { after, limit } => format!("members after {after:?}, at most {limit}"),
+        ClientRequest::Options { after, limit } => format!("options after {after:?}, at most {limit}"),
         ClientRequest::SetOption { name, value } => format!("set option {name} to {value}"),
         ClientRequest::Overlay => "overlay".to_owned(),
         ClientRequest::Locate { key } => format!("locate {}", text(key)),
@@ -237,12 +239,12 @@ fn message(said: &PeerMessage) -> String {
     match said {
         PeerMessage::Heartbeat => "heartbeat".to_owned(),
         PeerMessage::Write { operation, key, version: written } => {
-            format!("write {} for {:x}", version(key, written), operation.0)
+            format!("write {} for operation {:x}", version(key, written), operation.0)
         }
-        PeerMessage::WriteAck { operation } => format!("acknowledgement of {:x}", operation.0),
+        PeerMessage::WriteAck { operation } => format!("acknowledgment of operation {:x}", operation.0),
         PeerMessage::Read { operation, key, digest_only } => {
             let what = if *digest_only { "the digest of " } else { "" };
-            format!("read {what}{} for {:x}", text(key), operation.0)
+            format!("read {what}{} for operation {:x}", text(key), operation.0)
         }
         PeerMessage::ReadReply { operation, answer } => {
             let answer = match answer {
@@ -254,7 +256,7 @@ fn message(said: &PeerMessage) -> String {
                 ReadAnswer::Digest(digest) => hexadecimal(digest),
                 ReadAnswer::CatchingUp => "catching up".to_owned(),
             };
-            format!("answer to {:x}: {answer}", operation.0)
+            format!("answer to operation {:x}: {answer}", operation.0)
         }
         PeerMessage::Dissemination(message) => format!("dissemination: {message:?}"),
         PeerMessage::Metadata(message) => format!("metadata: {message:?}"),
@@ -263,25 +265,25 @@ fn message(said: &PeerMessage) -> String {
         PeerMessage::Sync(message) => sync(message),
         PeerMessage::Causal(message) => format!("{message:?}"),
         PeerMessage::StandInWrite { operation, owner, key, version: written } => {
-            format!("write {} in place of {owner} for {:x}", version(key, written), operation.0)
+            format!("write {} as fallback for {owner}, for operation {:x}", version(key, written), operation.0)
         }
         PeerMessage::StandInRead { operation, owner, key, digest_only } => {
             let what = if *digest_only { "the digest of " } else { "" };
-            format!("read {what}{} in place of {owner} for {:x}", text(key), operation.0)
+            format!("read {what}{} as fallback for {owner}, for operation {:x}", text(key), operation.0)
         }
         PeerMessage::Merge { operation, entries } => format!("merge {:x}: {}", operation.0, versions(entries)),
         PeerMessage::MergeAck { operation, foreign } => {
-            format!("merged {:x}, without {foreign:?}", operation.0)
+            format!("merged {:x}, except {foreign:?}", operation.0)
         }
         PeerMessage::Scan { operation, range: keys, limit } => {
-            format!("scan {}, at most {limit} for {:x}", range(keys), operation.0)
+            format!("scan {}, at most {limit} for operation {:x}", range(keys), operation.0)
         }
         PeerMessage::ScanReply { operation, from, answer } => {
             let answer = match answer {
                 ScanAnswer::Page { entries, more } => format!("{}, more: {more}", versions(entries)),
                 ScanAnswer::CatchingUp => "catching up".to_owned(),
             };
-            format!("page from {} for {:x}: {answer}", from.0.escape_ascii(), operation.0)
+            format!("page from {} for operation {:x}: {answer}", from.0.escape_ascii(), operation.0)
         }
     }
 }
@@ -296,11 +298,11 @@ fn sync(message: &SyncMessage) -> String {
         }
         SyncMessage::LeavesReply { question, push, want, resume } => {
             let want: Vec<String> = want.iter().map(text).collect();
-            let cut = if resume.is_some() { ", cut" } else { "" };
-            format!("sync {question:x}: hands {}; wants {}{cut}", versions(push), want.join(" "))
+            let cut = if resume.is_some() { ", truncated" } else { "" };
+            format!("sync {question:x}: sends {}; requests {}{cut}", versions(push), want.join(" "))
         }
-        SyncMessage::Values { question, entries } => format!("sync {question:x}: hands {}", versions(entries)),
-        SyncMessage::ValuesAck { question } => format!("sync {question:x}: taken"),
+        SyncMessage::Values { question, entries } => format!("sync {question:x}: sends {}", versions(entries)),
+        SyncMessage::ValuesAck { question } => format!("sync {question:x}: acknowledged"),
     }
 }
 

@@ -105,7 +105,7 @@ fn pass(world: &mut World, nanoseconds: u64) -> Result<(), String> {
     let until = world.now() + nanoseconds;
     while world.queue.next_time().is_some_and(|next| next < until) {
         if !matches!(world.step(), Step::World) {
-            return Err("a client spoke where there is none".to_owned());
+            return Err("received a client event, but this scenario has no clients".to_owned());
         }
     }
     world.queue.wait_until(until);
@@ -124,7 +124,7 @@ fn put(world: &mut World, key: Key, bytes: usize) {
 fn keys(world: &mut World, node: NodeId) -> Result<u64, String> {
     match world.ask(node, ClientRequest::Status)? {
         ClientResponse::Status(status) => Ok(status.keys),
-        other => Err(format!("{node} gave {other:?} for its status")),
+        other => Err(format!("{node} answered a status request with {other:?}")),
     }
 }
 
@@ -132,7 +132,7 @@ fn wait_for(world: &mut World, what: &str, done: impl Fn(&mut World) -> Result<b
     let deadline = world.now() + LONGEST;
     while !done(world)? {
         if world.now() > deadline {
-            return Err(format!("{what}: not within {} s", LONGEST / SECOND));
+            return Err(format!("timed out after {} s while waiting until {what}", LONGEST / SECOND));
         }
         pass(world, 50 * MILLISECOND)?;
     }
@@ -183,7 +183,11 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
     while !to_write.as_slice().is_empty() || !waiting_ids.is_empty() || !waiting_keys.is_empty() {
         let now = world.now();
         if now > begun.0 + LONGEST {
-            return Err(format!("{} broadcasts and {} writes never came", waiting_ids.len(), waiting_keys.len()));
+            return Err(format!(
+                "{} broadcasts and {} writes were never delivered",
+                waiting_ids.len(),
+                waiting_keys.len()
+            ));
         }
         if now >= next
             && let Some(key) = to_write.next()
@@ -225,7 +229,9 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
     result.filled = brought / (2.0 * BANDWIDTH as f64 * seconds);
     result.lacking = if beside_repair { (KEYS + PAIRS).saturating_sub(held as u32) } else { 0 };
     if beside_repair {
-        wait_for(&mut world, "half of what was missed is back", |world| Ok(keys(world, away)? >= u64::from(KEYS / 2)))?;
+        wait_for(&mut world, "half of the missed keys are repaired", |world| {
+            Ok(keys(world, away)? >= u64::from(KEYS / 2))
+        })?;
         result.half_back_ms = (world.now() - begun.0) as f64 / MILLISECOND as f64;
     }
     result.metadata_ms.sort_by(f64::total_cmp);

@@ -26,6 +26,7 @@ mod disk;
 mod environment;
 mod event_queue;
 mod events;
+mod hashed_wording;
 pub mod lanes;
 mod leave;
 mod links;

@@ -37,7 +37,8 @@ impl Simulation<'_> {
 
     /// Has a node compare everything with its neighbours, and repair.
     async fn repair(&self, node: NodeId) -> Result<ClientResponse, String> {
-        let asked = self.world(|world| world.examine(node, ClientRequest::Repair)).ok_or("it does not run")?;
+        let asked =
+            self.world(|world| world.examine(node, ClientRequest::Repair)).ok_or("its process is not running")?;
         let until = self.now() + REPAIR_WITHIN;
         loop {
             if let Some(answer) = self.world(|world| world.take_examined(node, asked)) {
@@ -83,7 +84,7 @@ impl Primitives for Simulation<'_> {
 
     async fn read_clock(&self, node: NodeId) -> Result<Reading, String> {
         let ClientResponse::Status(status) = self.ask(node, ClientRequest::Status).await? else {
-            return Err("it gave another request's answer".to_owned());
+            return Err("it sent a response of the wrong type".to_owned());
         };
         let truth = self.world(|world| ClockSettings::default().now(world.now()).wall.0);
         Ok(Reading::between(truth, status.wall.0, truth))
@@ -97,7 +98,7 @@ impl Primitives for Simulation<'_> {
         let started = self.world(|world| world.start(node).then(|| world.nodes[place(node)].starts));
         if let Some(starts) = started {
             evidence.number(format!("{node}_starts"), starts);
-            evidence.say(format!("{node} starts, start {starts}."));
+            evidence.say(format!("{node} started; start number {starts}."));
         }
         Ok(started.is_some())
     }
@@ -115,7 +116,7 @@ impl Primitives for Simulation<'_> {
                     evidence.number(format!("{node}_batches_kept"), loss.kept);
                     evidence.number(format!("{node}_batches_lost"), loss.lost);
                     evidence.say(format!(
-                        "{node} was killed; {} batches that were not synced yet are lost, {} made it.",
+                        "{node} was killed; {} unsynced batches were lost and {} reached the disk.",
                         loss.lost, loss.kept
                     ));
                 }
@@ -145,7 +146,7 @@ impl Primitives for Simulation<'_> {
             evidence.number(format!("{node}_ended_us"), took_us);
             evidence.number(format!("{node}_unanswered"), left.unanswered);
             evidence.say(format!(
-                "{node} ended {took_us} us after it was asked to, with {} requests unanswered.",
+                "{node} shut down gracefully {took_us} us after the request, with {} requests unanswered.",
                 left.unanswered
             ));
             evidence.took_us = evidence.took_us.max(took_us);
@@ -165,7 +166,11 @@ impl Primitives for Simulation<'_> {
             stands.then(|| (again, world.nodes[place(node)].starts, world.nodes[place(node)].handled))
         });
         Ok(standstill.map(|(again, process, used)| {
-            evidence.say(if again { format!("{node} stood still already.") } else { format!("{node} stands still.") });
+            evidence.say(if again {
+                format!("{node} was already paused.")
+            } else {
+                format!("{node} has been paused.")
+            });
             PausedProcess { process, used }
         }))
     }
@@ -179,7 +184,7 @@ impl Primitives for Simulation<'_> {
             let (handled, waiting) = (known.handled - since.used, known.waiting.len());
             evidence.number(format!("{node}_handled_while_paused"), handled);
             evidence.number(format!("{node}_waiting"), waiting as u64);
-            evidence.say(format!("{node} handled {handled} inputs while it was paused; {waiting} events wait."));
+            evidence.say(format!("{node} handled {handled} inputs while it was paused; {waiting} events are queued."));
             Some(handled == 0)
         }))
     }
@@ -210,7 +215,7 @@ impl Primitives for Simulation<'_> {
         });
         evidence.number("impaired_pairs", pairs.len() as u64);
         evidence.number("impaired_pairs_all", all as u64);
-        evidence.say(format!("{} of {all} bad directed pairs.", pairs.len()));
+        evidence.say(format!("{} of {all} degraded directed pairs belong to this fault.", pairs.len()));
         Ok(Ok(()))
     }
 
@@ -221,8 +226,8 @@ impl Primitives for Simulation<'_> {
         });
         tally.tell(evidence);
         evidence.say(match left {
-            0 => "No link is bad any more.".to_owned(),
-            left => format!("Only the {left} pairs of other faults are bad."),
+            0 => "No degraded link remains.".to_owned(),
+            left => format!("Only the {left} pairs of other faults remain degraded."),
         });
         evidence.bit = Some(tally.shows(&conditions));
         evidence.healed = Some(true);
@@ -268,13 +273,13 @@ impl Primitives for Simulation<'_> {
                     evidence.number(format!("{node}_batches_kept"), loss.kept);
                     evidence.number(format!("{node}_batches_lost"), loss.lost);
                     evidence.say(format!(
-                        "{node} lost power; {} batches that were not synced yet are lost, {} made it.",
+                        "{node} lost power; {} unsynced batches were lost and {} reached the disk.",
                         loss.lost, loss.kept
                     ));
                 }
                 None => {
                     killed = false;
-                    evidence.say(format!("{node} was not running, so there was nothing to cut off."));
+                    evidence.say(format!("{node} was not running, so its power could not be cut."));
                 }
             }
             self.world(|world| world.nodes[place(node)].disk_mode = DiskMode::Well);
@@ -289,7 +294,7 @@ impl Primitives for Simulation<'_> {
 
     async fn damage_disk(&self, evidence: &mut Evidence, node: NodeId, _seed: u64) -> Done<u64> {
         let damaged = self.world(|world| world.nodes[place(node)].disk.damage());
-        evidence.say(format!("{damaged} entries on the disk of {node} were changed."));
+        evidence.say(format!("{damaged} entries on the disk of {node} were corrupted by the fault."));
         Ok(damaged)
     }
 

@@ -10,6 +10,7 @@ use twox_hash::XxHash3_128;
 
 use super::disk::Ticket;
 use super::events::{self as words, Events};
+use super::hashed_wording::released_wording;
 use super::trace::Trace;
 
 /// Encodings gather up to this before they are hashed: many small updates cost more than one large.
@@ -118,7 +119,7 @@ impl RunHash {
     pub(super) fn boot(&mut self, (time, sequence): (u64, u64), node: NodeId, incarnation: u64, entries: u64) {
         self.begin((time, sequence), Some(node));
         self.trace(|trace| trace.boots(time, node, entries == 0));
-        self.say(|| format!("starts as {incarnation:x} with {entries} entries on its disk"));
+        self.say(|| format!("starts as incarnation {incarnation:x} with {entries} entries on its disk"));
         self.tag(7, &[time, sequence, u64::from(node.0), incarnation, entries]);
     }
 
@@ -178,12 +179,22 @@ impl RunHash {
         self.tag(18, &[u64::from(peer.0)]);
     }
 
-    /// An event of the history, or a line on a fault.
+    /// Hashes a line of the history.
     pub(super) fn line(&mut self, time: u64, line: &[u8]) {
+        self.line_as(time, line, line);
+    }
+
+    /// Hashes a line of `faults.jsonl` in its released wording.
+    pub(super) fn fault_line(&mut self, time: u64, line: &[u8]) {
+        self.line_as(time, line, released_wording(&String::from_utf8_lossy(line)).as_bytes());
+    }
+
+    /// Logs `line` as an event and adds `hashed` to the hash.
+    fn line_as(&mut self, time: u64, line: &[u8], hashed: &[u8]) {
         self.begin((time, self.at.1), None);
         self.say(|| String::from_utf8_lossy(line).into_owned());
         self.tag(16, &[]);
-        self.bytes(line);
+        self.bytes(hashed);
     }
 
     /// A request. Its length on the wire, in bytes.

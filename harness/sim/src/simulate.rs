@@ -119,7 +119,7 @@ fn joining(plan: &Plan) -> BTreeMap<NodeId, Joining> {
 fn gather(state: State, mut ran: RunOutcome) -> Simulated {
     let State { mut world, recording, fault_lines, metrics, .. } = state;
     if let Some((node, message)) = world.died() {
-        ran.problem(ProblemKind::NodeDied, format!("{node} ended by itself: {message}"));
+        ran.problem(ProblemKind::NodeDied, format!("{node} exited unexpectedly: {message}"));
     }
     let observed = ran.observed(recording.time(world.now()));
     let (events, virtual_ns) = (world.events(), world.now());
@@ -155,7 +155,7 @@ fn logs(lines: &[LogLine], left_out: u64) -> BTreeMap<NodeId, String> {
         let (seconds, nanoseconds) = (time / SECOND, time % SECOND);
         let written = match event {
             NodeEvent::PeerUp(peer) => writeln!(log, "{seconds}.{nanoseconds:09} {peer} is alive"),
-            NodeEvent::PeerDown(peer) => writeln!(log, "{seconds}.{nanoseconds:09} {peer} is held for dead"),
+            NodeEvent::PeerDown(peer) => writeln!(log, "{seconds}.{nanoseconds:09} {peer} is marked down"),
             NodeEvent::CatchingUp => writeln!(log, "{seconds}.{nanoseconds:09} catching up"),
             NodeEvent::CaughtUp => writeln!(log, "{seconds}.{nanoseconds:09} caught up"),
             NodeEvent::Ring(sentence) => writeln!(log, "{seconds}.{nanoseconds:09} {sentence}"),
@@ -164,7 +164,7 @@ fn logs(lines: &[LogLine], left_out: u64) -> BTreeMap<NodeId, String> {
         written.expect("a String takes all that is written");
     }
     if left_out > 0 {
-        let note = format!("{left_out} later lines of all nodes are left out\n");
+        let note = format!("log truncated: {left_out} later lines were omitted across all nodes\n");
         logs.values_mut().for_each(|log| log.push_str(&note));
     }
     logs

@@ -97,7 +97,7 @@ impl SimulatedCluster {
                 return answers;
             }
             if self.world.now() >= deadline || self.world.died().is_some() {
-                let rest = waiting.map(|(_, (node, _))| Err(format!("not sent to {node}: the time was over")));
+                let rest = waiting.map(|(_, (node, _))| Err(format!("not sent to {node}: timed out")));
                 answers.extend(rest);
                 return answers;
             }
@@ -124,7 +124,7 @@ impl SimulatedCluster {
 
     /// The first node whose replica broke an invariant of its own, with its last words.
     pub fn died(&self) -> Option<String> {
-        self.world.died().map(|(node, words)| format!("{node} ended by itself: {words}"))
+        self.world.died().map(|(node, words)| format!("{node} exited unexpectedly: {words}"))
     }
 
     fn connect(&mut self, node: NodeId) -> Result<(), String> {
@@ -167,7 +167,7 @@ impl SimulatedCluster {
     fn step(&mut self) -> Vec<ClientEvent> {
         match self.world.step() {
             Step::Nothing | Step::World => {}
-            Step::Wake(wake) => unreachable!("nobody asked to be woken: {wake:?}"),
+            Step::Wake(wake) => unreachable!("unexpected wake-up: {wake:?}"),
         }
         std::iter::from_fn(|| self.world.next_client_event()).collect()
     }

@@ -192,7 +192,10 @@ impl World {
         let mut members = config.members.clone();
         members.sort_unstable();
         if members.iter().zip(1..).any(|(member, number)| member.0 != number) {
-            return Err(ConfigError("the simulator's members are n1, n2, ... without a gap: renumber them".to_owned()));
+            return Err(ConfigError(
+                "the simulator requires consecutively numbered members\nhelp: number them n1, n2, ... without gaps"
+                    .to_owned(),
+            ));
         }
         let node = |&id: &NodeId| Node::new(settings.clock, Noise::new(seed, "disk", &[u64::from(id.0)]));
         Ok(World {
@@ -420,7 +423,7 @@ impl World {
         let node = &self.nodes[place(id)];
         match node.process {
             Process::Running => Ok(node.replica.as_ref().expect("a process has a replica")),
-            Process::Down | Process::Starting => Err("it does not run".to_owned()),
+            Process::Down | Process::Starting => Err("its process is not running".to_owned()),
             Process::Paused => Err("it is paused".to_owned()),
         }
     }

@@ -72,7 +72,7 @@ pub(super) fn heard(key: &str, node: &str, response: ClientResponse) -> Result<H
             let numbers = tables.map(|row| number(&row.option.value)).collect::<Result<_, _>>()?;
             Ok(Heard::News(numbers, node.to_owned()))
         }
-        _ => Err("the node gave another request's answer".to_owned()),
+        _ => Err("the node sent a response of the wrong type".to_owned()),
     }
 }
 
@@ -91,7 +91,7 @@ pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<Loc
         ClientResponse::Deliveries { deliveries, missed, .. } => {
             complete(missed)?;
             let entry = |payload: Value| LocalEntry {
-                key: Key([b"news ", payload.0.as_slice()].concat()),
+                key: Key([b"broadcast ", payload.0.as_slice()].concat()),
                 stamp: WallTime(0),
                 value: Some(payload),
             };
@@ -116,12 +116,12 @@ pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<Loc
             for KnownMember { member, down } in members {
                 entries.push(entry("incarnation", member.node, member.incarnation, member.incarnation));
                 entries.push(entry("state", member.node, member.incarnation, member.state as u64));
-                entries.extend(down.map(|by| entry("held for dead", member.node, node.0.into(), by.0.into())));
+                entries.extend(down.map(|by| entry("marked down", member.node, node.0.into(), by.0.into())));
             }
             entries
         }
         ClientResponse::Failed(error) => return Err(error.message),
-        _ => return Err(format!("{node} gave another request's answer, or not all")),
+        _ => return Err(format!("{node} sent an incomplete response, or a response of the wrong type")),
     };
     entries.sort_by(|a, b| a.key.cmp(&b.key));
     entries.dedup_by(|a, b| a.key == b.key);
@@ -174,7 +174,7 @@ mod tests {
             (deliveries(&["7"], 3), "forgotten 3"),
             (options(&[], true), "more options"),
             (deliveries(&["x"], 0), "no client wrote"),
-            (ClientResponse::Replicas(Vec::new()), "another request's"),
+            (ClientResponse::Replicas(Vec::new()), "wrong type"),
         ] {
             assert!(heard(NEWS, "n3", response).is_err_and(|error| error.contains(why)), "{why}");
         }
@@ -186,7 +186,7 @@ mod tests {
     fn nodes_are_compared_by_what_they_have_however_often() {
         let entries = entries_of_node(NodeId(1), deliveries(&["9", "7", "9"], 0)).unwrap();
         let keys: Vec<&[u8]> = entries.iter().map(|entry| entry.key.0.as_slice()).collect();
-        assert_eq!(keys, [b"news 7", b"news 9"]);
+        assert_eq!(keys, [b"broadcast 7", b"broadcast 9"]);
         let entries = entries_of_node(NodeId(1), options(&[("schema.t7", "7")], false)).unwrap();
         assert_eq!(entries[0].stamp, WallTime(2 << 16 | 3));
         let known = |down| KnownMember { member: Member { incarnation: 4, ..Member::configured(NodeId(3), 8) }, down };

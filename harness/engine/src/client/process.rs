@@ -250,7 +250,7 @@ impl ClientProcess {
                 let kind = if error.kind.is_definite() { EventType::Fail } else { EventType::Info };
                 (kind, event.value, Some(error.message))
             }
-            (_, Ok(_)) => (EventType::Info, event.value, Some("the node gave another request's answer".to_owned())),
+            (_, Ok(_)) => (EventType::Info, event.value, Some("the node sent a response of the wrong type".to_owned())),
             (_, Err(CallError::NotSent(reason))) => (EventType::Fail, event.value, Some(reason)),
             (_, Err(CallError::Unknown(reason))) => (EventType::Info, event.value, Some(reason)),
         };

@@ -19,25 +19,28 @@ pub fn never_hit(hits: &BTreeMap<String, u64>) -> Vec<CoverageProbe> {
     reachable.filter(|mark| !hits.contains_key(mark.name())).copied().collect()
 }
 
-/// How many there are and were hit, such as `marks: 37 of 44 hit`. `None`: nobody counted.
+/// How many there are and were hit, such as `coverage probes: 37 of 44 hit`. `None`: nobody counted.
 pub fn marks_count(hits: &BTreeMap<String, u64>) -> Option<String> {
     let reachable = CoverageProbe::ALL.iter().filter(|mark| mark.trigger() == Trigger::Faults).count();
-    (!hits.is_empty()).then(|| format!("marks: {} of {reachable} hit", reachable - never_hit(hits).len()))
+    (!hits.is_empty()).then(|| format!("coverage probes: {} of {reachable} hit", reachable - never_hit(hits).len()))
 }
 
-/// The same with the names of those that were not, such as `marks: 37 of 44 hit; never: own_pause, stamp_tie`. `None`: nobody counted.
+/// The same with the names of those that were not, such as `coverage probes: 37 of 44 hit; not hit: own_pause, stamp_tie`. `None`: nobody counted.
 pub fn marks_line(hits: &BTreeMap<String, u64>) -> Option<String> {
     let never = never_hit(hits);
     let mut line = marks_count(hits)?;
     let names = |marks: Vec<CoverageProbe>| marks.into_iter().map(CoverageProbe::name).collect::<Vec<_>>().join(", ");
     if !never.is_empty() {
-        line.push_str(&format!("; never: {}", names(never)));
+        line.push_str(&format!("; not hit: {}", names(never)));
     }
     let strange =
         CoverageProbe::ALL.iter().filter(|mark| mark.trigger() == Trigger::Strangers && hits.contains_key(mark.name()));
     let strange: Vec<CoverageProbe> = strange.copied().collect();
     if !strange.is_empty() {
-        line.push_str(&format!("; hit, though our own clients and nodes should not: {}", names(strange)));
+        line.push_str(&format!(
+            "; hit unexpectedly (Hearsay's own clients and nodes should never trigger these): {}",
+            names(strange)
+        ));
     }
     Some(line)
 }
@@ -52,12 +55,13 @@ mod tests {
         let reachable = || CoverageProbe::ALL.iter().filter(|mark| mark.trigger() == Trigger::Faults);
         let mut hits: BTreeMap<String, u64> = reachable().map(|mark| (mark.name().to_owned(), 3)).collect();
         let all = hits.len();
-        assert_eq!(marks_line(&hits), Some(format!("marks: {all} of {all} hit")));
+        assert_eq!(marks_line(&hits), Some(format!("coverage probes: {all} of {all} hit")));
         hits.remove("stamp_tie");
         hits.remove("own_pause");
         hits.insert("invalid".to_owned(), 1);
         let line = marks_line(&hits).unwrap();
-        let expected = format!("marks: {} of {all} hit; never: stamp_tie, own_pause; hit, though", all - 2);
+        let expected =
+            format!("coverage probes: {} of {all} hit; not hit: stamp_tie, own_pause; hit unexpectedly", all - 2);
         assert!(line.starts_with(&expected) && line.ends_with(": invalid"), "{line}");
     }
 }

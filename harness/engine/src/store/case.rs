@@ -121,7 +121,7 @@ mod tests {
         };
         fs::write(run.history(), format!("{}\n{}\n", line(0, "invoke", "null"), line(1, "ok", "[3,5]"))).unwrap();
         let case = load_case(run.path()).unwrap();
-        let recording = case.recording.expect("its values are no numbers");
+        let recording = case.recording.expect("its values are not numbers");
         assert_eq!(recording.records[1].value.items().map(<[_]>::len), Some(2));
         fs::write(run.history(), format!("{}\n{}\n", line(0, "invoke", "null"), line(1, "ok", "3"))).unwrap();
         assert!(load_case(run.path()).unwrap().recording.is_none());

@@ -22,7 +22,7 @@ impl JsonLines {
     /// # Errors
     /// It exists already or can't be made.
     pub fn create(path: &Path) -> Result<JsonLines, StoreError> {
-        let file = File::create_new(path).map_err(failed("can't make", path))?;
+        let file = File::create_new(path).map_err(failed("can't create", path))?;
         Ok(JsonLines { path: path.to_owned(), file, line: Vec::new() })
     }
 

@@ -49,7 +49,9 @@ pub enum StoreError {
         source: io::Error,
     },
     /// A file of a run does not hold what it should.
-    #[error("{path} is damaged: {reason}; it is written by `hearsay run`, not by hand")]
+    #[error(
+        "{path} is damaged: {reason}\nhelp: `hearsay run` writes this file; restore the original or repeat the run"
+    )]
     Damaged {
         /// Which.
         path: PathBuf,
@@ -83,7 +85,7 @@ impl RunDirectory {
     /// The store can't be written.
     pub fn create(store: &Path, campaign: &str, time: &str, seed: u64) -> Result<RunDirectory, StoreError> {
         let parent = store.join(campaign);
-        fs::create_dir_all(&parent).map_err(failed("can't make", &parent))?;
+        fs::create_dir_all(&parent).map_err(failed("can't create", &parent))?;
         let mut name = format!("{time}-{seed}");
         // Two runs of one seed within a second.
         for attempt in 2.. {
@@ -93,12 +95,12 @@ impl RunDirectory {
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists && attempt < 1000 => {
                     name = format!("{time}-{seed}-{attempt}");
                 }
-                Err(error) => return Err(failed("can't make", &path)(error)),
+                Err(error) => return Err(failed("can't create", &path)(error)),
             }
         }
         let directory = RunDirectory { path: parent.join(&name) };
         for path in [directory.logs(), directory.data()] {
-            fs::create_dir(&path).map_err(failed("can't make", &path))?;
+            fs::create_dir(&path).map_err(failed("can't create", &path))?;
         }
         point_latest(store, &Path::new(campaign).join(&name))?;
         Ok(directory)
@@ -212,7 +214,7 @@ fn point_latest(store: &Path, target: &Path) -> Result<(), StoreError> {
     // By renaming, so that `latest` always points somewhere.
     let next = store.join(format!(".latest-{}", std::process::id()));
     let _ = fs::remove_file(&next);
-    std::os::unix::fs::symlink(target, &next).map_err(failed("can't make", &next))?;
+    std::os::unix::fs::symlink(target, &next).map_err(failed("can't create", &next))?;
     fs::rename(&next, &latest).map_err(|error| {
         let _ = fs::remove_file(&next);
         failed("can't replace", &latest)(error)

@@ -58,7 +58,7 @@ pub(super) fn pack(path: &Path) -> Result<(), StoreError> {
     };
     if let Err(error) = write() {
         let _ = fs::remove_file(&partial);
-        return Err(failed("can't pack", path)(error));
+        return Err(failed("can't compress", path)(error));
     }
     fs::remove_file(path).map_err(failed("can't remove", path))
 }
@@ -113,7 +113,7 @@ mod tests {
         fs::write(&path, &lines).unwrap();
         // A folder in its place is as good as a full disk.
         fs::create_dir(packed(&path)).unwrap();
-        assert!(pack(&path).unwrap_err().to_string().contains("can't pack"));
+        assert!(pack(&path).unwrap_err().to_string().contains("can't compress"));
         assert!(path.exists() && !path.with_extension("partial").exists());
         assert_eq!(text(&path), lines);
     }

@@ -32,6 +32,18 @@ fn quickstart_is_as_expected() {
     as_expected("quickstart", 1..=soak::seeds(5));
 }
 
+/// The plan contains every kind of fault, and the hash covers the messages that describe them.
+#[test]
+fn a_released_plan_keeps_its_run_hash() {
+    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released/run/plan.yaml");
+    let simulated = simulate(&Plan::load(&path).unwrap(), Settings::default());
+    assert_eq!(
+        simulated.run_hash(),
+        "83216f36e76078d7daf7bac505547fd70012442180212de9d4d8a05bd861fe94",
+        "if a fault message was reworded, add its fragments to hashed_wording.rs"
+    );
+}
+
 /// With clocks that are off, no order of the versions by time has a delete for each read of `null` in these runs.
 #[test]
 fn reads_of_null_are_explained_where_clocks_were_off() {
@@ -59,7 +71,7 @@ fn a_partition_of_unreplicated_nodes_that_meets_no_packet_is_left_out_unless_not
     plan.faults.retain(|fault| fault.id == "f4");
     plan.operations.clear();
     let alone = report(&plan, Settings::default());
-    assert!(render(&alone).contains("never bit") && !alone.faults[0].left_out, "{}", render(&alone));
+    assert!(render(&alone).contains("did not take effect") && !alone.faults[0].left_out, "{}", render(&alone));
 }
 
 #[test]
@@ -161,7 +173,7 @@ fn what_is_pending_is_said_when_the_replicas_do_not_become_equal() {
     assert!(pending[0].contains(" behind ") && pending[0].contains("newest: "), "{pending:#?}");
     assert!(pending.iter().any(|sentence| sentence.contains("merkle_interval is 0")), "{pending:#?}");
     assert!(pending.iter().any(|sentence| sentence.contains(" s: 0 exchanges started")), "{pending:#?}");
-    assert!(render(&report).contains("Pending when the time to converge was over\n  n"), "{}", render(&report));
+    assert!(render(&report).contains("Still pending at the convergence deadline\n  n"), "{}", render(&report));
 }
 
 #[test]
@@ -170,7 +182,7 @@ fn a_cluster_that_can_not_work_is_said() {
     plan.cluster.members[0] = NodeId(9);
     let report = report(&plan, Settings::default());
     assert_eq!(report.outcome, Outcome::HarnessFailed);
-    assert!(report.problems[0].message.contains("without a gap"), "{:?}", report.problems);
+    assert!(report.problems[0].message.contains("without gaps"), "{:?}", report.problems);
 }
 
 /// Clients are cut off again and again behind slow links, so that one proof still asks a node when the next begins.
