@@ -5,6 +5,8 @@ use std::fmt::Write;
 
 use hearsay_checkers::{Judgement, Lattice, Verdict, has_nothing_to_judge};
 
+use crate::layout::Layout;
+
 /// The worst of what was found; what has nothing to judge counts only where nothing else does.
 pub fn worst_of(verdicts: &[Verdict]) -> Judgement {
     let any =
@@ -16,8 +18,19 @@ pub fn worst_of(verdicts: &[Verdict]) -> Judgement {
     }
 }
 
-/// The digest, beginning with `title`. `lattice`: where the models stand to each other, if they do.
+/// Renders a summary of the verdicts at the terminal's width. `lattice` orders the models by strength, if they have an order.
 pub fn render_digest(
+    title: &str,
+    notes: &[String],
+    verdicts: &[Verdict],
+    lattice: Option<&Lattice>,
+    exit_code: u8,
+) -> String {
+    fitted_digest(Layout::terminal(), title, notes, verdicts, lattice, exit_code)
+}
+
+fn fitted_digest(
+    layout: Layout,
     title: &str,
     notes: &[String],
     verdicts: &[Verdict],
@@ -30,15 +43,13 @@ pub fn render_digest(
         notes.iter().try_for_each(|note| writeln!(text, "{note}"))?;
         writeln!(text)?;
         match lattice {
-            Some(lattice) => write_lattice(&mut text, lattice)?,
-            None => write_each(&mut text, verdicts)?,
+            Some(lattice) => write_lattice(&mut text, lattice),
+            None => write_each(&mut text, verdicts),
         }
-        let found = worst_of(verdicts);
-        let more = if verdicts.len() > 1 { "; -v tells it of each model" } else { "" };
-        writeln!(text, "\nverdict: {found} (exit code {exit_code}){more}")
     })();
     written.expect("a String takes all that is written");
-    text
+    let more = if verdicts.len() > 1 { "; use -v to see every model" } else { "" };
+    format!("{}\nverdict: {} (exit code {exit_code}){more}\n", layout.wrap(&text), worst_of(verdicts))
 }
 
 fn write_lattice(out: &mut String, lattice: &Lattice) -> std::fmt::Result {
@@ -47,31 +58,40 @@ fn write_lattice(out: &mut String, lattice: &Lattice) -> std::fmt::Result {
     let holds = lattice.strongest();
     let broken = lattice.weakest_broken();
     if let Some(first) = lattice.clearest_broken() {
-        let up_to = match holds.as_slice() {
-            [] => "No model is known to hold".to_owned(),
-            some => format!("Holds up to {}", quoted(some)),
-        };
+        writeln!(out, "{}", strongest_holding(&holds))?;
         let above = match lattice.broken_above(first) {
             0 => String::new(),
-            1 => " (and 1 stronger one)".to_owned(),
-            count => format!(" (and {count} stronger ones)"),
+            1 => ", and so is 1 stronger model".to_owned(),
+            count => format!(", and so are {count} stronger models"),
         };
-        writeln!(out, "{up_to}; `{first}` is the first that breaks{above}:")?;
+        writeln!(out, "`{first}` is violated{above}:")?;
         write_reasons(out, of(first))?;
         let others: Vec<&str> = broken.into_iter().filter(|model| *model != first).collect();
         if !others.is_empty() {
-            writeln!(out, "Broken as well: {}.", quoted(&others))?;
+            writeln!(out, "Also violated: {}.", quoted(&others))?;
         }
     } else if let [top, ..] = lattice.standings.as_slice()
         && top.judgement == Judgement::Holds
     {
-        let weaker = lattice.standings.len() - 1;
-        writeln!(out, "`{}` holds, and with it all {weaker} weaker models:", top.model)?;
+        let implied = match lattice.standings.len() - 1 {
+            0 => String::new(),
+            1 => ", and so does 1 weaker model".to_owned(),
+            weaker => format!(", and so do all {weaker} weaker models"),
+        };
+        writeln!(out, "`{}` holds{implied}:", top.model)?;
         write_reasons(out, of(top.model))?;
     } else if !holds.is_empty() {
-        writeln!(out, "Holds up to {}.", quoted(&holds))?;
+        writeln!(out, "{}", strongest_holding(&holds))?;
     }
     write_unknown(out, &verdicts)
+}
+
+fn strongest_holding(models: &[&str]) -> String {
+    match models {
+        [] => "No model is known to hold.".to_owned(),
+        [model] => format!("The strongest model that holds is `{model}`."),
+        several => format!("The strongest models that hold are {}.", quoted(several)),
+    }
 }
 
 fn write_each(out: &mut String, verdicts: &[Verdict]) -> std::fmt::Result {
@@ -82,7 +102,7 @@ fn write_each(out: &mut String, verdicts: &[Verdict]) -> std::fmt::Result {
             !verdict.operations.is_empty() && verdict.operations.iter().all(|it| known.operations.contains(it))
         });
         if let Some(known) = same {
-            writeln!(out, "`{}` is violated by the same as `{}`.", verdict.checker, known.checker)?;
+            writeln!(out, "`{}` is violated by the same operations as `{}`.", verdict.checker, known.checker)?;
             continue;
         }
         writeln!(out, "`{}` is violated:", verdict.checker)?;
@@ -100,7 +120,7 @@ fn write_each(out: &mut String, verdicts: &[Verdict]) -> std::fmt::Result {
 fn write_unknown(out: &mut String, verdicts: &[Verdict]) -> std::fmt::Result {
     let mut reasons: Vec<(String, Vec<&str>)> = Vec::new();
     for verdict in verdicts.iter().filter(|verdict| verdict.judgement == Judgement::Unknown) {
-        let not_known = if has_nothing_to_judge(verdict) { "" } else { "Not known: " };
+        let not_known = if has_nothing_to_judge(verdict) { "" } else { "Unknown. " };
         let reason = format!("{not_known}{}", verdict.explanation.join(" "));
         match reasons.iter_mut().find(|(known, _)| *known == reason) {
             Some((_, models)) => models.push(&verdict.checker),
@@ -118,7 +138,7 @@ fn write_reasons(out: &mut String, verdict: &Verdict) -> std::fmt::Result {
         writeln!(out, "  {sentence}")?;
     }
     if verdict.judgement == Judgement::Violated && verdict.violations > 1 {
-        writeln!(out, "  ({} in all, of which this is the clearest)", verdict.violations)?;
+        writeln!(out, "  (This is the clearest of {} violations.)", verdict.violations)?;
     }
     verdict.assumptions.iter().try_for_each(|assumption| writeln!(out, "  assumed: {assumption}"))
 }
@@ -140,7 +160,7 @@ mod tests {
 
     fn digest(history: &str) -> String {
         let lattice = strongest(&dsl::case(history).expect("a history"), &CheckOptions::default());
-        let text = render_digest("title", &[], &lattice.verdicts(), Some(&lattice), 0);
+        let text = fitted_digest(Layout::default(), "title", &[], &lattice.verdicts(), Some(&lattice), 0);
         text.trim_start_matches("title\n\n").to_owned()
     }
 
@@ -148,22 +168,31 @@ mod tests {
     fn a_bad_read_is_told_once() {
         let text = digest("p1 w x=5 [0..10]\np1 w x=7 [20..30]\np3 r x=7 [40..50]\np3 r x=5 [60..70]");
         assert_eq!(text.matches("read 5").count(), 1, "{text}");
-        assert!(text.contains("is the first that breaks (and "), "{text}");
-        assert!(text.ends_with("verdict: violated (exit code 0); -v tells it of each model\n"), "{text}");
+        assert!(text.contains("is violated, and so are "), "{text}");
+        assert!(text.ends_with("verdict: violated (exit code 0); use -v to see every model\n"), "{text}");
     }
 
     #[test]
     fn what_holds_is_one_sentence() {
         let text = digest("p1 w x=5 [0..10]\np1 w x=7 [20..30]\np2 r x=7 [40..50]\np2 r x=7 [60..70]");
-        assert!(text.starts_with("`linearizable` holds, and with it all 13 weaker models:\n"), "{text}");
-        assert!(text.lines().count() <= 7, "{text}");
+        assert!(text.starts_with("`linearizable` holds, and so do all 13 weaker models:\n"), "{text}");
+        assert!(text.lines().count() <= 9, "{text}");
+    }
+
+    #[test]
+    fn the_summary_fits_the_width() {
+        let case = dsl::case("p1 w x=5 [0..10]\np1 w x=7 [20..30]\np3 r x=7 [40..50]\np3 r x=5 [60..70]").unwrap();
+        let lattice = strongest(&case, &CheckOptions::default());
+        let notes = ["a long note ".repeat(20)];
+        let text = fitted_digest(Layout::with_width(60), "title", &notes, &lattice.verdicts(), Some(&lattice), 1);
+        assert!(text.lines().all(|line| line.chars().count() <= 60), "{text}");
     }
 
     #[test]
     fn models_of_other_data_say_it_once_too() {
         let set = "0 :invoke :add 1\n0 :ok :add 1\n0 :invoke :read nil\n0 :ok :read []";
         let verdicts = judge(&dsl::case(set).unwrap(), &["set", "set-full"], &CheckOptions::default()).unwrap();
-        let text = render_digest("title", &[], &verdicts, None, 1);
-        assert!(text.contains("`set-full` is violated by the same as `set`."), "{text}");
+        let text = fitted_digest(Layout::default(), "title", &[], &verdicts, None, 1);
+        assert!(text.contains("`set-full` is violated by the same operations as `set`."), "{text}");
     }
 }

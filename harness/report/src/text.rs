@@ -1,46 +1,47 @@
-//! The report as text. What is run comes first, the verdict last, with the place of the evidence and the command that
-//! does it again.
+//! The report as text: the run's description first and the verdict last.
 
-use std::fmt::Write;
+mod table;
 
-use comfy_table::{CellAlignment, Table, presets};
 use hearsay_checkers::{Judgement, Verdict};
-use hearsay_workloads::Expectation;
-
 use hearsay_engine::exit::Outcome;
-
 use hearsay_engine::report::marks::{marks_count, marks_line};
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, RunReport, Simulation};
+use hearsay_workloads::Expectation;
 
-/// The first line: what is run, seed, commit.
+use self::table::Table;
+use crate::layout::Layout;
+
+/// The most characters of unverified evidence that a fault's row shows. The problems have all of it.
+const UNVERIFIED_CHARS_MAX: usize = 80;
+/// A longer list of a fault's nodes moves to the evidence column, so that it does not widen every row.
+const NODES_CHARS_MAX: usize = 24;
+
+/// Returns the first line of a report: campaign, seed and commit.
 pub fn header(campaign: &str, seed: u64, commit: &str) -> String {
     format!("hearsay run {campaign}, seed {seed}, commit {commit}")
 }
 
-/// The first line of a simulated run.
+/// Returns the first line of a simulated run's report.
 pub fn simulated_header(campaign: &str, seed: u64, commit: &str) -> String {
     format!("hearsay run {campaign}, simulated, seed {seed}, commit {commit}")
 }
 
-/// The whole report, beginning with the [`header`].
+/// Renders the complete report as it is stored in `report.txt`, 100 columns wide.
 pub fn render(report: &RunReport) -> String {
-    rendered(report, marks_line(&report.marks))
+    Layout::default().run(report, true)
 }
 
-/// The same for a terminal: marks are counted, not named.
+/// Renders the report at the terminal's width. Coverage probes are counted but not listed.
 pub fn render_brief(report: &RunReport) -> String {
-    rendered(report, marks_count(&report.marks))
+    Layout::terminal().run(report, false)
 }
 
-fn rendered(report: &RunReport, marks: Option<String>) -> String {
-    let mut text = String::new();
-    let out = &mut text;
-    let written = write_report(out, report, marks);
-    written.expect("a String takes all that is written");
-    text
+/// Returns a single line with a run's verdict, directory and replay command, for `--quiet`.
+pub fn verdict_line(report: &RunReport) -> String {
+    format!("{}; evidence: {}; replay: {}\n", run_verdict(report), report.directory, report.replay)
 }
 
-/// A judgement without a run around it, beginning with `title`.
+/// Renders the result of checking a stored run again, at the terminal's width.
 pub fn render_judgement(
     title: &str,
     notes: &[String],
@@ -48,64 +49,155 @@ pub fn render_judgement(
     problems: &[Problem],
     outcome: Outcome,
 ) -> String {
-    let mut text = String::new();
-    let out = &mut text;
-    let written = (|| {
-        writeln!(out, "{title}")?;
-        notes.iter().try_for_each(|note| writeln!(out, "{note}"))?;
-        write_judgement(out, verdicts, problems)?;
-        writeln!(out, "\nverdict: {} (exit code {})", outcome.words(), outcome.exit_code())
-    })();
-    written.expect("a String takes all that is written");
-    text
+    Layout::terminal().judgement(title, notes, verdicts, problems, outcome)
 }
 
-/// Verdicts of which nobody expected anything, beginning with `title`; `found` is the worst of them.
+/// Renders verdicts that have no expectations, at the terminal's width. `found` is the worst of them.
 pub fn render_verdicts(title: &str, notes: &[String], verdicts: &[Verdict], found: Judgement, exit_code: u8) -> String {
-    let mut text = String::new();
-    let out = &mut text;
-    let written = (|| {
-        writeln!(out, "{title}")?;
-        notes.iter().try_for_each(|note| writeln!(out, "{note}"))?;
-        writeln!(out, "\nVerdicts")?;
-        let mut table = plain_table(&["model", "verdict", "evidence"]);
-        for verdict in verdicts {
-            table.add_row(vec![verdict.checker.clone(), verdict.judgement.to_string(), evidence(verdict)]);
+    Layout::terminal().verdicts(title, notes, verdicts, found, exit_code)
+}
+
+impl Layout {
+    /// Renders a run's report without its heading, which the command line prints before the run.
+    /// With `verbose`, the report lists the coverage probes that were not hit.
+    pub fn run_details(self, report: &RunReport, verbose: bool) -> String {
+        let mut text = Text::new(self);
+        text.faults(&report.faults);
+        text.operations(report);
+        text.judged_verdicts(&report.verdicts);
+        text.problems(&report.problems);
+        if !report.pending.is_empty() {
+            text.section("Still pending at the convergence deadline");
+            report.pending.iter().for_each(|sentence| text.item(sentence));
         }
-        write_table(out, &table)?;
+        for note in &report.notes {
+            text.section(&format!("note: {note}"));
+        }
+        if report.interrupted {
+            text.section("note: the run was interrupted, so only the operations recorded until then were checked");
+        }
+        text.line("");
+        if let Some(line) = if verbose { marks_line(&report.marks) } else { marks_count(&report.marks) } {
+            text.line(&line);
+        }
+        if let Some(Simulation { run_hash, events, virtual_ns }) = &report.simulation {
+            text.line(&format!("simulated: {events} events in {} s of virtual time", seconds(*virtual_ns)));
+            text.line(&format!("run hash: {run_hash}"));
+        }
+        text.line(&format!("evidence: {}", report.directory));
+        text.line(&format!("replay: {}", report.replay));
+        text.end(&run_verdict(report))
+    }
+
+    fn run(self, report: &RunReport, verbose: bool) -> String {
+        let header = if report.simulation.is_some() { simulated_header } else { header };
+        let heading = format!("{}\n{}\n", header(&report.campaign, report.seed, &report.commit), report.about);
+        self.wrap(&heading) + &self.run_details(report, verbose)
+    }
+
+    fn judgement(
+        self,
+        title: &str,
+        notes: &[String],
+        verdicts: &[JudgedVerdict],
+        problems: &[Problem],
+        outcome: Outcome,
+    ) -> String {
+        let mut text = Text::titled(self, title, notes);
+        text.judged_verdicts(verdicts);
+        text.problems(problems);
+        text.end(&format!("\nverdict: {} (exit code {})", outcome.words(), outcome.exit_code()))
+    }
+
+    fn verdicts(self, title: &str, notes: &[String], verdicts: &[Verdict], found: Judgement, exit_code: u8) -> String {
+        let mut text = Text::titled(self, title, notes);
+        let mut table = Table::new(&["model", "verdict"], "evidence");
+        for verdict in verdicts {
+            table.add_row(vec![verdict.checker.clone(), verdict.judgement.to_string()], vec![evidence(verdict)]);
+        }
+        text.table("Verdicts", &table);
         for verdict in verdicts {
             match verdict.judgement {
-                // The table has said the rest.
+                // The table already shows the explanation of a model that holds.
                 Judgement::Holds if verdict.assumptions.is_empty() => {}
-                Judgement::Holds => write_explanation(out, &Verdict { explanation: Vec::new(), ..verdict.clone() })?,
-                _ => write_explanation(out, verdict)?,
+                Judgement::Holds => text.explanation(&Verdict { explanation: Vec::new(), ..verdict.clone() }),
+                _ => text.explanation(verdict),
             }
         }
-        writeln!(out, "\nverdict: {found} (exit code {exit_code})")
-    })();
-    written.expect("a String takes all that is written");
-    text
+        text.end(&format!("\nverdict: {found} (exit code {exit_code})"))
+    }
 }
 
-fn write_report(out: &mut String, report: &RunReport, marks: Option<String>) -> std::fmt::Result {
-    match &report.simulation {
-        None => writeln!(out, "{}", header(&report.campaign, report.seed, &report.commit))?,
-        Some(_) => writeln!(out, "{}", simulated_header(&report.campaign, report.seed, &report.commit))?,
+/// A report that is being written.
+struct Text {
+    layout: Layout,
+    out: String,
+}
+
+impl Text {
+    fn new(layout: Layout) -> Text {
+        Text { layout, out: String::new() }
     }
-    writeln!(out, "{}", report.about)?;
-    if !report.faults.is_empty() {
-        writeln!(out, "\nFaults")?;
-        let mut table = plain_table(&["", "fault", "nodes", "seconds", "bit", "healed"]);
-        for fault in &report.faults {
-            table.add_row(fault_row(fault));
+
+    fn titled(layout: Layout, title: &str, notes: &[String]) -> Text {
+        let mut text = Text::new(layout);
+        text.line(title);
+        notes.iter().for_each(|note| text.line(note));
+        text
+    }
+
+    fn line(&mut self, line: &str) {
+        self.out.push_str(&self.layout.wrap(line));
+        self.out.push('\n');
+    }
+
+    fn section(&mut self, heading: &str) {
+        self.line(&format!("\n{heading}"));
+    }
+
+    /// Adds an indented entry. Its further lines, such as the end of a log, are indented more.
+    fn item(&mut self, item: &str) {
+        self.line(&format!("  {}", item.trim_end().replace('\n', "\n    ")));
+    }
+
+    fn table(&mut self, heading: &str, table: &Table) {
+        self.section(heading);
+        self.out.push_str(&table.render(self.layout));
+    }
+
+    /// Adds the verdict. It is never wrapped, because scripts read it as the last line.
+    fn end(self, verdict: &str) -> String {
+        format!("{}{verdict}\n", self.out)
+    }
+
+    fn faults(&mut self, faults: &[FaultReport]) {
+        if faults.is_empty() {
+            return;
         }
-        write_table(out, &table)?;
+        let mut table = Table::new(&["", "fault", "nodes", "time (s)"], "evidence");
+        for fault in faults {
+            let window = match (fault.from, fault.to) {
+                (Some(from), Some(to)) => format!("{}-{}", seconds(from), seconds(to)),
+                (Some(from), None) => format!("{}-", seconds(from)),
+                (None, _) => "never".to_owned(),
+            };
+            let (mut nodes, mut evidence) = (fault.nodes.clone(), fault_evidence(fault));
+            if nodes.chars().count() > NODES_CHARS_MAX {
+                evidence.insert(0, format!("nodes: {nodes}"));
+                nodes = "(see evidence)".to_owned();
+            }
+            table.add_row(vec![fault.id.clone(), fault.name.clone(), nodes, window], evidence);
+        }
+        self.table("Faults", &table);
     }
-    if !report.operations.is_empty() {
-        writeln!(out, "\nOperations")?;
-        let mut table = plain_table(&["phase", "ok", "fail", "info", "ok/s", "p50", "p99"]);
+
+    fn operations(&mut self, report: &RunReport) {
+        if report.operations.is_empty() {
+            return;
+        }
+        let mut table = Table::new(&["phase", "ok", "fail", "info", "ok/s", "p50", "p99"], "");
         for row in &report.operations {
-            table.add_row(vec![
+            let cells = vec![
                 row.phase.clone(),
                 row.ok.to_string(),
                 row.fail.to_string(),
@@ -113,103 +205,73 @@ fn write_report(out: &mut String, report: &RunReport, marks: Option<String>) -> 
                 format!("{:.0}", row.ok_per_s),
                 format!("{:.1} ms", row.p50_ms),
                 format!("{:.1} ms", row.p99_ms),
-            ]);
+            ];
+            table.add_row(cells, Vec::new());
         }
-        for column in 1..7 {
-            table.column_mut(column).expect("seven columns").set_cell_alignment(CellAlignment::Right);
-        }
-        write_table(out, &table)?;
+        table.align_numbers();
+        self.table("Operations", &table);
         if report.operations_skipped > 0 {
-            let skipped = report.operations_skipped;
-            writeln!(out, "  {skipped} planned operations were overdue and not started")?;
+            self.item(&format!("planned operations skipped because they were overdue: {}", report.operations_skipped));
         }
         if report.operations_remaining > 0 {
-            writeln!(out, "  {} planned operations were not reached", report.operations_remaining)?;
+            self.item(&format!(
+                "planned operations not started before the load ended: {}",
+                report.operations_remaining
+            ));
         }
     }
-    write_judgement(out, &report.verdicts, &report.problems)?;
-    if !report.pending.is_empty() {
-        writeln!(out, "\nPending when the time to converge was over")?;
-        report.pending.iter().try_for_each(|sentence| writeln!(out, "  {sentence}"))?;
-    }
-    for note in &report.notes {
-        writeln!(out, "\nnote: {note}")?;
-    }
-    if report.interrupted {
-        writeln!(out, "\ninterrupted: judged is what there was until then")?;
-    }
-    if let Some(line) = marks {
-        writeln!(out, "\n{line}")?;
-    }
-    if let Some(Simulation { run_hash, events, virtual_ns }) = &report.simulation {
-        writeln!(out, "\nrun hash: {run_hash} ({events} events in {} s of virtual time)", seconds(*virtual_ns))?;
-    }
-    let words = report.outcome.words();
-    let (code, directory, replay) = (report.exit_code, &report.directory, &report.replay);
-    let planted = report.planted.as_ref().map_or(String::new(), |bug| format!(", with the planted bug {bug}"));
-    writeln!(out, "\nverdict: {words} (exit code {code}){planted}; evidence: {directory}; again: {replay}")
-}
 
-fn write_judgement(out: &mut String, verdicts: &[JudgedVerdict], problems: &[Problem]) -> std::fmt::Result {
-    if !verdicts.is_empty() {
-        writeln!(out, "\nVerdicts")?;
-        let mut table = plain_table(&["checker", "expected", "found", "", "evidence"]);
+    fn judged_verdicts(&mut self, verdicts: &[JudgedVerdict]) {
+        if verdicts.is_empty() {
+            return;
+        }
+        let mut table = Table::new(&["checker", "expected", "found"], "evidence");
         for judged in verdicts {
-            table.add_row(vec![
-                judged.verdict.checker.clone(),
-                expected(judged.expectation).to_owned(),
-                judged.verdict.judgement.to_string(),
-                mark(judged).to_owned(),
-                evidence(&judged.verdict),
-            ]);
+            let verdict = &judged.verdict;
+            let cells =
+                vec![verdict.checker.clone(), expected(judged.expectation).to_owned(), verdict.judgement.to_string()];
+            table.add_row(cells, vec![format!("{}{}", flag(judged), evidence(verdict))]);
         }
-        write_table(out, &table)?;
+        self.table("Verdicts", &table);
         for judged in verdicts.iter().filter(|judged| needs_explanation(judged)) {
-            write_explanation(out, &judged.verdict)?;
+            self.explanation(&judged.verdict);
         }
     }
-    if !problems.is_empty() {
-        writeln!(out, "\nProblems")?;
-        for problem in problems {
-            // The end of a log keeps its lines, indented.
-            writeln!(out, "  {}", problem.message.trim_end().replace('\n', "\n    "))?;
+
+    fn problems(&mut self, problems: &[Problem]) {
+        if !problems.is_empty() {
+            self.section("Problems");
+            problems.iter().for_each(|problem| self.item(&problem.message));
         }
     }
-    Ok(())
+
+    fn explanation(&mut self, verdict: &Verdict) {
+        self.section(&format!("{}: {}", verdict.checker, verdict.judgement));
+        verdict.explanation.iter().for_each(|sentence| self.item(sentence));
+        if verdict.violations > 1 {
+            self.item(&format!("(This is the clearest of {} violations.)", verdict.violations));
+        }
+        verdict.assumptions.iter().for_each(|assumption| self.item(&format!("assumed: {assumption}")));
+    }
 }
 
-fn write_explanation(out: &mut String, verdict: &Verdict) -> std::fmt::Result {
-    writeln!(out, "\n{}: {}", verdict.checker, verdict.judgement)?;
-    for sentence in &verdict.explanation {
-        writeln!(out, "  {sentence}")?;
-    }
-    if verdict.violations > 1 {
-        writeln!(out, "  ({} in all, of which this is the clearest)", verdict.violations)?;
-    }
-    for assumption in &verdict.assumptions {
-        writeln!(out, "  assumed: {assumption}")?;
-    }
-    Ok(())
+fn run_verdict(report: &RunReport) -> String {
+    let planted = report.planted.as_ref().map_or(String::new(), |bug| format!(", with the planted bug {bug}"));
+    format!("verdict: {} (exit code {}){planted}", report.outcome.words(), report.exit_code)
 }
 
-/// Characters of the reason why a fault is not proven, in its row.
-const UNPROVEN_CHARS_MAX: usize = 80;
-
-fn fault_row(fault: &FaultReport) -> Vec<String> {
-    let window = match (fault.from, fault.to) {
-        (Some(from), Some(to)) => format!("{}-{}", seconds(from), seconds(to)),
-        (Some(from), None) => format!("{}-", seconds(from)),
-        (None, _) => "never".to_owned(),
-    };
-    // All of it stands among the problems; here it would make every row of the table as wide.
-    let marked = |proven, evidence: &str| match evidence.char_indices().nth(UNPROVEN_CHARS_MAX) {
-        _ if proven => evidence.to_owned(),
-        Some((end, _)) => format!("NOT PROVEN: {}...", &evidence[..end]),
-        None => format!("NOT PROVEN: {evidence}"),
-    };
-    let bit = marked(fault.bit || fault.left_out, &fault.bit_evidence);
-    let healed = if fault.from.is_some() { marked(fault.healed, &fault.heal_evidence) } else { String::new() };
-    vec![fault.id.clone(), fault.name.clone(), fault.nodes.clone(), window, bit, healed]
+/// Returns the evidence that a fault took effect and, if it was injected, that it was healed.
+fn fault_evidence(fault: &FaultReport) -> Vec<String> {
+    let labeled =
+        |label: &str, is_verified: bool, evidence: &str| match evidence.char_indices().nth(UNVERIFIED_CHARS_MAX) {
+            _ if is_verified => format!("{label}: {evidence}"),
+            Some((end, _)) => format!("{label}: NOT VERIFIED: {}...", &evidence[..end]),
+            None => format!("{label}: NOT VERIFIED: {evidence}"),
+        };
+    let effect =
+        if fault.left_out { fault.bit_evidence.clone() } else { labeled("effect", fault.bit, &fault.bit_evidence) };
+    let healed = fault.from.map(|_| labeled("healed", fault.healed, &fault.heal_evidence));
+    [effect].into_iter().chain(healed).collect()
 }
 
 fn seconds(nanoseconds: u64) -> String {
@@ -224,21 +286,21 @@ fn expected(expectation: Expectation) -> &'static str {
     }
 }
 
-fn mark(judged: &JudgedVerdict) -> &'static str {
+/// Returns the prefix that draws attention to a verdict that fails the run.
+fn flag(judged: &JudgedVerdict) -> &'static str {
     match (judged.expectation, judged.outcome) {
-        (Expectation::Any, _) => "-",
-        (_, Outcome::AsExpected) => "as expected",
-        (_, Outcome::Unknown) => "UNKNOWN",
-        _ => "NOT AS EXPECTED",
+        (Expectation::Any, _) | (_, Outcome::AsExpected) => "",
+        (_, Outcome::Unknown) => "UNKNOWN: ",
+        _ => "NOT AS EXPECTED: ",
     }
 }
 
-/// Violations and what is not known are always explained, whether expected or not; so is what was expected and not found.
+/// Every verdict is explained, except a `holds` that meets its expectation.
 fn needs_explanation(judged: &JudgedVerdict) -> bool {
     judged.verdict.judgement != Judgement::Holds || judged.outcome != Outcome::AsExpected
 }
 
-/// What the checker says it saw; a violation is explained below the table.
+/// Returns the summary of a verdict for its table row. Violations are explained below the table.
 fn evidence(verdict: &Verdict) -> String {
     match (verdict.judgement, verdict.violations) {
         (Judgement::Violated, 1) => "1 violation, see below".to_owned(),
@@ -246,19 +308,6 @@ fn evidence(verdict: &Verdict) -> String {
         (Judgement::Unknown, _) => "see below".to_owned(),
         (Judgement::Holds, _) => verdict.explanation.first().cloned().unwrap_or_default(),
     }
-}
-
-fn plain_table(header: &[&str]) -> Table {
-    let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_header(header.to_vec());
-    table
-}
-
-fn write_table(out: &mut String, table: &Table) -> std::fmt::Result {
-    for line in table.lines() {
-        writeln!(out, " {}", line.trim_end())?;
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ fn annotation(row: &Row<'_>) -> String {
     let mut lines = vec![row.gist().to_owned(), row.seeds()];
     lines.extend(row.known_since().map(|date| format!("known since {date}")));
     if !row.replay().is_empty() {
-        lines.push(format!("again: {}", row.replay()));
+        lines.push(format!("replay: {}", row.replay()));
     }
     lines.retain(|line| !line.is_empty());
     let message: String = lines.join("\n").chars().take(MESSAGE_CHARS_MAX).collect();
@@ -47,7 +47,7 @@ mod tests {
             ..Night::default()
         };
         let expected = "::error title=a%2Cb%3A 5%25%0A%3A%3Aerror%3A%3Ax%3A monotonic-reads%3A stale-read::100%25 \u{fffd}[31m,: \
-            sure%0Aseeds 4, 7, 9%0Aagain: hearsay run small --sim --seed 4\n";
+            sure%0Aseeds 4, 7, 9%0Areplay: hearsay run small --sim --seed 4\n";
         assert_eq!(annotations(&night), expected);
     }
 

@@ -24,15 +24,17 @@ pub fn html(night: &Night, page_of: &dyn Fn(&str) -> Option<String>) -> String {
     };
     let body = html! {
         header {
+            p.run { b { "Hearsay" } " batch report" }
             h1 { span.badge.(tone(outcome)) { (outcome.words()) } " " (night.headline()) }
             @for note in &night.notes { p.about { (note) } }
         }
         main {
-            @for (number, title) in ["The night is not complete", "Findings", "Known from earlier nights"].iter().enumerate() {
+            @for (number, title) in ["Incomplete results", "Findings", "Known from earlier batches"].iter().enumerate() {
                 @let rows: Vec<&Row<'_>> = rows.iter().filter(|row| part(row) == number).collect();
                 @if !rows.is_empty() {
                     section {
                         h2 { (title) }
+                        @if number == 1 { p.soft { "Each finding is named by its campaign, its checker and the kind of failure." } }
                         @for (at, row) in rows.iter().enumerate() {
                             @let is_open = at < UNFOLDED_MAX && row.known_since().is_none();
                             (finding(row, &format!("again-{number}-{at}"), is_open, page_of))
@@ -55,19 +57,19 @@ fn finding(row: &Row<'_>, id: &str, is_open: bool, page_of: &dyn Fn(&str) -> Opt
                 span.(tone(row.outcome)) { (row.outcome.words()) ":" } " " (row.title())
                 span.soft {
                     @if let Some(finding) = of_runs { ", in " (count(finding.runs, "run")) }
-                    @if let Some(date) = row.known_since() { ", since " (date) }
+                    @if let Some(date) = row.known_since() { ", known since " (date) }
                 }
             }
             @for sentence in row.said.lines() { p { (sentence) } }
-            (command(id, "Run it again", row.replay()))
+            (command(id, "Replay", row.replay()))
             @if let Some(finding) = of_runs {
                 @let directory = &finding.example.directory;
                 p.soft {
                     "Found by " (row.seeds()) ". "
                     @if !directory.is_empty() {
                         @match page_of(directory) {
-                            Some(path) => a href=(link(&path)) { "Timeline and faults of this run" },
-                            None => { "Stored where it ran: " code { (directory) } }
+                            Some(path) => a href=(link(&path)) { "Open the report of this run" },
+                            None => { "The run is stored on the machine that ran it, in " code { (directory) } }
                         }
                     }
                 }
@@ -83,7 +85,7 @@ fn campaigns(night: &Night) -> Markup {
         section.scroll {
             h2 { "Campaigns" }
             table.narrow {
-                thead { tr { th { "campaign" } th { "outcome" } th { "runs" } th.number { "took" } th { "command" } } }
+                thead { tr { th { "campaign" } th { "verdict" } th { "runs" } th.number { "duration" } th { "command" } } }
                 tbody {
                     @for tally in tallies {
                         tr {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use hearsay_engine::exit::Outcome;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
+use super::labels::label;
 use super::{Check, Finding, Night};
 
 /// The suite of what concerns the night as a whole.
@@ -22,7 +23,7 @@ pub fn junit(night: &Night) -> String {
         suite.set_time(duration(tally.real_s));
         seconds += tally.real_s;
         for (name, check) in tally.checkers.iter().chain(&tally.problems) {
-            let mut case = TestCase::new(clean(name), status(check));
+            let mut case = TestCase::new(clean(label(name)), status(check));
             case.set_classname(&campaign);
             suite.add_test_case(case);
         }
@@ -61,6 +62,7 @@ fn status(check: &Check) -> TestCaseStatus {
 }
 
 fn headline(kind: &str, finding: &Finding, runs: u64) -> String {
+    let kind = label(kind);
     match finding.seeds_words() {
         seeds if seeds.is_empty() => format!("{kind}: {}", finding.example.said),
         // A problem is looked for in no run in particular.
@@ -75,7 +77,7 @@ fn details(kind: &str, finding: &Finding, runs: u64) -> String {
     if let Some(seed) = example.seed {
         lines.push(format!("With seed {seed}:\n{}", example.said));
     }
-    let rest = [("again: ", &example.replay), ("evidence: ", &example.directory)];
+    let rest = [("replay: ", &example.replay), ("evidence: ", &example.directory)];
     lines.extend(rest.iter().filter(|(_, text)| !text.is_empty()).map(|(name, text)| format!("{name}{text}")));
     lines.join("\n")
 }
@@ -106,7 +108,7 @@ mod tests {
             r#"<testcase name="convergence" classname="small""#,
             r#"<failure message="stale-read in 3 of 3 runs: seeds 4, 7, 9" type="stale-read">"#,
             "It went backward.",
-            "again: hearsay run small --sim --seed 4",
+            "replay: hearsay run small --sim --seed 4",
         ] {
             assert!(xml.contains(expected), "{expected} is not in\n{xml}");
         }

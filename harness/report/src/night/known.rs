@@ -62,7 +62,7 @@ impl KnownFindings {
             }
         }
         if new + known > 0 {
-            night.notes.push(format!("Findings: {new} new, {known} known from earlier nights."));
+            night.notes.push(format!("Findings: {new} new, {known} known from earlier batches."));
         }
     }
 
@@ -124,7 +124,7 @@ mod tests {
         let mut first = night(&["a"]);
         first.campaigns[0].fall_short("interrupted", Outcome::Unknown, "it was interrupted");
         known.mark(&mut first);
-        assert_eq!(first.notes, ["Findings: 1 new, 0 known from earlier nights."]);
+        assert_eq!(first.notes, ["Findings: 1 new, 0 known from earlier batches."]);
         known.add(&first, "2026-12-01");
         known.add(&night(&["a"]), "2026-12-02");
         let expected = KnownFinding {
@@ -138,7 +138,7 @@ mod tests {
         assert_eq!(known.findings, [expected]);
         let mut third = night(&["a", "b"]);
         known.mark(&mut third);
-        assert_eq!(third.notes, ["Findings: 1 new, 1 known from earlier nights."]);
+        assert_eq!(third.notes, ["Findings: 1 new, 1 known from earlier batches."]);
         let rows = third.rows();
         let since: Vec<_> = rows.iter().map(|row| (row.campaign.to_owned(), row.known_since())).collect();
         assert_eq!(since, [("b".to_owned(), None), ("a".to_owned(), Some("2026-12-01"))], "new ones come first");

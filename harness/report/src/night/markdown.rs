@@ -24,17 +24,17 @@ pub fn markdown(night: &Night, bytes_max: usize) -> Option<String> {
     let (known, new): (Vec<Row<'_>>, Vec<Row<'_>>) =
         night.rows().into_iter().partition(|row| row.known_since().is_some());
     if !new.is_empty() {
-        let header = "| outcome | found | runs | said | again |\n|---|---|---|---|---|\n";
+        let header = "| verdict | finding | runs | explanation | replay |\n|---|---|---|---|---|\n";
         page.table(header, "finding", new.iter().map(finding_line));
     }
     if !known.is_empty() {
-        let header = "| runs | known finding | since | again |\n|---|---|---|---|\n";
+        let header = "| runs | known finding | since | replay |\n|---|---|---|---|\n";
         page.table(header, "known finding", known.iter().map(known_line));
     }
     let mut tallies: Vec<&CampaignTally> = night.campaigns.iter().collect();
     tallies.sort_by_key(|tally| std::cmp::Reverse(tally.outcome));
     if !tallies.is_empty() {
-        let header = "| campaign | outcome | runs |\n|---|---|---|\n";
+        let header = "| campaign | verdict | runs |\n|---|---|---|\n";
         page.table(header, "campaign", tallies.into_iter().map(campaign_line));
     }
     Some(page.text)
@@ -66,7 +66,7 @@ impl Page {
         if written < all {
             // There is room for two such remarks beyond the limit of the page.
             let left_out = count(all - written, name);
-            write!(self.text, "\n{left_out} more had no room here.\n").expect("a String takes all");
+            write!(self.text, "\nOmitted because of the size limit: {left_out}.\n").expect("a String takes all");
         }
         self.text.push('\n');
     }
@@ -74,7 +74,7 @@ impl Page {
 
 fn finding_line(row: &Row<'_>) -> String {
     let runs = match (row.finding, row.seeds()) {
-        (Some(finding), seeds) if !seeds.is_empty() => format!("{}: {seeds}", finding.runs),
+        (Some(finding), seeds) if !seeds.is_empty() => format!("{} ({seeds})", finding.runs),
         _ => String::new(),
     };
     // The last sentence is the contradiction.
@@ -140,11 +140,11 @@ mod tests {
         green.by_outcome.insert(Outcome::AsExpected, 7);
         let night =
             Night { campaigns: vec![green, red("small", "It went backward.\nSo no order fits.")], ..Night::default() };
-        let expected = "## Hearsay: VIOLATION\n\n2 campaigns, 1 not as expected, 11 runs\n\n\
-            | outcome | found | runs | said | again |\n|---|---|---|---|---|\n\
-            | VIOLATION | small: monotonic-reads: stale-read | 3: seeds 4, 7, 9 | It went backward. | \
+        let expected = "## Hearsay: VIOLATION\n\n2 campaigns (1 not as expected), 11 runs\n\n\
+            | verdict | finding | runs | explanation | replay |\n|---|---|---|---|---|\n\
+            | VIOLATION | small: monotonic-reads: stale-read | 3 (seeds 4, 7, 9) | It went backward. | \
             <code>hearsay run small --sim --seed 4</code> |\n\n\
-            | campaign | outcome | runs |\n|---|---|---|\n| small | VIOLATION | 3 VIOLATION, 1 as expected |\n\
+            | campaign | verdict | runs |\n|---|---|---|\n| small | VIOLATION | 3 VIOLATION, 1 as expected |\n\
             | calm | as expected | 7 as expected |\n\n";
         assert_eq!(markdown(&night, ROOM).expect("there is room"), expected);
     }
@@ -165,7 +165,7 @@ mod tests {
         let place = |words: &str| text.find(words).unwrap_or_else(|| panic!("{words} is not in\n{text}"));
         let known =
             "| 3 | old: monotonic-reads: stale-read | 2026-12-01 | <code>hearsay run small --sim --seed 4</code> |";
-        assert!(place("Findings: 1 new, 1 known from earlier nights.") < place("| VIOLATION | new: monotonic-reads"));
+        assert!(place("Findings: 1 new, 1 known from earlier batches.") < place("| VIOLATION | new: monotonic-reads"));
         assert!(place("| VIOLATION | new: monotonic-reads") < place(known));
         assert_eq!(text.matches("old: monotonic-reads").count(), 1, "{text}");
     }
@@ -190,8 +190,11 @@ mod tests {
             let text = markdown(&night, bytes_max).expect("there is room for the headline");
             assert!(text.len() <= bytes_max, "{} of {bytes_max}", text.len());
             let written = text.matches("monotonic-reads").count();
-            assert!(text.contains(&format!("{} findings more had no room here", 500 - written)), "{text}");
-            assert!(text.contains("campaigns more had no room here"), "{text}");
+            assert!(
+                text.contains(&format!("Omitted because of the size limit: {} findings.", 500 - written)),
+                "{text}"
+            );
+            assert!(text.trim_end().ends_with(" campaigns."), "{text}");
         }
         assert_eq!(markdown(&night, 200), None);
     }

@@ -4,6 +4,7 @@ mod annotations;
 mod html;
 mod junit;
 mod known;
+mod labels;
 mod markdown;
 mod tally;
 

@@ -9,6 +9,8 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{ProblemKind, RunReport};
 use serde::{Deserialize, Serialize};
 
+use super::labels::label;
+
 /// Seeds that a finding names; there may have been more.
 const SEEDS_NAMED_MAX: usize = 20;
 /// Characters of an explanation that are kept.
@@ -163,7 +165,7 @@ impl Finding {
         retries.found += more.found;
     }
 
-    /// Such as `seeds 4, 9, 11 and 7 more`, or `seed 4; the same plan again: 3 of 10 times`; empty when it is about no single run.
+    /// Such as `seeds 4, 9, 11 and 7 more`, or `seed 4; reproduced in 3 of 10 retries`; empty when it is about no single run.
     pub fn seeds_words(&self) -> String {
         let named: Vec<String> = self.seeds.iter().map(ToString::to_string).collect();
         let more = self.runs.saturating_sub(named.len() as u64);
@@ -174,8 +176,7 @@ impl Finding {
             _ => format!("seeds {} and {more} more", named.join(", ")),
         };
         let Some(Retries { times, found }) = self.retries else { return seeds };
-        let plans = if self.runs == 1 { "plan" } else { "plans" };
-        format!("{seeds}; the same {plans} again: {found} of {times} times")
+        format!("{seeds}; reproduced in {found} of {times} retries")
     }
 }
 
@@ -339,10 +340,10 @@ impl Night {
         self.campaigns.iter().map(CampaignTally::runs).sum()
     }
 
-    /// Such as `2 campaigns, 1 not as expected, 8 runs`.
+    /// Such as `2 campaigns (1 not as expected), 8 runs`.
     pub(super) fn headline(&self) -> String {
         let red = self.campaigns.iter().filter(|tally| tally.outcome != Outcome::AsExpected).count();
-        let verdict = if red == 0 { String::new() } else { format!(", {red} not as expected") };
+        let verdict = if red == 0 { String::new() } else { format!(" ({red} not as expected)") };
         format!("{}{verdict}, {}", count(self.campaigns.len() as u64, "campaign"), count(self.runs(), "run"))
     }
 
@@ -388,7 +389,7 @@ impl Row<'_> {
 
     /// Where and what, such as `small: monotonic-reads: stale-read`.
     pub fn title(&self) -> String {
-        let mut parts = vec![self.campaign, self.check, self.kind];
+        let mut parts = vec![self.campaign, label(self.check), label(self.kind)];
         parts.retain(|part| !part.is_empty());
         parts.dedup();
         parts.join(": ")
@@ -415,7 +416,7 @@ pub(super) fn count(number: u64, one: &str) -> String {
     if number == 1 { format!("1 {one}") } else { format!("{number} {one}s") }
 }
 
-/// A problem in the words that a list of test cases has for it: they stay as they are from night to night.
+/// Returns the name under which a problem is stored. Stored results depend on it; reword its [`label`] instead.
 fn problem_name(kind: ProblemKind) -> &'static str {
     match kind {
         ProblemKind::FaultDidNotBite => "a fault never bit",
@@ -471,6 +472,19 @@ pub(super) mod tests {
         let finding = &whole.checkers["monotonic-reads"].findings["stale-read"];
         assert_eq!(finding.runs, 6);
         assert_eq!(whole.problems[RUNS].runs, 8);
+    }
+
+    #[test]
+    fn a_problem_keeps_its_stored_name_and_is_shown_with_its_label() {
+        let stored = "a fault never bit";
+        assert_eq!(problem_name(ProblemKind::FaultDidNotBite), stored);
+        let mut tally = CampaignTally::new("small", "");
+        let example = red("", "").checkers["monotonic-reads"].findings["stale-read"].example.clone();
+        tally.problems.entry(stored.to_owned()).or_default().find(stored, Outcome::Unknown, example);
+        let night = Night { campaigns: vec![tally], ..Night::default() };
+        assert_eq!(night.rows()[0].title(), "small: a fault did not take effect");
+        let xml = super::super::junit(&night);
+        assert!(xml.contains(r#"message="a fault did not take effect: seed 4" type="a fault never bit""#), "{xml}");
     }
 
     #[test]

@@ -51,7 +51,7 @@ pub(super) fn arrows(
         let same = |other: &&usize| operations[**other].process == operations[one].process;
         if let Some(&next) = shown[at + 1..].iter().find(same) {
             let process = operations[one].process;
-            join(one, next, format!("{} before {}: process {process} did one after the other.", name(one), name(next)));
+            join(one, next, format!("{} before {}: process {process} ran them in this order.", name(one), name(next)));
         }
     }
     for (&read, writer) in &writers {
@@ -60,7 +60,7 @@ pub(super) fn arrows(
             join(
                 writer,
                 read,
-                format!("{} before {}: the read returned the {value} it wrote.", name(writer), name(read)),
+                format!("{} before {}: the read returned the written value {value}.", name(writer), name(read)),
             );
         }
         for &write in shown.iter().filter(|place| is_write(&operations[**place])) {
@@ -71,8 +71,11 @@ pub(super) fn arrows(
             };
             if same_key && is_newer {
                 let missed = shown_value(&operations[write]);
-                let why =
-                    format!("{} before {}: the read returned {value}, from before {missed}.", name(read), name(write));
+                let why = format!(
+                    "{} before {}: the read returned {value}, which is older than {missed}.",
+                    name(read),
+                    name(write)
+                );
                 join(read, write, why);
             }
         }
@@ -80,7 +83,8 @@ pub(super) fn arrows(
     for pair in named.iter().copied().take(JOINED_MAX).collect::<Vec<_>>().windows(2) {
         let (one, other) = (pair[0].min(pair[1]), pair[0].max(pair[1]));
         if ended_before(&operations[one], &operations[other]) && !arrows_lead(&arrows, one, other) {
-            let why = format!("{} before {}: the one had ended when the other began.", name(one), name(other));
+            let why =
+                format!("{} before {}: the first completed before the second was invoked.", name(one), name(other));
             arrows.push(Arrow { from: one, to: other, why });
         }
     }

@@ -39,11 +39,15 @@ pub(crate) fn tone(outcome: Outcome) -> &'static str {
     }
 }
 
-/// A command with a button that copies it; nothing of an empty one.
+/// Renders a command with its label and a copy button. An empty command renders nothing.
 pub(crate) fn command(id: &str, name: &str, line: &str) -> Markup {
     html! {
         @if !line.is_empty() {
-            div.command { code id=(id) { (line) } button type="button" data-copy=(id) title=(name) { "Copy" } }
+            div.command {
+                span.soft { (name) }
+                code id=(id) { (line) }
+                button type="button" data-copy=(id) title="Copy the command" { "Copy" }
+            }
         }
     }
 }

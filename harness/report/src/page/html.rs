@@ -28,14 +28,14 @@ pub fn render_page(page: &Page<'_>) -> String {
     let body = html! {
         header {
             p.run {
-                b { (report.campaign) } (simulated)
+                "Hearsay report: " b { (report.campaign) } (simulated)
                 // What was no run is called by its place, and was not drawn.
                 @if report.campaign != report.directory { ", seed " (report.seed) }
                 ", commit " (report.commit)
             }
             h1 { span.badge.(tone(report.outcome)) { (report.outcome.words()) } " " (sentence) }
             p.about { (report.about) }
-            (command("again", "Run it again", &report.replay))
+            (command("again", "Replay", &report.replay))
         }
         main {
             (checkers(report))
@@ -78,7 +78,7 @@ fn sentence(report: &RunReport) -> String {
         }
         // Of a history by itself nobody expects anything.
         let violated = violations(report).next();
-        return violated.map_or("There is too little evidence to judge it.".to_owned(), |verdict| {
+        return violated.map_or("There is not enough evidence for a verdict.".to_owned(), |verdict| {
             format!("{} is violated.", verdict.checker)
         });
     }
@@ -88,11 +88,11 @@ fn sentence(report: &RunReport) -> String {
     match (broken.as_slice(), held) {
         ([], 0) => match violations(report).next() {
             Some(verdict) => format!("{} is violated, which this campaign allows.", verdict.checker),
-            None => "Nothing was expected of this run.".to_owned(),
+            None => "This run has no expectations to check.".to_owned(),
         },
-        ([], 1) => "The expected model holds.".to_owned(),
-        ([], held) => format!("All {held} expected models hold."),
-        (broken, _) => format!("The violation of {} that this campaign provokes was found.", broken.join(" and ")),
+        ([], 1) => "The required check holds.".to_owned(),
+        ([], held) => format!("All {held} required checks hold."),
+        (broken, _) => format!("This campaign is designed to violate {}, and it did.", broken.join(" and ")),
     }
 }
 
@@ -100,9 +100,9 @@ fn against_expectation(judged: &JudgedVerdict) -> String {
     let checker = &judged.verdict.checker;
     let expected = if judged.expectation == Expectation::Violated { "be violated" } else { "hold" };
     match judged.verdict.judgement {
-        Judgement::Holds => format!("{checker} was expected to {expected}, and holds."),
-        Judgement::Violated => format!("{checker} was expected to {expected}, and is violated."),
-        Judgement::Unknown => format!("{checker} was expected to {expected}, which can't be known."),
+        Judgement::Holds => format!("{checker} was expected to {expected}, but no violation was found."),
+        Judgement::Violated => format!("{checker} was expected to {expected}, but is violated."),
+        Judgement::Unknown => format!("{checker} was expected to {expected}, but the evidence is insufficient."),
     }
 }
 
@@ -110,7 +110,7 @@ fn checkers(report: &RunReport) -> Markup {
     html! {
         @if !report.verdicts.is_empty() {
             section {
-                h2 { "Expected and found" }
+                h2 { "Verdicts" }
                 table.checkers {
                     thead { tr { th { "checker" } th { "expected" } th { "found" } th { "evidence" } } }
                     tbody {
@@ -124,6 +124,9 @@ fn checkers(report: &RunReport) -> Markup {
                             }
                         }
                     }
+                }
+                @if report.verdicts.iter().any(|judged| judged.expectation == Expectation::Any) {
+                    p.soft { "A checker whose expectation is “any” is informational: its verdict does not affect the result." }
                 }
             }
         }
@@ -149,7 +152,7 @@ fn found_tone(judged: &JudgedVerdict) -> &'static str {
 fn evidence(verdict: &Verdict) -> String {
     match (verdict.judgement, verdict.violations) {
         (Judgement::Violated, 0 | 1) => "1 violation, explained below".to_owned(),
-        (Judgement::Violated, many) => format!("{many} violations, the clearest is explained below"),
+        (Judgement::Violated, many) => format!("{many} violations; the clearest is explained below"),
         (Judgement::Holds, _) => verdict.explanation.first().cloned().unwrap_or_default(),
         // The last sentence says what was missing.
         (Judgement::Unknown, _) => verdict.explanation.last().cloned().unwrap_or_default(),
@@ -178,7 +181,7 @@ fn explanations(report: &RunReport, data: &Data<'_>) -> Markup {
                     @if let Some((number, arrows)) = data.arrows_of(&verdict.checker) {
                         div {
                             (reasons(arrows))
-                            button type="button" data-finding=(number) { "Show it on the timeline" }
+                            button type="button" data-finding=(number) { "Show on the timeline" }
                         }
                     }
                 }
@@ -190,6 +193,7 @@ fn explanations(report: &RunReport, data: &Data<'_>) -> Markup {
 fn reasons(arrows: &[Arrow]) -> Markup {
     html! {
         @if !arrows.is_empty() {
+            p.soft { "Required order of operations (the numbered arrows on the timeline):" }
             ol.arrows { @for arrow in arrows { li { (arrow.why) } } }
         }
     }
@@ -201,11 +205,11 @@ fn remarks(report: &RunReport) -> Markup {
             section.problems { h2 { "Problems" } @for problem in &report.problems { pre { (problem.message.trim_end()) } } }
         }
         @if !report.pending.is_empty() {
-            section { h2 { "Pending when the time to converge was over" } ul { @for line in &report.pending { li { (line) } } } }
+            section { h2 { "Still pending at the convergence deadline" } ul { @for line in &report.pending { li { (line) } } } }
         }
         @for note in &report.notes { p.soft { "Note: " (note) } }
         @if let Some(bug) = &report.planted { p.soft { "The bug " b { (bug) } " was planted in every node." } }
-        @if report.interrupted { p.soft { "The run was interrupted: judged is what there was until then." } }
+        @if report.interrupted { p.soft { "The run was interrupted, so only the operations recorded until then were checked." } }
     }
 }
 
@@ -217,28 +221,30 @@ fn timeline(page: &Page<'_>, data: &Data<'_>) -> Markup {
             div.bar {
                 h2 { "Timeline" }
                 ul.legend {
-                    li { i.ok {} "ok" } li { i.fail {} "fail" } li { i.info {} "unknown" } li { i.fault {} "fault in force" }
+                    li { i.ok {} "ok" } li { i.fail {} "fail" } li { i.info {} "info (indeterminate)" } li { i.fault {} "active fault" }
                 }
-                @if !data.findings.is_empty() { button type="button" data-finding="0" { "Violation" } }
-                button #wider type="button" aria-label="Show more time" { "−" }
-                button #closer type="button" aria-label="Show less time" { "+" }
-                button #all type="button" { "Whole run" }
+                @if !data.findings.is_empty() { button type="button" data-finding="0" { "Go to violation" } }
+                button #wider type="button" aria-label="Zoom out" { "−" }
+                button #closer type="button" aria-label="Zoom in" { "+" }
+                button #all type="button" { "Entire run" }
             }
-            (chart("overview", "The whole run; drag over a part to see it closer"))
+            (chart("overview", "Overview of the entire run. Drag across a range to zoom in."))
             canvas #lanes tabindex="0" role="application" aria-label="Operations of each client over time" aria-describedby="keys" {}
             div #details aria-live="polite" { span.soft { "Select an operation or a fault to see its details." } }
             p #keys .soft {
-                "Drag to move, Ctrl and the wheel or two fingers to zoom. Keys: " kbd { "←" } kbd { "→" } " move, " kbd { "+" } kbd { "−" }
-                " zoom, " kbd { "0" } " whole run, " kbd { "n" } kbd { "p" } " next and previous operation of a client, " kbd { "↑" }
-                kbd { "↓" } " other client, " kbd { "v" } " next violation."
+                "Each row is a client, and each bar is an operation. The strip at the top is an overview of the entire run. "
+                "Drag to pan; Ctrl+scroll or pinch to zoom. Keys: " kbd { "←" } kbd { "→" } " pan, " kbd { "+" } kbd { "−" }
+                " zoom, " kbd { "0" } " entire run, " kbd { "n" } kbd { "p" } " next and previous operation of a client, " kbd { "↑" }
+                kbd { "↓" } " switch client, " kbd { "v" } " next violation."
             }
             @if data.left_out > 0 {
                 p.left-out {
-                    "The timeline has " (count - data.left_out) " of " (count) " operations, as a page holds " (OPERATIONS_MAX)
-                    " at most: all around the violations, then what did not succeed, then an even part of the rest. The plots count all."
+                    "The timeline shows " (count - data.left_out) " of " (count) " operations, because a page holds at most " (OPERATIONS_MAX)
+                    ". It keeps the operations around violations first, then those that did not succeed, then an even sample "
+                    "of the rest. The plots include every operation."
                 }
             }
-            noscript { p { "The timeline needs scripts; the rest of the page does not." } }
+            noscript { p { "The timeline needs JavaScript; the rest of the page does not." } }
         }
     }
 }
@@ -251,19 +257,24 @@ fn over_time(data: &Data<'_>, faults: &[FaultReport]) -> Markup {
     };
     let caption = |chart: &Chart| match chart.lines.len() {
         1 => [chart.name, chart.unit].join(" "),
-        _ => format!("{}: at most {} {}, where it is strongest", chart.name, short(chart.highest() as f64), chart.unit),
+        _ => format!(
+            "{}: stronger shading means more traffic, up to {} {}",
+            chart.name,
+            short(chart.highest() as f64),
+            chart.unit
+        ),
     };
     html! {
         section #plots data-width=(plots::WIDTH) data-left=(plots::LEFT) data-right=(plots::RIGHT) {
-            h2 { "The whole run" }
+            h2 { "Metrics" }
             div.scroll {
-                (figure("series", "operations a second: ok as an area, failed as a line, unknown dashed; rare peaks are cut", plots.rates(&data.series)))
-                (figure("series", "latency: p50 thick, p95 thin, p99 dashed", plots.latency(&data.series)))
+                (figure("series", "Operations per second: ok (area), fail (solid line), info (dashed line). Brief peaks are clipped.", plots.rates(&data.series)))
+                (figure("series", "Latency of successful operations: p50 (thick line), p95 (thin line), p99 (dashed line)", plots.latency(&data.series)))
                 @for (number, chart) in data.samples.charts.iter().enumerate() {
                     (figure(&number.to_string(), &caption(chart), plots.samples(&data.samples.times, chart)))
                 }
             }
-            p.soft { @if !faults.is_empty() { "Faults are the bands behind. " } "Drag over a plot to see that time on the timeline." }
+            p.soft { @if !faults.is_empty() { "Shaded bands show active faults. " } "Drag across a plot to show that range on the timeline." }
         }
     }
 }
@@ -285,9 +296,9 @@ fn faults(page: &Page<'_>, end: u64) -> Markup {
                     table {
                         thead {
                             tr {
-                                th { "" } th { "fault" } th { "nodes" } th.number { "from, s" } th.number { "to, s" }
-                                th.number title="Longest time without any successful operation, from its start until 5 s after its end" { "silence, s" }
-                                th { "proof that it bit" } th { "proof that it healed" }
+                                th { "" } th { "fault" } th { "nodes" } th.number { "start (s)" } th.number { "end (s)" }
+                                th.number title="Longest interval without a successful operation" { "outage (s)" }
+                                th { "evidence that it took effect" } th { "evidence that it was healed" }
                             }
                         }
                         tbody {
@@ -306,14 +317,18 @@ fn faults(page: &Page<'_>, end: u64) -> Markup {
                         }
                     }
                 }
-                p.soft { "Silence: the longest time without any successful operation, from the start of a fault until 5 s after its end." }
+                p.soft {
+                    "The outage is the longest interval without a successful operation, from the start of a fault until 5 s after its end. "
+                    "In the nodes column, " code { "a | b" } " means that traffic is affected in both directions, and " code { "a > b" }
+                    " only from a to b."
+                }
             }
         }
     }
 }
 
 fn proof(is_proven: bool, evidence: &str) -> Markup {
-    html! { @if !is_proven { b.open { "Not proven: " } } (evidence) }
+    html! { @if !is_proven { b.open { "Not verified: " } } (evidence) }
 }
 
 /// Seconds of a run that lasted until `end`: one of a few milliseconds needs more digits.
@@ -336,20 +351,20 @@ fn phases(report: &RunReport) -> Markup {
     html! {
         @if !report.operations.is_empty() {
             section {
-                h2 { "Phases" }
+                h2 { "Operations by phase" }
                 div.scroll {
                     table.narrow {
                         thead {
                             tr {
-                                th { "phase" } th.number { "ok" } th.number { "fail" } th.number { "unknown" } th.number { "ok a second" }
-                                th.number { "p50, ms" } th.number { "p99, ms" }
+                                th { "phase" } th.number { "ok" } th.number { "fail" } th.number { "info" } th.number { "ok/s" }
+                                th.number { "p50 (ms)" } th.number { "p99 (ms)" }
                             }
                         }
                         tbody { @for phase in &report.operations { (row(phase)) } }
                     }
                 }
                 @if report.operations_skipped > 0 {
-                    p.soft { (report.operations_skipped) " planned operations were overdue and not started." }
+                    p.soft { "Planned operations skipped because they were overdue: " (report.operations_skipped) }
                 }
             }
         }
@@ -359,8 +374,8 @@ fn phases(report: &RunReport) -> Markup {
 fn smaller_plan(smaller: &SmallerPlan) -> Markup {
     html! {
         section {
-            h2 { "The smallest plan that still shows it" }
-            (command("smaller", "Run the smaller plan", &smaller.replay))
+            h2 { "Shrunk plan that reproduces the failure" }
+            (command("smaller", "Replay", &smaller.replay))
             pre { (smaller.text.trim_end()) }
         }
     }
@@ -370,12 +385,12 @@ fn smaller_plan(smaller: &SmallerPlan) -> Markup {
 fn messages(drawing: &Drawing) -> Markup {
     html! {
         section {
-            h2 { "Message by message" @if drawing.is_of_smaller { ", in the smallest plan" } }
+            h2 { "Message trace" @if drawing.is_of_smaller { " of the shrunk plan" } }
             @if drawing.svg.len() > DRAWING_BYTES_MAX {
-                p.soft { "The drawing is too long for this page: it is " code { "trace.svg" } " among the evidence." }
+                p.soft { "The diagram is too large for this page. Open " code { "trace.svg" } " in the run's directory." }
             } @else {
                 img #messages src={ "data:image/svg+xml;base64," (BASE64_STANDARD.encode(&drawing.svg)) }
-                    alt="The messages between clients and nodes around the violation; hearsay trace prints them as text";
+                    alt="Diagram of the messages between clients and nodes around the violation. hearsay trace prints them as text.";
             }
         }
     }

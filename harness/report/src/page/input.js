@@ -22,22 +22,22 @@
   function rows(op) {
     const at = ops.start[op], error = ops.error[op], node = ops.node[op];
     const during = faults.filter((fault) => fault.from <= ops.end[op] && fault.to >= at).map((fault) => `${fault.id} ${fault.name}`);
-    const ended = ops.took[op] === null ? "never ended" : `${duration(ops.took[op])}, until ${moment(at + ops.took[op], 6)}`;
+    const ended = ops.took[op] === null ? "never completed" : `${duration(ops.took[op])}, until ${moment(at + ops.took[op], 6)}`;
     return [
-      ["outcome", { o: "ok: it happened", f: "fail: it did not happen", i: "info: nobody knows whether it happened" }[ops.outcome[op]]],
+      ["outcome", { o: "ok: the operation took effect", f: "fail: the operation did not take effect", i: "info: the operation may or may not have taken effect" }[ops.outcome[op]]],
       ["client", `${data.lanes[ops.lane[op]]}, process ${ops.process[op]}`],
       ["node", node === null ? null : data.nodes[node]],
-      ["began", moment(at, 6)],
-      ["took", ended],
-      ["said", error === undefined ? null : data.errors[error]],
-      ["faults", during.join(", ") || "none in force"],
+      ["invoked", moment(at, 6)],
+      ["duration", ended],
+      ["message", error === undefined ? null : data.errors[error]],
+      ["active faults", during.join(", ") || "none"],
     ].filter(([, value]) => value !== null);
   }
   const faultRows = (fault) => [
     ["nodes", fault.nodes],
-    ["in force", `${moment(fault.from, 1)} to ${moment(fault.to, 1)}`],
-    [fault.bit ? "bit" : "not proven to bite", fault.bit_evidence],
-    [fault.healed ? "healed" : "not proven healed", fault.heal_evidence],
+    ["active", `${moment(fault.from, 1)} to ${moment(fault.to, 1)}`],
+    [fault.bit ? "effect" : "effect not verified", fault.bit_evidence],
+    [fault.healed ? "healed" : "healing not verified", fault.heal_evidence],
   ];
   function fill(element, heading, pairs) {
     const head = document.createElement("strong"), list = document.createElement("dl");
@@ -164,7 +164,7 @@
     const { name, unit, lines } = data.samples.charts[plot], { times } = data.samples;
     const after = Math.min(firstAtLeast(times, wanted), times.length - 1);
     const at = after > 0 && wanted - times[after - 1] < times[after] - wanted ? after - 1 : after;
-    const value = (values) => (values[at] === null ? "not known" : `${values[at]} ${unit}`);
+    const value = (values) => (values[at] === null ? "no data" : `${values[at]} ${unit}`);
     return [`${moment(times[at])}: ${name}`, lines.map(([line, values]) => [line || "value", value(values)])];
   }
 

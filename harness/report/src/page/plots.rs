@@ -36,7 +36,7 @@ const INFO: RGBColor = RGBColor(0x7a, 0x4f, 0xb5);
 const BAND: RGBColor = RGBColor(0xa6, 0x7c, 0x12);
 const ACCENT: RGBColor = RGBColor(0x17, 0x67, 0xb0);
 
-const WRITTEN: &str = "a String takes all that is drawn";
+const WRITTEN: &str = "rendering to a String cannot fail";
 
 type Area<'a, 'b> = ChartContext<'a, SVGBackend<'b>, Cartesian2d<RangedCoordf64, RangedCoordf64>>;
 /// Nanoseconds and a value.

@@ -43,9 +43,9 @@ pub(super) fn element_arrows(
     };
     for (&take, &put) in puts {
         let (f, value) = (&operations[take].f, shown_value(&operations[take]));
-        join(put, take, format!("the {f} returned the {value} that it put in"));
+        join(put, take, format!("the {f} returned the inserted element {value}"));
         if let Some((&again, _)) = puts.range(take + 1..).find(|(_, other)| **other == put) {
-            join(take, again, format!("both took {value} out, which was put in once"));
+            join(take, again, format!("both removed {value}, which was inserted only once"));
         }
     }
     let of = |fs: &'static [&str]| shown.iter().copied().filter(move |at| fs.contains(&operations[*at].f.as_str()));
@@ -54,10 +54,10 @@ pub(super) fn element_arrows(
         for read in of(&["read"]).filter(same_key) {
             let value = shown_value(&operations[put]);
             match has_element(&operations[read], operations[put].value.as_deref().unwrap_or_default()) {
-                Some(true) => join(put, read, format!("the read has the {value} that it put in")),
+                Some(true) => join(put, read, format!("the read contains the inserted element {value}")),
                 Some(false) if ended_before(&operations[put], &operations[read]) => {
-                    join(put, read, "the one had ended when the other began".to_owned());
-                    join(read, put, format!("the read lacks {value}, as if that came later"));
+                    join(put, read, "the first completed before the second was invoked".to_owned());
+                    join(read, put, format!("the read does not contain {value}, so it must precede the insertion"));
                 }
                 _ => {}
             }

@@ -107,7 +107,8 @@ impl Samples {
         senders.truncate(SENDERS_MAX);
         // n2 before n10.
         senders.sort_by_key(|sender| (sender.len(), *sender));
-        let traffic = if senders.len() < totals.len() { "sent by the busiest nodes" } else { "sent between nodes" };
+        let traffic =
+            if senders.len() < totals.len() { "Traffic sent by the busiest nodes" } else { "Traffic between nodes" };
         let sent = |sender: &&String| {
             let values = samples.iter().map(|sample| sample.sent.get(*sender).copied()).collect();
             (sender.to_string(), values)
@@ -116,10 +117,10 @@ impl Samples {
         // One state is nothing: all are equal.
         let others = |sample: &Sample| sample.states.map(|states| states - 1).filter(|_| sample.differing.is_none());
         let mut charts = vec![
-            chart("keys that differ between their replicas, about", "", line(|sample| sample.differing)),
-            chart("different states of the nodes, beyond one", "", line(others)),
-            chart("hints waiting", "", line(|sample| sample.hints)),
-            chart("copies of keys with siblings", "", line(|sample| sample.siblings)),
+            chart("Keys whose replicas differ (estimate)", "", line(|sample| sample.differing)),
+            chart("Divergent node states (0 means that all nodes are equal)", "", line(others)),
+            chart("Hints waiting for delivery", "", line(|sample| sample.hints)),
+            chart("Key replicas that have siblings", "", line(|sample| sample.siblings)),
             chart(traffic, "B/s", senders.iter().map(sent).collect()),
         ];
         charts.retain(|chart| chart.highest() > 0);

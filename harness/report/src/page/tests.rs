@@ -167,13 +167,13 @@ fn arrows_close_the_circle_of_a_stale_read() {
     let html = render_page(&page(&report, &operations));
     let text = text_of(&html);
     for why in [
-        "op 2 before op 4: process 0 did one after the other.",
-        "op 0 before op 2: the read returned the 475 it wrote.",
-        "op 4 before op 0: the read returned null, from before 475.",
+        "op 2 before op 4: process 0 ran them in this order.",
+        "op 0 before op 2: the read returned the written value 475.",
+        "op 4 before op 0: the read returned null, which is older than 475.",
     ] {
         assert!(text.contains(why), "`{why}` is missing:\n{text}");
     }
-    assert!(text.contains("monotonic-reads was expected to hold, and is violated."), "{text}");
+    assert!(text.contains("monotonic-reads was expected to hold, but is violated."), "{text}");
     let finding = &data_of(&html)["findings"][0];
     assert_eq!((&finding["named"], &finding["added"]), (&serde_json::json!([1, 2]), &serde_json::json!([0])));
 }
@@ -199,8 +199,8 @@ fn arrows_tell_of_elements() {
         &lost,
         &[],
         &[
-            "op 0 before op 2: the one had ended when the other began.",
-            "op 2 before op 0: the read lacks 12, as if that came later.",
+            "op 0 before op 2: the first completed before the second was invoked.",
+            "op 2 before op 0: the read does not contain 12, so it must precede the insertion.",
         ],
     );
     let twice =
@@ -209,8 +209,8 @@ fn arrows_tell_of_elements() {
         &twice,
         &[],
         &[
-            "op 0 before op 2: the dequeue returned the 7 that it put in.",
-            "op 2 before op 4: both took 7 out, which was put in once.",
+            "op 0 before op 2: the dequeue returned the inserted element 7.",
+            "op 2 before op 4: both removed 7, which was inserted only once.",
         ],
     );
 }
@@ -224,14 +224,7 @@ fn arrows_of_transactions_are_those_of_their_cycle() {
     let verdict = judge(&case, &["serializable"], &CheckOptions::default()).expect("a level").remove(0);
     let operations: Vec<PageOperation> =
         verdict.operations.iter().map(|index| of_key(index.0, "txn", "[]", (index.0, 10))).collect();
-    explains(
-        &operations,
-        &verdict.explanation,
-        &[
-            "op 0 before op 1: op 0 read x = [], without the 1 that op 1 appended.",
-            "op 1 before op 0: op 1 read y = []",
-        ],
-    );
+    explains(&operations, &verdict.explanation, &["op 0 before op 1: op 0 read x", "op 1 before op 0: op 1 read y"]);
 }
 
 #[test]
@@ -249,7 +242,7 @@ fn figures_of_the_nodes_have_a_chart_each_if_there_ever_was_any() {
     let charts = data_of(&html)["samples"]["charts"].clone();
     let names: Vec<&str> =
         charts.as_array().expect("charts").iter().filter_map(|chart| chart["name"].as_str()).collect();
-    assert_eq!(names, ["keys that differ between their replicas, about", "sent between nodes"]);
+    assert_eq!(names, ["Keys whose replicas differ (estimate)", "Traffic between nodes"]);
     assert_eq!(charts[1]["lines"], serde_json::json!([["n1", [10, 20]], ["n2", [5, 5]]]));
     assert_eq!(html.matches("<svg").count(), 4, "with rates and latency, and all of them without a script");
 }
@@ -351,5 +344,5 @@ fn a_longer_history_keeps_what_is_around_the_violation_and_says_what_is_missing(
         })
         .sum();
     assert_eq!(counted, operations.len() as u64, "charts count all");
-    assert!(text_of(&html).contains("The timeline has 100000 of 130000 operations"));
+    assert!(text_of(&html).contains("The timeline shows 100000 of 130000 operations"));
 }

@@ -95,7 +95,7 @@ fn example() -> RunReport {
         pending: Vec::new(),
         problems: vec![Problem {
             kind: ProblemKind::NodeDied,
-            message: "n3 ended by itself:\nline 1\nline 2\n".to_owned(),
+            message: "n3 exited unexpectedly:\nline 1\nline 2\n".to_owned(),
         }],
     }
 }
@@ -107,34 +107,37 @@ hearsay run quickstart, seed 42, commit 0123456789ab
 5 nodes, 3 replicas
 
 Faults
-      fault             nodes             seconds  bit                                   healed
-  f1  partition halves  n1 n2 | n3 n4 n5  5.0-8.2  1203 packets dropped                  all links up 1.2 s later
-  f2  wipe              n3                never    NOT PROVEN: n4 was still catching up
+      fault             nodes             time (s)  evidence
+  f1  partition halves  n1 n2 | n3 n4 n5  5.0-8.2   effect: 1203 packets dropped
+                                                    healed: all links up 1.2 s later
+  f2  wipe              n3                never     effect: NOT VERIFIED: n4 was still catching up
 
 Operations
   phase     ok  fail  info  ok/s     p50      p99
   warmup  2500     0     3   500  0.9 ms  12.3 ms
-  7 planned operations were overdue and not started
-  9 planned operations were not reached
+  planned operations skipped because they were overdue: 7
+  planned operations not started before the load ended: 9
 
 Verdicts
-  checker          expected  found                      evidence
-  convergence      holds     holds     as expected      All equal.
-  monotonic-reads  holds     violated  NOT AS EXPECTED  3 violations, see below
+  checker          expected  found     evidence
+  convergence      holds     holds     All equal.
+  monotonic-reads  holds     violated  NOT AS EXPECTED: 3 violations, see below
 
 monotonic-reads: violated
   process 3 read 7
   then 5
-  (3 in all, of which this is the clearest)
+  (This is the clearest of 3 violations.)
 
 Problems
-  n3 ended by itself:
+  n3 exited unexpectedly:
     line 1
     line 2
 
-interrupted: judged is what there was until then
+note: the run was interrupted, so only the operations recorded until then were checked
 
-verdict: VIOLATION (exit code 1); evidence: store/quickstart/20260102T030405-42; again: hearsay run --plan store/quickstart/20260102T030405-42/plan.yaml
+evidence: store/quickstart/20260102T030405-42
+replay: hearsay run --plan store/quickstart/20260102T030405-42/plan.yaml
+verdict: VIOLATION (exit code 1)
 ";
     assert_eq!(render(&example()), expected);
 }
@@ -144,4 +147,72 @@ fn the_data_survives_json() {
     let report = example();
     let text = serde_json::to_string(&report).unwrap();
     assert_eq!(serde_json::from_str::<RunReport>(&text).unwrap(), report);
+}
+
+/// Returns a report in which every free text is longer than a line.
+fn wordy_example() -> RunReport {
+    let long = "Each of these words must survive wrapping at any width. ".repeat(5).trim_end().to_owned();
+    let mut report = example();
+    report.about = long.clone();
+    report.faults[0].nodes = "n1 n2 n3 > n4 n5 n6, n4 n5 n6 > n7 n8 n9, n7 n8 n9 > n1".to_owned();
+    report.faults[0].bit_evidence = long.clone();
+    report.faults[0].heal_evidence = long.clone();
+    report.problems[0].message = format!("{long}\n{long}");
+    for judged in &mut report.verdicts {
+        judged.verdict.explanation = vec![long.clone()];
+        judged.verdict.assumptions = vec![long.clone()];
+    }
+    (report.notes, report.pending) = (vec![long.clone()], vec![long]);
+    report
+}
+
+#[test]
+fn every_report_fits_every_width_and_loses_no_word() {
+    let report = wordy_example();
+    let verdicts: Vec<Verdict> = report.verdicts.iter().map(|judged| judged.verdict.clone()).collect();
+    let reports = |width| {
+        let layout = Layout::with_width(width);
+        [
+            layout.run(&report, true),
+            layout.judgement(&report.about, &report.notes, &report.verdicts, &report.problems, report.outcome),
+            layout.verdicts(&report.about, &report.notes, &verdicts, Judgement::Violated, 1),
+        ]
+    };
+    // The heading `evidence` is omitted when that column moves below the rows.
+    let words = |text: &str| text.split_whitespace().filter(|word| *word != "evidence").collect::<Vec<_>>().join(" ");
+    for width in 40..=160 {
+        for (text, unwrapped) in reports(width).iter().zip(reports(10_000)) {
+            let is_copyable = |line: &str| line.starts_with("replay: ") || line.starts_with("evidence: ");
+            assert!(text.lines().all(|line| line.len() <= width || is_copyable(line)), "{width}:\n{text}");
+            assert_eq!(words(text), words(&unwrapped), "{width}");
+            assert!(text.lines().last().is_some_and(|line| line.starts_with("verdict: ")), "{text}");
+        }
+    }
+}
+
+#[test]
+fn evidence_moves_below_its_row_in_a_narrow_terminal() {
+    let expected = "
+Faults
+      fault             nodes             time (s)
+  f1  partition halves  n1 n2 | n3 n4 n5  5.0-8.2
+      effect: 1203 packets dropped
+      healed: all links up 1.2 s later
+  f2  wipe              n3                never
+      effect: NOT VERIFIED: n4 was still catching up
+";
+    let text = Layout::with_width(80).run_details(&example(), false);
+    assert!(text.starts_with(expected), "{text}");
+}
+
+#[test]
+fn the_replay_command_and_the_directory_stay_on_one_line() {
+    let mut report = example();
+    report.directory = "a long directory name/".repeat(8);
+    report.replay = format!("hearsay run --plan '{}plan.yaml' --sim", report.directory);
+    let (directory, replay) = (&report.directory, &report.replay);
+    let text = Layout::with_width(80).run(&report, false);
+    assert!(text.contains(&format!("\nevidence: {directory}\nreplay: {replay}\n")), "{text}");
+    let quiet = format!("verdict: VIOLATION (exit code 1); evidence: {directory}; replay: {replay}\n");
+    assert_eq!(verdict_line(&report), quiet);
 }

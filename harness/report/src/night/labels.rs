@@ -1,0 +1,18 @@
+//! Display labels for the names under which findings are stored.
+//!
+//! The stored names are keys in shard results and in files of known findings, so they cannot change.
+
+/// Returns the label of a check or of a kind of finding. Most names are their own label.
+pub(super) fn label(stored: &str) -> &str {
+    match stored {
+        "a fault never bit" => "a fault did not take effect",
+        "the cluster was not whole again after the faults" => "the cluster did not recover from the faults",
+        "a node died" => "a node exited unexpectedly",
+        "marks were never hit" => "required coverage probes were not hit",
+        "not violated, though expected" => "the expected violation was not found",
+        "the run did not end" => "the run did not finish",
+        "did not end" => "did not finish",
+        "no time" => "out of time",
+        other => other,
+    }
+}
