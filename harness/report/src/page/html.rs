@@ -92,7 +92,7 @@ fn sentence(report: &RunReport) -> String {
         },
         ([], 1) => "The required check holds.".to_owned(),
         ([], held) => format!("All {held} required checks hold."),
-        (broken, _) => format!("This campaign is designed to violate {}, and it did.", broken.join(" and ")),
+        (broken, _) => format!("Found the expected violation of {}.", broken.join(" and ")),
     }
 }
 

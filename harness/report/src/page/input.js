@@ -24,7 +24,7 @@
     const during = faults.filter((fault) => fault.from <= ops.end[op] && fault.to >= at).map((fault) => `${fault.id} ${fault.name}`);
     const ended = ops.took[op] === null ? "never completed" : `${duration(ops.took[op])}, until ${moment(at + ops.took[op], 6)}`;
     return [
-      ["outcome", { o: "ok: the operation took effect", f: "fail: the operation did not take effect", i: "info: the operation may or may not have taken effect" }[ops.outcome[op]]],
+      ["outcome", { o: "ok (took effect)", f: "fail (did not take effect)", i: "info (may have taken effect)" }[ops.outcome[op]]],
       ["client", `${data.lanes[ops.lane[op]]}, process ${ops.process[op]}`],
       ["node", node === null ? null : data.nodes[node]],
       ["invoked", moment(at, 6)],

@@ -6,7 +6,7 @@ use unicode_width::UnicodeWidthStr;
 use crate::layout::{Layout, break_line};
 
 /// If less than this is left for the prose column, the prose goes below each row.
-const PROSE_WIDTH_MIN: usize = 30;
+const PROSE_WIDTH_MIN: usize = 48;
 /// The indent of prose that goes below its row.
 const PROSE_INDENT: &str = "      ";
 
