@@ -26,10 +26,10 @@ pub enum CertificateError {
     #[error(transparent)]
     Name(#[from] NameError),
     /// The cryptography refused.
-    #[error("the certificate could not be made: {0}")]
+    #[error("could not generate the certificate: {0}")]
     Make(#[from] rcgen::Error),
     /// A file that exists already; keys are never overwritten.
-    #[error("{0} exists already: give another directory, or remove the old certificates first")]
+    #[error("{0} already exists\nhelp: choose another directory, or remove the old certificates first")]
     Exists(PathBuf),
     /// A file could not be written or read.
     #[error("{0}: {1}")]

@@ -20,7 +20,7 @@ use crate::tls::{self, TlsError};
 use crate::transport::settings::{self, code};
 
 /// Why a client closes when the node has said that it ends.
-const NODE_STOPS: &[u8] = b"the node stops";
+const NODE_STOPS: &[u8] = b"the node is shutting down";
 
 /// Why a request has no answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -29,7 +29,7 @@ pub enum RequestError {
     #[error("not sent: {0}")]
     NotSent(String),
     /// It was sent, or may have been: it may have happened, and may still.
-    #[error("unknown: {0}")]
+    #[error("outcome unknown: {0}")]
     Unknown(String),
 }
 
@@ -40,7 +40,7 @@ pub enum ClientSetupError {
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// The socket can't be used.
-    #[error("the socket can't be used: {0}")]
+    #[error("cannot use the socket: {0}")]
     Socket(#[from] std::io::Error),
 }
 
@@ -108,14 +108,14 @@ impl ClientEndpoint {
         timeout: Duration,
     ) -> Result<ClientConnection, RequestError> {
         let not_sent =
-            |reason: &dyn std::fmt::Display| RequestError::NotSent(format!("no connection to {address}: {reason}"));
+            |reason: &dyn std::fmt::Display| RequestError::NotSent(format!("could not connect to {address}: {reason}"));
         let connecting = self.endpoint.connect_with(config, address, name).map_err(|error| not_sent(&error))?;
         let connection = match timeout_at(Instant::now() + timeout, connecting).await {
             Ok(connected) => connected.map_err(|error| not_sent(&error))?,
-            Err(_) => return Err(not_sent(&format_args!("no answer within {timeout:?}"))),
+            Err(_) => return Err(not_sent(&format_args!("no response within {timeout:?}"))),
         };
         let subject = tls::other_side(&connection)
-            .ok_or_else(|| "it showed no certificate".to_owned())
+            .ok_or_else(|| "the peer presented no certificate".to_owned())
             .and_then(|(certificate, _)| names::subject(&certificate, &self.cluster));
         match subject {
             Ok(Subject::Node(node)) => Ok(ClientConnection::new(node, connection)),
@@ -126,7 +126,7 @@ impl ClientEndpoint {
 
     /// Closes every connection; requests without an answer end as unknown.
     pub async fn close(&self) {
-        self.endpoint.close(code::STOPPING, b"the client stops");
+        self.endpoint.close(code::STOPPING, b"the client is shutting down");
         self.endpoint.wait_idle().await;
     }
 }
@@ -149,7 +149,7 @@ struct Shared {
 
 impl Drop for Shared {
     fn drop(&mut self) {
-        self.connection.close(code::STOPPING, b"the client stops");
+        self.connection.close(code::STOPPING, b"the client is shutting down");
     }
 }
 
@@ -214,7 +214,7 @@ impl ClientConnection {
 
     /// Ends it for all clones.
     pub fn close(&self) {
-        self.connection.connection.close(code::STOPPING, b"the client stops");
+        self.connection.connection.close(code::STOPPING, b"the client is shutting down");
     }
 
     /// Streams only say that their connection is lost; the connection says why.
@@ -233,19 +233,22 @@ impl ClientConnection {
         // Whether the node may have all of the request: decides what a failure means. One timer for all the steps.
         let sent = AtomicBool::new(false);
         match tokio::time::timeout(timeout, self.exchange(&frame, &sent)).await {
-            Ok(answer) => codec::decode(&answer?)
-                .map_err(|error| RequestError::Unknown(format!("the answer of {}: {error}", self.node))),
+            Ok(answer) => codec::decode(&answer?).map_err(|error| {
+                RequestError::Unknown(format!("could not read the response from {}: {error}", self.node))
+            }),
             Err(_) if sent.load(Ordering::Relaxed) => {
-                Err(RequestError::Unknown(format!("{} did not answer within {timeout:?}", self.node)))
+                Err(RequestError::Unknown(format!("{} did not respond within {timeout:?}", self.node)))
             }
-            Err(_) => Err(RequestError::NotSent(format!("{} took no request within {timeout:?}", self.node))),
+            Err(_) => {
+                Err(RequestError::NotSent(format!("{} did not accept the request within {timeout:?}", self.node)))
+            }
         }
     }
 
     async fn exchange(&self, frame: &[u8], sent: &AtomicBool) -> Result<Vec<u8>, RequestError> {
-        let _room = self.connection.room.acquire().await.expect("nobody closes the semaphore");
+        let _room = self.connection.room.acquire().await.expect("the semaphore is never closed");
         let Some(_in_flight) = InFlight::begin(&self.connection) else {
-            return Err(RequestError::NotSent(format!("{}: the node stops", self.node)));
+            return Err(RequestError::NotSent(format!("{}: the node is shutting down", self.node)));
         };
         let opened = self.connection.connection.open_bi().await;
         let (send, mut receive) = opened.map_err(|error| RequestError::NotSent(error.to_string()))?;
@@ -275,10 +278,13 @@ fn is_definite(code: quinn::VarInt) -> bool {
 
 fn stopped(code: quinn::VarInt) -> String {
     match code {
-        code::BUSY => "the node has too many requests in work".to_owned(),
-        code::PROTOCOL => "the node does not understand the request: run the same release everywhere".to_owned(),
-        code::NOT_TAKEN => "the node is stopping".to_owned(),
-        code => format!("the node refused it with code {code}"),
+        code::BUSY => "the node has too many requests in flight".to_owned(),
+        code::PROTOCOL => {
+            "the node does not understand the request\nhelp: run the same release on the client and on every node"
+                .to_owned()
+        }
+        code::NOT_TAKEN => "the node is shutting down".to_owned(),
+        code => format!("the node rejected the request with code {code}"),
     }
 }
 
@@ -307,7 +313,7 @@ fn check_lengths(request: &ClientRequest) -> Result<(), RequestError> {
         ClientRequest::Publish { payload } => (None, Some(payload)),
     };
     let too_long = |what, length, limit| {
-        Err(RequestError::NotSent(format!("the {what} has {length} bytes, the limit is {limit}")))
+        Err(RequestError::NotSent(format!("the {what} has {length} bytes, but the limit is {limit}")))
     };
     match (key, value) {
         (Some(key), _) if key.0.len() > Key::LENGTH_MAX => too_long("key", key.0.len(), Key::LENGTH_MAX),

@@ -30,7 +30,8 @@ const FILE_SIZE_MAX: u64 = 4_096;
 /// A file that holds no correction.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the clock correction {} can't be used: {reason}; it holds offset_ns, drift_ppb and reference_ns, or is missing for none",
+    "cannot use the clock correction file {}: {reason}\n\
+     help: the file must contain offset_ns, drift_ppb and reference_ns; remove it for no correction",
     path.display()
 )]
 pub struct CorrectionError {
@@ -74,9 +75,9 @@ impl CorrectionFile {
             match self.look() {
                 Ok(None) => {}
                 Ok(Some(Correction { offset_ns, drift_ppb, .. })) => {
-                    tracing::info!("the wall clock is corrected by {offset_ns} ns and {drift_ppb} ppb from now on");
+                    tracing::info!("applying a wall clock correction of {offset_ns} ns and {drift_ppb} ppb");
                 }
-                Err(error) => tracing::warn!("{error}; the correction stays what it was"),
+                Err(error) => tracing::warn!("keeping the previous clock correction: {error}"),
             }
         }
     }

@@ -250,7 +250,7 @@ impl Shared {
     fn done(&self, number: u64, batches: usize) -> u64 {
         let mut state = lock(&self.state);
         if number != state.durable_end {
-            assert!(number == state.durable_end + 1 && state.ahead.is_none(), "more than two groups are under way");
+            assert!(number == state.durable_end + 1 && state.ahead.is_none(), "more than two groups are in flight");
             state.ahead = Some(batches);
             return state.durable_end;
         }
@@ -285,7 +285,7 @@ fn ask_for_short_slices() -> uapi::Result<()> {
 
 fn commit_loop(slot: usize, shared: &Shared, disk: &impl Disk) {
     if let Err(error) = ask_for_short_slices() {
-        tracing::debug!("commits wait for their turn on the processor as all others do: {error}");
+        tracing::debug!("could not change the CPU scheduling of the commit thread; it uses the default: {error}");
     }
     let mut group = Group::default();
     while let Some(number) = shared.next_group(slot, &mut group) {

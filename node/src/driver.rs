@@ -146,7 +146,7 @@ impl Driver {
                 stopping = true;
                 self.context.stopping.store(true, Ordering::Relaxed);
                 drained.as_mut().reset((Instant::now() + self.drain_timeout).into());
-                tracing::info!("{} has left the cluster for good", self.context.hello.node);
+                tracing::info!("{} has left the cluster permanently", self.context.hello.node);
             }
             if let Some(reason) = self.contested.take() {
                 // Clients hear of nothing more from a node that is not part of the cluster.
@@ -176,7 +176,7 @@ impl Driver {
                     stopping = true;
                     self.context.stopping.store(true, Ordering::Relaxed);
                     drained.as_mut().reset((Instant::now() + self.drain_timeout).into());
-                    tracing::info!("{} requests in work are answered first", self.pending.len());
+                    tracing::info!("finishing {} in-flight requests before shutting down", self.pending.len());
                 }
                 () = &mut drained, if stopping => break,
                 () = self.committer.progress() => {
@@ -264,7 +264,7 @@ impl Driver {
     /// Nothing of it has happened, and the client hears so.
     fn refuse(&self, responder: Responder) {
         let node = self.context.hello.node;
-        let message = format!("{node} is stopping and takes no further requests: ask another node");
+        let message = format!("{node} is shutting down and accepts no new requests; use another node");
         responder.answer(ClientResponse::Failed(ClientError { kind: ClientErrorKind::Unavailable, message }));
     }
 
@@ -298,7 +298,9 @@ impl Driver {
         for (node, address) in addresses {
             match str::from_utf8(&address).ok().and_then(|text| text.parse().ok()) {
                 Some(address) => self.links.learn(node, address),
-                None => tracing::warn!("the address of {node} is none: it can't be reached unless it comes here"),
+                None => tracing::warn!(
+                    "the address of {node} is invalid; that node is unreachable until it connects to this node"
+                ),
             }
         }
         events.into_iter().for_each(log);
@@ -354,9 +356,11 @@ impl Driver {
 
 fn log(event: Event) {
     match event {
-        Event::PeerUp(peer) => tracing::info!("{peer} is alive"),
-        Event::PeerDown(peer) => tracing::info!("{peer} is held for dead"),
-        Event::CatchingUp => tracing::info!("catching up: no replica reads are answered until the others were asked"),
+        Event::PeerUp(peer) => tracing::info!("{peer} is up"),
+        Event::PeerDown(peer) => tracing::info!("{peer} is marked down"),
+        Event::CatchingUp => tracing::info!(
+            "catching up: this node serves no replica reads until it has synchronized with the other replicas"
+        ),
         Event::CaughtUp => tracing::info!("caught up"),
         Event::Ring(sentence) => tracing::info!("{sentence}"),
         Event::Warning(sentence) => tracing::warn!("{sentence}"),

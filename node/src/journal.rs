@@ -110,8 +110,9 @@ impl Journal {
                 let (durable_end, group) = rest.split_first_chunk()?;
                 Some((u64::from_le_bytes(*number), u64::from_le_bytes(*durable_end), group))
             });
-            let (number, durable_end, group) =
-                numbers.ok_or_else(|| Error::new(ErrorKind::InvalidData, "a record of the journal has no numbers"))?;
+            let (number, durable_end, group) = numbers.ok_or_else(|| {
+                Error::new(ErrorKind::InvalidData, "a journal record is too short to contain its group numbers")
+            })?;
             take(number, durable_end, group)?;
         }
         Ok(())

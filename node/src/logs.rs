@@ -17,9 +17,9 @@ pub fn start(filter: &str) -> Result<(), String> {
         Ok(text) if !text.is_empty() => ("RUST_LOG", text),
         _ => ("log", filter.to_owned()),
     };
-    let filter: Targets = text
-        .parse()
-        .map_err(|error| format!("{source}: {text:?} is no log filter ({error}); take for example info or debug"))?;
+    let filter: Targets = text.parse().map_err(|error| {
+        format!("{source}: invalid log filter {text:?} ({error})\nhelp: use a level such as info or debug")
+    })?;
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal())
@@ -80,7 +80,7 @@ impl LogRateLimiter {
     pub(crate) fn warn(&self, line: std::fmt::Arguments<'_>) {
         match self.pass(Instant::now()) {
             Some(0) => tracing::warn!("{line}"),
-            Some(more) => tracing::warn!("{line} ({more} such lines before were left out)"),
+            Some(more) => tracing::warn!("{line} ({more} similar lines were suppressed)"),
             None => {}
         }
     }

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use hearsay_node::cli::{CertificatesArgs, EXIT_USAGE, KvArgs, NodeArgs, RepairArgs, RingArgs};
 
-/// A node of a Hearsay cluster.
+/// Run a node of a Hearsay cluster, or administer a running cluster.
 #[derive(Debug, Parser)]
 #[command(version, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 struct Arguments {
@@ -39,7 +39,10 @@ fn main() -> ExitCode {
         (Some(Command::Certificates(arguments)), _) => arguments.run(),
         (None, Some(arguments)) => arguments.run(),
         (None, None) => {
-            eprintln!("error: give --config FILE, or a subcommand; see --help");
+            eprintln!(
+                "error: no configuration file or subcommand was given\n\
+                 help: pass --config FILE to run a node, or see --help"
+            );
             ExitCode::from(EXIT_USAGE)
         }
     }

@@ -36,7 +36,7 @@ pub fn subject(certificate: &CertificateDer<'_>, cluster: &str) -> Result<Subjec
         return Err(format!("the certificate has {} DNS names, expected exactly one", names.len()));
     };
     let subject =
-        parse(name, cluster).ok_or_else(|| format!("{name:?} is no node or client of cluster {cluster:?}"))?;
+        parse(name, cluster).ok_or_else(|| format!("{name:?} is not a node or client of cluster {cluster:?}"))?;
     // The name was taken from the certificate by its text; the library that verifies chains must agree with the reading.
     let expected = match &subject {
         Subject::Node(node) => node_name(cluster, *node),

@@ -48,7 +48,7 @@ pub enum NodeError {
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// The certificate is somebody else's.
-    #[error("the certificate in {path} does not fit: {reason}")]
+    #[error("the certificate in {path} does not match this node: {reason}")]
     NotOurs {
         /// The file.
         path: std::path::PathBuf,
@@ -65,7 +65,7 @@ pub enum NodeError {
     #[error(transparent)]
     Store(StoreError),
     /// Asked to stop, it could not answer all requests that it had taken.
-    #[error("{requests} requests in work were not answered within {within:?} after the order to stop")]
+    #[error("{requests} in-flight requests did not finish within {within:?} of the shutdown request")]
     Unanswered {
         /// How many.
         requests: usize,
@@ -73,16 +73,16 @@ pub enum NodeError {
         within: Duration,
     },
     /// A commit failed.
-    #[error("the node stops, because what it can't make durable it may not acknowledge: {0}")]
+    #[error("the node cannot make writes durable, so it must not acknowledge them: {0}")]
     Commit(StoreError),
     /// Another process of its identity serves the cluster.
-    #[error("the node stops, because peers refuse it and nobody else would see what it acknowledges: {0}")]
+    #[error("peers reject this node, so no other node would see the writes that it acknowledges: {0}")]
     Contested(String),
     /// The address can't be listened on.
-    #[error("can't listen on {0}: {1}")]
+    #[error("cannot listen on {0}: {1}")]
     Listen(SocketAddr, std::io::Error),
     /// The operating system refuses a thread.
-    #[error("can't start: {0}")]
+    #[error("cannot start: {0}")]
     System(std::io::Error),
 }
 
@@ -172,7 +172,7 @@ pub async fn run_planted(
     let driver = Driver::new(replica, clock, Arc::clone(&context), links, committer).drain_timeout(drain_timeout);
     let ran = driver.run(booted, arrivals, stop).await;
     let reason: &[u8] = match &ran {
-        Ok(_) => b"the node stops",
+        Ok(_) => b"the node is shutting down",
         Err(Ended::Disk(_)) => b"the node's disk failed",
         Err(Ended::Contested(_)) => b"another process has this node's identity",
     };
@@ -200,7 +200,7 @@ async fn announce_shutdown(context: &Context) {
     // Some client is slow, or does not know that stream: closing its connection drops what that still holds.
     let all = u32::try_from(settings::REQUESTS_MAX).expect("the limit of requests is small");
     if timeout(DELIVERY_TIMEOUT, context.requests.acquire_many(all)).await.is_err() {
-        tracing::warn!("some answers may not have arrived");
+        tracing::warn!("some responses may not have reached their clients");
     }
     // Answers of just before the order to stop are not waited for one by one.
     tokio::time::sleep(ACK_DELAY_MAX).await;
@@ -212,7 +212,7 @@ fn check_own(config: &NodeConfig, identity: &Identity) -> Result<(), NodeError> 
     let chain = tls::chain("certificate", &identity.certificate_pem)?;
     match names::subject(&chain[0], &config.cluster) {
         Ok(Subject::Node(node)) if node == config.node.0 => Ok(()),
-        Ok(subject) => Err(not_ours(format!("it is that of {subject:?}, and this is {}", config.node.0))),
+        Ok(subject) => Err(not_ours(format!("it was issued to {subject:?}, but this node is {}", config.node.0))),
         Err(reason) => Err(not_ours(reason)),
     }
 }

@@ -56,19 +56,20 @@ const JOURNAL_BYTES_MAX: usize = 1 << 20;
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// The data directory can't be made.
-    #[error("the data directory {0} can't be made: {1}")]
+    #[error("cannot create the data directory {0}: {1}")]
     Directory(PathBuf, std::io::Error),
     /// Another process has it.
-    #[error("another process has {0} open: stop that process, or give this node a data directory of its own")]
+    #[error("another process has {0} open\nhelp: stop that process, or give this node its own data directory")]
     InUse(PathBuf),
     /// What is on the disk is not what this release has written.
     #[error(
-        "the store {0} is damaged, or of another release ({1}): start the release that wrote it, or move the data \
-         directory away to start empty and catch up from the other replicas"
+        "the store {0} is damaged or was written by another release ({1})\n\
+         help: start the release that wrote it, or move the data directory away so that the node starts empty and \
+         catches up from the other replicas"
     )]
     Damaged(PathBuf, String),
     /// Anything else.
-    #[error("the store {0} can't be {1}: {2}")]
+    #[error("the store {0} could not be {1}: {2}")]
     Failed(PathBuf, &'static str, Box<redb::Error>),
 }
 
@@ -95,7 +96,7 @@ fn replay<'a>(number: u64, group: &'a [u8], mut take: impl FnMut(Change<'a>)) ->
     let mut rest = group;
     while !rest.is_empty() {
         let Some((change, behind)) = decode(rest) else {
-            return Err(damaged(format_args!("group {number} can't be read")));
+            return Err(damaged(format_args!("cannot read commit group {number}")));
         };
         take(change);
         rest = behind;
@@ -323,7 +324,7 @@ impl Drop for Store {
             return;
         }
         if let Err(error) = self.close() {
-            tracing::warn!("the store was not tidied up, nothing of it is lost: {error}");
+            tracing::warn!("could not checkpoint the store; no data was lost: {error}");
         }
     }
 }
@@ -393,7 +394,9 @@ impl Files {
     }
 
     fn expect_no_group(&self) -> Result<(), redb::Error> {
-        let group_alone = |number, _, _: &[u8]| Err(damaged(format_args!("group {number} has no table")));
+        let group_alone = |number, _, _: &[u8]| {
+            Err(damaged(format_args!("the journal contains commit group {number}, but the table is missing")))
+        };
         self.journals.iter().try_for_each(|journal| lock(journal).read(group_alone))
     }
 
@@ -403,12 +406,12 @@ impl Files {
         for (index, journal) in self.journals.iter().enumerate() {
             let journal = lock(journal);
             if !journal.has_begun() {
-                return Err(damaged(format_args!("the journal {index} is gone, or does not begin as one")));
+                return Err(damaged(format_args!("journal {index} is missing or has no valid header")));
             }
             journal.read(|number, durable_end, group| {
                 let is_here = number % IN_FLIGHT_MAX as u64 == (index % IN_FLIGHT_MAX) as u64;
                 if !is_here || groups.insert(number, (durable_end, group.to_vec())).is_some() {
-                    return Err(damaged(format_args!("group {number} is not the one that belongs there")));
+                    return Err(damaged(format_args!("commit group {number} is out of place")));
                 }
                 Ok(())
             })?;
@@ -423,7 +426,7 @@ impl Files {
                 if is_hole {
                     break;
                 }
-                return Err(damaged(format_args!("group {number} is not the one that belongs there, {next} is")));
+                return Err(damaged(format_args!("commit group {number} is out of place; expected group {next}")));
             }
             next += 1;
             replay(*number, group, |(key, value)| {

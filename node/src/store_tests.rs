@@ -297,7 +297,7 @@ fn a_damaged_store_is_refused_with_the_mend() {
         for index in 0..JOURNALS {
             for damaged in ["", "another file", "another file that is longer than a title"] {
                 let reason = whole.with_journal(index, damaged).refused();
-                assert!(reason.contains(&format!("the journal {index} is gone, or does not begin as one")), "{reason}");
+                assert!(reason.contains(&format!("journal {index} is missing or has no valid header")), "{reason}");
             }
         }
     }
@@ -376,7 +376,7 @@ fn a_hole_that_no_power_cut_leaves_is_refused() {
         let (directory, store) = begun();
         under_way(&store, written, 4);
         let reason = Stored::of(directory.path()).refused();
-        assert!(reason.contains("is not the one that belongs there"), "{written:?}: {reason}");
+        assert!(reason.contains("is out of place"), "{written:?}: {reason}");
     }
 }
 
@@ -474,12 +474,12 @@ fn a_journal_with_a_group_missing_or_without_its_table_is_refused() {
         for record in [0, 1] {
             let (begin, end) = (LOG_AT + 64 * record, LOG_AT + 64 * (record + 1));
             let reason = files.with_journal(index, [&journal[..begin], &journal[end..]].concat()).refused();
-            assert!(reason.contains("is not the one that belongs there"), "{reason}");
+            assert!(reason.contains("is out of place"), "{reason}");
         }
     }
     let [a, b, c, d] = files.journals.clone();
     let swapped = Stored { journals: [a, b, d, c], ..files.clone() }.refused();
-    assert!(swapped.contains("is not the one that belongs there"), "{swapped}");
+    assert!(swapped.contains("is out of place"), "{swapped}");
     let new = tempfile::tempdir().unwrap();
     drop(Store::open(new.path()).unwrap());
     let empty = Stored::of(new.path());
@@ -493,7 +493,7 @@ fn a_journal_with_a_group_missing_or_without_its_table_is_refused() {
     journal.begin().unwrap();
     journal.append(0, 0, b"").unwrap();
     let reason = empty.with_journal(2, std::fs::read(&path).unwrap()).refused();
-    assert!(reason.contains("has no table"), "{reason}");
+    assert!(reason.contains("the table is missing"), "{reason}");
 }
 
 #[test]
@@ -506,11 +506,11 @@ fn another_log_and_a_number_that_was_not_written_are_refused() {
     let another = wal_db::Wal::open(&path).unwrap();
     let _at = another.append_and_sync(b"another's log, and longer than a title").unwrap();
     let reason = Stored::of(directory.path()).with_journal(1, std::fs::read(&path).unwrap()).refused();
-    assert!(reason.contains("does not begin as one"), "{reason}");
+    assert!(reason.contains("has no valid header"), "{reason}");
 
     Table::open(&directory.path().join("store.redb")).unwrap().forge_next();
     let reason = Stored::of(directory.path()).refused();
-    assert!(reason.contains("the checksum of its next group does not fit"), "{reason}");
+    assert!(reason.contains("checksum mismatch in the next group number"), "{reason}");
 }
 
 #[test]

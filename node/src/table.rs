@@ -68,18 +68,18 @@ impl Table {
             let (key, value) = entry?;
             let (key, (sum, value)) = (key.value(), value.value());
             if sum != entry_checksum(key, value) {
-                return Err(damaged(format_args!("the checksum of entry {} does not fit", entries.len())));
+                return Err(damaged(format_args!("checksum mismatch in entry {}", entries.len())));
             }
             entries.insert(key.to_vec(), value.to_vec());
         }
         if entries.len() as u64 != table.len()? {
-            return Err(damaged(format_args!("{} entries of {}", entries.len(), table.len()?)));
+            return Err(damaged(format_args!("found {} of {} entries", entries.len(), table.len()?)));
         }
         let meta = reading.open_table(META).map_err(not_there)?;
         let number = |name, what| match meta.get(name)?.map(|entry| entry.value()) {
             Some((sum, number)) if sum == checksum(&number.to_le_bytes()) => Ok(number),
-            Some(_) => Err(damaged(format_args!("the checksum of its {what} does not fit"))),
-            None => Err(damaged(format_args!("it does not say its {what}"))),
+            Some(_) => Err(damaged(format_args!("checksum mismatch in the {what} number"))),
+            None => Err(damaged(format_args!("the {what} number is missing"))),
         };
         Ok(Some(Contents { entries, next: number(NEXT, "next group")?, segment: number(SEGMENT, "segment")? }))
     }
@@ -140,7 +140,7 @@ pub(crate) fn damaged(what: fmt::Arguments<'_>) -> redb::Error {
 /// The tables are made together: one alone tells of damage.
 fn not_there(error: TableError) -> redb::Error {
     match error {
-        TableError::TableDoesNotExist(table) => damaged(format_args!("there is no table {table}")),
+        TableError::TableDoesNotExist(table) => damaged(format_args!("table {table} is missing")),
         error => error.into(),
     }
 }

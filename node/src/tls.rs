@@ -26,7 +26,7 @@ pub const ALPN_CLIENT: &[u8] = b"hearsay-client/1";
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// PEM text without what it should hold.
-    #[error("the {what} is not readable as PEM: {reason}")]
+    #[error("the {what} is not valid PEM: {reason}")]
     Pem {
         /// Which of the inputs.
         what: &'static str,
@@ -34,7 +34,7 @@ pub enum TlsError {
         reason: String,
     },
     /// Certificate, key and authority do not fit together.
-    #[error("the certificate, its key and the authority do not fit together: {0}")]
+    #[error("the certificate, its private key and the CA certificate do not match: {0}")]
     Unfit(String),
 }
 
@@ -55,7 +55,7 @@ pub(crate) fn chain(what: &'static str, pem: &str) -> Result<Vec<CertificateDer<
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     match certificates {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
-        Ok(_) => Err(TlsError::Pem { what, reason: "no certificate in it".into() }),
+        Ok(_) => Err(TlsError::Pem { what, reason: "it contains no certificate".into() }),
         Err(error) => Err(TlsError::Pem { what, reason: error.to_string() }),
     }
 }
@@ -67,7 +67,7 @@ fn key(identity: &Identity) -> Result<PrivateKeyDer<'static>, TlsError> {
 
 fn roots(authority_pem: &str) -> Result<Arc<RootCertStore>, TlsError> {
     let mut roots = RootCertStore::empty();
-    for certificate in chain("authority's certificate", authority_pem)? {
+    for certificate in chain("CA certificate", authority_pem)? {
         roots.add(certificate).map_err(unfit)?;
     }
     Ok(Arc::new(roots))
@@ -139,7 +139,7 @@ impl ServerCertVerifier for AnyNode {
         let name = match names::subject(end_entity, &self.cluster) {
             Ok(Subject::Node(node)) => names::node_name(&self.cluster, node),
             Ok(Subject::Client(_)) => {
-                return Err(rustls::Error::General("a client's certificate, not a node's".into()));
+                return Err(rustls::Error::General("expected a node certificate, found a client certificate".into()));
             }
             Err(reason) => return Err(rustls::Error::General(reason)),
         };

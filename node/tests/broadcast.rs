@@ -52,7 +52,7 @@ async fn an_option_that_is_changed_at_one_node_is_changed_at_all_and_members_are
     let (code, printed, _) = run(&["kv", "--config", "n1.yaml", "option", "schema.none"], directory);
     assert_eq!((code, printed.as_str()), (Some(1), ""));
     let (code, _, errors) = run(&["kv", "--config", "n1.yaml", "option", "replication", "2"], directory);
-    assert!(code == Some(2) && errors.contains("is no option; allowed:"), "{errors}");
+    assert!(code == Some(2) && errors.contains("help: the allowed options are"), "{errors}");
 }
 
 #[tokio::test]

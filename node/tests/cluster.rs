@@ -95,9 +95,9 @@ async fn the_command_line_speaks_with_a_cluster() {
     assert_eq!(by_config(&["get", "greeting"]), (Some(1), String::new(), String::new()));
 
     let (code, _, error) = by_config(&["put", "k", "v", "--level", "9"]);
-    assert!(code == Some(2) && error.contains("level 9") && error.contains("did not happen"), "{error}");
+    assert!(code == Some(2) && error.contains("level 9") && error.contains("was not applied"), "{error}");
     let (code, _, error) = by_config(&["put", "k", &"v".repeat(65_537)]);
-    assert!(code == Some(2) && error.contains("65537 bytes, the limit is 65536"), "{error}");
+    assert!(code == Some(2) && error.contains("65537 bytes, but the limit is 65536"), "{error}");
     assert_eq!(by_config(&["get", "k", "--level", "some"]).0, Some(64));
     assert_eq!(run(&["kv", "get", "k"], directory).0, Some(64));
     let wrong = ["kv", "--node", &address, "--certificates", ".", "--cluster", "other", "get", "k"];
@@ -114,7 +114,7 @@ fn certificates_of_a_cluster_are_made_once() {
         assert!(directory.path().join("c").join(name).exists(), "{name}");
     }
     let (code, _, error) = run(&make, directory.path());
-    assert!(code == Some(1) && error.contains("exists already"), "{error}");
+    assert!(code == Some(1) && error.contains("already exists"), "{error}");
     assert_eq!(run(&["certificates", "--cluster", "a b", "--nodes", "1", "--out", "d"], directory.path()).0, Some(64));
     assert_eq!(run(&["certificates", "--cluster", "demo", "--nodes", "0", "--out", "d"], directory.path()).0, Some(64));
 }
@@ -140,7 +140,7 @@ fn anothers_certificate_is_noticed_at_the_start() {
     let text = std::fs::read_to_string(cluster.path("n1.yaml")).unwrap();
     std::fs::write(cluster.path("n1.yaml"), text.replace("n1.pem", "n2.pem").replace("n1.key", "n2.key")).unwrap();
     let (code, _, error) = run(&["--config", "n1.yaml"], cluster.directory.path());
-    assert!(code == Some(1) && error.contains("n2.pem does not fit"), "{error}");
+    assert!(code == Some(1) && error.contains("n2.pem does not match this node"), "{error}");
 }
 
 #[tokio::test]

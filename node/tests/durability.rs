@@ -148,8 +148,8 @@ fn limited(cluster: &Cluster, id: u16) -> Command {
 
 fn check_disk_was_full(log: &str) {
     let last = log.lines().last().unwrap_or_default();
-    assert!(last.contains("what it can't make durable it may not acknowledge"), "{last}");
-    assert!(last.contains("store.redb can't be written") && last.contains("File too large"), "{last}");
+    assert!(last.contains("cannot make writes durable"), "{last}");
+    assert!(last.contains("store.redb could not be written") && last.contains("File too large"), "{last}");
 }
 
 /// How many keys a node holds itself.

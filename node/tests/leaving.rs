@@ -34,7 +34,7 @@ async fn requests_in_work_are_answered_before_the_end() {
     };
     let Ok(ClientResponse::Failed(error)) = refused else { panic!("{refused:?}") };
     assert_eq!(error.kind, ClientErrorKind::Unavailable);
-    assert!(error.message.contains("n1 is stopping"), "{error:?}");
+    assert!(error.message.contains("n1 is shutting down"), "{error:?}");
     cluster.signal(2, Signal::SIGCONT);
     cluster.signal(3, Signal::SIGCONT);
     for write in writes {
@@ -44,7 +44,10 @@ async fn requests_in_work_are_answered_before_the_end() {
     assert_eq!(cluster.wait_async(1).await.code(), Some(0), "{}", cluster.log(1));
     // Peers and clients were told; nobody has to wait for an idle time-out of 3 s.
     let told = connections[0].request(&put("later", "v", Level::One), TIMEOUT).await.unwrap_err();
-    assert!(matches!(told, RequestError::NotSent(_)) && told.to_string().contains("the node stops"), "{told}");
+    assert!(
+        matches!(told, RequestError::NotSent(_)) && told.to_string().contains("the node is shutting down"),
+        "{told}"
+    );
     let gone = |report: &hearsay_core::StatusReport| !report.peers[0].linked;
     cluster.until(&connections[1], "n1 is not linked", gone).await;
     // It joins again with what it had.
@@ -167,5 +170,5 @@ async fn the_wall_clock_follows_its_correction_and_stamps_grow_all_the_same() {
     std::fs::write(&file, "offset_ns: soon").unwrap();
     cluster.start(1);
     assert_eq!(cluster.wait_async(1).await.code(), Some(1));
-    assert!(cluster.log(1).contains("n1.clock can't be used"), "{}", cluster.log(1));
+    assert!(cluster.log(1).contains("cannot use the clock correction file"), "{}", cluster.log(1));
 }

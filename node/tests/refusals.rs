@@ -169,9 +169,9 @@ async fn the_same_authority_does_not_open_another_cluster() {
     // The same key signs for a cluster of another name.
     let other = Authority::read(fixture.cluster.directory.path(), "other").unwrap();
     let connection = fixture.raw(&other.client("client").unwrap(), ALPN_CLIENT).await.unwrap();
-    assert!(closed(&connection).await.contains("no node or client of cluster \"demo\""));
+    assert!(closed(&connection).await.contains("not a node or client of cluster \"demo\""));
     let connection = fixture.raw(&other.node(NodeId(2)).unwrap(), ALPN_PEER).await.unwrap();
-    assert!(closed(&connection).await.contains("no node or client of cluster \"demo\""));
+    assert!(closed(&connection).await.contains("not a node or client of cluster \"demo\""));
     fixture.counted("transport_refused_identity", 2).await;
 
     let endpoint =
@@ -193,9 +193,9 @@ async fn the_same_authority_does_not_open_another_cluster() {
 async fn roles_are_kept_apart() {
     let fixture = Fixture::new().await;
     let client_as_peer = fixture.raw(&fixture.cluster.client, ALPN_PEER).await.unwrap();
-    assert!(closed(&client_as_peer).await.contains("may not speak the protocol between nodes"));
+    assert!(closed(&client_as_peer).await.contains("may not use the peer protocol"));
     let node_as_client = fixture.raw(&fixture.cluster.authority.node(NodeId(2)).unwrap(), ALPN_CLIENT).await.unwrap();
-    assert!(closed(&node_as_client).await.contains("may not speak as a client"));
+    assert!(closed(&node_as_client).await.contains("may not connect as a client"));
     assert!(closed(&fixture.raw_peer(1).await).await.contains("n1 is this node itself"));
     fixture.counted("transport_refused_identity", 3).await;
     // Refused before a stream could be opened: nothing that was sent can have been heard.
@@ -214,9 +214,9 @@ async fn roles_are_kept_apart() {
 async fn a_lying_or_broken_hello_is_refused() {
     let fixture = Fixture::new().await;
     let cases = [
-        ("certificate is that of n3", 3, codec::encode(&fixture.hello(2))),
-        ("of cluster \"demo2\"", 2, codec::encode(&Hello { cluster: "demo2".into(), ..fixture.hello(2) })),
-        ("configuration of the cluster differs", 2, codec::encode(&fixture.hello(2))),
+        ("certificate was issued to n3", 3, codec::encode(&fixture.hello(2))),
+        ("belongs to cluster \"demo2\"", 2, codec::encode(&Hello { cluster: "demo2".into(), ..fixture.hello(2) })),
+        ("cluster configurations differ", 2, codec::encode(&fixture.hello(2))),
         ("not a message of this protocol", 2, vec![codec::FRAME_VERSION, 200, 200, 200]),
         ("version 99", 2, [&[99], &codec::encode(&fixture.hello(2))[1..]].concat()),
     ];
@@ -233,7 +233,7 @@ async fn a_lying_or_broken_hello_is_refused() {
     let connection = fixture.raw_peer(2).await;
     let mut stream = control(&connection, &[0, 0, 0, 9, codec::FRAME_VERSION]).await;
     stream.finish().unwrap();
-    assert!(closed(&connection).await.contains("ended within a frame"));
+    assert!(closed(&connection).await.contains("ended in the middle of a frame"));
     let connection = fixture.raw_peer(2).await;
     let mut stream = connection.open_uni().await.unwrap();
     stream.write_all(&[7]).await.unwrap();
@@ -380,8 +380,8 @@ impl Second {
         assert_eq!(status.code(), Some(1), "{}", self.log());
         let log = self.log();
         let last = log.lines().last().unwrap_or_default();
-        let (there, here) = (format!("the one at {first}"), format!("this one is at {}", self.address));
-        for said in ["n2 stops", "two processes say that they are n2", &there, &here, "stop one of them"] {
+        let (there, here) = (format!("the process at {first}"), format!("the other is at {}", self.address));
+        for said in ["n2 is exiting", "two processes claim to be n2", &there, &here, "stop one of them"] {
             assert!(last.contains(said), "{said:?}: {last}");
         }
     }
@@ -406,7 +406,7 @@ async fn a_second_process_of_one_identity_ends_while_the_first_lives_and_takes_o
         assert!(is_whole(&report), "{report:?}");
         assert_eq!(report.counters["transport_links_down"], 0, "no link was disturbed");
     }
-    let refused = format!("this one is at {elsewhere}");
+    let refused = format!("the other is at {elsewhere}");
     assert!([1, 3].iter().any(|id| fixture.cluster.log(*id).contains(&refused)), "{}", fixture.cluster.log(1));
     let response = fixture.good.request(&put("for", "the first", Level::All), TIMEOUT).await.unwrap();
     assert!(matches!(response, ClientResponse::Written { .. }), "{response:?}");

@@ -61,7 +61,7 @@ async fn a_node_joins_another_leaves_and_a_third_replaces_a_dead_one() {
         assert_eq!(get(&newcomer, &format!("fixed{number}"), Level::All).await.as_deref(), Some("v"));
     }
     let told = support::run(&["--config", "n1.yaml"], cluster.directory.path());
-    assert!(told.0 == Some(0) && told.2.contains("has left the cluster for good"), "{told:?}");
+    assert!(told.0 == Some(0) && told.2.contains("has left the cluster permanently"), "{told:?}");
 
     // n2 dies, and n5 takes its place.
     cluster.kill(2);
@@ -74,5 +74,5 @@ async fn a_node_joins_another_leaves_and_a_third_replaces_a_dead_one() {
     }
     let (code, text, error) = support::run(&["ring", "--config", "n4.yaml"], cluster.directory.path());
     assert_eq!(code, Some(0), "{error}");
-    assert!(text.contains("in place of n2") && text.contains("n1        left"), "{text}");
+    assert!(text.contains("replaces n2") && text.contains("n1        left"), "{text}");
 }

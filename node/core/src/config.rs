@@ -70,6 +70,7 @@ pub struct ClusterConfig {
     /// How long a coordinator works for one client request.
     pub request_timeout_ms: u64,
     /// How long blocking read repair waits before it turns to replicas that were not contacted yet.
+    #[serde(alias = "repair_timeout_ms")]
     pub repair_patience_ms: u64,
     /// Client requests in work at once at one coordinator; more are refused as overloaded.
     pub requests_max: u32,
@@ -255,7 +256,7 @@ impl ClusterConfig {
         })?;
         for (name, milliseconds) in [
             ("request_timeout_ms", self.request_timeout_ms),
-            ("repair_patience_ms", self.repair_patience_ms),
+            ("repair_timeout_ms", self.repair_patience_ms),
             ("heartbeat_interval_ms", self.heartbeat_interval_ms),
         ] {
             check(milliseconds > 0, &|| format!("{name} is 0\nhelp: choose at least 1"))?;
@@ -370,7 +371,7 @@ mod tests {
             (|c| c.requests_max = 0, "at least 1"),
             (|c| c.dot_log_max = 0, "dot_log_max is 0"),
             (|c| c.request_timeout_ms = 0, "request_timeout_ms is 0"),
-            (|c| c.repair_patience_ms = 0, "repair_patience_ms is 0"),
+            (|c| c.repair_patience_ms = 0, "repair_timeout_ms is 0"),
             (|c| c.heartbeat_interval_ms = 0, "heartbeat_interval_ms is 0"),
             (|c| c.heartbeat_timeout_ms = 300, "raise it to at least 500"),
             (|c| c.tombstone_grace_ms = 10, "raise tombstone_grace_ms"),

@@ -44,7 +44,8 @@ impl Replica {
     /// A client wants everything to be compared with every neighbour.
     pub(crate) fn begin_repair(&mut self, request_id: RequestId) {
         if self.repairs.len() >= REPAIRS_MAX {
-            let message = alloc::format!("{} has {REPAIRS_MAX} repairs in work: wait for one of them", self.identity);
+            let message =
+                alloc::format!("{} has {REPAIRS_MAX} repairs in progress\nhelp: wait for one to finish", self.identity);
             let error = self.counters.error(ClientErrorKind::Overloaded, message);
             return self.output.reply.push((request_id, ClientResponse::Failed(error)));
         }

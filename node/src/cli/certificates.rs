@@ -9,23 +9,26 @@ use super::{EXIT_USAGE, fail};
 use crate::certificates::{Authority, CertificateError};
 use crate::config::Member;
 
-/// Make the certificates of a new cluster: an authority, one identity per node, one for a client; or, with --add, those of nodes that
-/// join it.
+/// Generate the TLS certificates for a cluster.
 ///
-/// Writes ca.pem, ca.key, n1.pem, n1.key, ..., client.pem, client.key; nothing is overwritten. Exit codes: 0 done, 1 could
-/// not be written, 64 bad usage.
+/// Creates a certificate authority (CA), one certificate per node and one client certificate:
+/// ca.pem, ca.key, n1.pem, n1.key, ..., client.pem and client.key. With --add, creates certificates
+/// for nodes that join an existing cluster. Existing files are never overwritten.
+///
+/// Exit codes: 0 success, 1 the files could not be written, 64 bad usage.
 #[derive(Clone, Debug, clap::Args)]
 pub struct CertificatesArgs {
     /// Name of the cluster: a-z, 0-9 and '-'.
     #[arg(long, value_name = "NAME")]
     pub cluster: String,
-    /// How many nodes, numbered from 1.
+    /// Number of nodes. They are named n1, n2 and so on.
     #[arg(long, value_name = "N", required_unless_present = "add", value_parser = clap::value_parser!(u16).range(1..=1000))]
     pub nodes: Option<u16>,
-    /// Make certificates of these nodes alone, by the authority that is in the directory already: n4, or several by commas.
+    /// Create certificates only for these nodes, such as n4 or n4,n5, signed by the CA that is
+    /// already in the output directory.
     #[arg(long, value_name = "NODES", value_delimiter = ',', conflicts_with = "nodes")]
     pub add: Vec<Member>,
-    /// Directory to write to; made when missing.
+    /// Output directory. It is created if it does not exist.
     #[arg(long, value_name = "DIR")]
     pub out: PathBuf,
 }
@@ -36,12 +39,12 @@ impl CertificatesArgs {
         match self.make() {
             Ok(()) if !self.add.is_empty() => {
                 let nodes: Vec<String> = self.add.iter().map(|node| node.0.to_string()).collect();
-                println!("certificates of {} are in {}", nodes.join(", "), self.out.display());
+                println!("wrote certificates for {} to {}", nodes.join(", "), self.out.display());
                 ExitCode::SUCCESS
             }
             Ok(()) => {
                 println!(
-                    "certificates of {} nodes, one client and the authority are in {}",
+                    "wrote certificates for {} nodes, one client and the CA to {}",
                     self.nodes.unwrap_or_default(),
                     self.out.display()
                 );

@@ -15,20 +15,21 @@ use crate::certificates::Identity;
 use crate::client::{ClientConnection, ClientEndpoint};
 use crate::config::{Member, NodeConfig};
 
-/// Ask a node: put, get, delete, status, scan, ring.
+/// Send one request to a node: put, get, delete, status, scan and others.
 ///
-/// Exit codes: 0 done, 1 get found nothing, 2 the request failed or nobody knows what became of it, 64 bad usage.
+/// Exit codes: 0 success, 1 get found no value, 2 the request failed or its outcome is unknown, 64
+/// bad usage.
 #[derive(Clone, Debug, clap::Args)]
 pub struct KvArgs {
-    /// Whom to ask.
+    /// The node to contact.
     #[command(flatten)]
     pub asked: AskedNode,
-    /// What to ask.
+    /// The request to send.
     #[command(subcommand)]
     pub command: KvCommand,
 }
 
-/// What to ask.
+/// The request to send.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum KvCommand {
     /// Write a value.
@@ -37,25 +38,31 @@ pub enum KvCommand {
         key: String,
         /// The value.
         value: String,
-        /// Replicas that must have it durably: any, one, two, three, quorum, all, or a number.
+        /// Number of replicas that must store the write durably: any, one, two, three, quorum, all,
+        /// or a number.
         #[arg(long, default_value = "quorum")]
         level: Level,
-        /// So many of them replicas of the key itself, not stand-ins: one, two, three, quorum, all, or a number.
+        /// How many of them must be primary rather than fallback replicas: one, two, three, quorum,
+        /// all, or a number.
         #[arg(long)]
         primaries: Option<Level>,
-        /// What the write has seen, as `get` printed it: it replaces that. For clusters with `conflict: dcc`.
+        /// Causal context printed by `get`. The write replaces the values that this read returned.
+        /// For clusters with `conflict: dcc`.
         #[arg(long, value_name = "HEX")]
         context: Option<Context>,
     },
-    /// Read a value and print it; exit code 1 when there is none. With `conflict: dcc` each sibling has a line, and the context for
-    /// the next write goes to stderr.
+    /// Read a value and print it.
+    ///
+    /// Exits with code 1 if the key has no value. With `conflict: dcc`, prints one line per sibling
+    /// and writes the causal context for the next write to stderr.
     Get {
         /// The key.
         key: String,
-        /// Replicas to ask: one, two, three, quorum, all, or a number.
+        /// Number of replicas that must respond: one, two, three, quorum, all, or a number.
         #[arg(long, default_value = "quorum")]
         level: Level,
-        /// So many of them replicas of the key itself, not stand-ins: one, two, three, quorum, all, or a number.
+        /// How many of them must be primary rather than fallback replicas: one, two, three, quorum,
+        /// all, or a number.
         #[arg(long)]
         primaries: Option<Level>,
     },
@@ -63,65 +70,82 @@ pub enum KvCommand {
     Delete {
         /// The key.
         key: String,
-        /// Replicas that must have it durably: any, one, two, three, quorum, all, or a number.
+        /// Number of replicas that must store the delete durably: any, one, two, three, quorum,
+        /// all, or a number.
         #[arg(long, default_value = "quorum")]
         level: Level,
-        /// What the delete has seen, as `get` printed it: it removes that. For clusters with `conflict: dcc`.
+        /// Causal context printed by `get`. The delete removes the values that this read returned.
+        /// For clusters with `conflict: dcc`.
         #[arg(long, value_name = "HEX")]
         context: Option<Context>,
     },
-    /// Broadcast a text to all members, and print its name.
+    /// Broadcast a message to all members and print its ID.
     Publish {
-        /// What to broadcast.
+        /// The message to broadcast.
         text: String,
     },
-    /// Print what was broadcast and delivered at the node, one "number, origin, text" per line.
+    /// Print the broadcasts that the node has delivered, one per line: number, origin, text.
     Delivered {
-        /// Only behind this number.
+        /// Print only deliveries after this number.
         #[arg(long, default_value_t = 0)]
         after: u64,
     },
-    /// Print the members as the node knows them, one "node, state, incarnation, tokens, who holds it for dead" per line.
+    /// Print the members that the node knows.
+    ///
+    /// Each line shows the node, its state, its incarnation number, its number of tokens and, if it
+    /// is marked down, the node that reported it.
     Members,
-    /// Change an option of the running cluster, or print one or all as "name, version, value".
+    /// Set or print options of the running cluster.
+    ///
+    /// Each printed line shows an option's name, version and value.
     Option {
-        /// Its name; without it all are printed.
+        /// Name of the option. If omitted, all options are printed.
+        #[arg(value_parser = stored_option_name)]
         name: Option<String>,
-        /// Its new value; without it the option is printed, exit code 1 when there is none.
+        /// New value. If omitted, the option is printed; the exit code is 1 if it is not set.
         value: Option<String>,
     },
-    /// Print links, digests and counters of the node.
+    /// Print the node's links, digests and counters.
     Status,
-    /// Have the node compare everything with its neighbours now, repair both ways, and print what differed; exit code 1 when a
-    /// neighbour was left out. Give --timeout time enough.
+    /// Make the node compare all its data with the other replicas and repair both sides.
+    ///
+    /// Prints the differences. Exits with code 1 if a replica was skipped. A large repair needs a
+    /// longer --timeout.
     Repair,
-    /// Print the members of the ring, where each is in its life, and how far changes are.
+    /// Print the members of the ring, their phases, and the progress of ring changes.
     Ring,
-    /// Have the node hand its ranges over and leave for good; its process ends by itself. `ring` shows how far it is.
+    /// Decommission the node: it hands over its ranges, leaves the cluster and exits.
+    ///
+    /// `ring` shows the progress.
     Leave,
-    /// A dead node is out for good, and others take its ranges. (To put another node in its place start that one with
-    /// `join: {replaces: ...}`.)
+    /// Remove a dead node permanently. The other nodes take over its ranges.
+    ///
+    /// To replace the node instead, start the new node with `join: {replaces: ...}`.
     Remove {
-        /// Which one.
+        /// The node to remove.
         node: Member,
     },
-    /// Print rows in key order, one "key, stamp, value" per line. Without --level what the node itself stores, tombstones
-    /// without value included; with it what a read of each key at that level would give. With `conflict: dcc` each sibling has a
-    /// line, and the context for `put` stands in place of the stamp.
+    /// Print rows in key order, one per line: key, timestamp, value.
+    ///
+    /// Without --level, prints the node's local data, including tombstones, which have no value.
+    /// With --level, prints the result of reading each key at that consistency level. With
+    /// `conflict: dcc`, prints one line per sibling, with the causal context for `put` instead of
+    /// the timestamp.
     Scan {
-        /// Replicas of each key to ask: one, two, three, quorum, all, or a number.
+        /// Number of replicas that must respond for each key: one, two, three, quorum, all, or a
+        /// number.
         #[arg(long)]
         level: Option<Level>,
-        /// Only keys that begin so.
+        /// Print only keys with this prefix.
         #[arg(long, requires = "level", conflicts_with_all = ["from", "to"])]
         prefix: Option<String>,
-        /// Only from this key on.
+        /// Start at this key (inclusive).
         #[arg(long, requires = "level")]
         from: Option<String>,
-        /// Only keys before this one.
+        /// Stop at this key (exclusive).
         #[arg(long, requires = "level")]
         to: Option<String>,
-        /// At most so many rows.
+        /// Maximum number of rows.
         #[arg(long, requires = "level")]
         limit: Option<u32>,
     },
@@ -156,8 +180,13 @@ impl std::str::FromStr for Context {
             text.as_bytes().chunks(2).map(|pair| byte(pair).filter(|_| pair.len() == 2)).collect();
         bytes
             .map(Context)
-            .ok_or_else(|| "a context is an even number of hexadecimal digits, as `get` prints it".to_owned())
+            .ok_or_else(|| "expected an even number of hexadecimal digits, as printed by `get`".to_owned())
     }
+}
+
+/// Maps an option's standard name to the name under which the cluster stores it.
+fn stored_option_name(name: &str) -> Result<String, std::convert::Infallible> {
+    Ok(if name == "repair_timeout_ms" { "repair_patience_ms" } else { name }.to_owned())
 }
 
 /// A sentence and the exit code.
@@ -180,7 +209,10 @@ impl KvArgs {
         let usage = |error: &dyn std::fmt::Display| Failure(EXIT_USAGE, error.to_string());
         let failed = |error: &dyn std::fmt::Display| Failure(2, error.to_string());
         if self.asked.config.is_some() && (self.asked.node.is_some() || self.asked.cluster.is_some()) {
-            return Err(usage(&"--config names the node and its cluster: leave out --node and --cluster"));
+            return Err(usage(
+                &"--config cannot be combined with --node or --cluster\n\
+                 help: remove --node and --cluster; the file specifies both",
+            ));
         }
         let (directory, cluster, node, address) = match &self.asked.config {
             Some(file) => {
@@ -191,7 +223,12 @@ impl KvArgs {
             }
             None => match (&self.asked.certificates, &self.asked.cluster, self.asked.node) {
                 (Some(directory), Some(cluster), Some(address)) => (directory.clone(), cluster.clone(), None, address),
-                _ => return Err(usage(&"give --config, or --node, --certificates and --cluster")),
+                _ => {
+                    return Err(usage(
+                        &"the node to contact is not fully specified\n\
+                     help: pass --config, or all of --node, --certificates and --cluster",
+                    ));
+                }
             },
         };
         let identity = Identity::read(&directory.join("client.pem"), &directory.join("client.key"))
@@ -323,7 +360,10 @@ impl KvCommand {
                     }
                 }
                 ClientResponse::Replicas(_) | ClientResponse::Overlay(_) => {
-                    return Err(Failure(2, format!("{} gave the answer to another question", connection.node())));
+                    return Err(Failure(
+                        2,
+                        format!("{} sent a response that does not match the request", connection.node()),
+                    ));
                 }
             }
             // A reader that stops early (a pipe into head) is content.
@@ -439,15 +479,13 @@ fn describe_error(request: &ClientRequest, error: &ClientError) -> String {
         | ClientRequest::SetOption { .. }
             if error.kind.is_definite() =>
         {
-            format!("{} (it did not happen)", error.message)
+            with_outcome(&error.message, "the change was not applied")
         }
         ClientRequest::Put { .. }
         | ClientRequest::PutWith { .. }
         | ClientRequest::Delete { .. }
         | ClientRequest::Write { .. }
-        | ClientRequest::SetOption { .. } => {
-            format!("{} (it may have happened)", error.message)
-        }
+        | ClientRequest::SetOption { .. } => with_outcome(&error.message, "the change may have been applied"),
         ClientRequest::Get { .. }
         | ClientRequest::GetWith { .. }
         | ClientRequest::Scan { .. }
@@ -466,9 +504,15 @@ fn describe_error(request: &ClientRequest, error: &ClientError) -> String {
     }
 }
 
+/// Appends the outcome of a request to the first line of its error, ahead of any `help:` line.
+fn with_outcome(message: &str, outcome: &str) -> String {
+    let (error, help) = message.split_at(message.find('\n').unwrap_or(message.len()));
+    format!("{error} ({outcome}){help}")
+}
+
 fn print_members(members: &[KnownMember], out: &mut Vec<u8>) {
     for KnownMember { member, down } in members {
-        let down = down.map_or(String::new(), |by| format!("\tdown, says {by}"));
+        let down = down.map_or(String::new(), |by| format!("\tmarked down by {by}"));
         let (node, state, incarnation) = (member.node, member.state.name(), member.incarnation);
         out.extend_from_slice(format!("{node}\t{state}\t{incarnation}\t{}{down}\n", member.vnodes).as_bytes());
     }
@@ -484,7 +528,7 @@ fn print_repaired(done: &[RepairReport], left_out: &[NodeId], out: &mut Vec<u8>)
     let mut text = String::new();
     for report in done {
         text += &format!(
-            "{}: {} of {} ranges differed, {} keys sent, {} received, {} questions\n",
+            "{}: {} of {} ranges differed, {} keys sent, {} received, {} round trips\n",
             report.peer,
             report.ranges_differing,
             report.ranges_compared,
@@ -494,10 +538,10 @@ fn print_repaired(done: &[RepairReport], left_out: &[NodeId], out: &mut Vec<u8>)
         );
     }
     for node in left_out {
-        text += &format!("{node}: left out, not alive or not done in time\n");
+        text += &format!("{node}: skipped because it is down or did not finish in time\n");
     }
     if text.is_empty() {
-        text += "no other node holds what this one does\n";
+        text += "no other node replicates this node's data\n";
     }
     out.extend_from_slice(text.as_bytes());
 }
@@ -515,7 +559,7 @@ fn print_status(report: &StatusReport, out: &mut Vec<u8>) {
     text += &format!("state digest  {}\n", hex(&report.state_digest));
     for peer in &report.peers {
         let linked = if peer.linked { "linked" } else { "not linked" };
-        let alive = if peer.alive { "alive" } else { "held for dead" };
+        let alive = if peer.alive { "alive" } else { "marked down" };
         text += &format!("peer {:<8} {linked}, {alive}\n", peer.peer.to_string());
     }
     for (token, root) in &report.merkle_roots {
@@ -543,15 +587,39 @@ mod tests {
     }
 
     #[test]
+    fn the_outcome_precedes_the_help_line() {
+        assert_eq!(with_outcome("bad\nhelp: fix it", "not applied"), "bad (not applied)\nhelp: fix it");
+    }
+
+    #[test]
+    fn the_repair_timeout_option_has_both_names() {
+        use clap::Parser;
+
+        #[derive(Parser)]
+        struct Line {
+            #[command(subcommand)]
+            command: KvCommand,
+        }
+        for name in ["repair_timeout_ms", "repair_patience_ms"] {
+            let command = Line::parse_from(["kv", "option", name, "70"]).command;
+            let ClientRequest::SetOption { name, .. } = command.request(None, None) else { panic!("{command:?}") };
+            assert!(hearsay_core::ClusterConfig::is_option(&name), "{name}");
+        }
+    }
+
+    #[test]
     fn only_what_changes_something_may_have_happened() {
         let error = |kind| ClientError { kind, message: "the time ran out".to_owned() };
         let (key, level) = (Key(b"k".to_vec()), Level::One);
         let delete = ClientRequest::Delete { key: key.clone(), level };
         assert_eq!(
             describe_error(&delete, &error(ClientErrorKind::Timeout)),
-            "the time ran out (it may have happened)"
+            "the time ran out (the change may have been applied)"
         );
-        assert_eq!(describe_error(&delete, &error(ClientErrorKind::Refused)), "the time ran out (it did not happen)");
+        assert_eq!(
+            describe_error(&delete, &error(ClientErrorKind::Refused)),
+            "the time ran out (the change was not applied)"
+        );
         for kind in [ClientErrorKind::Timeout, ClientErrorKind::Refused] {
             assert_eq!(
                 describe_error(&ClientRequest::Get { key: key.clone(), level }, &error(kind)),

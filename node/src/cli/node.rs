@@ -10,24 +10,25 @@ use super::{EXIT_USAGE, fail};
 use crate::config::NodeConfig;
 use crate::{logs, node};
 
-/// Run a node until SIGTERM or SIGINT.
+/// Run a node until it receives SIGTERM or SIGINT.
 ///
-/// On a signal it answers the requests it has taken, takes no others, and tells peers and clients.
+/// On either signal the node stops accepting requests, finishes those in flight, and notifies its
+/// peers and clients.
 ///
-/// Exit codes: 0 stopped by a signal with all requests answered, 1 could not start or had to stop (the reason is the last line of the log), 64 bad
-/// usage or configuration, 101 a panic.
+/// Exit codes: 0 shut down gracefully with all requests answered, 1 could not start or had to stop
+/// (the end of the log gives the reason), 64 bad usage or configuration, 101 panic.
 #[derive(Clone, Debug, clap::Args)]
 pub struct NodeArgs {
     /// The node's configuration file (YAML).
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
-    /// UDP address to listen on, instead of the file's.
+    /// UDP address to listen on. Overrides the configuration file.
     #[arg(long, value_name = "ADDR")]
     pub listen: Option<SocketAddr>,
-    /// Directory of the store, instead of the file's.
+    /// Data directory. Overrides the configuration file.
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
-    /// Plant this bug in the node.
+    /// Enable this planted bug in the node.
     #[cfg(feature = "planted-bugs")]
     #[arg(long, value_name = "BUG", value_parser = bug_name)]
     pub plant: Option<String>,
@@ -41,7 +42,9 @@ pub struct NodeArgs {
 pub fn bug_name(name: &str) -> Result<String, String> {
     let names = hearsay_core::Bug::ALL.map(hearsay_core::Bug::name);
     let there_is = names.contains(&name);
-    there_is.then(|| name.to_owned()).ok_or_else(|| format!("there are {}", names.join(", ")))
+    there_is
+        .then(|| name.to_owned())
+        .ok_or_else(|| format!("unknown planted bug; the valid names are {}", names.join(", ")))
 }
 
 impl NodeArgs {
@@ -64,7 +67,7 @@ impl NodeArgs {
         #[cfg(not(feature = "planted-bugs"))]
         let planted = hearsay_core::Planted::NONE;
         if planted != hearsay_core::Planted::NONE {
-            tracing::warn!("a bug is planted in this node: {planted:?}");
+            tracing::warn!("this node runs with a planted bug: {planted:?}");
         }
         let name = config.node.0;
         let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
@@ -82,7 +85,7 @@ impl NodeArgs {
             }
             Ok(Err(node::NodeError::Config(error))) => fail(EXIT_USAGE, &error),
             Ok(Err(error)) => {
-                tracing::error!("{name} stops: {error}");
+                tracing::error!("{name} is exiting: {error}");
                 ExitCode::FAILURE
             }
             Err(error) => fail(1, &error),
@@ -95,5 +98,5 @@ async fn stopped_by(name: hearsay_core::NodeId, mut terminate: Signal, mut inter
         _ = terminate.recv() => "SIGTERM",
         _ = interrupt.recv() => "SIGINT",
     };
-    tracing::info!("{name} stops: {signal}");
+    tracing::info!("{name} is shutting down: received {signal}");
 }

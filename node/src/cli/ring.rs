@@ -7,27 +7,27 @@ use hearsay_core::{RingReport, StatusReport};
 use super::{AskedNode, KvArgs, KvCommand};
 use crate::config::Member;
 
-/// Show the ring as a node sees it, or change it.
+/// Show a node's view of the ring, or change the ring's membership.
 ///
-/// Exit codes: 0 done, 2 the request failed or nobody knows what became of it, 64 bad usage.
+/// Exit codes: 0 success, 2 the request failed or its outcome is unknown, 64 bad usage.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RingArgs {
-    /// Whom to ask.
+    /// The node to contact.
     #[command(flatten)]
     pub asked: AskedNode,
-    /// What to change. Default: nothing.
+    /// The change to make. If omitted, the ring is printed.
     #[command(subcommand)]
     pub command: Option<RingCommand>,
 }
 
-/// What to change.
+/// The change to make.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum RingCommand {
-    /// The node asked hands its ranges over and leaves for good; its process ends by itself.
+    /// Decommission the contacted node: it hands over its ranges, leaves the cluster and exits.
     Leave,
-    /// A dead node is out for good, and others take its ranges.
+    /// Remove a dead node permanently. The other nodes take over its ranges.
     Remove {
-        /// Which one.
+        /// The node to remove.
         id: Member,
     },
 }
@@ -48,7 +48,7 @@ impl RingArgs {
 pub(super) fn text(report: &RingReport) -> String {
     let mut text = String::from("member    phase     ranges  share    address\n");
     for member in &report.members {
-        let replaces = member.replaces.map_or(String::new(), |node| format!(", in place of {node}"));
+        let replaces = member.replaces.map_or(String::new(), |node| format!(", replaces {node}"));
         let address = match member.address.as_slice() {
             [] => "as configured".into(),
             address => String::from_utf8_lossy(address),
@@ -63,14 +63,14 @@ pub(super) fn text(report: &RingReport) -> String {
         );
     }
     text += &format!(
-        "view {:016x} as {} sees it; {} ranges get other owners\n",
+        "view {:016x} as seen by {}; {} ranges are changing owners\n",
         report.view, report.node, report.ranges_pending
     );
     let (done, all) = report.compared;
     if !report.comparing_with.is_empty() {
         let peers: Vec<String> = report.comparing_with.iter().map(ToString::to_string).collect();
         text += &format!(
-            "{} compares itself with {}: {} % done, {} ranges not served yet\n",
+            "{} is synchronizing with {}: {} % done, {} ranges not served yet\n",
             report.node,
             peers.join(" "),
             percent(done, all),
@@ -80,7 +80,7 @@ pub(super) fn text(report: &RingReport) -> String {
     let (done, all) = report.taken_over;
     if all > 0 {
         text += &format!(
-            "{} hands over: {} % done, {done} of {all} nodes have all of theirs\n",
+            "{} is handing over its ranges: {} % done, {done} of {all} nodes have received all their data\n",
             report.node,
             percent(done, all)
         );
@@ -88,7 +88,7 @@ pub(super) fn text(report: &RingReport) -> String {
     if !report.kept_for.is_empty() {
         let peers: Vec<String> = report.kept_for.iter().map(ToString::to_string).collect();
         text += &format!(
-            "{} keeps writes that {} missed, and stays until they are taken, by them or by others that keep them then\n",
+            "{} holds hints for {}, and stays until it has delivered them or passed them to another node\n",
             report.node,
             peers.join(" ")
         );
@@ -104,7 +104,11 @@ pub(super) fn held_up(status: &StatusReport) -> String {
     if away.is_empty() {
         return String::new();
     }
-    format!("{} waits for {}, held for dead, to take over: bring it back, or remove it\n", status.node, away.join(" "))
+    format!(
+        "{} is waiting for {} (marked down) to take over ranges\nhelp: restart or remove the nodes that are down\n",
+        status.node,
+        away.join(" ")
+    )
 }
 
 fn percent(done: u64, all: u64) -> u64 {
@@ -141,11 +145,11 @@ mod tests {
         };
         let lines: Vec<String> = text(&report).lines().map(str::to_owned).collect();
         assert_eq!(lines[1], "n1        normal        12   75.03 %  as configured");
-        assert_eq!(lines[2], "n4        entering      12   75.03 %  127.0.0.1:7104, in place of n2");
-        assert_eq!(lines[3], "view 0000000000000007 as n4 sees it; 3 ranges get other owners");
-        assert_eq!(lines[4], "n4 compares itself with n1: 75 % done, 5 ranges not served yet");
+        assert_eq!(lines[2], "n4        entering      12   75.03 %  127.0.0.1:7104, replaces n2");
+        assert_eq!(lines[3], "view 0000000000000007 as seen by n4; 3 ranges are changing owners");
+        assert_eq!(lines[4], "n4 is synchronizing with n1: 75 % done, 5 ranges not served yet");
         assert!(
-            lines[5].starts_with("n4 keeps writes that n3 n5 missed, and stays until they are taken"),
+            lines[5].starts_with("n4 holds hints for n3 n5, and stays until it has delivered them"),
             "{}",
             lines[5]
         );
@@ -170,6 +174,9 @@ mod tests {
         };
         assert_eq!(held_up(&status), "", "n2 is there, and nobody waits for the others");
         status.counters.insert("ring_awaits_n3".to_owned(), 1);
-        assert_eq!(held_up(&status), "n1 waits for n3, held for dead, to take over: bring it back, or remove it\n");
+        assert_eq!(
+            held_up(&status),
+            "n1 is waiting for n3 (marked down) to take over ranges\nhelp: restart or remove the nodes that are down\n"
+        );
     }
 }

@@ -11,9 +11,9 @@ use jiff::{Span, SpanRelativeTo};
 pub fn parse_time(text: &str) -> Result<Duration, String> {
     let span = text.trim().parse::<Span>().ok().filter(|span| !span.is_negative());
     let exact = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
-    exact.and_then(|time| Duration::try_from(time).ok()).ok_or_else(|| {
-        "a length of time is a number with its unit, such as 800us, 50ms, 12.5s, 30m or 1h 30m".to_owned()
-    })
+    exact
+        .and_then(|time| Duration::try_from(time).ok())
+        .ok_or_else(|| "expected a duration with a unit, such as 800us, 50ms, 12.5s, 30m or 1h 30m".to_owned())
 }
 
 /// The same in milliseconds, or a bare number of them.

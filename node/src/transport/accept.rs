@@ -42,7 +42,7 @@ async fn handshake(context: &Context, incoming: Incoming) -> Option<(Connection,
     let from = incoming.remote_address();
     let failed = |reason: &dyn std::fmt::Display| {
         context.counters.transport_handshakes_failed.one();
-        context.log_limiter.warn(format_args!("a connection from {from} failed in its handshake: {reason}"));
+        context.log_limiter.warn(format_args!("the handshake with {from} failed: {reason}"));
     };
     let connecting = match incoming.accept() {
         Ok(connecting) => connecting,
@@ -58,21 +58,21 @@ async fn handshake(context: &Context, incoming: Incoming) -> Option<(Connection,
             return None;
         }
         Err(_) => {
-            failed(&"it took too long");
+            failed(&"timed out");
             return None;
         }
     };
     // The handshake has asked for both; a connection without them would be a fault of the library.
     let Some((certificate, alpn)) = tls::other_side(&connection) else {
         connection.close(code::REFUSED, b"no certificate");
-        failed(&"no certificate or no protocol");
+        failed(&"the peer presented no certificate or negotiated no protocol");
         return None;
     };
     match names::subject(&certificate, &context.hello.cluster) {
         Ok(subject) => Some((connection, subject, alpn)),
         Err(reason) => {
             context.counters.transport_refused_identity.one();
-            context.log_limiter.warn(format_args!("a connection from {from} was refused: {reason}"));
+            context.log_limiter.warn(format_args!("rejected a connection from {from}: {reason}"));
             connection.close(code::REFUSED, reason.as_bytes());
             None
         }

@@ -28,7 +28,7 @@ pub(crate) enum FrameError {
     Stream(#[from] ReadError),
     #[error("the stream ended")]
     Ended,
-    #[error("the stream ended within a frame")]
+    #[error("the stream ended in the middle of a frame")]
     Truncated,
     #[error(transparent)]
     Codec(#[from] CodecError),

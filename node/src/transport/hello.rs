@@ -30,14 +30,20 @@ impl Hello {
     /// A sentence with the mend.
     pub(crate) fn check(&self, theirs: &Hello, certified: NodeId) -> Result<(), String> {
         if theirs.node != certified {
-            return Err(format!("it calls itself {} and its certificate is that of {certified}", theirs.node));
+            return Err(format!(
+                "the peer claims to be {}, but its certificate was issued to {certified}",
+                theirs.node
+            ));
         }
         if theirs.cluster != self.cluster {
-            return Err(format!("it is of cluster {:?}, this node of {:?}", theirs.cluster, self.cluster));
+            return Err(format!(
+                "the peer belongs to cluster {:?}, but this node belongs to {:?}",
+                theirs.cluster, self.cluster
+            ));
         }
         if theirs.config_digest != self.config_digest {
             return Err(format!(
-                "its configuration of the cluster differs: make members and settings of {} and {} equal",
+                "the cluster configurations differ; give {} and {} the same members and settings",
                 self.node, theirs.node
             ));
         }
@@ -55,11 +61,11 @@ mod tests {
         let own = Hello { cluster: "demo".into(), node: NodeId(1), incarnation: 1, config_digest: digest };
         let good = Hello { node: NodeId(2), incarnation: 9, ..own.clone() };
         assert_eq!(own.check(&good, NodeId(2)), Ok(()));
-        assert!(own.check(&good, NodeId(3)).unwrap_err().contains("certificate is that of n3"));
+        assert!(own.check(&good, NodeId(3)).unwrap_err().contains("certificate was issued to n3"));
         let other = Hello { cluster: "other".into(), ..good.clone() };
         assert!(own.check(&other, NodeId(2)).unwrap_err().contains("\"other\""));
         let config = ClusterConfig { vnodes: 9, ..ClusterConfig::default() };
         let other = Hello { config_digest: config_digest(&config), ..good };
-        assert!(own.check(&other, NodeId(2)).unwrap_err().contains("settings of n1 and n2"));
+        assert!(own.check(&other, NodeId(2)).unwrap_err().contains("give n1 and n2 the same"));
     }
 }

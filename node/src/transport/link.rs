@@ -48,7 +48,7 @@ impl From<ConnectionError> for Refusal {
         match &error {
             ConnectionError::ApplicationClosed(close) if close.error_code == code::DUPLICATE => Refusal::Duplicate,
             ConnectionError::ApplicationClosed(close) if close.error_code == code::REFUSED => {
-                Refusal::Refused(format!("it refuses this node: {}", String::from_utf8_lossy(&close.reason)))
+                Refusal::Refused(format!("the peer rejected this node: {}", String::from_utf8_lossy(&close.reason)))
             }
             ConnectionError::ApplicationClosed(close) if close.error_code == code::CONTESTED => {
                 Refusal::Contested(String::from_utf8_lossy(&close.reason).into_owned())
@@ -81,9 +81,9 @@ pub(crate) async fn dial(context: Arc<Context>, order: DialOrder) {
         Err(Some(refusal)) => {
             match &refusal {
                 Refusal::Refused(reason) | Refusal::Contested(reason) => {
-                    context.log_limiter.warn(format_args!("no link to {}: {reason}", order.peer));
+                    context.log_limiter.warn(format_args!("could not connect to {}: {reason}", order.peer));
                 }
-                Refusal::Broken(reason) => tracing::debug!("no link to {}: {reason}", order.peer),
+                Refusal::Broken(reason) => tracing::debug!("could not connect to {}: {reason}", order.peer),
                 Refusal::Duplicate => context.counters.transport_duplicates.one(),
             }
             let why = match refusal {
@@ -122,7 +122,7 @@ async fn connect(context: &Context, order: DialOrder) -> Result<(Connection, Fra
         .map_err(|error| Refusal::Refused(error.to_string()))?;
     let connection = timeout(HANDSHAKE_TIMEOUT, connecting)
         .await
-        .map_err(|_| Refusal::Broken(format!("{} does not answer", order.address)))??;
+        .map_err(|_| Refusal::Broken(format!("{} does not respond", order.address)))??;
     let hellos = async {
         let mut writer = connection.open_uni().await?;
         write_hello(&mut writer, &context.hello).await.map_err(|error| Refusal::of(&connection, &error))?;
@@ -135,7 +135,7 @@ async fn connect(context: &Context, order: DialOrder) -> Result<(Connection, Fra
     };
     let greeted = match timeout(STREAM_TIMEOUT, hellos).await {
         Ok(greeted) => greeted,
-        Err(_) => Err(Refusal::Broken("it sends no hello".into())),
+        Err(_) => Err(Refusal::Broken("the peer sent no hello message".into())),
     };
     let checked = greeted.and_then(|(writer, reader, hello)| match context.hello.check(&hello, order.peer) {
         Ok(()) => Ok((writer, reader, hello)),
@@ -159,7 +159,7 @@ async fn connect(context: &Context, order: DialOrder) -> Result<(Connection, Fra
 pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subject: Subject) {
     let from = connection.remote_address();
     let refuse_with = |code, reason: &str| {
-        context.log_limiter.warn(format_args!("a peer connection from {from} was refused: {reason}"));
+        context.log_limiter.warn(format_args!("rejected a peer connection from {from}: {reason}"));
         connection.close(code, reason.as_bytes());
     };
     let refuse = |reason: &str| refuse_with(code::REFUSED, reason);
@@ -172,7 +172,7 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
         }
         Subject::Client(name) => {
             context.counters.transport_refused_identity.one();
-            return refuse(&format!("the client {name:?} may not speak the protocol between nodes"));
+            return refuse(&format!("the client {name:?} may not use the peer protocol"));
         }
     };
     connection.set_max_concurrent_uni_streams(VarInt::from_u32(PEER_STREAMS_MAX));
@@ -182,13 +182,13 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
         Ok(Err(error)) if error.is_violation() => {
             error.count(&context.counters);
             context.counters.transport_refused_hello.one();
-            return refuse(&format!("no hello of {peer}: {error}"));
+            return refuse(&format!("could not read the hello message of {peer}: {error}"));
         }
         // The dialler gave up.
         Ok(Err(_)) => return,
         Err(_) => {
             context.counters.transport_refused_hello.one();
-            return refuse(&format!("{peer} sent no hello in time"));
+            return refuse(&format!("{peer} sent no hello message in time"));
         }
     };
     if let Err(reason) = context.hello.check(&hello, peer) {
@@ -203,8 +203,8 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
         Err(Some(there)) => {
             context.counters.transport_identity_contested.one();
             let reason = format!(
-                "two processes say that they are {peer}: the one at {there} is linked and answers, this one is at {from}; \
-                 stop one of them, or give it the certificate and the data of another node"
+                "two processes claim to be {peer}: the process at {there} is connected and responding, and the \
+                 other is at {from}; stop one of them, or give it the certificate and data directory of another node"
             );
             return refuse_with(code::CONTESTED, &reason);
         }
@@ -304,11 +304,11 @@ enum End {
     Frame(#[from] FrameError),
     #[error(transparent)]
     Write(#[from] WriteError),
-    #[error("a stream that names no lane of its own")]
+    #[error("a stream has an invalid or duplicate lane")]
     Stream,
-    #[error("a datagram with a message that may not be lost")]
+    #[error("a datagram contains a message that requires reliable delivery")]
     Datagram,
-    #[error("this node stops")]
+    #[error("this node is shutting down")]
     Stopping,
 }
 
@@ -329,17 +329,17 @@ impl Established {
         match &end {
             End::Frame(error) if error.is_violation() => {
                 error.count(&context.counters);
-                context.log_limiter.warn(format_args!("{peer} broke the protocol: {error}"));
+                context.log_limiter.warn(format_args!("{peer} violated the protocol: {error}"));
                 connection.close(code::PROTOCOL, error.to_string().as_bytes());
             }
             End::Stream => {
                 context.counters.transport_streams_unexpected.one();
-                context.log_limiter.warn(format_args!("{peer} broke the protocol: {end}"));
+                context.log_limiter.warn(format_args!("{peer} violated the protocol: {end}"));
                 connection.close(code::PROTOCOL, end.to_string().as_bytes());
             }
             End::Datagram => {
                 context.counters.transport_datagrams_unexpected.one();
-                context.log_limiter.warn(format_args!("{peer} broke the protocol: {end}"));
+                context.log_limiter.warn(format_args!("{peer} violated the protocol: {end}"));
                 connection.close(code::PROTOCOL, end.to_string().as_bytes());
             }
             _ => {

@@ -271,7 +271,7 @@ impl<C: Clone + Carrier> Links<C> {
             links::Verdict::Link { former } => {
                 if former.is_some() {
                     let former = peer.unlink(&self.counters).expect("what was linked has a connection");
-                    former.close(code::REPLACED, b"a newer connection of this pair takes over");
+                    former.close(code::REPLACED, b"replaced by a newer connection between these nodes");
                     changes.push((id, Link::Down));
                 }
             }
@@ -317,7 +317,7 @@ impl<C: Clone + Carrier> Links<C> {
         if self.states.unneeded(id).is_some()
             && let Some(connection) = self.peers.get_mut(&id).and_then(|peer| peer.unlink(&self.counters))
         {
-            connection.close(code::UNUSED, b"not used for long");
+            connection.close(code::UNUSED, b"idle for too long");
         }
     }
 

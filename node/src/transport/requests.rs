@@ -34,14 +34,14 @@ pub(crate) async fn serve(context: Arc<Context>, connection: Connection, subject
         Subject::Client(name) => name,
         Subject::Node(node) => {
             context.counters.transport_refused_identity.one();
-            context.log_limiter.warn(format_args!("{node} from {from} was refused: a node may not speak as a client"));
-            connection.close(code::REFUSED, b"a node may not speak as a client: use a client's certificate");
+            context.log_limiter.warn(format_args!("rejected {node} from {from}: a node may not connect as a client"));
+            connection.close(code::REFUSED, b"a node may not connect as a client; use a client certificate");
             return;
         }
     };
     let Ok(_permit) = Arc::clone(&context.clients).try_acquire_owned() else {
         context.counters.transport_refused_limit.one();
-        context.log_limiter.warn(format_args!("client {name:?} from {from} was refused: too many client connections"));
+        context.log_limiter.warn(format_args!("rejected client {name:?} from {from}: too many client connections"));
         connection.close(code::BUSY, b"too many client connections");
         return;
     };

@@ -72,11 +72,13 @@ impl Replica {
     /// A client wants a dead member to be out for good.
     pub(crate) fn remove_member(&mut self, request_id: RequestId, node: NodeId) {
         let refusal = match self.topology.phase(node) {
-            None => Some(format!("{node} is no member: ask for the ring to see who is")),
+            None => Some(format!("{node} is not a member\nhelp: run `ring` to list the members")),
             Some(Phase::Left) => None,
-            Some(_) if node == self.identity => Some(format!("{node} is this node: ask it to leave")),
+            Some(_) if node == self.identity => {
+                Some(format!("{node} cannot remove itself\nhelp: use `ring leave` instead"))
+            }
             Some(_) if self.detector.liveness(node, self.now.time) != Liveness::Dead => {
-                Some(format!("{node} is not held for dead: ask it to leave, or stop it first"))
+                Some(format!("{node} is not marked down\nhelp: run `ring leave` on it, or stop it first"))
             }
             Some(Phase::Normal | Phase::Leaving | Phase::Entering) => self.too_few_without(node),
             Some(Phase::Joining | Phase::Exiting) => None,

@@ -665,9 +665,9 @@ fn changes_that_can_not_be_are_refused_with_the_mend() {
     let mut run = Run::new(settings(3), 1, Planted::NONE);
     for (request, expected) in [
         (ClientRequest::Leave, "let another join first"),
-        (ClientRequest::Remove { node: NodeId(9) }, "n9 is no member"),
-        (ClientRequest::Remove { node: NodeId(1) }, "ask it to leave"),
-        (ClientRequest::Remove { node: NodeId(2) }, "not held for dead"),
+        (ClientRequest::Remove { node: NodeId(9) }, "n9 is not a member"),
+        (ClientRequest::Remove { node: NodeId(1) }, "cannot remove itself"),
+        (ClientRequest::Remove { node: NodeId(2) }, "not marked down"),
     ] {
         let ClientResponse::Failed(error) = run.call(NodeId(1), request) else { panic!("{expected}") };
         assert!(error.kind == ClientErrorKind::Refused && error.message.contains(expected), "{}", error.message);
