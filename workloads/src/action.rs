@@ -87,7 +87,7 @@ impl fmt::Display for Action {
 impl FromStr for Action {
     type Err = String;
     fn from_str(text: &str) -> Result<Action, String> {
-        let wrong = || format!("`{text}` is no action; allowed: {ACTIONS_ALLOWED}");
+        let wrong = || format!("invalid action `{text}`; allowed: {ACTIONS_ALLOWED}");
         let (verb, rest) = text.split_once(' ').ok_or_else(wrong)?;
         match verb {
             "read" => Ok(Action::Read { key: parse_key(rest)? }),
@@ -95,7 +95,8 @@ impl FromStr for Action {
             "remove" => Ok(Action::Remove { key: parse_key(rest)? }),
             "write" | "add" | "update" | "scan" => {
                 let (key, value) = rest.split_once('=').ok_or_else(wrong)?;
-                let number = || format!("`{value}` in `{text}` is no value; allowed: a number from 0 to {}", u64::MAX);
+                let number =
+                    || format!("invalid value `{value}` in `{text}`; allowed: a number from 0 to {}", u64::MAX);
                 // One text for one value: no sign, no leading zero.
                 let leading_zero = value.len() > 1 && value.starts_with('0');
                 if leading_zero || !value.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -117,7 +118,9 @@ impl FromStr for Action {
 fn parse_key(text: &str) -> Result<String, String> {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | ':' | '/');
     if text.is_empty() || text.len() > KEY_LENGTH_MAX || !text.chars().all(plain) {
-        return Err(format!("`{text}` is no key; allowed: 1 to {KEY_LENGTH_MAX} letters, digits and any of - _ . : /"));
+        return Err(format!(
+            "invalid key `{text}`; allowed: 1 to {KEY_LENGTH_MAX} letters, digits and any of - _ . : /"
+        ));
     }
     Ok(text.to_owned())
 }

@@ -61,14 +61,14 @@ const LISTS_MAX: u64 = 3;
 impl DataType {
     /// All of them, with a sentence each.
     pub const ALL: &'static [(DataType, &'static str)] = &[
-        (DataType::Cas, "clients read, write, and compare and set registers that have few values"),
-        (DataType::ListAppend, "transactions read lists and append to them, several at once"),
-        (DataType::Maelstrom(MaelstromSpec::DEFAULT), "what Maelstrom's clients ask of nodes that speak its protocol"),
-        (DataType::Bank, "clients transfer money between accounts, and read them all at once"),
-        (DataType::Queue, "clients put elements into queues and take them out; at the end the queues are emptied"),
-        (DataType::Lock, "clients acquire locks, and release them by their next operation"),
-        (DataType::Watch, "clients write registers, and watch them: each goes on where it has watched last"),
-        (DataType::Revision, "clients write and delete registers, and ask for the revision of the store"),
+        (DataType::Cas, "reads, writes and compare-and-set on registers with few distinct values"),
+        (DataType::ListAppend, "transactions that read and append to several lists"),
+        (DataType::Maelstrom(MaelstromSpec::DEFAULT), "Maelstrom's workloads, for nodes that use its protocol"),
+        (DataType::Bank, "transfers between accounts, and reads of all balances at once"),
+        (DataType::Queue, "enqueues and dequeues; the queues are drained at the end"),
+        (DataType::Lock, "each client acquires a lock and releases it in its next operation"),
+        (DataType::Watch, "register writes, and watches that resume where they last stopped"),
+        (DataType::Revision, "register writes and deletes, and reads of the store's revision"),
     ];
 
     /// Its name in campaigns.

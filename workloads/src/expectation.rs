@@ -42,6 +42,6 @@ impl FromStr for Expectation {
     type Err = &'static str;
     fn from_str(text: &str) -> Result<Expectation, Self::Err> {
         let found = Expectation::ALL.into_iter().find(|expectation| expectation.to_string() == text);
-        found.ok_or("an expectation is one of holds, violated, any")
+        found.ok_or("invalid expectation; allowed: holds, violated, any")
     }
 }

@@ -72,7 +72,7 @@ impl FromStr for Level {
             "any" => Ok(Level::Any),
             number => match number.parse() {
                 Ok(count) if count > 0 => Ok(Level::Count(count)),
-                _ => Err(format!("`{text}` is no level; allowed: {WRITE_LEVELS_ALLOWED}")),
+                _ => Err(format!("invalid consistency level `{text}`; allowed: {WRITE_LEVELS_ALLOWED}")),
             },
         }
     }

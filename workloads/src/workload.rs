@@ -71,15 +71,12 @@ pub struct GeneratedOperation {
 impl WorkloadSpec {
     /// Name and a sentence for each workload.
     pub const ALL: &'static [(&'static str, &'static str)] = &[
-        ("register", "clients read, write and delete registers; every value is written only once"),
-        (
-            "set",
-            "clients add elements to sets, read them, and remove what they have seen; every element is added only once",
-        ),
-        ("counter", "clients add to counters and read them"),
-        ("scan", "clients write and delete registers, and read ranges of them up to a limit"),
-        ("broadcast", "clients broadcast numbers; at the end every node says which it delivered"),
-        ("options", "clients change options of the running cluster; at the end every node says which it knows"),
+        ("register", "reads, writes and deletes on registers; each value is written only once"),
+        ("set", "adds, reads, and removes of observed elements; each element is added only once"),
+        ("counter", "counter increments and reads"),
+        ("scan", "register writes and deletes, and range scans with a limit"),
+        ("broadcast", "broadcasts of numbers; at the end each node reports those it delivered"),
+        ("options", "changes to cluster options; at the end each node reports those it knows"),
         ("cas", DataType::ALL[0].1),
         ("list-append", DataType::ALL[1].1),
         ("maelstrom", DataType::ALL[2].1),

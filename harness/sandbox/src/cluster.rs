@@ -79,19 +79,20 @@ impl Cluster {
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
         let nodes: Vec<NodeId> = all_nodes(plan).into_iter().collect();
         let members = &nodes;
-        let network = Arc::new(Network::create(sandbox, members).context("the network could not be made")?);
+        let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
         let address = |&node: &NodeId| (node, SocketAddr::from((network.node_address(node), PORT)));
         let addresses: Arc<BTreeMap<_, _>> = Arc::new(members.iter().map(address).collect());
 
-        let authority = Authority::generate(CLUSTER).context("the cluster's certificates could not be made")?;
+        let authority = Authority::generate(CLUSTER).context("could not generate the cluster's certificates")?;
         let configurations = sandbox.scratch().join("nodes");
         fs::create_dir_all(&configurations)
-            .with_context(|| format!("{} could not be made", configurations.display()))?;
+            .with_context(|| format!("could not create {}", configurations.display()))?;
         let authority_path = configurations.join("ca.pem");
         fs::write(&authority_path, authority.certificate_pem())
-            .with_context(|| format!("{} could not be written", authority_path.display()))?;
+            .with_context(|| format!("could not write {}", authority_path.display()))?;
         // Nodes start elsewhere: relative paths would depend on it.
-        let absolute = |path: &Path| std::path::absolute(path).with_context(|| format!("no such path: {path:?}"));
+        let absolute =
+            |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));
         let (data, logs) = (absolute(&directory.data())?, absolute(&directory.logs())?);
         let (mut disks, plain_disks) = make_disks(members, sandbox, disks)?;
         let skewed = plan.faults.iter().any(|planned| planned.fault.kind() == "clock");
@@ -121,7 +122,7 @@ impl Cluster {
             };
             let path = configurations.join(format!("{name}.yaml"));
             let text = config.to_yaml().map_err(|reason| anyhow!("{}: {reason}", path.display()))?;
-            fs::write(&path, text).with_context(|| format!("{} could not be written", path.display()))?;
+            fs::write(&path, text).with_context(|| format!("could not write {}", path.display()))?;
             places.insert(node, NodePlaces { log: logs.join(format!("{name}.log")), disk });
         }
 
@@ -146,9 +147,10 @@ impl Cluster {
             let identity = authority.client(name)?;
             Ok(Arc::new(ClientEndpoint::new(socket, &identity, authority.certificate_pem(), CLUSTER)?))
         };
-        let own_socket = UdpSocket::bind((network.harness_address(), 0)).context("no socket for the harness itself")?;
+        let own_socket =
+            UdpSocket::bind((network.harness_address(), 0)).context("could not open a socket for the harness")?;
         let observer = Arc::new(Observer::new(endpoint("harness", own_socket)?, &addresses));
-        let clients_socket = network.clients_socket().context("no socket for the clients")?;
+        let clients_socket = network.clients_socket().context("could not open a socket for the clients")?;
         let clients = endpoint("clients", clients_socket)?;
         Ok((Cluster { network, nodes, observer, clients, addresses, clock_files, plain_disks }, died))
     }

@@ -95,7 +95,7 @@ impl std::fmt::Display for Check {
         write!(f, "{mark} {}: {}", self.name, self.found)?;
         match self.ok {
             true => Ok(()),
-            false => write!(f, "\n        needed for {}\n        mend: {}", self.needed_for, self.mend),
+            false => write!(f, "\n        needed for {}\n        help: {}", self.needed_for, self.mend),
         }
     }
 }
@@ -123,7 +123,7 @@ pub fn examine_for(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<
         checks.push(check.verdict(
             false,
             "--disks plain was given",
-            "leave it out, or take those faults out of the campaign",
+            "remove --disks plain, or remove these faults from the campaign",
         ));
     }
     checks
@@ -138,14 +138,21 @@ fn examine_with(needs: Needs, needs_bad_links: bool) -> Vec<Check> {
     let mut checks = vec![kernel()];
     let probed = run_probe().map_err(|error| error.to_string()).and_then(|printed| {
         serde_json::from_slice::<Probe>(&printed).map_err(|error| {
-            format!("the probe's answer can't be read ({error}): does main begin with sandbox::resume?")
+            format!(
+                "cannot parse the probe's output ({error}); the program's main function must call sandbox::resume \
+                 first"
+            )
         })
     });
-    let namespaces = Check::new("namespaces", "running nodes apart from the host", true);
+    let namespaces = Check::new("namespaces", "isolating the nodes from the host", true);
     match probed {
         Ok(probe) => {
             let how = if nix::unistd::Uid::effective().is_root() { "as root" } else { "with a user namespace" };
-            checks.push(namespaces.verdict(true, format!("user, pid, mount, net, ipc, uts: made {how}"), ""));
+            checks.push(namespaces.verdict(
+                true,
+                format!("created user, pid, mount, net, ipc and uts namespaces {how}"),
+                "",
+            ));
             checks.push(disk_check(probe.disks.clone(), needs.disks));
             checks.extend(network_checks(probe, needs.firewall, needs_bad_links));
         }
@@ -157,11 +164,12 @@ fn examine_with(needs: Needs, needs_bad_links: bool) -> Vec<Check> {
 
 fn network_checks(probe: Probe, firewall: FirewallKind, needs_bad_links: bool) -> Vec<Check> {
     let works = |problem: Option<String>| match problem {
-        None => (true, "tried in a sandbox, works".to_string()),
+        None => (true, "works (tested in a sandbox)".to_string()),
         Some(problem) => (false, problem),
     };
     let (veth, found) = works(probe.veth);
-    let veth = Check::new("veth", "the network between the nodes", true).verdict(veth, found, "sudo modprobe veth");
+    let veth =
+        Check::new("veth", "the network between the nodes", true).verdict(veth, found, "run `sudo modprobe veth`");
     let (nftables, found_nftables) = works(probe.nftables);
     let (iptables, found_iptables) = works(probe.iptables);
     let nftables_required = firewall == FirewallKind::Nftables || firewall == FirewallKind::Auto && !iptables;
@@ -169,31 +177,37 @@ fn network_checks(probe: Probe, firewall: FirewallKind, needs_bad_links: bool) -
     let nft = Check::new("nftables", "partitions", nftables_required).verdict(
         nftables,
         found_nftables,
-        "sudo modprobe nf_tables, or use --firewall iptables",
+        "run `sudo modprobe nf_tables`, or use --firewall iptables",
     );
     let legacy = Check::new("iptables", "partitions with --firewall iptables", iptables_required).verdict(
         iptables,
         found_iptables,
-        "sudo apt-get install iptables",
+        "run `sudo apt-get install iptables`",
     );
     let (tun, found) = works(probe.tun);
-    let tun = Check::new("tun", "bad links, which are left out without it", needs_bad_links).verdict(
+    let tun = Check::new(
+        "tun",
+        "link faults such as delay and packet loss, which are otherwise skipped",
+        needs_bad_links,
+    )
+    .verdict(
         tun,
         found,
-        "sudo modprobe tun; sudo chmod 666 /dev/net/tun; in a container, --device /dev/net/tun",
+        "run `sudo modprobe tun` and `sudo chmod 666 /dev/net/tun`; in a container, pass `--device /dev/net/tun`",
     );
     vec![veth, nft, legacy, tun]
 }
 
 fn disk_check(problem: Option<String>, disks: DiskKind) -> Check {
     let mend =
-        unavailable().map_or_else(|| "use Linux 4.18 or newer, or run it with sudo".to_owned(), |(_, mend)| mend);
+        unavailable().map_or_else(|| "use Linux 4.18 or newer, or run Hearsay with sudo".to_owned(), |(_, mend)| mend);
     Check::new(
         "disks that lose power",
-        "power cuts that lose what was not synced, slow and failing disks; without it a power cut is only a kill",
+        "slow and failing disks, and power cuts that discard unsynced data; otherwise a power cut only kills the \
+         process",
         disks == DiskKind::Served,
     )
-    .verdict(problem.is_none(), problem.unwrap_or_else(|| "tried in a sandbox, works".to_owned()), mend)
+    .verdict(problem.is_none(), problem.unwrap_or_else(|| "works (tested in a sandbox)".to_owned()), mend)
 }
 
 /// Runs inside the probe's sandbox: tries things, prints what it found as JSON, returns the exit code.
@@ -203,7 +217,7 @@ pub(super) fn probe() -> i32 {
     let network = Network::create(&Sandbox::inside(), &nodes).map_err(|error| error.to_string());
     match &network {
         Ok(network) => {
-            probe.veth = passes(network).err().map(|error| format!("no packet came through: {error}"));
+            probe.veth = passes(network).err().map(|error| format!("a test packet did not arrive: {error}"));
             probe.nftables = Nftables::open(16).map_err(|e| e.to_string()).and_then(|f| cuts(f, network)).err();
             probe.iptables = Iptables::open(16).map_err(|e| e.to_string()).and_then(|f| cuts(f, network)).err();
         }
@@ -226,7 +240,9 @@ pub(super) fn probe() -> i32 {
 /// One packet from n1 to n2.
 fn passes(network: &Network) -> io::Result<()> {
     let ends = [1, 2].map(|number| network.socket_at(Endpoint::Node(NodeId(number)), 0));
-    let [Ok(first), Ok(second)] = ends else { return Err(io::Error::other("no sockets in the nodes' namespaces")) };
+    let [Ok(first), Ok(second)] = ends else {
+        return Err(io::Error::other("cannot open sockets in the nodes' namespaces"));
+    };
     second.set_read_timeout(Some(Duration::from_secs(2)))?;
     first.send_to(b"probe", second.local_addr()?)?;
     second.recv(&mut [0; 16]).map(|_| ())
@@ -245,7 +261,7 @@ fn cuts(mut firewall: impl Firewall, network: &Network) -> Result<(), String> {
         Ok(drops)
     };
     match attempt()? {
-        0 => Err("accepted the rules, but dropped no packet".to_string()),
+        0 => Err("the firewall accepted the rules but did not drop a test packet".to_string()),
         _ => Ok(()),
     }
 }
@@ -267,8 +283,8 @@ fn files(nodes: usize) -> Check {
     let most = getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(_, hard)| hard);
     Check::new("open files", "connections, logs and namespaces", true).verdict(
         most >= wanted,
-        format!("{most} allowed, {wanted} wanted for {nodes} nodes"),
-        format!("ulimit -Hn {wanted} (as root), or `nofile` in /etc/security/limits.conf"),
+        format!("the limit is {most}; {nodes} nodes need {wanted}"),
+        format!("run `ulimit -Hn {wanted}` as root, or raise `nofile` in /etc/security/limits.conf"),
     )
 }
 
@@ -280,8 +296,11 @@ fn tasks(nodes: usize) -> Check {
     let most = user.min(system).min(cgroup.unwrap_or(u64::MAX));
     Check::new("processes", "nodes and their threads", true).verdict(
         most >= wanted,
-        format!("{most} allowed, {wanted} wanted for {nodes} nodes"),
-        format!("ulimit -u {wanted}; sudo sysctl kernel.pid_max=4194304; in a container, --pids-limit={wanted}"),
+        format!("the limit is {most}; {nodes} nodes need {wanted}"),
+        format!(
+            "run `ulimit -u {wanted}` and `sudo sysctl kernel.pid_max=4194304`; in a container, pass \
+             `--pids-limit={wanted}`"
+        ),
     )
 }
 
@@ -291,9 +310,9 @@ fn memory(nodes: usize) -> Check {
     let line = text.lines().find_map(|line| line.strip_prefix("MemAvailable:"));
     let machine = line.and_then(|line| line.trim().strip_suffix(" kB")?.trim().parse::<u64>().ok()).unwrap_or(0) / 1024;
     let available = cgroups("memory").iter().filter_map(memory_left).min().unwrap_or(u64::MAX).min(machine);
-    Check::new("memory", "nodes, their disks in memory, and the history", true).verdict(
+    Check::new("memory", "the nodes, their in-memory disks, and the history", true).verdict(
         available >= wanted,
-        format!("{available} MiB available, {wanted} MiB wanted for {nodes} nodes"),
+        format!("{available} MiB available; {nodes} nodes need {wanted} MiB"),
         "run fewer nodes, or free some memory",
     )
 }
@@ -304,13 +323,13 @@ fn freeze() -> Check {
     let there = there.iter().any(|path| fs::exists(path).unwrap_or(false));
     Check::new(
         "cgroup freezer",
-        "pausing third-party servers; the pauses of nodes use SIGSTOP and don't need it",
+        "pausing third-party servers; Hearsay's pause fault uses SIGSTOP and does not need it",
         false,
     )
     .verdict(
         there,
-        if there { "cgroup v2 is mounted" } else { "no cgroup v2 is mounted" },
-        "mount -t cgroup2 none /sys/fs/cgroup",
+        if there { "cgroup v2 is mounted" } else { "cgroup v2 is not mounted" },
+        "run `sudo mount -t cgroup2 none /sys/fs/cgroup`",
     )
 }
 
@@ -371,7 +390,7 @@ mod tests {
     fn too_many_nodes_are_refused_with_a_mend() {
         let check = memory(10_000_000);
         assert!(check.hinders() && !check.mend.is_empty(), "{check:?}");
-        assert!(check.to_string().contains("mend: run fewer nodes"), "{check}");
+        assert!(check.to_string().contains("help: run fewer nodes"), "{check}");
         assert!(files(1_000_000_000).hinders());
         assert!(tasks(1_000_000_000).hinders());
         assert!(memory(1).ok && files(1).ok && tasks(1).ok);
@@ -418,7 +437,7 @@ mod tests {
         assert!(disk_check(refused(), DiskKind::Served).hinders());
         for disks in [DiskKind::Auto, DiskKind::Plain] {
             let check = disk_check(refused(), disks);
-            assert!(!check.hinders() && !check.ok && check.to_string().contains("only a kill"), "{check}");
+            assert!(!check.hinders() && !check.ok && check.to_string().contains("only kills the process"), "{check}");
         }
         assert!(disk_check(None, DiskKind::Served).ok);
     }

@@ -74,7 +74,7 @@ pub enum Role {
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
     /// Namespaces were refused.
-    #[error("can't make the sandbox's namespaces: {errno}. {mend}")]
+    #[error("cannot create the sandbox's namespaces: {errno}\nhelp: {mend}")]
     Namespaces {
         /// The system's word.
         errno: Errno,
@@ -82,7 +82,7 @@ pub enum SandboxError {
         mend: String,
     },
     /// A step of setting it up failed.
-    #[error("can't set up the sandbox: {what}: {source}. {mend}")]
+    #[error("cannot set up the sandbox: {what}: {source}\nhelp: {mend}")]
     Setup {
         /// Which step.
         what: String,
@@ -92,10 +92,10 @@ pub enum SandboxError {
         mend: String,
     },
     /// The variable is set, but this process is in no sandbox.
-    #[error("{MARKER} is set to `{0}`, but this is no step of entering a sandbox: unset {MARKER}")]
+    #[error("the internal environment variable {MARKER} has the unexpected value `{0}`\nhelp: unset {MARKER}")]
     Marker(String),
     /// The working directory would vanish.
-    #[error("the working directory is {0}, which is replaced inside the sandbox: change to another directory")]
+    #[error("the working directory {0} is hidden by a mount inside the sandbox\nhelp: change to another directory")]
     WorkingDirectory(PathBuf),
 }
 
@@ -104,7 +104,7 @@ impl SandboxError {
         let (what, source) = (what.into(), source.into());
         let mend = match source.raw_os_error().map(Errno::from_raw) {
             Some(Errno::EPERM | Errno::EACCES) => namespace_mend(),
-            _ => "`hearsay doctor` says what this machine can do".to_string(),
+            _ => "run `hearsay doctor` to check what this machine supports".to_string(),
         };
         SandboxError::Setup { what, source, mend }
     }
@@ -195,7 +195,7 @@ pub(super) fn run_probe() -> Result<Vec<u8>, SandboxError> {
         false => {
             let said = String::from_utf8_lossy(&output.stderr).trim().to_string();
             Err(SandboxError::Setup {
-                what: "the probe ended".to_string(),
+                what: "the probe failed".to_string(),
                 source: io::Error::other(format!("{} ({said})", output.status)),
                 mend: namespace_mend(),
             })
@@ -219,13 +219,13 @@ impl Inner {
         // The sandbox is no foreground job of the terminal; with this blocked it may write there all the same.
         blocked.add(Signal::SIGTTOU);
         blocked.thread_block().map_err(|e| SandboxError::setup("blocking signals", e))?;
-        let (reader, writer) = pipe2(OFlag::O_CLOEXEC).map_err(|e| SandboxError::setup("making a pipe", e))?;
+        let (reader, writer) = pipe2(OFlag::O_CLOEXEC).map_err(|e| SandboxError::setup("creating a pipe", e))?;
         fcntl(&reader, FcntlArg::F_SETFD(FdFlag::empty())).map_err(|e| SandboxError::setup("sharing a pipe", e))?;
         let lifeline = std::os::fd::AsRawFd::as_raw_fd(&reader);
         let mut command = itself();
         // A process group of its own: Ctrl-C reaches the supervisor alone, and is then passed on once.
         command.env(MARKER, format!("init:{lifeline}:{next}")).process_group(0);
-        let child = command.spawn().map_err(|e| SandboxError::setup("running this program again", e))?;
+        let child = command.spawn().map_err(|e| SandboxError::setup("re-executing this program", e))?;
         Ok(Inner { child, signals, _lifeline: writer })
     }
 
@@ -255,7 +255,7 @@ fn outer_code(status: ExitStatus) -> u8 {
     match (status.code(), status.signal()) {
         (Some(code), _) => code as u8,
         (None, Some(signal)) => {
-            eprintln!("hearsay: the sandbox was ended by signal {signal}");
+            eprintln!("error: the sandbox was killed by signal {signal}");
             HARNESS_FAILED
         }
         (None, None) => HARNESS_FAILED,
@@ -291,27 +291,29 @@ fn unshare_all() -> Result<(), SandboxError> {
 pub(super) fn namespace_mend() -> String {
     let setting = |path: &str| fs::read_to_string(path).ok().map(|text| text.trim().to_string());
     if setting("/proc/sys/kernel/apparmor_restrict_unprivileged_userns").as_deref() == Some("1") {
-        return "AppArmor restricts unprivileged user namespaces (kernel.apparmor_restrict_unprivileged_userns = 1, the default of \
-                Ubuntu 24.04): run it with sudo, or `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`"
+        return "AppArmor restricts unprivileged user namespaces, which is the default on Ubuntu 24.04; run `sudo \
+             sysctl kernel.apparmor_restrict_unprivileged_userns=0`, or run Hearsay with sudo"
             .to_string();
     }
     if setting("/proc/sys/kernel/unprivileged_userns_clone").as_deref() == Some("0") {
-        return "unprivileged user namespaces are switched off: run it with sudo, or `sudo sysctl kernel.unprivileged_userns_clone=1`"
+        return "unprivileged user namespaces are disabled; run `sudo sysctl kernel.unprivileged_userns_clone=1`, or \
+             run Hearsay with sudo"
             .to_string();
     }
     if setting("/proc/sys/user/max_user_namespaces").as_deref() == Some("0") {
-        return "user namespaces are switched off: run it with sudo, or `sudo sysctl user.max_user_namespaces=10000`"
+        return "user namespaces are disabled; run `sudo sysctl user.max_user_namespaces=10000`, or run Hearsay with sudo"
             .to_string();
     }
-    "Run it with sudo; in a container, allow it namespaces (docker run --privileged)".to_string()
+    "run Hearsay with sudo; in a container, allow it to create namespaces (`docker run --privileged`)".to_string()
 }
 
 /// The first process of the PID namespace: prepares the place, runs the program, reaps, and ends with it.
 fn init(lifeline: i32, next: &str) -> Result<i32, SandboxError> {
-    nix::sys::prctl::set_pdeathsig(Signal::SIGKILL).map_err(|e| SandboxError::setup("asking for a death signal", e))?;
+    nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)
+        .map_err(|e| SandboxError::setup("setting the parent-death signal", e))?;
     hold_lifeline(lifeline)?;
     mounts()?;
-    fs::create_dir(SCRATCH).map_err(|e| SandboxError::setup(format!("making {SCRATCH}"), e))?;
+    fs::create_dir(SCRATCH).map_err(|e| SandboxError::setup(format!("creating {SCRATCH}"), e))?;
     loopback().map_err(|e| SandboxError::setup("bringing up loopback", io::Error::other(e)))?;
     for (path, value) in [
         ("/proc/sys/net/ipv4/ip_forward", "1"),
@@ -322,7 +324,7 @@ fn init(lifeline: i32, next: &str) -> Result<i32, SandboxError> {
     }
     without_ipv6();
     raise_limits();
-    let child = itself().env(MARKER, next).spawn().map_err(|e| SandboxError::setup("running this program again", e))?;
+    let child = itself().env(MARKER, next).spawn().map_err(|e| SandboxError::setup("re-executing this program", e))?;
     reap_until_end(Pid::from_raw(child.id() as i32))
 }
 
@@ -330,8 +332,9 @@ fn init(lifeline: i32, next: &str) -> Result<i32, SandboxError> {
 fn hold_lifeline(number: i32) -> Result<(), SandboxError> {
     // Opened anew through /proc: a file of our own, closed on exec, where a bare number would need unsafe code.
     let mut pipe = fs::File::open(format!("/proc/self/fd/{number}"))
-        .map_err(|e| SandboxError::setup("opening the lifeline", e))?;
-    nix::unistd::close(number).map_err(|e| SandboxError::setup("closing the inherited lifeline", e))?;
+        .map_err(|e| SandboxError::setup("opening the pipe that detects the parent's exit", e))?;
+    nix::unistd::close(number)
+        .map_err(|e| SandboxError::setup("closing the inherited pipe that detects the parent's exit", e))?;
     let watch = move || {
         // Nothing is ever written: this returns when the other end is gone.
         let _ = pipe.read(&mut [0; 1]);
@@ -340,7 +343,7 @@ fn hold_lifeline(number: i32) -> Result<(), SandboxError> {
     std::thread::Builder::new()
         .name("lifeline".to_string())
         .spawn(watch)
-        .map_err(|e| SandboxError::setup("starting the lifeline's thread", e))?;
+        .map_err(|e| SandboxError::setup("starting the thread that detects the parent's exit", e))?;
     Ok(())
 }
 
@@ -354,10 +357,10 @@ fn mounts() -> Result<(), SandboxError> {
     let folders = folders_of_the_host()?;
     let directory = std::env::current_dir().ok().filter(|directory| directory.starts_with(RUN));
     mount(Some("hearsay"), RUN, Some("tmpfs"), quiet, Some("mode=755"))
-        .map_err(|e| SandboxError::setup(format!("mounting memory on {RUN}"), e))?;
+        .map_err(|e| SandboxError::setup(format!("mounting a tmpfs on {RUN}"), e))?;
     for (path, folder) in folders {
         let covered = format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&folder));
-        fs::create_dir(&path).map_err(|e| SandboxError::setup(format!("making {}", path.display()), e))?;
+        fs::create_dir(&path).map_err(|e| SandboxError::setup(format!("creating {}", path.display()), e))?;
         if mount(Some(&*covered), &path, none, MsFlags::MS_BIND | MsFlags::MS_REC, none).is_err() {
             // Few runs need it, and one that does says so: what it looks for is missing, or its store would be forgotten.
             let _ = fs::remove_dir(&path);
@@ -366,7 +369,7 @@ fn mounts() -> Result<(), SandboxError> {
     // By its path again: what it was is covered now.
     directory.map_or(Ok(()), |directory| {
         std::env::set_current_dir(&directory)
-            .map_err(|e| SandboxError::setup(format!("changing to {}", directory.display()), e))
+            .map_err(|e| SandboxError::setup(format!("changing directory to {}", directory.display()), e))
     })
 }
 
@@ -411,7 +414,7 @@ fn reap_until_end(harness: Pid) -> Result<i32, SandboxError> {
             let code = match waitpid(Pid::from_raw(-1), Some(WaitPidFlag::WNOHANG)) {
                 Ok(WaitStatus::Exited(pid, code)) if pid == harness => code,
                 Ok(WaitStatus::Signaled(pid, signal, _)) if pid == harness => {
-                    eprintln!("hearsay: the harness was ended by {signal}");
+                    eprintln!("error: the harness was killed by {signal}");
                     i32::from(HARNESS_FAILED)
                 }
                 Ok(WaitStatus::StillAlive) | Err(Errno::ECHILD) => break,

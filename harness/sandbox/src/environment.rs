@@ -90,9 +90,9 @@ async fn carry_out<S: System>(
     start: impl FnOnce() -> anyhow::Result<(S, mpsc::Receiver<NodeDied>)>,
     outcome: &mut RunOutcome,
 ) -> anyhow::Result<()> {
-    let firewall = firewall.open(pairs_max(all_nodes(plan).len())).context("the firewall can't be used")?;
+    let firewall = firewall.open(pairs_max(all_nodes(plan).len())).context("cannot use the firewall")?;
     let (system, died) = start()?;
-    let mut watch = Watch::new(died).context("signals can't be handled")?;
+    let mut watch = Watch::new(died).context("cannot install signal handlers")?;
     let has_bad_links = plan.faults.iter().any(|planned| planned.fault.is_background());
     let mut machine = system
         .machine(firewall)
@@ -117,7 +117,7 @@ async fn carry_out<S: System>(
         tokio::select! {
             outcome = &mut run => outcome,
             reason = watch.first_reason(processes.recorder_failed()) => {
-                progress.phase("ending early", None);
+                progress.phase("stopping early", None);
                 stop_for(&stop, reason);
                 // Everybody comes to an end by themselves now, and heals and keeps what there is.
                 run.await
@@ -135,7 +135,8 @@ async fn carry_out<S: System>(
     let stopped = system.nodes().end(STOP_PATIENCE).await;
     for node in system.nodes().full_disks() {
         outcome.notes.push(format!(
-            "the disk of {node} was full: it is in memory and has room for 512 MiB; --disks plain has what the store has"
+            "the disk of {node} filled up: it is held in memory and limited to 512 MiB; use --disks plain to get \
+             the free space of the store directory"
         ));
     }
     let exported = system.nodes().export_disks(directory);
@@ -251,21 +252,24 @@ fn note_plain_disks(outcome: &mut RunOutcome, plan: &Plan, system: &impl System)
     let cuts = plan.faults.iter().any(|planned| planned.fault.kind() == "power-cut");
     let reason = match system.plain_disks() {
         Some(reason) => reason.to_owned(),
-        None if system.nodes().has_plain_disks() => "as asked for".to_owned(),
+        None if system.nodes().has_plain_disks() => "as requested".to_owned(),
         None => return,
     };
     if cuts {
-        outcome.notes.insert(0, format!(
-            "weaker evidence: the disks are plain directories ({reason}), so the power cuts lost nothing that was not synced, \
-             and a node that acknowledges too early may not be found"
-        ));
+        outcome.notes.insert(
+            0,
+            format!(
+                "weaker evidence: the disks are plain directories ({reason}), so the power cuts did not discard \
+             unsynced data, and a node that acknowledges writes before syncing them may go undetected"
+            ),
+        );
     }
 }
 
 fn note_death(outcome: &mut RunOutcome, died: &NodeDied) {
     let lines: Vec<&str> = died.log_tail.lines().collect();
     let end = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n");
-    let message = format!("{} ended by itself ({}); the end of its log:\n{end}", died.node, died.status);
+    let message = format!("{} exited unexpectedly ({}); the end of its log:\n{end}", died.node, died.status);
     outcome.problem(ProblemKind::NodeDied, message);
 }
 
@@ -274,7 +278,7 @@ fn note_end(outcome: &mut RunOutcome, reason: Option<&Stop>) {
         None | Some(Stop::LoadEnded) => {}
         Some(Stop::Interrupted) => {
             outcome.interrupted = true;
-            let rest = "the run was interrupted: the rest of the plan was not carried out";
+            let rest = "the run was interrupted, so the rest of the plan was not executed";
             outcome.problem(ProblemKind::DidNotEnd, rest);
         }
         Some(Stop::NodeDied(died)) => note_death(outcome, died),

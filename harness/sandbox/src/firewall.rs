@@ -80,7 +80,10 @@ pub enum FirewallError {
         reason: String,
     },
     /// The iptables programs are missing.
-    #[error("iptables: the program `{0}` is missing: `apt-get install iptables`, or use --firewall nftables")]
+    #[error(
+        "iptables: the program `{0}` is not installed\n\
+         help: run `apt-get install iptables`, or use --firewall nftables"
+    )]
     Missing(&'static str),
     /// An iptables program failed.
     #[error("iptables: {what}: {reason}")]
@@ -91,7 +94,7 @@ pub enum FirewallError {
         reason: String,
     },
     /// More pairs than it was opened for.
-    #[error("{wanted} pairs to block, but the firewall was opened for {most}")]
+    #[error("cannot block {wanted} address pairs: the firewall was set up for at most {most}")]
     TooMany {
         /// How many pairs.
         wanted: usize,
@@ -99,7 +102,7 @@ pub enum FirewallError {
         most: usize,
     },
     /// Neither way works.
-    #[error("no firewall works here. {nftables}. {iptables}")]
+    #[error("no firewall is usable on this machine: {nftables}; {iptables}")]
     Neither {
         /// Why not nftables.
         nftables: Box<FirewallError>,

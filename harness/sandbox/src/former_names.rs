@@ -67,7 +67,7 @@ impl Observer {
         match self.ask(node, request).await? {
             ClientResponse::Ring(report) => Ok(report),
             ClientResponse::Failed(error) => Err(error.message),
-            _ => Err("it gave another request's answer".to_owned()),
+            _ => Err("the response does not match the request".to_owned()),
         }
     }
 }

@@ -36,7 +36,7 @@ pub(super) async fn run<S: System>(
     }
     let mut undone = Undone::default();
     while let Some(ended) = clients.join_next().await {
-        match ended.context("a client's task ended")? {
+        match ended.context("a client task stopped unexpectedly")? {
             Ok(client) => {
                 undone.skipped += client.skipped();
                 undone.remaining += client.remaining() as u64;
@@ -66,7 +66,7 @@ pub(super) async fn final_reads<S: System>(
         readers.spawn(read_all(client, keys.clone(), recorder.clone(), load.timeout()));
     }
     while let Some(ended) = readers.join_next().await {
-        ended.context("a reader's task ended")??;
+        ended.context("a reader task stopped unexpectedly")??;
     }
     Ok(())
 }

@@ -73,7 +73,7 @@ struct Tools {
 impl Machine {
     /// One with a firewall that blocks nothing, and these nodes.
     pub fn new(firewall: Box<dyn Firewall>, nodes: Nodes) -> Machine {
-        let links = Err("nobody makes links bad here".to_owned());
+        let links = Err("link faults are not enabled for this run".to_owned());
         Machine {
             began: Mutex::new(Instant::now()),
             nodes,
@@ -133,13 +133,13 @@ impl Machine {
             let result = act(&mut MachineTools { tools: &mut tools, nodes: &nodes }, &mut noted);
             (result, noted)
         });
-        let (result, noted) = acted.await.map_err(|error| failed("a fault's thread ended", error))?;
+        let (result, noted) = acted.await.map_err(|error| failed("a fault's thread stopped unexpectedly", error))?;
         *evidence = noted;
         result
     }
 
     fn clock_file(&self, node: NodeId) -> Done<&Path> {
-        let missing = || HarnessError(format!("{node} was started without a clock correction"));
+        let missing = || HarnessError(format!("{node} was started without a clock correction file"));
         self.clock_files.get(&node).map(PathBuf::as_path).ok_or_else(missing)
     }
 
@@ -170,7 +170,7 @@ impl Primitives for Machine {
     }
 
     async fn ask(&self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, String> {
-        let [own, _] = self.observers.as_ref().ok_or("nobody asks nodes here")?;
+        let [own, _] = self.observers.as_ref().ok_or("this environment cannot query nodes")?;
         own.ask(node, &request).await
     }
 
@@ -178,7 +178,7 @@ impl Primitives for Machine {
         if let Some(operator) = &self.operator {
             return operator.serves(node).await;
         }
-        let [_, clients] = self.observers.as_ref().ok_or("nobody asks nodes here")?;
+        let [_, clients] = self.observers.as_ref().ok_or("this environment cannot query nodes")?;
         clients.ask(node, &ClientRequest::Status).await.map(drop)
     }
 
@@ -192,12 +192,12 @@ impl Primitives for Machine {
 
     async fn read_clock(&self, node: NodeId) -> Result<Reading, String> {
         if self.operator.is_some() {
-            let pid = self.nodes.pid(node).ok_or_else(|| format!("{node} does not run"))?;
+            let pid = self.nodes.pid(node).ok_or_else(|| format!("{node} is not running"))?;
             let offset_ns = process_clock::offset_ns(pid).map_err(|error| error.to_string())?;
             let now_ns = nanoseconds_now();
             return Ok(Reading::between(now_ns, now_ns.saturating_add_signed(offset_ns), now_ns));
         }
-        let [own, _] = self.observers.as_ref().ok_or("nobody asks nodes here")?;
+        let [own, _] = self.observers.as_ref().ok_or("this environment cannot query nodes")?;
         own.clock(node).await
     }
 
@@ -213,7 +213,10 @@ impl Primitives for Machine {
             match started {
                 Ok(pid) => {
                     evidence.number(format!("{node}_pid"), u64::from(pid));
-                    evidence.say(format!("{node} runs as process {pid}, start {}.", hands.nodes.starts(node)));
+                    evidence.say(format!(
+                        "{node} is running as process {pid} (start number {}).",
+                        hands.nodes.starts(node)
+                    ));
                     Ok(true)
                 }
                 Err(ProcessError::Running(_)) => Ok(false),
@@ -271,7 +274,8 @@ impl Primitives for Machine {
         let used = cpu_ns.saturating_sub(since.used);
         evidence.number(format!("{node}_cpu_while_paused_ns"), used);
         evidence.say(format!(
-            "{node}: {stopped} of {threads} threads still stopped at the end, {used} ns of CPU time used meanwhile."
+            "{node}: {stopped} of {threads} threads were still stopped at the end of the pause, and the process \
+             used {used} ns of CPU time during it."
         ));
         Ok(Some(stopped == threads && used <= CPU_SLACK_NS))
     }
@@ -301,10 +305,10 @@ impl Primitives for Machine {
             evidence.took(began.elapsed());
             let as_wanted = firewall.blocked().map_err(of)? == wanted;
             evidence.say(format!(
-                "One {} transaction in {} us; read back from the kernel: {}.",
+                "One {} transaction took {} us. The rules read back from the kernel {}.",
                 firewall.name(),
                 evidence.took_us,
-                if as_wanted { "as wanted" } else { "NOT as wanted" },
+                if as_wanted { "match" } else { "do NOT match" },
             ));
             Ok(as_wanted)
         };
@@ -350,7 +354,7 @@ impl Primitives for Machine {
             evidence.number("files_removed", before.files);
             evidence.number("bytes_removed", before.bytes);
             evidence.say(format!(
-                "{} files with {} bytes removed from the disk of {node}; {} left.",
+                "Removed {} files ({} bytes) from the disk of {node}; {} remain.",
                 before.files, before.bytes, after.files
             ));
             Ok(before.files > 0 && after.files == 0)
@@ -363,8 +367,8 @@ impl Primitives for Machine {
             let found = contents(&hands.disk(node)?).map_err(|error| failed(&format!("the disk of {node}"), error))?;
             evidence.number("files_before_start", found.files);
             evidence.say(match found.files {
-                0 => format!("The disk of {node} was still empty before its start."),
-                files => format!("The disk of {node} held {files} files again before its start."),
+                0 => format!("The disk of {node} was still empty when the node restarted."),
+                files => format!("The disk of {node} contained {files} files again before the node restarted."),
             });
             Ok(found.files == 0)
         };
@@ -397,7 +401,7 @@ impl Primitives for Machine {
                     damage(&directory, seed).map_err(|error| failed(&format!("the disk of {node}"), error))?
                 }
             };
-            evidence.say(format!("{places} places on the disk of {node} were changed."));
+            evidence.say(format!("Corrupted {places} locations on the disk of {node}."));
             Ok(places)
         };
         self.act(evidence, damage).await
@@ -412,7 +416,9 @@ impl Primitives for Machine {
         for &ClockSkew { node, offset_ns, drift_ppb } in clocks {
             let written = Correction { offset_ns, drift_ppb, reference_ns }.write(self.clock_file(node)?);
             written.map_err(|error| failed(&format!("the clock correction of {node}"), error))?;
-            evidence.say(format!("{node} was told to correct its wall clock by {offset_ns} ns and {drift_ppb} ppb."));
+            evidence.say(format!(
+                "The wall clock of {node} was set to an offset of {offset_ns} ns and a drift of {drift_ppb} ppb."
+            ));
         }
         Ok(())
     }
@@ -429,7 +435,7 @@ impl Primitives for Machine {
                 // Somebody else took it back, so our fault did not hold until now.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {
                     held = false;
-                    evidence.say(format!("The correction of {node} was gone already."));
+                    evidence.say(format!("The clock skew of {node} had already been removed."));
                 }
                 Err(error) => return Err(failed(&format!("the clock correction of {node}"), error)),
             }
@@ -455,7 +461,7 @@ impl MachineTools<'_> {
             Ok(ended) => ended,
             // It ended by itself since we looked; the stream of deaths has it.
             Err(ProcessError::NotRunning(node)) => {
-                evidence.say(format!("{node} ended by itself before it could be killed."));
+                evidence.say(format!("{node} exited unexpectedly before it could be killed."));
                 return Ok(false);
             }
             Err(error) => return Err(of(error)),
@@ -465,7 +471,8 @@ impl MachineTools<'_> {
         for (node, Ended { pid, status, took }) in ended {
             self.tools.links.iter().for_each(|links| links.goes_on(node));
             evidence.number(format!("{node}_reaped_us"), micros(took));
-            evidence.say(format!("{node} (process {pid}) ended with {status}, reaped after {} us.", micros(took)));
+            evidence
+                .say(format!("{node} (process {pid}) exited with {status} and was reaped after {} us.", micros(took)));
             bit &= status.signal() == Some(9);
         }
         Ok(bit)
@@ -484,25 +491,27 @@ impl MachineTools<'_> {
             Ok(ended) => ended,
             // It ended by itself since we looked; the stream of deaths has it.
             Err(ProcessError::NotRunning(node)) => {
-                evidence.say(format!("{node} ended by itself before it could be asked to."));
+                evidence.say(format!("{node} exited unexpectedly before it could be asked to shut down."));
                 return Ok(false);
             }
             Err(ProcessError::Unmoved { node, .. }) => {
                 let left: Vec<NodeId> = up.iter().copied().filter(|&node| self.nodes.pid(node).is_some()).collect();
                 self.nodes.kill(&left).map_err(of)?;
                 let within = within.as_secs_f64();
-                evidence.say(format!("{node} had not ended {within:.0} s after being asked, and was killed."));
+                evidence.say(format!("{node} had not exited {within:.0} s after the shutdown request and was killed."));
                 return Ok(false);
             }
             Err(error) => return Err(of(error)),
         };
         for node in down {
-            evidence.say(format!("{node} was not running, so it could not leave."));
+            evidence.say(format!("{node} was not running, so it could not shut down."));
         }
         for (node, Ended { pid, status, took }) in ended {
             evidence.number(format!("{node}_ended_us"), micros(took));
-            evidence
-                .say(format!("{node} (process {pid}) ended with {status} {} us after it was asked to.", micros(took)));
+            evidence.say(format!(
+                "{node} (process {pid}) exited with {status} {} us after the shutdown request.",
+                micros(took)
+            ));
             in_order &= status.success() || !is_ours;
         }
         Ok(in_order)
@@ -524,8 +533,9 @@ impl MachineTools<'_> {
             evidence.number(format!("{node}_bytes_lost"), bytes_lost);
             evidence.number(format!("{node}_syncs_held"), cut.syncs_held);
             evidence.say(format!(
-                "The disk of {node}: {} syncs held; of what was not synced {bytes_lost} bytes of {files} files and \
-                 {changes_lost} changes of names and lengths are lost, {bytes_kept} bytes and {changes_kept} changes are there.",
+                "Disk of {node}: {} syncs were blocked. Unsynced data lost: {bytes_lost} bytes in {files} files and \
+                 {changes_lost} changes to file names or lengths. Unsynced data that survived: {bytes_kept} bytes \
+                 and {changes_kept} changes.",
                 cut.syncs_held
             ));
         }
@@ -538,7 +548,7 @@ impl MachineTools<'_> {
         evidence.number("changes_kept", all.changes_kept);
         let struck = all.is_anything() || syncs_held > 0;
         if !struck {
-            evidence.say("Nothing was unsynced.");
+            evidence.say("There was no unsynced data.");
         }
         Ok(killed && struck)
     }

@@ -18,7 +18,7 @@ impl MachineTools<'_> {
     pub(super) fn put_clocks_off(&mut self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> Done<()> {
         for &ClockSkew { node, offset_ns, .. } in clocks {
             self.standing_still(node, |pid| process_clock::put_off(pid, offset_ns))?;
-            evidence.say(format!("The wall clock of {node} was put off by {offset_ns} ns, in its own memory."));
+            evidence.say(format!("The wall clock of {node} was skewed by {offset_ns} ns by patching its vDSO."));
         }
         Ok(())
     }
@@ -29,7 +29,7 @@ impl MachineTools<'_> {
         for &node in nodes {
             if !self.standing_still(node, process_clock::set_right)?.unwrap_or(false) {
                 held = false;
-                evidence.say(format!("The wall clock of {node} was right already."));
+                evidence.say(format!("The wall clock of {node} was already correct."));
             }
         }
         Ok(held)

@@ -48,7 +48,8 @@ pub(crate) enum NetlinkError {
     },
     /// The kernel refused messages.
     #[error(
-        "the kernel refused {refused} of {sent} netlink messages, first message {index} of kind {kind:#x}: {reason}"
+        "the kernel rejected {refused} of {sent} netlink messages; the first was message {index} of type {kind:#x}: \
+         {reason}"
     )]
     Refused {
         /// How many were refused.
@@ -65,7 +66,7 @@ pub(crate) enum NetlinkError {
         errno: i32,
     },
     /// The acknowledgement is missing.
-    #[error("the kernel gave no acknowledgement for {0} netlink messages")]
+    #[error("the kernel did not acknowledge {0} netlink messages")]
     Silent(usize),
     /// A dump that never settled.
     #[error("a netlink dump was interrupted by changes {0} times in a row")]
@@ -228,9 +229,9 @@ impl Netlink {
     /// Opens one for a protocol (`rtnetlink::sys::protocols`).
     pub(crate) fn open(protocol: isize) -> Result<Netlink, NetlinkError> {
         let failed = |what| move |source| NetlinkError::Socket { what, source };
-        let mut socket = Socket::new(protocol).map_err(failed("can't open a netlink socket"))?;
-        socket.bind_auto().map_err(failed("can't bind a netlink socket"))?;
-        socket.set_cap_ack(true).map_err(failed("can't set up a netlink socket"))?;
+        let mut socket = Socket::new(protocol).map_err(failed("cannot open a netlink socket"))?;
+        socket.bind_auto().map_err(failed("cannot bind a netlink socket"))?;
+        socket.set_cap_ack(true).map_err(failed("cannot configure a netlink socket"))?;
         // Explanations in words; kernels before 4.12 have none.
         let _ = socket.set_ext_ack(true);
         // Above the system's limit only with CAP_NET_ADMIN; without it we live with what there is.
@@ -324,7 +325,7 @@ impl Netlink {
     fn send(&self, batch: &Batch) -> Result<(), NetlinkError> {
         match self.socket.send(&batch.bytes, 0) {
             Ok(_) => Ok(()),
-            Err(source) => Err(NetlinkError::Socket { what: "can't send to the kernel over netlink", source }),
+            Err(source) => Err(NetlinkError::Socket { what: "cannot send to the kernel over netlink", source }),
         }
     }
 
@@ -346,7 +347,7 @@ impl Netlink {
         match self.socket.recv(&mut self.buffer, MsgFlags::MSG_DONTWAIT.bits()) {
             Ok(_) => Ok(true),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(false),
-            Err(source) => Err(NetlinkError::Socket { what: "can't receive from the kernel over netlink", source }),
+            Err(source) => Err(NetlinkError::Socket { what: "cannot receive from the kernel over netlink", source }),
         }
     }
 

@@ -62,7 +62,9 @@ impl NetworkError {
 
     fn netlink(what: impl Into<String>, source: NetlinkError) -> NetworkError {
         let what = match nix::errno::Errno::from_raw(source.errno()) {
-            nix::errno::Errno::EOPNOTSUPP => format!("{} (this kernel has no veth: `modprobe veth`)", what.into()),
+            nix::errno::Errno::EOPNOTSUPP => {
+                format!("{} (this kernel has no veth support; try `modprobe veth`)", what.into())
+            }
             _ => what.into(),
         };
         NetworkError::new(what, io::Error::other(source))
@@ -78,16 +80,16 @@ pub struct Network {
 impl Network {
     /// Makes the network for these nodes, and the clients' namespace. Once per sandbox.
     pub fn create(_inside: &Sandbox, nodes: &[NodeId]) -> Result<Network, NetworkError> {
-        let router = File::open(NAMESPACE).map_err(|e| NetworkError::new("can't open the router's namespace", e))?;
+        let router = File::open(NAMESPACE).map_err(|e| NetworkError::new("cannot open the router's namespace", e))?;
         let ends: Vec<Endpoint> =
             std::iter::once(Endpoint::Clients).chain(nodes.iter().copied().map(Endpoint::Node)).collect();
-        harness_address().map_err(|e| NetworkError::netlink("can't give the harness its address", e))?;
+        harness_address().map_err(|e| NetworkError::netlink("cannot assign an address to the harness", e))?;
         // A thread of its own makes the namespaces: it is in the last of them when it ends, and nobody else is disturbed.
         let made: Result<Vec<_>, _> = std::thread::scope(|scope| {
             let spokes = || ends.iter().map(|&end| Ok((end, spoke(end, router.as_raw_fd())?))).collect();
             scope.spawn(spokes).join().expect("making namespaces does not panic")
         });
-        let failed = |source| NetworkError::netlink("can't set up the router", source);
+        let failed = |source| NetworkError::netlink("cannot set up the router", source);
         let mut netlink = Netlink::open(NETLINK_ROUTE).map_err(failed)?;
         for ends in ends.chunks(ROUTER_BATCH_NODES) {
             let mut batch = Batch::default();
@@ -102,7 +104,7 @@ impl Network {
         let mut spokes = BTreeMap::new();
         for (end, (namespace, mut inside)) in made? {
             far_side(&mut inside, end)
-                .map_err(|e| NetworkError::netlink(format!("can't set up the network of {end}"), e))?;
+                .map_err(|e| NetworkError::netlink(format!("cannot set up the network of {end}"), e))?;
             spokes.insert(end, namespace);
         }
         wait_until_active(&mut netlink, &ends)?;
@@ -180,14 +182,15 @@ impl Network {
 /// One spoke: a fresh namespace for this thread, the pair of interfaces, and a socket to set up its far side.
 fn spoke(end: Endpoint, router: RawFd) -> Result<(File, Netlink), NetworkError> {
     let failed = |what: &str| format!("{what} of {end}");
-    unshare(CloneFlags::CLONE_NEWNET).map_err(|e| NetworkError::new(failed("can't make the network namespace"), e))?;
+    unshare(CloneFlags::CLONE_NEWNET)
+        .map_err(|e| NetworkError::new(failed("cannot create the network namespace"), e))?;
     without_ipv6();
-    let namespace = File::open(NAMESPACE).map_err(|e| NetworkError::new(failed("can't open the namespace"), e))?;
+    let namespace = File::open(NAMESPACE).map_err(|e| NetworkError::new(failed("cannot open the namespace"), e))?;
     let mut batch = Batch::default();
     push(&mut batch, Change::NewLink(pair(end, router)), CREATE | EXCL);
     let mut netlink =
-        Netlink::open(NETLINK_ROUTE).map_err(|e| NetworkError::netlink(failed("can't set up the network"), e))?;
-    netlink.execute(batch, 0).map_err(|e| NetworkError::netlink(failed("can't make the pair of interfaces"), e))?;
+        Netlink::open(NETLINK_ROUTE).map_err(|e| NetworkError::netlink(failed("cannot set up the network"), e))?;
+    netlink.execute(batch, 0).map_err(|e| NetworkError::netlink(failed("cannot create the veth pair"), e))?;
     Ok((namespace, netlink))
 }
 
@@ -225,15 +228,15 @@ fn wait_until_active(netlink: &mut Netlink, ends: &[Endpoint]) -> Result<(), Net
                 }
             },
         );
-        let active = active.map_err(|e| NetworkError::netlink("can't list the router's interfaces", e))?;
+        let active = active.map_err(|e| NetworkError::netlink("cannot list the router's interfaces", e))?;
         let missing = wanted.difference(&active).count();
         if missing == 0 {
             return Ok(());
         }
         if began.elapsed() > ACTIVE_WITHIN {
             let waited =
-                format!("after {} s, {missing} of {} interfaces are not active", ACTIVE_WITHIN.as_secs(), wanted.len());
-            return Err(NetworkError::new("can't bring up the network", io::Error::other(waited)));
+                format!("after {} s, {missing} of {} interfaces are not up", ACTIVE_WITHIN.as_secs(), wanted.len());
+            return Err(NetworkError::new("cannot bring up the network", io::Error::other(waited)));
         }
         std::thread::sleep(POLL);
     }

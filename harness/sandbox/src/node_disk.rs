@@ -34,7 +34,7 @@ impl Nodes {
         for (node, disk) in self.served_disks() {
             let to = directory.data().join(node.to_string());
             let copied = fs::create_dir_all(&to).and_then(|()| disk.export(&to));
-            copied.with_context(|| format!("the disk of {node} can't be copied to {}", to.display()))?;
+            copied.with_context(|| format!("cannot copy the disk of {node} to {}", to.display()))?;
         }
         Ok(())
     }

@@ -46,8 +46,8 @@ impl Observer {
     pub async fn status(&self, node: NodeId) -> Result<StatusReport, String> {
         match self.ask(node, &ClientRequest::Status).await? {
             ClientResponse::Status(report) if report.node == node => Ok(report),
-            ClientResponse::Status(report) => Err(format!("{} answered in its place", report.node)),
-            _ => Err("it gave another request's answer".to_owned()),
+            ClientResponse::Status(report) => Err(format!("{} responded instead", report.node)),
+            _ => Err("the response does not match the request".to_owned()),
         }
     }
 
@@ -58,9 +58,9 @@ impl Observer {
     pub async fn overlay(&self, node: NodeId) -> Result<OverlayReport, String> {
         match self.ask(node, &ClientRequest::Overlay).await? {
             ClientResponse::Overlay(report) if report.node == node => Ok(report),
-            ClientResponse::Overlay(report) => Err(format!("{} answered in its place", report.node)),
+            ClientResponse::Overlay(report) => Err(format!("{} responded instead", report.node)),
             ClientResponse::Failed(error) => Err(error.message),
-            _ => Err("it gave another request's answer".to_owned()),
+            _ => Err("the response does not match the request".to_owned()),
         }
     }
 

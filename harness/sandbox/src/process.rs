@@ -139,7 +139,7 @@ pub struct NodeDied {
 
 impl std::fmt::Display for NodeDied {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} ended by itself ({}); the end of its log:\n{}", self.node, self.status, self.log_tail)
+        write!(f, "{} exited unexpectedly ({}); the end of its log:\n{}", self.node, self.status, self.log_tail)
     }
 }
 
@@ -150,7 +150,7 @@ pub enum ProcessError {
     #[error("{0} is not one of the nodes")]
     Unknown(NodeId),
     /// It runs already.
-    #[error("{0} is running already")]
+    #[error("{0} is already running")]
     Running(NodeId),
     /// It does not run.
     #[error("{0} is not running")]
@@ -267,11 +267,11 @@ impl Nodes {
             return Err(ProcessError::Running(node));
         }
         if let DiskPlace::Plain(path) = &slot.places.disk {
-            fs::create_dir_all(path).map_err(failed(format!("can't make the disk {}", path.display())))?;
+            fs::create_dir_all(path).map_err(failed(format!("cannot create the disk {}", path.display())))?;
         }
         let log =
-            open_log(&slot.places.log).map_err(failed(format!("can't open the log {}", slot.places.log.display())))?;
-        let second = log.try_clone().map_err(failed("can't open the log twice".to_string()))?;
+            open_log(&slot.places.log).map_err(failed(format!("cannot open the log {}", slot.places.log.display())))?;
+        let second = log.try_clone().map_err(failed("cannot duplicate the log's file descriptor".to_string()))?;
         let mut command = (self.shared.factory)(node);
         command.stdin(Stdio::null()).stdout(log).stderr(second).env_remove(MARKER).process_group(0);
         let program = command.get_program().to_string_lossy().into_owned();
@@ -283,9 +283,9 @@ impl Nodes {
             .name(format!("watch-{node}"))
             .stack_size(128 * 1024)
             .spawn(move || started.recv().into_iter().for_each(|child| shared.watch(node, start, child)))
-            .map_err(failed("can't start the watching thread".to_string()))?;
+            .map_err(failed("cannot start the monitoring thread".to_string()))?;
         let child =
-            self.shared.place.spawn(node, command).map_err(failed(format!("can't start the process `{program}`")))?;
+            self.shared.place.spawn(node, command).map_err(failed(format!("cannot start the process `{program}`")))?;
         let pid = child.id();
         slot.starts = start;
         slot.running = Some(Running { pid, start, asked_to_end: false, may_fail: false });
@@ -444,7 +444,7 @@ impl Nodes {
                     break (status, began.elapsed());
                 }
                 let Some(left) = patience.checked_sub(began.elapsed()) else {
-                    return Err(unmoved(node, pid, signal.as_str(), patience, "still runs".to_string()));
+                    return Err(unmoved(node, pid, signal.as_str(), patience, "was still running".to_string()));
                 };
                 slots = self.shared.ended.wait_timeout(slots, left).unwrap_or_else(PoisonError::into_inner).0;
             };
@@ -461,7 +461,7 @@ impl Nodes {
         running.asked_to_end |= ends;
         // Of its whole group: some systems are several processes.
         killpg(Pid::from_raw(running.pid as i32), signal).map_err(|errno| ProcessError::System {
-            what: format!("can't send {signal}"),
+            what: format!("cannot send {signal}"),
             node,
             source: errno.into(),
         })?;
@@ -554,7 +554,7 @@ fn unmoved(node: NodeId, pid: u32, signal: &'static str, patience: Duration, sta
 }
 
 fn directory(node: NodeId, pid: u32, source: io::Error) -> ProcessError {
-    ProcessError::System { what: format!("can't read the state of process {pid}"), node, source }
+    ProcessError::System { what: format!("cannot read the state of process {pid}"), node, source }
 }
 
 fn open_log(path: &Path) -> io::Result<File> {

@@ -74,7 +74,7 @@ impl Vdso {
             let until = rest.split_once(' ')?.0;
             Some((u64::from_str_radix(from, 16).ok()?, u64::from_str_radix(until, 16).ok()?))
         });
-        let (from, until) = range.ok_or_else(|| io::Error::other("the kernel maps no vDSO into it"))?;
+        let (from, until) = range.ok_or_else(|| io::Error::other("the process has no vDSO"))?;
         let memory = File::options().read(true).write(true).open(format!("/proc/{pid}/mem"))?;
         let mut bytes = vec![0; usize::try_from(until - from).map_err(io::Error::other)?];
         memory.read_exact_at(&mut bytes, from)?;
@@ -101,14 +101,14 @@ fn places(bytes: &[u8]) -> Result<([usize; FUNCTIONS.len()], usize), String> {
     let mut entries = [0; FUNCTIONS.len()];
     for (entry, (name, _)) in entries.iter_mut().zip(FUNCTIONS) {
         let found = symbols.iter().find(|symbol| names.get(symbol.st_name as usize).is_ok_and(|found| found == name));
-        *entry = found.ok_or_else(|| format!("the vDSO has no {name}"))?.st_value as usize;
+        *entry = found.ok_or_else(|| format!("the vDSO has no symbol {name}"))?.st_value as usize;
     }
     let header = file.ehdr;
     let end = header.e_shoff as usize + usize::from(header.e_shnum) * usize::from(header.e_shentsize);
     let room = end.next_multiple_of(64);
     let needed = NUMBERS_BYTES + FUNCTIONS.iter().map(|(_, code)| code.len()).sum::<usize>();
     if room + needed > bytes.len() {
-        return Err("the vDSO has no room behind its functions".to_owned());
+        return Err("the vDSO has no free space after its functions".to_owned());
     }
     Ok((entries, room))
 }

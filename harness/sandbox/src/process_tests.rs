@@ -76,7 +76,7 @@ fn a_kill_is_no_death_of_its_own_and_a_restart_appends_to_the_log() {
     assert_eq!(f.nodes.starts(NODE), 2);
     until_logged(&f.nodes, "started\nstarted");
     f.nodes.stop_all(PATIENCE).expect("stopping");
-    assert!(f.deaths.try_recv().is_err(), "nothing ended by itself");
+    assert!(f.deaths.try_recv().is_err(), "no process exited unexpectedly");
     assert!(f.directory.path().join("disk").is_dir());
 }
 

@@ -22,7 +22,7 @@ pub(crate) fn threads(pid: u32) -> io::Result<Threads> {
         // A thread that ends while we look is not counted.
         let Ok(stat) = fs::read_to_string(directory.join("stat")) else { continue };
         let Some((state, ticks)) = parse_stat(&stat) else {
-            return Err(io::Error::other(format!("{}/stat has an unknown form", directory.display())));
+            return Err(io::Error::other(format!("{}/stat has an unrecognized format", directory.display())));
         };
         let fine = fs::read_to_string(directory.join("schedstat")).ok();
         let fine = fine.and_then(|text| text.split(' ').next()?.parse::<u64>().ok());

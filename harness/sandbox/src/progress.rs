@@ -113,7 +113,11 @@ impl State {
             parts[0].push_str(&format!(", {:.0} s left", ends.saturating_duration_since(now).as_secs_f64()));
         }
         if !self.faults.is_empty() {
-            let faults = self.faults.iter().map(|(id, name)| format!("{id} {name}")).collect::<Vec<_>>();
+            let faults = self
+                .faults
+                .iter()
+                .map(|(id, name)| format!("{} {}", id.escape_debug(), name.escape_debug()))
+                .collect::<Vec<_>>();
             parts.push(faults.join(", "));
         }
         if let Some(counts) = counts {
@@ -150,5 +154,12 @@ mod tests {
         state.faults.clear();
         let line = state.line(now + Duration::from_secs(1), Some(later));
         assert_eq!(line, "faults, 29 s left | 500 ok/s, 3 fail, 12 info");
+    }
+
+    #[test]
+    fn control_characters_in_fault_names_are_escaped() {
+        let faults = vec![("f\u{1b}[2J".to_owned(), "pause\nn2".to_owned())];
+        let mut state = State { phase: "faults".to_owned(), faults, ..State::default() };
+        assert_eq!(state.line(Instant::now(), None), r"faults | f\u{1b}[2J pause\nn2");
     }
 }

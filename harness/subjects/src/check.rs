@@ -81,12 +81,12 @@ async fn wait_until_ready(cluster: &Cluster, died: &mut Receiver<NodeDied>, with
                 },
             };
             if let Ok(NodeDied { node, status, log_tail, .. }) = died.try_recv() {
-                let message = format!("{node} ended by itself ({status})");
+                let message = format!("{node} exited unexpectedly ({status})");
                 return Err(Trouble { key: "start", message, log: log_tail });
             }
             let waited = began.elapsed();
             if waited > within {
-                let message = format!("{node} does not serve after {} s (--wait): {reason}", waited.as_secs());
+                let message = format!("{node} is not ready after {} s (see --wait): {reason}", waited.as_secs());
                 return Err(Trouble { key, message, log: cluster.nodes().log_tail(node) });
             }
             tokio::time::sleep(LOOK_INTERVAL).await;
@@ -101,14 +101,14 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
     let request = |number| Request::probe(&cluster.operator.workload, "hearsay-check", number);
     let mut ask = async |node: NodeId, request: Request| {
         let said = |what: String| {
-            let message = format!("{node} was asked to {} and {what}", request.f);
+            let message = format!("the `{}` request to {node} {what}", request.f);
             Trouble { key: "client", message, log: cluster.nodes().log_tail(node) }
         };
         match tokio::time::timeout(ANSWER_WITHIN, session.ask(node, &request)).await {
             Ok(Answer::Ok(value)) => Ok(value),
-            Ok(Answer::Fail(reason)) => Err(said(format!("refused: {reason}"))),
-            Ok(Answer::Unknown(reason)) => Err(said(format!("nobody knows what became of it: {reason}"))),
-            Err(_) => Err(said(format!("gave no answer within {} s", ANSWER_WITHIN.as_secs()))),
+            Ok(Answer::Fail(reason)) => Err(said(format!("failed: {reason}"))),
+            Ok(Answer::Unknown(reason)) => Err(said(format!("had an indeterminate outcome: {reason}"))),
+            Err(_) => Err(said(format!("got no response within {} s", ANSWER_WITHIN.as_secs()))),
         }
     };
     for (at, &node) in nodes.iter().enumerate() {
@@ -124,7 +124,8 @@ async fn write_and_read(cluster: &Cluster) -> Result<(), Trouble> {
             read = ask(node, request(None)).await?;
         }
         if !holds(&read) {
-            let message = format!("{VALUE} was written through {}, and {node} reads {read}", nodes[0]);
+            let message =
+                format!("{VALUE} was written through {}, but a read through {node} returned {read}", nodes[0]);
             return Err(Trouble { key: "client", message, log: String::new() });
         }
     }

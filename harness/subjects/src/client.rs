@@ -119,7 +119,7 @@ impl hearsay_sandbox::Client for SubjectClient {
             Ok(answer) => answer,
             Err(_) => {
                 self.session.forget(node);
-                Answer::Unknown(format!("no answer within {} ms", timeout.as_millis()))
+                Answer::Unknown(format!("no response within {} ms", timeout.as_millis()))
             }
         };
         if request.f == "acquire" && matches!(answer, Answer::Ok(_)) {

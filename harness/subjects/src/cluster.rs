@@ -109,19 +109,20 @@ impl Cluster {
         sandbox: &Sandbox,
         disks: DiskKind,
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
-        let subject = plan.subject.clone().context("the plan names no subject")?;
+        let subject = plan.subject.clone().context("the plan does not specify a subject")?;
         let members = &plan.cluster.members;
-        let network = Arc::new(Network::create(sandbox, members).context("the network could not be made")?);
+        let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
         let endpoints = Endpoints::new(Arc::clone(&network), members);
         let (mut disks, plain_disks) = make_disks(members, sandbox, disks)?;
-        let absolute = |path: &Path| std::path::absolute(path).with_context(|| format!("no such path: {path:?}"));
+        let absolute =
+            |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));
         let (data, logs) = (absolute(&directory.data())?, absolute(&directory.logs())?);
         let (mut folders, mut node_places) = (BTreeMap::new(), BTreeMap::new());
         for &node in members {
             let name = node.to_string();
             let disk = disks.remove(&node).map_or_else(|| DiskPlace::Plain(data.join(&name)), DiskPlace::Served);
             let files = sandbox.scratch().join("subject").join(&name);
-            fs::create_dir_all(&files).with_context(|| format!("{} could not be made", files.display()))?;
+            fs::create_dir_all(&files).with_context(|| format!("could not create {}", files.display()))?;
             folders.insert(node, (disk.path().display().to_string(), files.display().to_string()));
             node_places.insert(node, NodePlaces { log: logs.join(format!("{name}.log")), disk });
         }
@@ -131,7 +132,7 @@ impl Cluster {
             for (name, text) in &places.subject.files {
                 let path = Path::new(files).join(name);
                 fs::write(&path, places.of(node).fill(text))
-                    .with_context(|| format!("{} could not be written", path.display()))?;
+                    .with_context(|| format!("could not write {}", path.display()))?;
             }
         }
         let (first, log) = (places.of(places.members[0].0), logs.join("clients.log"));

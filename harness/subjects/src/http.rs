@@ -81,9 +81,10 @@ impl Lines {
                 return Ok(self.read.drain(..=end).collect());
             }
             if self.read.len() > ANSWER_BYTES_MAX {
-                return Err("a line that is too long".to_owned());
+                return Err("a line of the response is too long".to_owned());
             }
-            let frame = self.body.frame().await.ok_or("the answer ended")?.map_err(|error| error.to_string())?;
+            let frame =
+                self.body.frame().await.ok_or("the response is truncated")?.map_err(|error| error.to_string())?;
             self.read.extend(frame.into_data().unwrap_or_default());
         }
     }

@@ -21,8 +21,8 @@ pub fn missing(subject: &Subject) -> Option<String> {
     let program = programs.filter(|program| !program.contains('{')).find(|program| !is_there(subject, program))?;
     let name = &subject.name;
     Some(match subject.install.as_str() {
-        "" => format!("{name} needs the program `{program}`, which is not on this machine\n  mend: install it"),
-        install => format!("{name} needs the program `{program}`, which is not on this machine\n  mend: {install}"),
+        "" => format!("{name} needs the program `{program}`, which is not installed\nhelp: install it"),
+        install => format!("{name} needs the program `{program}`, which is not installed\nhelp: {install}"),
     })
 }
 

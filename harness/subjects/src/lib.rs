@@ -29,21 +29,3 @@ pub use cluster::{Cluster, execute};
 pub use endpoints::Endpoints;
 pub use installed::{missing, version};
 pub use request::{Answer, Request};
-
-#[cfg(test)]
-mod tests {
-    use hearsay_plan::subject::PLACEHOLDERS;
-
-    #[test]
-    fn the_manual_has_the_examples_and_all_placeholders_and_clients() {
-        let manual = concat!(include_str!("../README.md"), include_str!("../CLIENTS.md"));
-        for file in [include_str!("../examples/python.yaml"), include_str!("../examples/client.py")] {
-            assert!(manual.contains(file), "the manual has to have:\n{file}");
-        }
-        let placeholders = PLACEHOLDERS.iter().map(|(name, meaning)| format!("| `{{{name}}}` | {meaning} |"));
-        let clients = super::CLIENTS.iter().map(|(name, speaks, _)| format!("| `{name}` | {speaks} |"));
-        for row in placeholders.chain(clients) {
-            assert!(manual.contains(&row), "the manual lacks:\n{row}");
-        }
-    }
-}

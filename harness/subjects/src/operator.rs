@@ -111,7 +111,7 @@ impl SubjectOperator {
         let (mut session, read) = ((self.clients)(), Request::probe(&self.workload, PROBED_KEY, None));
         match within(starts + ANSWER_WITHIN, session.ask(node, &read)).await.unwrap_or_else(Answer::Unknown) {
             Answer::Ok(_) => Ok(()),
-            Answer::Fail(reason) | Answer::Unknown(reason) => Err(format!("a read is not answered: {reason}")),
+            Answer::Fail(reason) | Answer::Unknown(reason) => Err(format!("a test read did not succeed: {reason}")),
         }
     }
 
@@ -137,19 +137,19 @@ impl SubjectOperator {
             return Ok(());
         }
         let said: String = String::from_utf8_lossy(&body).chars().take(100).collect();
-        Err(format!("{url} is answered {status}: {}", said.trim()))
+        Err(format!("{url} returned {status}: {}", said.trim()))
     }
 
     async fn connect(&self, node: NodeId, address: &str) -> Result<tokio::net::TcpStream, String> {
         // Only a URL may leave it out.
         let port = address.rsplit_once(':').map_or(Ok(80), |(_, port)| port.parse());
         let port = port.map_err(|_| format!("`{address}` has no port"))?;
-        self.endpoints.connect(node, port).await.map_err(|error| format!("{address} takes no connection: {error}"))
+        self.endpoints.connect(node, port).await.map_err(|error| format!("cannot connect to {address}: {error}"))
     }
 
     /// Runs a command about a node to its end.
     async fn run(&self, node: NodeId, words: &[String], within: Duration) -> Result<(), String> {
-        let failed = |error: std::io::Error| format!("`{}` can't be run: {error}", words[0]);
+        let failed = |error: std::io::Error| format!("cannot run `{}`: {error}", words[0]);
         let (subject, place) = (&self.places.subject, self.places.of(node));
         let log = File::options().create(true).append(true).open(&self.log).map_err(failed)?;
         let mut command = command(subject, &place.command(words));
@@ -160,14 +160,14 @@ impl SubjectOperator {
         while began.elapsed() < within {
             match process.try_wait().map_err(failed)? {
                 Some(status) if status.success() => return Ok(()),
-                Some(status) => return Err(format!("`{}` ended with {status}; see logs/clients.log", words[0])),
+                Some(status) => return Err(format!("`{}` failed with {status}; see logs/clients.log", words[0])),
                 None => tokio::time::sleep(Duration::from_millis(5)).await,
             }
         }
-        Err(format!("`{}` did not end within {} s; see logs/clients.log", words[0], within.as_secs()))
+        Err(format!("`{}` did not finish within {} s; see logs/clients.log", words[0], within.as_secs()))
     }
 }
 
 async fn within<T>(time: Duration, answer: impl Future<Output = T>) -> Result<T, String> {
-    tokio::time::timeout(time, answer).await.map_err(|_| format!("no answer within {} s", time.as_secs()))
+    tokio::time::timeout(time, answer).await.map_err(|_| format!("no response within {} s", time.as_secs()))
 }

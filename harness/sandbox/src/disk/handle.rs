@@ -86,13 +86,15 @@ pub enum DiskError {
 pub fn unavailable() -> Option<(String, String)> {
     let error = device().err()?;
     Some(match error.kind() {
-        io::ErrorKind::NotFound => {
-            (format!("{DEVICE} is missing"), format!("sudo modprobe fuse; in a container, --device {DEVICE}"))
-        }
-        io::ErrorKind::PermissionDenied => {
-            (format!("this user may not open {DEVICE}"), format!("sudo chmod 666 {DEVICE}, or run it with sudo"))
-        }
-        _ => (format!("{DEVICE} can't be opened: {error}"), format!("in a container, --device {DEVICE}")),
+        io::ErrorKind::NotFound => (
+            format!("{DEVICE} is missing"),
+            format!("run `sudo modprobe fuse`; in a container, pass `--device {DEVICE}`"),
+        ),
+        io::ErrorKind::PermissionDenied => (
+            format!("this user has no permission to open {DEVICE}"),
+            format!("run `sudo chmod 666 {DEVICE}`, or run Hearsay with sudo"),
+        ),
+        _ => (format!("cannot open {DEVICE}: {error}"), format!("in a container, pass `--device {DEVICE}`")),
     })
 }
 
@@ -220,7 +222,7 @@ impl Disk {
             let path = mountpoint.clone();
             move |source: io::Error| DiskError::System { what, path, source }
         };
-        fs::create_dir_all(&mountpoint).map_err(failed("can't make the directory"))?;
+        fs::create_dir_all(&mountpoint).map_err(failed("cannot create the directory"))?;
         let device = device().map_err(|error| {
             DiskError::Unavailable(unavailable().map_or_else(|| error.to_string(), |(reason, _)| reason))
         })?;
@@ -228,7 +230,7 @@ impl Disk {
         let options = format!("fd={},rootmode=40755,user_id={uid},group_id={gid}", device.as_raw_fd());
         let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOATIME;
         mount(Some("hearsay"), &mountpoint, Some(MOUNT_TYPE), flags, Some(options.as_str()))
-            .map_err(|errno| failed("can't mount a disk at")(errno.into()))?;
+            .map_err(|errno| failed("cannot mount a FUSE disk at")(errno.into()))?;
         let state = State {
             volume: Volume::new(DISK_BYTES_MAX),
             listings: Listings::default(),
@@ -240,13 +242,13 @@ impl Disk {
         // From here on dropping it unmounts.
         let disk = Disk { shared: Arc::clone(&shared), mountpoint: mountpoint.clone() };
         let session = Session::from_fd(Served { shared }, OwnedFd::from(device), SessionACL::Owner, Config::default())
-            .map_err(failed("the kernel does not take the disk at"))?;
+            .map_err(failed("the kernel rejected the FUSE disk at"))?;
         std::thread::Builder::new()
             .name(format!("disk-{name}"))
             .stack_size(STACK_BYTES)
             // It ends with the mount. If it fails, processes that use the disk are told by the kernel.
             .spawn(move || drop(session.run()))
-            .map_err(failed("can't start the thread that serves"))?;
+            .map_err(failed("cannot start the FUSE thread for"))?;
         Ok(disk)
     }
 

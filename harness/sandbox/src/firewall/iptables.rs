@@ -59,7 +59,7 @@ impl Iptables {
 
     fn replace(&self, blocked: &BTreeSet<AddressPair>) -> Result<(), FirewallError> {
         let failed = |error: io::Error| FirewallError::Iptables {
-            what: "can't run iptables-restore",
+            what: "cannot run iptables-restore",
             reason: error.to_string(),
         };
         let mut child = Command::new(&self.restore)
@@ -72,7 +72,7 @@ impl Iptables {
         let sent = input.write_all(table(blocked).as_bytes());
         drop(input);
         let output = child.wait_with_output().map_err(failed)?;
-        check("iptables-restore refused the table", output)?;
+        check("iptables-restore rejected the table", output)?;
         sent.map_err(failed)
     }
 
@@ -80,7 +80,7 @@ impl Iptables {
         let output = Command::new(&self.save)
             .args(["-c", "-t", "filter"])
             .output()
-            .map_err(|error| FirewallError::Iptables { what: "can't run iptables-save", reason: error.to_string() })?;
+            .map_err(|error| FirewallError::Iptables { what: "cannot run iptables-save", reason: error.to_string() })?;
         let output = check("iptables-save failed", output)?;
         Ok(String::from_utf8_lossy(&output.stdout).lines().filter_map(parse_rule).collect())
     }

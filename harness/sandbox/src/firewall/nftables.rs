@@ -89,7 +89,8 @@ pub struct Nftables {
 impl Nftables {
     /// Makes the table, with nothing blocked. An older table of this name is replaced.
     pub fn open(pairs_max: usize) -> Result<Nftables, FirewallError> {
-        let mut netlink = Netlink::open(NETLINK_NETFILTER).map_err(refused("can't reach the kernel"))?;
+        let mut netlink =
+            Netlink::open(NETLINK_NETFILTER).map_err(refused("cannot open a netlink connection to the kernel"))?;
         let mut batch = Batch::default();
         // Made, removed and made again: the way to remove a table that may not be there.
         for message in [NEW_TABLE, DELETE_TABLE, NEW_TABLE] {
@@ -107,7 +108,7 @@ impl Nftables {
             object(&mut batch, NEW_RULE, CREATE | APPEND, |m| define_rule(m, chain, &expressions));
         }
         transact(&mut netlink, batch)
-            .map_err(refused("can't make the table (`modprobe nf_tables`, or --firewall iptables)"))?;
+            .map_err(refused("cannot create the table (try `modprobe nf_tables` or --firewall iptables)"))?;
         Ok(Nftables { netlink, in_force: BTreeSet::new(), pairs_max })
     }
 
@@ -161,16 +162,16 @@ impl Firewall for Nftables {
                 .and_then(|()| gone.chunks(ELEMENTS_PER_PART).try_for_each(|gone| self.change(gone, &[]))),
             changed => changed,
         };
-        changed.map_err(refused("can't change the blocked pairs"))
+        changed.map_err(refused("cannot update the blocked address pairs"))
     }
 
     fn blocked(&mut self) -> Result<BTreeSet<AddressPair>, FirewallError> {
-        let elements = self.elements(BLOCKED).map_err(refused("can't read the blocked pairs"))?;
+        let elements = self.elements(BLOCKED).map_err(refused("cannot read the blocked address pairs"))?;
         Ok(elements.into_keys().collect())
     }
 
     fn drops(&mut self) -> Result<BTreeMap<AddressPair, u64>, FirewallError> {
-        self.elements(DROPPED).map_err(refused("can't read the counters"))
+        self.elements(DROPPED).map_err(refused("cannot read the counters"))
     }
 }
 

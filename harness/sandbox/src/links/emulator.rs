@@ -58,13 +58,13 @@ const IPV4_HEADER_BYTES: usize = 20;
 #[derive(Debug, thiserror::Error)]
 pub enum LinkError {
     /// The kernel refused routes.
-    #[error("packets can't be led through the emulator: {0}")]
+    #[error("cannot route packets through the link emulator: {0}")]
     Routes(String),
     /// Probes can't be sent.
-    #[error("links can't be probed: {0}")]
+    #[error("cannot probe the links: {0}")]
     Probe(String),
     /// The thread ended.
-    #[error("the emulator of bad links ended, so the links became good by themselves: {0}")]
+    #[error("the link emulator stopped, which ended the link faults early: {0}")]
     Ended(String),
 }
 
@@ -106,7 +106,7 @@ impl Emulator {
     /// Why this machine can't have one, with the mend.
     pub fn open() -> Result<Emulator, String> {
         let tun = Tun::open()?;
-        let routes = Routes::open(tun.index()).map_err(|error| format!("routes can't be set: {error}"))?;
+        let routes = Routes::open(tun.index()).map_err(|error| format!("cannot set routes: {error}"))?;
         let state = State {
             began: Instant::now(),
             lines: BTreeMap::new(),
@@ -121,13 +121,13 @@ impl Emulator {
             let (state, end) = (Arc::clone(&state), Arc::clone(&end));
             let emulate = move || {
                 let ended = run(&tun, &state, &end);
-                let reason = ended.err().map_or_else(|| "it was told to end".to_owned(), |error| error.to_string());
+                let reason = ended.err().map_or_else(|| "it was shut down".to_owned(), |error| error.to_string());
                 lock(&state).failed = Some(reason);
             };
             std::thread::Builder::new()
                 .name("bad-links".to_owned())
                 .spawn(emulate)
-                .map_err(|error| format!("the emulator's thread can't be started: {error}"))?
+                .map_err(|error| format!("cannot start the link emulator's thread: {error}"))?
         };
         Ok(Emulator { state, end, thread: Some(thread), routes, faults: BTreeMap::new() })
     }
@@ -154,7 +154,7 @@ impl Emulator {
                 let name = u64::from(u32::from(pair.0)) << 32 | u64::from(u32::from(pair.1));
                 let draws = stream(seed, "bad-link", name);
                 let former = state.lines.insert(pair, (Arc::clone(&shared), Line::new(conditions, draws)));
-                assert!(former.is_none(), "{from} to {to} is bad by two faults");
+                assert!(former.is_none(), "two faults degrade the link from {from} to {to}");
             }
         }
         self.faults.insert(fault.to_owned(), pairs.to_vec());
@@ -227,7 +227,7 @@ impl Emulator {
         match &lock(&self.state).failed {
             Some(reason) => Err(LinkError::Ended(reason.clone())),
             None if self.thread.as_ref().is_none_or(JoinHandle::is_finished) => {
-                Err(LinkError::Ended("its thread is gone".to_owned()))
+                Err(LinkError::Ended("its thread has exited".to_owned()))
             }
             None => Ok(()),
         }
@@ -296,7 +296,7 @@ impl State {
             // Its link has just become good.
             return self.hold(now_ns, now_ns, None, packet);
         };
-        let tally = self.tallies.get_mut(fault).expect("every bad link belongs to a fault in force");
+        let tally = self.tallies.get_mut(fault).expect("every degraded link belongs to an active fault");
         if self.held.len() >= HELD_MAX {
             tally.packets += 1;
             tally.overflowed += 1;

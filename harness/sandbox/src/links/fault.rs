@@ -62,10 +62,11 @@ impl BadLinks {
         evidence.number("impaired_pairs", pairs.len() as u64);
         evidence.number("impaired_pairs_all", self.emulator.pairs() as u64);
         evidence.say(format!(
-            "{} of {} bad directed pairs lead through the emulator; read back from the kernel: {}.",
+            "This fault degrades {} of the {} one-way links that are routed through the emulator. The kernel's \
+             routes {}.",
             pairs.len(),
             self.emulator.pairs(),
-            if as_wanted { "the same" } else { "NOT the same" },
+            if as_wanted { "match" } else { "do NOT match" },
         ));
         tell_probe(evidence, "before", before);
         if !as_wanted {
@@ -81,7 +82,7 @@ impl BadLinks {
     /// The harness could not do it, or the links became good by themselves before.
     pub fn heal(&mut self, evidence: &mut Evidence, blocked: &BTreeSet<Pair>) -> Result<(), LinkError> {
         let ActiveImpairment { pairs, conditions, before } =
-            self.in_force.remove(&evidence.fault).expect("only faults in force are healed");
+            self.in_force.remove(&evidence.fault).expect("only active faults are healed");
         let began = Instant::now();
         let tally = self.emulator.restore(&evidence.fault)?;
         evidence.took(began.elapsed());
@@ -89,12 +90,14 @@ impl BadLinks {
         let as_wanted = self.emulator.is_as_wanted()?;
         tally.tell(evidence);
         evidence.say(match (as_wanted, self.emulator.pairs()) {
-            (true, 0) => "Read back from the kernel: nothing leads through the emulator any more.".to_owned(),
-            (true, left) => format!("Read back from the kernel: only the {left} pairs of other faults do."),
-            (false, _) => "Read back from the kernel: something else than it should still does.".to_owned(),
+            (true, 0) => "The kernel confirms that no link is routed through the emulator.".to_owned(),
+            (true, left) => format!(
+                "The kernel confirms that only the {left} links of other faults are routed through the emulator."
+            ),
+            (false, _) => "The kernel's routes through the emulator do NOT match the active faults.".to_owned(),
         });
         if !drained {
-            evidence.say(format!("After {} s packets are still held.", DRAINED_WITHIN.as_secs()));
+            evidence.say(format!("The emulator still held packets after {} s.", DRAINED_WITHIN.as_secs()));
         }
         let after = self.probe(&pairs, blocked)?;
         tell_probe(evidence, "after", after);
@@ -135,8 +138,8 @@ fn tell_probe(evidence: &mut Evidence, when: &str, took: Option<Duration>) {
     match took {
         Some(took) => {
             evidence.number(format!("probe_{when}_us"), u64::try_from(took.as_micros()).unwrap_or(u64::MAX));
-            evidence.say(format!("A probe {when} the fault took {} us one way.", took.as_micros()));
+            evidence.say(format!("A probe packet sent {when} the fault took {} us one way.", took.as_micros()));
         }
-        None => evidence.say(format!("No probe {when} the fault got through.")),
+        None => evidence.say(format!("No probe packet sent {when} the fault arrived.")),
     }
 }

@@ -34,13 +34,13 @@ impl Tun {
     pub(super) fn open() -> Result<Tun, String> {
         // The crate would make a missing node, and leave it on the host.
         if !Path::new(NODE).exists() {
-            return Err(format!("{NODE} is missing: `sudo modprobe tun`; in a container, --device {NODE}"));
+            return Err(format!("{NODE} is missing (run `sudo modprobe tun`; in a container, pass `--device {NODE}`)"));
         }
         let failed = |error: io::Error| match error.kind() {
             ErrorKind::PermissionDenied => {
-                format!("{NODE} can't be opened ({error}): `sudo chmod 666 {NODE}`, or run it with sudo")
+                format!("cannot open {NODE}: {error} (run `sudo chmod 666 {NODE}`, or run Hearsay with sudo)")
             }
-            _ => format!("{NODE} gave no device ({error}): `sudo modprobe tun`"),
+            _ => format!("cannot create a device through {NODE}: {error} (run `sudo modprobe tun`)"),
         };
         let device = DeviceBuilder::new().name(NAME).offload(false).build_sync().map_err(failed)?;
         device.set_tx_queue_len(QUEUE_PACKETS).map_err(failed)?;
@@ -48,7 +48,7 @@ impl Tun {
         let nonblocking = flags.and_then(|flags| fcntl(device.as_fd(), FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK)));
         nonblocking.map_err(|errno| failed(errno.into()))?;
         let index = if_nametoindex(NAME).map_err(|errno| failed(errno.into()))?;
-        routes::bring_up(index).map_err(|error| format!("{NODE} gave a device that can't be used: {error}"))?;
+        routes::bring_up(index).map_err(|error| format!("cannot use the device created through {NODE}: {error}"))?;
         Ok(Tun { device, index })
     }
 

@@ -34,7 +34,10 @@ pub const BUFFERED_EVENTS_MAX: usize = 1 << 18;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecorderError {
     /// The file could not be made or written.
-    #[error("the history {path} could not be written: {reason}; make room there or give another --store")]
+    #[error(
+        "the history {path} could not be written: {reason}\n\
+         help: free some disk space, or choose another directory with --store"
+    )]
     Write {
         /// The file.
         path: PathBuf,
@@ -43,8 +46,9 @@ pub enum RecorderError {
     },
     /// The disk did not keep up with the clients.
     #[error(
-        "{BUFFERED_EVENTS_MAX} events were waiting for the disk under {path}: it is too slow for this load; lower the \
-         campaign's rate or give another --store"
+        "the disk that holds {path} is too slow for this load: {BUFFERED_EVENTS_MAX} events were waiting to be \
+         written\n\
+         help: lower the campaign's rate, or choose another directory with --store"
     )]
     Overflow {
         /// The file.

@@ -49,7 +49,7 @@ impl<C: Connection> Connections<C> {
             None => C::open(&self.endpoints, node).await,
         };
         match connection {
-            Err(reason) => Answer::Fail(format!("no connection: {reason}")),
+            Err(reason) => Answer::Fail(format!("could not connect: {reason}")),
             Ok(mut connection) => match connection.ask(request).await {
                 Ok(answer) => {
                     self.open.insert(node, connection);
@@ -78,12 +78,12 @@ pub(super) fn unknown(error: impl std::fmt::Display) -> Answer {
 
 /// For an operation that a system does not have.
 pub(super) fn not_there(request: &Request, system: &str) -> Answer {
-    Answer::Fail(format!("the client of {system} has no `{}` of a {}", request.f, request.data))
+    Answer::Fail(format!("the {system} client does not support `{}` on a {}", request.f, request.data))
 }
 
 /// Something that no server of this kind says.
 pub(super) fn strange(what: impl std::fmt::Display) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("no answer of this protocol: {what}"))
+    io::Error::new(io::ErrorKind::InvalidData, format!("unexpected response: {what}"))
 }
 
 /// So many bytes, as the other side has announced.
@@ -92,7 +92,7 @@ pub(super) fn strange(what: impl std::fmt::Display) -> io::Error {
 /// They don't come, or are too many.
 pub(super) async fn part(stream: &mut BufReader<TcpStream>, length: impl TryInto<usize>) -> io::Result<Vec<u8>> {
     let length = length.try_into().ok().filter(|length| *length <= PART_BYTES_MAX);
-    let mut bytes = vec![0; length.ok_or_else(|| strange("a part of impossible length"))?];
+    let mut bytes = vec![0; length.ok_or_else(|| strange("a field has an invalid length"))?];
     stream.read_exact(&mut bytes).await?;
     Ok(bytes)
 }

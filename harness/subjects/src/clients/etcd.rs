@@ -78,7 +78,7 @@ impl Etcd {
                 let body = json!({ "key": encode("any"), "serializable": request.is_local() });
                 self.ask(node, "/v3/kv/range", &body).await.map_or_else(Into::into, |found| {
                     let revision = found["header"]["revision"].as_str().and_then(|text| text.parse::<u64>().ok());
-                    answered(revision.map(Value::from).ok_or_else(|| format!("an answer without a revision: {found}")))
+                    answered(revision.map(Value::from).ok_or_else(|| format!("the response has no revision: {found}")))
                 })
             }
             "read" => {
@@ -104,7 +104,7 @@ impl Etcd {
                 self.ask(node, "/v3/kv/txn", &body).await.map_or_else(Into::into, |done| committed(&done, Value::Null))
             }
             "txn" => self.transaction(node, &request.value).await.unwrap_or_else(|answer| answer),
-            other => Answer::Fail(format!("the client of etcd has no `{other}`")),
+            other => Answer::Fail(format!("the etcd client does not support `{other}`")),
         }
     }
 
@@ -118,7 +118,7 @@ impl Etcd {
         let (mut results, mut changed) = (Vec::new(), BTreeSet::new());
         for operation in &operations {
             let key = operation[1].as_str().unwrap_or_default();
-            let list = lists.get_mut(key).ok_or_else(|| Answer::Fail(format!("no operation: {operation}")))?;
+            let list = lists.get_mut(key).ok_or_else(|| Answer::Fail(format!("invalid operation: {operation}")))?;
             if operation[0] == "append" {
                 list.push(operation[2].clone());
                 changed.insert(key);
@@ -170,7 +170,7 @@ impl Etcd {
         let body = json!({ "key": encode(key) });
         let Ok(latest) = tokio::time::timeout(LATEST_WITHIN, self.ask(node, "/v3/kv/range", &body)).await else {
             self.forget(node);
-            return Err(Answer::Fail("the member does not say what is the latest".to_owned()));
+            return Err(Answer::Fail("the member did not report the key's latest revision in time".to_owned()));
         };
         let latest = latest.map_err(nothing_changed)?.pointer("/kvs/0").map_or(0, revision);
         // Whatever ends the operation early ends the watch, too: the next one begins where the last answer ended.
@@ -245,7 +245,8 @@ impl Etcd {
 
     async fn connection(&mut self, node: NodeId) -> Result<&mut Http, String> {
         if self.open.get(&node).is_none_or(Http::is_closed) {
-            let stream = self.endpoints.connect(node, PORT).await.map_err(|error| format!("no connection: {error}"))?;
+            let stream =
+                self.endpoints.connect(node, PORT).await.map_err(|error| format!("could not connect: {error}"))?;
             let host = format!("{}:{PORT}", self.endpoints.address(node));
             self.open.insert(node, Http::new(stream, host).await?);
         }
@@ -300,7 +301,7 @@ fn revision(key: &Value) -> u64 {
 
 /// What a line of a watch tells: revisions, with what was written then.
 fn events(line: &[u8]) -> Result<Vec<(u64, Value)>, String> {
-    let told: Value = serde_json::from_slice(line).map_err(|error| format!("no JSON: {error}"))?;
+    let told: Value = serde_json::from_slice(line).map_err(|error| format!("invalid JSON: {error}"))?;
     let events = told.pointer("/result/events").and_then(Value::as_array);
     if events.is_none() && (told.get("error").is_some() || told.pointer("/result/canceled") == Some(&true.into())) {
         return Err(format!("the watch ended: {told}"));
@@ -317,13 +318,13 @@ fn answered(value: Result<Value, String>) -> Answer {
 fn committed(answer: &Value, result: Value) -> Answer {
     match answer["succeeded"] == true {
         true => Answer::Ok(result),
-        false => Answer::Fail("something else was there".to_owned()),
+        false => Answer::Fail("the current value did not match".to_owned()),
     }
 }
 
 /// An answer of the gateway.
 fn read(status: StatusCode, body: &[u8]) -> Result<Value, String> {
-    let answer: Value = serde_json::from_slice(body).map_err(|error| format!("{status}: no JSON: {error}"))?;
+    let answer: Value = serde_json::from_slice(body).map_err(|error| format!("{status}: invalid JSON: {error}"))?;
     if status == StatusCode::OK {
         return Ok(answer);
     }
@@ -340,8 +341,8 @@ fn first_value(range: &Value) -> Result<Value, String> {
 fn value(found: &Value) -> Result<Value, String> {
     // An empty value is left out.
     let value = found.get("value").and_then(Value::as_str).unwrap_or_default();
-    let bytes = STANDARD.decode(value).map_err(|error| format!("a value that is no base64: {error}"))?;
-    serde_json::from_slice(&bytes).map_err(|error| format!("a value that no client wrote: {error}"))
+    let bytes = STANDARD.decode(value).map_err(|error| format!("the value is not valid base64: {error}"))?;
+    serde_json::from_slice(&bytes).map_err(|error| format!("the value was not written by a Hearsay client: {error}"))
 }
 
 #[cfg(test)]
@@ -360,6 +361,9 @@ mod tests {
         let refused = r#"{"error":"etcdserver: request timed out","code":14}"#;
         assert_eq!(read(503, refused), Err("503 Service Unavailable: etcdserver: request timed out".to_owned()));
         assert!(read(200, "<html>").is_err());
-        assert_eq!(committed(&json!({"header": {}}), Value::Null), Answer::Fail("something else was there".to_owned()));
+        assert_eq!(
+            committed(&json!({"header": {}}), Value::Null),
+            Answer::Fail("the current value did not match".to_owned())
+        );
     }
 }

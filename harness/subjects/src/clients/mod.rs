@@ -40,12 +40,20 @@ type Open = fn(Endpoints) -> Box<dyn Session>;
 
 /// Name, what it speaks, and how it is made, of each client that is built in.
 pub const CLIENTS: &[(&str, &str, Open)] = &[
-    ("etcd", "etcd 3, through the JSON gateway at port 2379", |endpoints| Box::new(etcd::Etcd::new(endpoints))),
-    ("nats", "NATS JetStream at port 4222: sets", Connections::<nats::Nats>::session),
-    ("postgres", "PostgreSQL at port 5432, as the user postgres", Connections::<postgres::Postgres>::session),
-    ("redis", "Redis at port 6379", Connections::<redis::Redis<false>>::session),
-    ("redis-sentinel", "the Redis that the Sentinel at port 26379 names", Connections::<redis::Redis<true>>::session),
-    ("zookeeper", "ZooKeeper at port 2181: registers, sets and locks", Connections::<zookeeper::ZooKeeper>::session),
+    ("etcd", "etcd 3, through the JSON gateway on port 2379", |endpoints| Box::new(etcd::Etcd::new(endpoints))),
+    ("nats", "NATS JetStream on port 4222; supports sets", Connections::<nats::Nats>::session),
+    ("postgres", "PostgreSQL on port 5432, as the user postgres", Connections::<postgres::Postgres>::session),
+    ("redis", "Redis on port 6379", Connections::<redis::Redis<false>>::session),
+    (
+        "redis-sentinel",
+        "the Redis master reported by the Sentinel on port 26379",
+        Connections::<redis::Redis<true>>::session,
+    ),
+    (
+        "zookeeper",
+        "ZooKeeper on port 2181; supports registers, sets and locks",
+        Connections::<zookeeper::ZooKeeper>::session,
+    ),
 ];
 
 /// Opens the clients of one system.
@@ -57,9 +65,9 @@ pub(crate) type Clients = Box<dyn Fn() -> Box<dyn Session> + Send + Sync>;
 /// There is none of that name.
 pub(crate) fn of(subject: &Subject, place: &Place<'_>, endpoints: Endpoints, log: PathBuf) -> Result<Clients, String> {
     match &subject.client {
-        Client::Maelstrom(_) => {
-            Err("nodes that speak Maelstrom's protocol are tried out by `hearsay maelstrom test`".to_owned())
-        }
+        Client::Maelstrom(_) => Err("this command does not support nodes that use Maelstrom's protocol\n\
+                 help: test them with `hearsay maelstrom test`"
+            .to_owned()),
         Client::Program { command, shared } => {
             let words = place.command(command);
             Ok(program::Program { words, subject: subject.clone(), endpoints, log, shared: *shared }.clients())
@@ -78,6 +86,6 @@ pub(crate) fn of(subject: &Subject, place: &Place<'_>, endpoints: Endpoints, log
 pub(crate) fn built_in(name: &str) -> Result<Open, String> {
     CLIENTS.iter().find(|(known, ..)| *known == name).map(|(.., open)| *open).ok_or_else(|| {
         let known: Vec<&str> = CLIENTS.iter().map(|(name, ..)| *name).collect();
-        format!("there is no client `{name}`; allowed: {}, or {{program: [...]}}", known.join(", "))
+        format!("unknown client `{name}`\nhelp: use one of {}, or {{program: [...]}}", known.join(", "))
     })
 }

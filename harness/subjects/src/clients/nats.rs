@@ -51,7 +51,7 @@ impl Connection for Nats {
             ("add", "set") => {
                 let message = self.request(&subject, request.value.to_string().as_bytes()).await.map_err(unknown)?;
                 if message.unheard {
-                    return Err(Answer::Fail("there is no stream".to_owned()));
+                    return Err(Answer::Fail("the stream does not exist".to_owned()));
                 }
                 let told: Value = serde_json::from_slice(&message.body).map_err(unknown)?;
                 if told["seq"].is_u64() { Ok(Answer::Ok(Value::Null)) } else { Err(unknown(&told["error"])) }
@@ -96,7 +96,7 @@ impl Nats {
                 return Ok(elements);
             }
         }
-        Err(io::Error::other("no consumer comes to this server's replica"))
+        Err(io::Error::other("could not place a consumer on this server's replica"))
     }
 
     /// So many messages of `subject` from the consumer that delivers to `own`. It begins when somebody listens there.
@@ -117,7 +117,7 @@ impl Nats {
     async fn manage(&mut self, what: &str, body: &Value) -> io::Result<Value> {
         let message = self.request(&format!("$JS.API.{what}.{STREAM}"), body.to_string().as_bytes()).await?;
         if message.unheard {
-            return Err(io::Error::other("this server has no JetStream"));
+            return Err(io::Error::other("JetStream is not enabled on this server"));
         }
         let told: Value = serde_json::from_slice(&message.body)?;
         match told.get("error") {

@@ -48,7 +48,7 @@ impl Connection for Postgres {
             session.results().await
         };
         greeted.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
-        session.query(TABLES).await.map_err(|answer| format!("no tables: {answer:?}"))?;
+        session.query(TABLES).await.map_err(|answer| format!("could not create the tables: {answer:?}"))?;
         Ok(session)
     }
 
@@ -110,7 +110,7 @@ impl Connection for Postgres {
             ("cas" | "acquire" | "release", _)
                 if ["UPDATE 0", "INSERT 0 0", "DELETE 0"].contains(&done.tag.as_str()) =>
             {
-                Ok(Answer::Fail("something else was there".to_owned()))
+                Ok(Answer::Fail("the current value did not match".to_owned()))
             }
             _ => Ok(Answer::Ok(Value::Null)),
         }
@@ -172,7 +172,7 @@ impl Postgres {
                 b'C' => all.push(Done { rows: std::mem::take(&mut rows), tag: text(&body) }),
                 b'E' => refused = Some(Refused::read(&body)),
                 b'Z' => return Ok(refused.map_or(Ok(all), Err)),
-                b'R' if body != [0; 4] => return Err(strange("it wants a password")),
+                b'R' if body != [0; 4] => return Err(strange("the server requires a password")),
                 // What follows a refused start is the end of the connection.
                 _ => {}
             }
@@ -230,7 +230,7 @@ fn text(bytes: &[u8]) -> String {
 
 /// Of a row: the number of columns, then length and bytes of each.
 fn first_column(row: &[u8]) -> io::Result<String> {
-    let cut = || strange("a row that ends too soon");
+    let cut = || strange("a row is truncated");
     let length = i32::from_be_bytes(row.get(2..6).ok_or_else(cut)?.try_into().map_err(strange)?);
     // Nothing is written as -1.
     let end = 6 + usize::try_from(length).unwrap_or(0);

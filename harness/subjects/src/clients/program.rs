@@ -81,7 +81,7 @@ impl ProgramClient {
             none => match self.program.start() {
                 Ok(process) => none.insert(process).ask(line),
                 Err(error) => {
-                    return Answer::Fail(format!("the client `{}` can't be started: {error}", self.program.words[0]));
+                    return Answer::Fail(format!("cannot start the client `{}`: {error}", self.program.words[0]));
                 }
             },
         };

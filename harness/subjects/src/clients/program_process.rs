@@ -19,7 +19,7 @@ use crate::group::Group;
 const LINE_BYTES_MAX: usize = 64 << 20;
 /// Bytes of requests that may wait for a process that does not read.
 const UNSENT_BYTES_MAX: usize = 16 << 20;
-const ENDED: &str = "the client program ended; what it said is in logs/clients.log";
+const ENDED: &str = "the client program exited; see logs/clients.log for its output";
 
 type Asked = (Value, oneshot::Sender<Answer>);
 type Waiting = BTreeMap<u64, oneshot::Sender<Answer>>;
@@ -96,16 +96,18 @@ async fn exchange(
             }
         }
     }
-    Err("the client program does not read its input".to_owned())
+    Err("the client program is not reading its standard input".to_owned())
 }
 
 /// Gives a line to the client that waits for it, if that still does.
 fn deliver(line: &[u8], waiting: &mut Waiting, latest: u64, shared: bool) -> Result<(), String> {
     let strange = |mend: &str| {
         let said: String = String::from_utf8_lossy(line).trim().chars().take(100).collect();
-        format!("the client program answered `{said}`; {mend}")
+        format!("the client program printed `{said}`; {mend}")
     };
-    let allowed = || strange("allowed: one of ok, fail, unknown; anything else belongs on standard error");
+    let allowed = || {
+        strange("expected a JSON object with exactly one of ok, fail, unknown (print anything else to standard error)")
+    };
     let Ok(Value::Object(mut said)) = serde_json::from_slice(line) else { return Err(allowed()) };
     let why = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let answer = match (said.remove("ok"), said.remove("fail"), said.remove("unknown")) {
@@ -115,11 +117,11 @@ fn deliver(line: &[u8], waiting: &mut Waiting, latest: u64, shared: bool) -> Res
         _ => return Err(allowed()),
     };
     let id = match said.get("id") {
-        None if !shared && waiting.is_empty() => return Err(strange("nothing was asked")),
+        None if !shared && waiting.is_empty() => return Err(strange("no request was pending")),
         None if !shared => Some(latest),
         id => id.and_then(Value::as_u64).filter(|id| (1..=latest).contains(id)),
     };
-    let id = id.ok_or_else(|| strange("give each answer the `id` of its request"))?;
+    let id = id.ok_or_else(|| strange("each response must include the `id` of its request"))?;
     if let Some(client) = waiting.remove(&id) {
         let _ = client.send(answer);
     }

@@ -60,7 +60,7 @@ impl<const BY_SENTINEL: bool> Connection for Redis<BY_SENTINEL> {
         let told = told.map_err(|error| format!("the Sentinel of {node}: {error}"))?;
         let is_at = |address: String| matches!(&told, Reply::List(at) if at.first() == Some(&Reply::Text(address)));
         let master = endpoints.all().find(|(_, address)| is_at(address.to_string()));
-        let (master, _) = master.ok_or_else(|| format!("the Sentinel of {node} knows no master"))?;
+        let (master, _) = master.ok_or_else(|| format!("the Sentinel of {node} reports no master"))?;
         connect(master, PORT).await
     }
 
@@ -102,7 +102,7 @@ impl<const BY_SENTINEL: bool> Redis<BY_SENTINEL> {
             // Whoever refuses to write may be no master any more.
             (Reply::Error(reason), _) => Err(Answer::Fail(reason)),
             (Reply::Number(0), "cas" | "release") | (Reply::Nothing, "acquire") => {
-                Ok(Answer::Fail("something else was there".to_owned()))
+                Ok(Answer::Fail("the current value did not match".to_owned()))
             }
             (Reply::Nothing, "read") if request.data == "counter" => Ok(Answer::Ok(0.into())),
             (reply, "read" | "dequeue" | "drain") => value_of(&reply).map(Answer::Ok).map_err(unknown),

@@ -57,7 +57,7 @@ impl Connection for ZooKeeper {
             session.send(hello).await?;
             session.receive().await
         };
-        greeted.await.map(|_| session).map_err(|error| format!("no session: {error}"))
+        greeted.await.map(|_| session).map_err(|error| format!("could not open a session: {error}"))
     }
 
     async fn ask(&mut self, request: &Request) -> Result<Answer, Answer> {
@@ -86,7 +86,7 @@ impl Connection for ZooKeeper {
             ("cas", "register") => {
                 let Some((found, version)) = self.read(&path).await? else { return Ok(refused(Refusal::NoNode)) };
                 if found != request.value[0] {
-                    return Ok(Answer::Fail(format!("{found} was there")));
+                    return Ok(Answer::Fail(format!("the current value was {found}")));
                 }
                 let set = Jute::default().text(&path).bytes(request.value[1].to_string().as_bytes()).int(version);
                 Ok(self.call(SET_DATA, set).await?.map_or_else(refused, |_| Answer::Ok(Value::Null)))
@@ -108,7 +108,7 @@ impl ZooKeeper {
                 return Ok(Answer::Ok(Value::Null));
             }
         }
-        Ok(Answer::Fail("it came and went all the time".to_owned()))
+        Ok(Answer::Fail("the znode was created and deleted concurrently on every attempt".to_owned()))
     }
 
     async fn add(&mut self, path: &str, element: &str) -> Result<Answer, Answer> {
@@ -175,10 +175,10 @@ impl ZooKeeper {
             self.receive().await
         };
         let answer = asked.await.map_err(unknown)?;
-        let (head, body) = answer.split_at_checked(16).ok_or_else(|| unknown(strange("too short")))?;
+        let (head, body) = answer.split_at_checked(16).ok_or_else(|| unknown(strange("the response is truncated")))?;
         let error = i32::from_be_bytes(head[12..].try_into().expect("four bytes are left"));
         if head[..4] != self.asked.to_be_bytes() {
-            return Err(unknown(strange("an answer to something else")));
+            return Err(unknown(strange("the response does not match the request")));
         }
         match error {
             0 => Ok(Ok(body.to_vec())),

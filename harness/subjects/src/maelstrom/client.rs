@@ -106,9 +106,9 @@ impl Client {
             Some("error") => Err(Failure::Code(answer["code"].as_u64().unwrap_or(0), answer["text"].to_string())),
             Some(kind) if kind == expected => Ok(answer),
             _ => {
-                let what = format!("something else than `{expected}`");
+                let what = format!("a reply whose type is not `{expected}`");
                 self.router.net().tally.complain(node, &what, &answer.to_string());
-                Err(Failure::Strange(format!("{node} answered {what}")))
+                Err(Failure::Strange(format!("{node} sent {what}")))
             }
         }
     }
@@ -147,9 +147,9 @@ fn take(node: &str, mut answer: Value, field: &str, router: &Router) -> Result<V
     match answer.get_mut(field) {
         Some(value) => Ok(value.take()),
         None => {
-            let what = format!("an answer without `{field}`");
+            let what = format!("a reply without `{field}`");
             router.net().tally.complain(node, &what, &answer.to_string());
-            Err(Answer::Unknown(format!("{node} gave {what}")))
+            Err(Answer::Unknown(format!("{node} sent {what}")))
         }
     }
 }
@@ -220,7 +220,7 @@ pub(super) async fn look(router: &Router, workload: &WorkloadSpec, node: &str) -
         _ => question(kind, &Request::of(Action::Read { key: "k0".to_owned() }, workload)),
     };
     let answer = tokio::time::timeout(PROBED_WITHIN, router.ask(HARNESS, node, body)).await;
-    let mut answer = answer.map_err(|_| format!("{node} did not answer within {} s", PROBED_WITHIN.as_secs()))??;
+    let mut answer = answer.map_err(|_| format!("{node} did not reply within {} s", PROBED_WITHIN.as_secs()))??;
     Ok(answer[field].take())
 }
 
@@ -233,7 +233,7 @@ pub(super) fn kind_of(workload: &WorkloadSpec) -> MaelstromWorkload {
         WorkloadSpec::Data(hearsay_workloads::DataSpec {
             data: hearsay_workloads::DataType::Maelstrom(spec), ..
         }) => spec.workload,
-        other => panic!("{} is no workload of Maelstrom's", other.name()),
+        other => panic!("{} is not a Maelstrom workload", other.name()),
     }
 }
 

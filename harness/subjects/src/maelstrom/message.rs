@@ -25,8 +25,8 @@ impl Message {
     /// It is no message, as a sentence.
     pub(super) fn parse(line: &str) -> Result<Message, String> {
         let message: Message =
-            serde_json::from_str(line).map_err(|error| format!("something that is no message ({error})"))?;
-        if message.body.is_object() { Ok(message) } else { Err("a message whose body is no object".to_owned()) }
+            serde_json::from_str(line).map_err(|error| format!("a line that is not a valid message ({error})"))?;
+        if message.body.is_object() { Ok(message) } else { Err("a message whose body is not a JSON object".to_owned()) }
     }
 
     /// As nodes read it.

@@ -113,8 +113,8 @@ impl Net {
     /// Why a node does not serve.
     pub(super) fn serves(&self, node: &str) -> Result<(), String> {
         match self.nodes.get(node).and_then(Option::as_ref) {
-            None => Err(format!("{node} does not run")),
-            Some(running) if !running.is_ready => Err(format!("{node} has not answered `init` yet")),
+            None => Err(format!("{node} is not running")),
+            Some(running) if !running.is_ready => Err(format!("{node} has not replied to `init` yet")),
             Some(_) => Ok(()),
         }
     }
@@ -135,8 +135,10 @@ impl Net {
     pub(super) fn hear(&mut self, node: &str, line: &str, now: Instant) {
         let problem = match Message::parse(line) {
             Err(problem) => problem,
-            Ok(message) if message.src != node => format!("a message that says it is from `{}`", message.src),
-            Ok(message) if !self.knows(&message.dest) => format!("a message to `{}`, whom nobody knows", message.dest),
+            Ok(message) if message.src != node => format!("a message with the wrong source `{}`", message.src),
+            Ok(message) if !self.knows(&message.dest) => {
+                format!("a message to the unknown destination `{}`", message.dest)
+            }
             Ok(message) => return self.send(message, now),
         };
         self.tally.complain(node, &problem, line);
@@ -300,7 +302,7 @@ mod tests {
         assert_eq!((net.serves("n1"), lost.try_recv()), (Ok(()), Err(oneshot::error::TryRecvError::Empty)));
         net.disconnect("n1", start);
         assert_eq!(lost.try_recv(), Err(oneshot::error::TryRecvError::Closed));
-        assert_eq!(net.serves("n1"), Err("n1 does not run".to_owned()));
+        assert_eq!(net.serves("n1"), Err("n1 is not running".to_owned()));
     }
 
     #[test]

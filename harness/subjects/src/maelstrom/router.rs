@@ -77,7 +77,7 @@ impl Router {
     /// The node has ended, so nobody will ever answer.
     pub(super) async fn ask(&self, client: &str, node: &str, body: Value) -> Result<Value, String> {
         let answered = self.net().ask(client, node, body, Instant::now());
-        answered.await.map_err(|_| format!("{node} ended before it answered"))
+        answered.await.map_err(|_| format!("{node} exited before it replied"))
     }
 
     /// Takes the pipes of a process that was just started as this node, and tells it who it is.
@@ -115,7 +115,7 @@ impl Router {
             }
             match said {
                 Some(said) if said["type"] == "error" => {
-                    router.net().tally.complain(&name, "an error instead of beginning to serve", &said.to_string());
+                    router.net().tally.complain(&name, "an error in reply to `init` or `topology`", &said.to_string());
                 }
                 Some(_) => router.net().ready(&name, start),
                 None => {}

@@ -48,7 +48,7 @@ impl Services {
                 self.timestamp += 1;
                 json!({ "type": "ts_ok", "ts": self.timestamp - 1 })
             }
-            "lin-tso" => error(10, "lin-tso answers `ts` alone"),
+            "lin-tso" => error(10, "lin-tso supports only `ts`"),
             _ => return None,
         };
         body["in_reply_to"] = request.body["msg_id"].clone();
@@ -73,7 +73,7 @@ fn act(body: &Value, found: Option<&Value>) -> (Option<Value>, Value) {
             }
             _ => (Some(body["to"].clone()), json!({ "type": "cas_ok" })),
         },
-        _ => (None, error(10, "a store answers `read`, `write` and `cas`")),
+        _ => (None, error(10, "a key-value service supports only `read`, `write` and `cas`")),
     }
 }
 

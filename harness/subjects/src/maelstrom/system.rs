@@ -72,9 +72,9 @@ impl Cluster {
         sandbox: &Sandbox,
         router: Router,
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
-        let subject = plan.subject.clone().context("the plan names no subject")?;
+        let subject = plan.subject.clone().context("the plan does not specify a subject")?;
         let members = &plan.cluster.members;
-        let network = Arc::new(Network::create(sandbox, members).context("the network could not be made")?);
+        let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
         let (data, logs) = (std::path::absolute(directory.data())?, std::path::absolute(directory.logs())?);
         let place = |node: &NodeId| {
             let log = logs.join(format!("{node}.log"));

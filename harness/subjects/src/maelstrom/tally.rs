@@ -44,10 +44,13 @@ impl Tally {
     pub(super) fn notes(&self) -> Vec<String> {
         let mut notes = self.complaints.clone();
         if self.complaints_more > 0 {
-            notes.push(format!("{} more lines of nodes were dropped", self.complaints_more));
+            notes.push(format!("{} more lines from nodes were dropped", self.complaints_more));
         }
         if self.overflowed > 0 {
-            notes.push(format!("{} messages were lost, as too many waited for their nodes to read", self.overflowed));
+            notes.push(format!(
+                "{} messages were lost because their nodes did not read them fast enough",
+                self.overflowed
+            ));
         }
         if self.operations == 0 {
             return notes;
