@@ -1,4 +1,5 @@
-//! Paths that this crate had at commit `c1efd43`, for programs that were written then. The harness itself uses none of them.
+//! Deprecated module paths that keep programs written for earlier releases compiling. Hearsay itself
+//! does not use them.
 
 /// Where the run and its parts were.
 #[deprecated(note = "use `hearsay::engine`, `hearsay::faults` and `hearsay::sandbox`")]

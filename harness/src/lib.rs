@@ -1,4 +1,5 @@
-//! Hearsay puts gossip on trial: the harness. The binary `hearsay`, and all parts of the harness under one roof.
+//! Hearsay, a Jepsen-style chaos testing harness. This crate contains the `hearsay` command line and
+//! re-exports the other crates of the harness.
 //!
 //! ```text
 //! faults <- plan <- engine <- sandbox, sim, report <- this crate: command line, shrink, trace, claims, bench

@@ -74,13 +74,16 @@ pub fn judge_by_program(
     limits: ProgramLimits,
 ) -> Result<Verdict, String> {
     let words = shlex::split(command).ok_or_else(|| {
-        format!("the model program `{command}` has a quotation mark without its end\n  mend: close it")
+        format!("the model program command `{command}` has an unclosed quote\nhelp: add the closing quote")
     })?;
     let Some((program, arguments)) = words.split_first() else {
-        return Err("the model program has no name\n  mend: name one, such as 'python3 stack.py'".to_owned());
+        return Err("the model program command is empty\nhelp: give a command, such as 'python3 stack.py'".to_owned());
     };
     let talk = Talk::start(program, arguments).map_err(|error| {
-        format!("the model program `{program}` can't be started: {error}\n  mend: name a program that is there, such as 'python3 stack.py'")
+        format!(
+            "cannot start the model program `{program}`: {error}\n\
+             help: give a command that exists, such as 'python3 stack.py'"
+        )
     })?;
     let patience = Duration::from_millis(limits.answer_ms_max);
     let model = match ProgramModel::new(command, talk, case, options.budget.clone(), patience) {
@@ -91,7 +94,7 @@ pub fn judge_by_program(
     if let Err(failure) = model.0.ask_again() {
         return Ok(unknown(failure));
     }
-    verdict.assumptions.push(format!("`{command}` says what each operation does."));
+    verdict.assumptions.push(format!("`{command}` defines the semantics of each operation."));
     if let Some(words) = model.0.last_words() {
         verdict.assumptions.push(format!("The model program wrote to standard error: {words}"));
     }

@@ -13,35 +13,36 @@ use crate::exit::Outcome;
 /// Arguments of `hearsay claims`.
 #[derive(Args, Debug)]
 pub(super) struct ClaimsArgs {
-    /// Which, by number; all when none is named.
+    /// The numbers of the claims to test. The default is all claims
     #[arg(value_parser = number)]
     claims: Vec<u8>,
-    /// Trials of each row of the tables of claim 14.
+    /// The number of trials per table row (claim 14)
     #[arg(long, default_value_t = 1_000)]
     trials: u64,
-    /// Nodes of the simulated clusters of claims 1 to 3 and 15 to 18.
+    /// The number of nodes in simulated clusters (claims 1 to 3 and 15 to 18)
     #[arg(long, default_value_t = 10_000)]
     nodes: u16,
-    /// Draw how rumors spread, against cycles, nodes and fan-out (claim 14).
+    /// Write plots of rumor spreading by cycles, nodes and fan-out to this file (claim 14)
     #[arg(long)]
     svg: Option<PathBuf>,
-    /// On real processes instead of in the simulator (100 nodes for those on broadcasts, or --nodes up to 200).
+    /// Run on real processes instead of in the simulator. Claims about broadcasts then use 100
+    /// nodes, or up to 200 with --nodes
     #[arg(long)]
     real: bool,
-    /// Seed of the first run of each variant (claims 4, 6 and 11).
+    /// The seed of the first run of each variant (claims 4, 6 and 11)
     #[arg(long, value_name = "S", default_value_t = 1)]
     seed: u64,
-    /// Runs of each variant; without it 10 simulated ones, or 2 real ones (claims 4, 6 and 11).
+    /// The number of runs per variant (claims 4, 6 and 11). The default is 10, or 2 with --real
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=10_000))]
     seeds: Option<u64>,
-    /// Where real runs are kept
+    /// The directory in which runs on real processes are stored
     #[arg(long, value_name = "DIR", default_value = "store")]
     store: PathBuf,
-    /// Plant this bug in every node (see `hearsay planted`; claims 4 to 13)
+    /// Enable this planted bug in every node (claims 4 to 13; see `hearsay planted`)
     #[cfg(feature = "planted-bugs")]
     #[arg(long, value_name = "BUG", value_parser = hearsay_node::cli::bug_name)]
     plant: Option<String>,
-    /// Print JSON lines instead of tables.
+    /// Print JSON Lines instead of tables
     #[arg(long)]
     json: bool,
 }
@@ -50,7 +51,7 @@ fn number(text: &str) -> Result<u8, String> {
     let known = text.parse().ok().filter(|number| CLAIMS.iter().any(|claim| claim.number == *number));
     known.ok_or_else(|| {
         let numbers: Vec<String> = CLAIMS.iter().map(|claim| claim.number.to_string()).collect();
-        format!("there is no such claim; there are {}", numbers.join(", "))
+        format!("there is no such claim; the claims are {}", numbers.join(", "))
     })
 }
 
@@ -65,7 +66,10 @@ struct Raw<'a> {
 
 pub(super) fn run(args: &ClaimsArgs) -> ExitCode {
     if args.trials < 2 || args.nodes < 100 || args.nodes > 10_000 {
-        return misused(&"give --trials of at least 2, and --nodes from 100 to 10000");
+        return misused(
+            &"--trials or --nodes is out of range\n\
+             help: --trials must be at least 2, and --nodes from 100 to 10000",
+        );
     }
     #[cfg(feature = "planted-bugs")]
     let plant = args.plant.clone();
@@ -103,7 +107,7 @@ pub(super) fn run(args: &ClaimsArgs) -> ExitCode {
         }
     }
     if let (Some(path), false) = (&args.svg, args.json) {
-        print(&format!("picture: {}\n", path.display()));
+        print(&format!("diagram: {}\n", path.display()));
     }
     ExitCode::from(if agree { Outcome::AsExpected } else { Outcome::Violation }.exit_code())
 }

@@ -56,13 +56,13 @@ pub(super) fn run(first: &Path, second: &Path) -> ExitCode {
     };
     match &recorded {
         Some(None) => {
-            print("the two files hold the same events\n");
+            print("the two files contain the same events\n");
             return ExitCode::SUCCESS;
         }
         Some(Some(difference)) => {
             let commits = [&first, &second].map(|side| side.events.as_ref().map_or("", |events| &events.header.commit));
             let made = names.iter().zip(commits).map(|(name, commit)| format!("{name}: commit {commit}\n"));
-            print(&format!("as recorded\n{}{}\n", made.collect::<String>(), difference.render(names)));
+            print(&format!("Recorded events\n{}{}\n", made.collect::<String>(), difference.render(names)));
         }
         None => {}
     }
@@ -71,13 +71,13 @@ pub(super) fn run(first: &Path, second: &Path) -> ExitCode {
     let (_, now) = run_both((&first.plan, settings), (&second.plan, settings));
     match (recorded.flatten(), now) {
         (None, None) => {
-            print(&format!("commit {} gives the same run of both plans, to the bit\n", crate::COMMIT));
+            print(&format!("at commit {}, both plans give identical runs\n", crate::COMMIT));
             ExitCode::SUCCESS
         }
         (_, Some(now)) => {
-            print(&format!("carried out again by commit {}\n{}", crate::COMMIT, now.render(names)));
+            print(&format!("Replayed at commit {}\n{}", crate::COMMIT, now.render(names)));
             if first.plan == second.plan {
-                return failed(&"the simulator does not repeat itself: two runs of one plan differ");
+                return failed(&"the simulator is not deterministic: two runs of the same plan differ");
             }
             ExitCode::from(Outcome::Violation.exit_code())
         }
@@ -92,7 +92,7 @@ pub(super) fn run(first: &Path, second: &Path) -> ExitCode {
 fn as_repeated(plan: &Plan, recorded: &Difference, names: [&str; 2]) -> String {
     let commit = crate::COMMIT;
     let Some(event) = words_at(plan, Settings::default(), recorded.position) else {
-        return format!("commit {commit} gives one run of both plans, and it ends before that event\n");
+        return format!("at commit {commit}, both plans give the same run, which ends before that event\n");
     };
     // A file keeps half of a digest.
     let is_it = |kept: &Option<LoggedEvent>| {
@@ -102,13 +102,13 @@ fn as_repeated(plan: &Plan, recorded: &Difference, names: [&str; 2]) -> String {
         })
     };
     let whose = match [&recorded.first, &recorded.second].map(is_it) {
-        [true, _] => format!("that of {}; the other can't be repeated here", names[0]),
-        [_, true] => format!("that of {}; the other can't be repeated here", names[1]),
-        _ => "neither's: they were made by other programs".to_owned(),
+        [true, _] => format!("matches {}; this build cannot reproduce the other recording", names[0]),
+        [_, true] => format!("matches {}; this build cannot reproduce the other recording", names[1]),
+        _ => "matches neither recording, so both come from other builds".to_owned(),
     };
     let shown = Difference { position: recorded.position, first: Some(event), second: None, before: None };
     format!(
-        "carried out again by commit {commit}, both plans give one run; its event there is {whose}\n{}",
+        "Replayed at commit {commit}, both plans give the same run. Its event at that position {whose}\n{}",
         shown.render_first()
     )
 }

@@ -10,15 +10,15 @@ use crate::store::plain_or_packed;
 /// Names that a message lists.
 const NAMED_MAX: usize = 5;
 /// What the message ends in where nothing fits.
-const EXPECTED: &str = "expected a history, such as a run's history.jsonl or Jepsen's history.edn";
+const EXPECTED: &str = "name a history file, such as a run's history.jsonl or Jepsen's history.edn";
 
 /// Which store is meant.
 #[derive(Clone, Debug, Args)]
 pub(super) struct StoreArgs {
-    /// Where runs are kept
+    /// The directory in which runs are stored
     #[arg(value_name = "STORE", default_value = "store")]
     place: PathBuf,
-    /// The same, in the words of `run`
+    /// The same as STORE, spelled as in `hearsay run`
     #[arg(long, value_name = "DIR", conflicts_with = "place")]
     store: Option<PathBuf>,
 }
@@ -63,10 +63,10 @@ pub(super) fn plan_of_stored_run(text: &str) -> Option<PathBuf> {
 
 /// What to say of a directory that is none of a run: which file or directory in it to give.
 pub(super) fn meant(path: &Path) -> String {
-    let about = "this directory is of no run of this program: it has no history.jsonl";
+    let about = "this directory is not a stored run, because it has no history.jsonl";
     let latest = path.join("latest");
     if has_history(&latest) {
-        return format!("{about}; give a run in it, such as {}", latest.display());
+        return format!("{about}\nhelp: name one of the runs in it, such as {}", latest.display());
     }
     let is_history = |name: &String| {
         ["jsonl", "json", "edn", "csv", "log", "txt"]
@@ -78,13 +78,13 @@ pub(super) fn meant(path: &Path) -> String {
     names.retain(is_history);
     names.sort_by_key(|name| (!name.starts_with("history"), name.clone()));
     match names.len() {
-        0 => format!("{about}, nor anything that is named as a history; {EXPECTED}"),
-        1 => format!("{about}; give the file {}", path.join(&names[0]).display()),
+        0 => format!("{about}, and no other file in it looks like a history\nhelp: {EXPECTED}"),
+        1 => format!("{about}\nhelp: name the file {}", path.join(&names[0]).display()),
         count => {
             let more = count.saturating_sub(NAMED_MAX);
             names.truncate(NAMED_MAX);
             let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-            format!("{about}; give one of its files: {}{more}", names.join(", "))
+            format!("{about}\nhelp: name one of its files: {}{more}", names.join(", "))
         }
     }
 }
@@ -108,9 +108,9 @@ mod tests {
     fn a_directory_names_what_to_give() {
         let place = tempfile::tempdir().expect("a directory");
         let told = || meant(place.path());
-        assert!(told().contains("nor anything that is named as a history"), "{}", told());
+        assert!(told().contains("no other file in it looks like a history"), "{}", told());
         fs::write(place.path().join("history.edn"), "").expect("it is written");
-        assert!(told().contains("give the file") && told().ends_with("history.edn"), "{}", told());
+        assert!(told().contains("help: name the file") && told().ends_with("history.edn"), "{}", told());
         for name in ["a.log", "b.txt", "c.json", "d.edn", "e.edn"] {
             fs::write(place.path().join(name), "").expect("it is written");
         }

@@ -15,10 +15,10 @@ use super::{print, print_json};
 /// What to examine for.
 #[derive(Clone, Debug, Args)]
 pub(super) struct DoctorArgs {
-    /// For runs of so many nodes
+    /// Check the requirements for a cluster of this many nodes
     #[arg(long, value_name = "N", default_value_t = 5)]
     nodes: usize,
-    /// Print the findings as one JSON object
+    /// Print the results as one JSON object
     #[arg(long)]
     json: bool,
 }

@@ -10,10 +10,22 @@ use serde::Serialize;
 use crate::exit::Outcome;
 use crate::plan::Plan;
 use crate::report::{ProblemKind, RunReport};
-use crate::shrink::anomalies_of;
+use crate::shrink::{Anomaly, anomalies_of};
 
 /// Seeds named for each finding.
 const SEEDS_NAMED_MAX: usize = 5;
+
+/// Stable names that JSON output and `--stop-on` use, with the titles that the text summary shows.
+const TITLES: [(&str, &str); 4] = [
+    (NO_EFFECT, "a fault did not take effect"),
+    (NOT_RECOVERED, "the cluster did not recover after the faults"),
+    (PROBES_NOT_HIT, "coverage probes were never hit"),
+    (NOT_FINISHED, "the run did not finish"),
+];
+const NO_EFFECT: &str = "a fault never bit";
+const NOT_RECOVERED: &str = "the cluster was not whole again after the faults";
+const PROBES_NOT_HIT: &str = "marks were never hit";
+const NOT_FINISHED: &str = "the run did not end";
 
 /// The findings of many runs, by name.
 #[derive(Debug, Default, Serialize)]
@@ -60,7 +72,7 @@ impl Findings {
     pub(super) fn add(&mut self, report: &RunReport, shortest: &Shortest, stop_on: Option<&str>) -> bool {
         // Whoever waits for a finding gets it where the campaign expects it, too.
         let is_awaited = stop_on.is_some_and(|awaited| {
-            let found = anomalies_of(report).into_iter().map(|found| found.anomaly.to_string());
+            let found = anomalies_of(report).into_iter().map(|found| stable_name(&found.anomaly));
             found.chain(names(report)).any(|name| is_called(&name, awaited))
         });
         for name in names(report) {
@@ -91,10 +103,10 @@ impl Findings {
             let more = if more > 0 { format!(" and {more} more") } else { String::new() };
             let Shortest { faults, operations, seed, directory } = shortest;
             let faults = if *faults == 1 { "1 fault".to_owned() } else { format!("{faults} faults") };
-            writeln!(out, "  {count:>5}  {name}; seeds {}{more}", named.join(", "))?;
+            writeln!(out, "  {count:>5}  {}; seeds {}{more}", title(name), named.join(", "))?;
             writeln!(
                 out,
-                "         shortest: {command} {seed} ({faults}, {operations} operations); hearsay shrink {directory}"
+                "         smallest plan: {command} {seed} ({faults}, {operations} operations); hearsay shrink {directory}"
             )?;
         }
         Ok(())
@@ -104,7 +116,7 @@ impl Findings {
 /// Names of what was not as expected, such as `convergence: not-equal`.
 pub(super) fn names(report: &RunReport) -> Vec<String> {
     let anomalies = anomalies_of(report).into_iter().filter(|found| !found.expected);
-    let mut names: Vec<String> = anomalies.map(|found| found.anomaly.to_string()).collect();
+    let mut names: Vec<String> = anomalies.map(|found| stable_name(&found.anomaly)).collect();
     for judged in report.verdicts.iter().filter(|judged| judged.outcome != Outcome::AsExpected) {
         let checker = &judged.verdict.checker;
         match judged.verdict.judgement {
@@ -117,12 +129,12 @@ pub(super) fn names(report: &RunReport) -> Vec<String> {
         names.push(match problem.kind {
             // They are anomalies.
             ProblemKind::NodeDied | ProblemKind::HealNotProven => continue,
-            ProblemKind::FaultDidNotBite => "a fault never bit".to_owned(),
+            ProblemKind::FaultDidNotBite => NO_EFFECT.to_owned(),
             ProblemKind::Cluster => "the cluster was not ready to serve".to_owned(),
             ProblemKind::NothingRan => "no operation succeeded".to_owned(),
             ProblemKind::Harness => "the harness failed".to_owned(),
-            ProblemKind::DidNotEnd => "the run did not end".to_owned(),
-            ProblemKind::MarksNotHit => "marks were never hit".to_owned(),
+            ProblemKind::DidNotEnd => NOT_FINISHED.to_owned(),
+            ProblemKind::MarksNotHit => PROBES_NOT_HIT.to_owned(),
         });
     }
     names.sort();
@@ -130,8 +142,18 @@ pub(super) fn names(report: &RunReport) -> Vec<String> {
     names
 }
 
+fn stable_name(anomaly: &Anomaly) -> String {
+    if *anomaly == Anomaly::NotWhole { NOT_RECOVERED.to_owned() } else { anomaly.to_string() }
+}
+
+fn title(name: &str) -> &str {
+    TITLES.iter().find(|(stable, _)| *stable == name).map_or(name, |(_, title)| title)
+}
+
 fn is_called(name: &str, awaited: &str) -> bool {
-    name == awaited || name.split_once(": ").is_some_and(|(checker, kind)| checker == awaited || kind == awaited)
+    name == awaited
+        || title(name) == awaited
+        || name.split_once(": ").is_some_and(|(checker, kind)| checker == awaited || kind == awaited)
 }
 
 #[cfg(test)]
@@ -140,6 +162,14 @@ mod tests {
     use crate::campaign;
     use crate::plan::make_plan;
     use crate::sim::{Settings, simulate};
+
+    #[test]
+    fn a_finding_keeps_its_released_name_and_also_answers_to_its_title() {
+        let name = stable_name(&Anomaly::NotWhole);
+        assert_eq!(name, "the cluster was not whole again after the faults");
+        assert_eq!(title(&name), Anomaly::NotWhole.to_string());
+        assert!(is_called(&name, &name) && is_called(&name, title(&name)));
+    }
 
     #[test]
     fn findings_are_counted_by_kind_with_the_shortest_plan() {
@@ -166,7 +196,7 @@ mod tests {
         }
         let mut text = String::new();
         findings.write(&mut text, "hearsay run q --sim --seed").unwrap();
-        let expected = "\nFindings\n      5  monotonic-reads: stale-read; seeds 4, 9, 11, 11, 11\n         shortest: hearsay run q \
+        let expected = "\nFindings\n      5  monotonic-reads: stale-read; seeds 4, 9, 11, 11, 11\n         smallest plan: hearsay run q \
                         --sim --seed 4 (3 faults, 100 operations); hearsay shrink store/4\n";
         assert_eq!(text, expected);
     }

@@ -1,4 +1,4 @@
-//! `hearsay list`: everything that can be named on the command line or in a campaign, with a sentence each.
+//! `hearsay list`: the built-in campaigns, subjects, checkers, faults and workloads.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,23 +10,33 @@ use serde::Serialize;
 use crate::campaign::parse;
 use crate::faults::{KINDS, KindDoc};
 use crate::plan::{LinkScope, PartitionShape, subject};
-use crate::reading::KeyDoc;
 
 use super::{print, print_json};
 
-/// What to list.
+/// The width that all lines fit into.
+const WIDTH: usize = 100;
+/// The column at which descriptions start.
+const DESCRIPTION_COLUMN: usize = 27;
+/// The campaigns for Hearsay's own node that a new user should try first.
+const STARTER_CAMPAIGNS: [&str; 6] = ["quickstart", "stale-reads", "lost-updates", "hints", "power-cuts", "broadcasts"];
+
+/// A topic to list in detail.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 enum What {
-    /// All kinds of faults, as a table, with the keys that each has in a campaign
+    /// Every fault, with the keys that it takes in a campaign
     Faults,
 }
 
-/// What to list; without it everything that has a name.
+/// Arguments of `hearsay list`.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub(super) struct ListArgs {
-    /// Only these, in full
+    /// List only this topic, in detail
+    #[arg(value_name = "TOPIC")]
     what: Option<What>,
-    /// Print everything that has a name as one JSON object
+    /// List every campaign, and describe every checker, fault and workload
+    #[arg(long, conflicts_with = "what")]
+    all: bool,
+    /// Print the complete list as one JSON object
     #[arg(long, conflicts_with = "what")]
     json: bool,
 }
@@ -91,7 +101,7 @@ fn about_subject(name: &str) -> String {
     subject::load(name, Path::new("")).map_or_else(|error| error.to_string(), |subject| subject.about)
 }
 
-/// Lists it all.
+/// Prints the list.
 pub(super) fn run(args: &ListArgs) -> ExitCode {
     if args.json {
         print_json(&listed());
@@ -99,96 +109,166 @@ pub(super) fn run(args: &ListArgs) -> ExitCode {
     }
     print(&match args.what {
         Some(What::Faults) => faults(),
-        None => text(),
+        None => text(args.all),
     });
     ExitCode::SUCCESS
 }
 
-/// A row for each kind of fault, in Markdown. It stands in the page on faults, too.
-fn fault_table() -> String {
-    let row = |kind: &KindDoc| format!("| `{}` | {} |\n", kind.name, kind.about);
-    format!("| fault | what it does |\n|---|---|\n{}", KINDS.iter().map(row).collect::<String>())
-}
-
-/// The table, and the keys of each.
-fn faults() -> String {
-    let key = |(name, meaning): &KeyDoc| format!("  {name:<14} {meaning}\n");
-    let keys = |kind: &KindDoc| format!("\n{}\n{}", kind.name, kind.keys.iter().map(key).collect::<String>());
-    fault_table() + &KINDS.iter().map(keys).collect::<String>()
-}
-
-fn text() -> String {
-    let campaigns = hearsay_workloads::campaigns().iter().map(|&(name, text)| (name.to_owned(), about(name, text)));
-    let checkers = hearsay_checkers::checkers()
-        .iter()
-        .map(|checker| (checker.name.to_owned(), format!("{}\n{:27}[{}]", checker.meaning, "", checker.source)));
-    let shapes = PartitionShape::ALL.map(|shape| shape.to_string()).join(", ");
-    let scopes = LinkScope::ALL.map(|scope| scope.to_string()).join(", ");
-    let faults = KINDS.iter().map(|kind| match kind.name {
-        "partition" => (kind.name.to_owned(), format!("{}; shapes: {shapes}", kind.about)),
-        "links" => (kind.name.to_owned(), format!("{}; between: {scopes}", kind.about)),
-        name => (name.to_owned(), kind.about.to_owned()),
-    });
-    let workloads = WorkloadSpec::ALL.iter().map(|&(name, meaning)| (name.to_owned(), meaning.to_owned()));
-    let subjects = hearsay_workloads::subjects().iter().map(|&(name, _)| (name.to_owned(), about_subject(name)));
-    let sections = [
-        ("Campaigns (hearsay run NAME)", campaigns.collect::<Vec<_>>()),
-        ("Checkers (hearsay check PATH --model NAME)", checkers.collect()),
-        ("Faults (hearsay list faults has their keys)", faults.collect()),
-        ("Workloads", workloads.collect()),
-        ("Systems of others (hearsay run NAME; hearsay subject check FILE tries out yours)", subjects.collect()),
-    ];
-    let mut text = String::new();
-    for (title, rows) in sections {
-        text.push_str(title);
-        text.push('\n');
-        for (name, meaning) in rows {
-            text.push_str(&format!("  {name:<24} {meaning}\n"));
+/// Appends `text` to `first`, wrapped at [`WIDTH`]. Further lines are indented by `indent` columns.
+fn wrapped(first: &str, indent: usize, text: &str) -> String {
+    let (mut lines, mut line) = (String::new(), first.to_owned());
+    for (index, word) in text.split_whitespace().enumerate() {
+        if index > 0 && line.chars().count() + 1 + word.chars().count() > WIDTH {
+            lines += &format!("{line}\n");
+            line = " ".repeat(indent);
+        } else if index > 0 {
+            line.push(' ');
         }
-        text.push('\n');
+        line.push_str(word);
     }
-    text.truncate(text.trim_end().len());
-    text.push('\n');
-    text
+    lines + line.trim_end() + "\n"
+}
+
+/// A name with its description.
+fn row(name: &str, description: &str) -> String {
+    wrapped(&format!("  {name:<0$} ", DESCRIPTION_COLUMN - 3), DESCRIPTION_COLUMN, description)
+}
+
+fn section(title: &str, rows: impl IntoIterator<Item = String>) -> String {
+    format!("{title}\n{}", rows.into_iter().collect::<String>())
+}
+
+/// Every fault with its keys.
+fn faults() -> String {
+    let fault = |kind: &KindDoc| {
+        let keys: String = kind.keys.iter().map(|(name, meaning)| row(name, meaning)).collect();
+        wrapped(&format!("{}: ", kind.name), 4, kind.about) + &keys
+    };
+    KINDS.iter().map(fault).collect::<Vec<_>>().join("\n")
+}
+
+/// The overview, or with `all` the complete list.
+fn text(all: bool) -> String {
+    let Listed { campaigns, checkers, faults, workloads, subjects } = listed();
+    let described = |named: &Named| row(named.name, &named.about);
+    let starters = STARTER_CAMPAIGNS.iter().filter_map(|name| campaigns.iter().find(|named| named.name == *name));
+    let mut sections =
+        vec![section("Starter campaigns, for Hearsay's own node (hearsay run NAME)", starters.map(described))];
+    let mut by_system: BTreeMap<String, Vec<&Named>> = BTreeMap::new();
+    let mut others = Vec::new();
+    for campaign in campaigns.iter().filter(|campaign| !STARTER_CAMPAIGNS.contains(&campaign.name)) {
+        match system_of(campaign.name) {
+            Some(system) => by_system.entry(system).or_default().push(campaign),
+            None => others.push(campaign),
+        }
+    }
+    for (system, campaigns) in by_system {
+        sections.push(section(&format!("Campaigns for {system}"), campaigns.into_iter().map(described)));
+    }
+    if all {
+        sections.push(section("More campaigns for Hearsay's own node", others.iter().copied().map(described)));
+    }
+    let topics = [
+        ("Subjects: built-in descriptions of other systems (hearsay subject check NAME)", subjects),
+        ("Checkers (hearsay check PATH --model NAME)", checkers),
+        ("Faults (`hearsay list faults` shows their keys)", faults),
+        ("Workloads", workloads),
+    ];
+    for (title, entries) in topics {
+        sections.push(if all {
+            section(title, entries.iter().map(row_with_details))
+        } else {
+            let names: Vec<&str> = entries.iter().map(|named| named.name).collect();
+            section(title, [wrapped("  ", 2, &names.join(", "))])
+        });
+    }
+    if !all {
+        sections.push(format!(
+            "`hearsay list --all` adds {} more campaigns and all descriptions.\n\
+             `hearsay init` creates the files to test your own system.\n",
+            others.len()
+        ));
+    }
+    sections.join("\n")
+}
+
+/// A row that also shows the source of a checker, or the variants of a fault.
+fn row_with_details(named: &Named) -> String {
+    let details = match (named.source, named.name) {
+        (Some(source), _) => format!("[{source}]"),
+        (None, "partition") => format!("shapes: {}", PartitionShape::ALL.map(|shape| shape.to_string()).join(", ")),
+        (None, "links") => format!("between: {}", LinkScope::ALL.map(|scope| scope.to_string()).join(", ")),
+        (None, _) => return row(named.name, &named.about),
+    };
+    row(named.name, &named.about) + &row("", &details)
+}
+
+/// The third-party system that a built-in campaign tests. Subjects such as `redis` and
+/// `redis-sentinel` are configurations of one system.
+fn system_of(campaign: &str) -> Option<String> {
+    let subject = parse(campaign, hearsay_workloads::campaign(campaign)?).ok()?.subject?;
+    subject.name.split('-').next().map(str::to_owned)
 }
 
 #[cfg(test)]
 mod tests {
-    #[test]
-    fn the_page_on_faults_has_those_that_there_are() {
-        let table = super::fault_table();
-        assert!(
-            include_str!("../../faults/README.md").contains(&table),
-            "the table of harness/faults/README.md has to be:\n{table}"
-        );
-        assert!(super::faults().contains("\nslow-disk\n  nodes"), "{}", super::faults());
+    use super::*;
+
+    fn has_row(text: &str, name: &str) -> bool {
+        text.contains(&format!("\n  {name} "))
+    }
+
+    fn unwrapped(text: &str) -> String {
+        text.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
     #[test]
-    fn programs_get_the_same_names() {
-        let listed = serde_json::to_value(super::listed()).unwrap();
-        let text = super::text();
+    fn the_overview_has_the_starter_campaigns_and_the_other_systems() {
+        let overview = text(false);
+        let (mut shown, all) = (0, hearsay_workloads::campaigns());
+        for &(name, source) in all {
+            let is_wanted = STARTER_CAMPAIGNS.contains(&name) || parse(name, source).unwrap().subject.is_some();
+            assert_eq!(has_row(&overview, name), is_wanted, "{name} in:\n{overview}");
+            shown += usize::from(is_wanted);
+        }
+        assert!(STARTER_CAMPAIGNS.iter().all(|name| has_row(&overview, name)), "{overview}");
+        assert!(overview.contains(&format!("adds {} more campaigns", all.len() - shown)), "{overview}");
+        let redis = overview.split("\n\n").find(|section| section.starts_with("Campaigns for redis\n")).unwrap();
+        assert!(has_row(redis, "redis-failover") && !has_row(redis, "etcd-power"), "{redis}");
+    }
+
+    #[test]
+    fn the_complete_list_has_everything_that_json_has() {
+        let (listed, text) = (serde_json::to_value(listed()).unwrap(), text(true));
+        let flat = unwrapped(&text);
         for section in ["campaigns", "checkers", "faults", "workloads", "subjects"] {
-            let named = listed[section].as_array().unwrap();
-            assert!(!named.is_empty(), "{section}");
-            for one in named {
-                assert!(text.contains(&format!("\n  {} ", one["name"].as_str().unwrap())), "{one}");
+            let entries = listed[section].as_array().unwrap();
+            assert!(!entries.is_empty(), "{section}");
+            for entry in entries {
+                assert!(has_row(&text, entry["name"].as_str().unwrap()), "{entry}");
+                for field in ["about", "source"].into_iter().filter_map(|field| entry[field].as_str()) {
+                    assert!(flat.contains(&unwrapped(field)), "{entry}");
+                }
             }
         }
+        assert_eq!(listed["campaigns"].as_array().unwrap().len(), hearsay_workloads::campaigns().len());
         assert!(!listed["faults"][0]["keys"].as_object().unwrap().is_empty());
+        assert!(!text.contains("help:"), "a built-in campaign or subject is invalid:\n{text}");
     }
 
     #[test]
-    fn everything_that_is_registered_is_listed() {
-        let text = super::text();
-        for name in
-            ["quickstart", "stale-reads", "monotonic-reads", "convergence", "partition", "wipe", "links", "register"]
-        {
-            assert!(text.contains(&format!("\n  {name} ")), "{name} is missing in:\n{text}");
+    fn every_fault_is_listed_with_its_keys() {
+        let faults = faults();
+        for kind in KINDS {
+            let section = faults.split("\n\n").find(|section| section.starts_with(&format!("{}: ", kind.name)));
+            assert!(kind.keys.iter().all(|(key, _)| has_row(section.unwrap(), key)), "{}", kind.name);
         }
-        for checker in hearsay_checkers::checkers() {
-            assert!(text.contains(checker.meaning) && text.contains(checker.source), "{} has no source", checker.name);
+    }
+
+    #[test]
+    fn every_line_fits_the_width() {
+        for text in [text(false), text(true), faults()] {
+            assert_eq!(text.lines().find(|line| line.chars().count() > 100), None);
         }
-        assert!(!text.contains("mend:"), "a campaign that ships has mistakes:\n{text}");
     }
 }

@@ -16,7 +16,7 @@ use hearsay_workloads::MaelstromWorkload;
 use crate::campaign::PROCESSES_MAX;
 use crate::sandbox::Sandbox;
 
-use super::{Cli, Command, announce, misused, run};
+use super::{Cli, Command, announce, misused, print_stderr, run};
 
 /// Nodes that speak Maelstrom's protocol.
 #[derive(Debug, Args)]
@@ -27,77 +27,79 @@ pub(super) struct MaelstromArgs {
 
 #[derive(Debug, Subcommand)]
 enum MaelstromCommand {
-    /// Run a program as the nodes of a cluster, break their network, and judge what clients saw
+    /// Run a program as the nodes of a cluster, inject faults, and check the history
     Test(Box<TestArgs>),
 }
 
 /// The flags of `maelstrom test`, and a few of ours.
 #[derive(Debug, Args)]
 struct TestArgs {
-    /// What clients ask for, and what is expected of the answers
+    /// The workload, which also selects the checkers
     #[arg(short, long, default_value = "lin-kv", value_parser = PossibleValuesParser::new(MaelstromWorkload::ALL.iter().map(|(name, ..)| *name)))]
     workload: String,
-    /// The program that is a node; its arguments follow at the end, behind `--`
+    /// The node program. Put its arguments at the end, after `--`
     #[arg(long, value_name = "FILE")]
     bin: PathBuf,
-    /// Arguments of the program
+    /// Arguments for the node program
     #[arg(last = true, value_name = "ARGUMENT")]
     arguments: Vec<String>,
-    /// How many nodes
+    /// The number of nodes
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=i64::from(PROCESSES_MAX)))]
     node_count: u16,
-    /// How many clients: a number, or a number of them for each node, such as 2n
+    /// The number of clients, either in total or per node (2n means two per node)
     #[arg(long, value_name = "N", default_value = "1n", value_parser = parse_concurrency)]
     concurrency: Concurrency,
-    /// Seconds of load
+    /// How long the workload runs, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=3600))]
     time_limit: u32,
-    /// Operations per second of all clients together
+    /// Operations per second, for all clients together
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: u32,
-    /// Mean time of a message between nodes, milliseconds
+    /// The mean latency of messages between nodes, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=60_000))]
     latency: u32,
-    /// How that time is distributed
+    /// The distribution of the latency
     #[arg(long, value_name = "KIND", default_value = "constant", value_parser = ["constant", "uniform", "exponential"])]
     latency_dist: String,
-    /// What is done to the nodes, separated by commas; Maelstrom knows partitions alone
+    /// The faults to inject, separated by commas. Maelstrom itself supports only `partition`
     #[arg(long, value_name = "FAULTS", value_delimiter = ',')]
     nemesis: Vec<Nemesis>,
-    /// Seconds that a fault lasts, and that pass until the next, on average
+    /// The mean duration of a fault, and of the pause between faults, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=3600))]
     nemesis_interval: u32,
-    /// Which neighbours nodes are told that they have, for broadcast
+    /// The topology that nodes receive in the broadcast workload
     #[arg(long, value_name = "KIND", default_value = "grid", value_parser = ["line", "grid", "tree", "tree2", "tree3", "tree4", "total"])]
     topology: String,
-    /// Share of the operations that has to succeed: total, or a number from 0 to 1
+    /// The fraction of operations that must succeed: `total`, or a number from 0.01 to 1
     #[arg(long, value_name = "SHARE", value_parser = parse_availability)]
     availability: Option<u8>,
-    /// What transactions are promised to be, separated by commas; without it strict-serializable
+    /// The consistency models that transactions must satisfy, separated by commas. The default is
+    /// strict-serializable
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = PossibleValuesParser::new(transaction_models()))]
     consistency_models: Vec<String>,
-    /// How many keys are in use at a time
+    /// The number of keys in use at a time
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     key_count: Option<u32>,
-    /// Most reads and writes of one transaction
+    /// The maximum number of reads and writes in a transaction
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=100))]
     max_txn_length: u32,
-    /// Of transactions: fresh keys take the place of all when each was written to about so often
+    /// For transactions: switch to new keys after about this many writes per key
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..))]
     max_writes_per_key: u32,
-    /// Print what the nodes wrote to their standard error when the run is over; it is in the run's logs in any case
+    /// Print the nodes' standard error after the run. It is always saved in the run's logs
     #[arg(long)]
     log_stderr: bool,
-    /// So many runs, and one summary
+    /// Run this many tests and print one summary
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     test_count: u32,
-    /// Draw faults and operations from this seed; without it one is drawn and printed
+    /// The seed that generates the faults and operations. By default, a random seed is chosen and
+    /// printed
     #[arg(long, value_name = "S")]
     seed: Option<u64>,
-    /// Seconds that nodes have, at most, to tell each other what is left, before the final reads
+    /// How long to wait for the nodes to converge before the final reads, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u32).range(..=3600))]
     converge_within: u32,
-    /// Where runs are kept
+    /// The directory in which runs are stored
     #[arg(long, value_name = "DIR", default_value = "store")]
     store: PathBuf,
     /// Print the verdict as one JSON object
@@ -107,11 +109,11 @@ struct TestArgs {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Nemesis {
-    /// Messages between nodes are dropped
+    /// Drop messages between nodes
     Partition,
-    /// Processes stand still
+    /// Pause and resume processes
     Pause,
-    /// Processes are killed and started again: for nodes that keep their state somewhere
+    /// Kill and restart processes. Use this only for nodes that persist their state
     Crash,
 }
 
@@ -138,7 +140,7 @@ fn parse_concurrency(text: &str) -> Result<Concurrency, String> {
         None => (text, Concurrency::Clients),
     };
     let number = number.parse().ok().filter(|number| (1..=10_000).contains(number));
-    number.map(of).ok_or_else(|| "a number from 1 to 10000, or one for each node, such as 2n".to_owned())
+    number.map(of).ok_or_else(|| "expected a number from 1 to 10000, or a number per node, such as 2n".to_owned())
 }
 
 /// In percent.
@@ -148,7 +150,7 @@ fn parse_availability(text: &str) -> Result<u8, String> {
     let whole = percent.filter(|percent| (percent - percent.round()).abs() < 1e-6);
     whole
         .map(|percent| percent.round() as u8)
-        .ok_or_else(|| "`total`, or a share such as 0.95, in whole percent".to_owned())
+        .ok_or_else(|| "expected `total`, or a multiple of 0.01 from 0.01 to 1, such as 0.95".to_owned())
 }
 
 fn transaction_models() -> impl Iterator<Item = &'static str> {
@@ -172,10 +174,10 @@ pub(super) fn run(args: &MaelstromArgs, inside: Option<Sandbox>) -> ExitCode {
     }
     words.extend(test.json.then(|| "--json".to_owned()));
     let Ok(Cli { command: Command::Run(run), .. }) = Cli::try_parse_from(words) else {
-        unreachable!("these are words that `run` takes")
+        unreachable!("the generated arguments are valid for `run`")
     };
     if is_outside {
-        announce(&format!("as a campaign: {path}\n"));
+        announce(&format!("generated campaign: {path}\n"));
     }
     let code = run::run(&run, inside);
     if is_outside && test.log_stderr {
@@ -187,13 +189,17 @@ pub(super) fn run(args: &MaelstromArgs, inside: Option<Sandbox>) -> ExitCode {
 impl TestArgs {
     /// Writes it, unless it is there already, and tells its path, which follows from what is in it.
     fn write_campaign(&self, writes: bool) -> Result<PathBuf, String> {
-        let workload = MaelstromWorkload::named(&self.workload).expect("one of the possible values");
+        let workload = MaelstromWorkload::named(&self.workload).expect("clap accepts only known workloads");
         let is_of_transactions = workload.checkers().contains(&"serializable");
         if !self.consistency_models.is_empty() && !is_of_transactions {
-            return Err(format!("--consistency-models is for transactions, and {} has none", self.workload));
+            return Err(format!(
+                "--consistency-models is only for transactions, and the workload {} has none\n\
+                 help: remove the option, or use txn-list-append or txn-rw-register",
+                self.workload
+            ));
         }
         if self.nemesis.contains(&Nemesis::Partition) && self.node_count < 2 {
-            return Err("a partition needs two nodes\n  mend: raise --node-count".to_owned());
+            return Err("a partition needs at least two nodes\nhelp: raise --node-count".to_owned());
         }
         let nodes = self.nodes()?;
         let name = format!("maelstrom-{}", self.workload);
@@ -205,7 +211,7 @@ impl TestArgs {
         let nodes_file = format!("nodes-{hash:08x}.yaml");
         let path = folder.join(format!("campaign-{hash:08x}.yaml"));
         if writes {
-            let failed = |error: std::io::Error| format!("{} can't be written: {error}", path.display());
+            let failed = |error: std::io::Error| format!("cannot write {}: {error}", path.display());
             fs::create_dir_all(&folder).map_err(failed)?;
             fs::write(folder.join(&nodes_file), nodes).map_err(failed)?;
             fs::write(&path, campaign(&nodes_file)).map_err(failed)?;
@@ -215,7 +221,8 @@ impl TestArgs {
 
     /// The file that describes the nodes.
     fn nodes(&self) -> Result<String, String> {
-        let here = std::env::current_dir().map_err(|error| format!("this folder can't be found: {error}"))?;
+        let here =
+            std::env::current_dir().map_err(|error| format!("cannot determine the current directory: {error}"))?;
         let bin = program(&self.bin)?;
         let words: Vec<&str> = [bin.as_str()].into_iter().chain(self.arguments.iter().map(String::as_str)).collect();
         let name = self.bin.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
@@ -310,13 +317,17 @@ fn program(bin: &Path) -> Result<String, String> {
     let Ok(found) = fs::metadata(bin) else {
         // Programs without a folder are looked for where a shell does.
         let is_path = bin.components().count() > 1;
-        return if is_path { Err(format!("there is no program {shown}")) } else { Ok(shown.to_string()) };
+        return if is_path {
+            Err(format!("the program {shown} does not exist\nhelp: check the path given to --bin"))
+        } else {
+            Ok(shown.to_string())
+        };
     };
     if !found.is_file() {
-        return Err(format!("{shown} is no program"));
+        return Err(format!("{shown} is not a file\nhelp: give --bin the path of an executable"));
     }
     if found.permissions().mode() & 0o111 == 0 {
-        return Err(format!("{shown} can't be run as a program\n  mend: chmod +x {shown}"));
+        return Err(format!("{shown} is not executable\nhelp: run `chmod +x {shown}`"));
     }
     let path = std::path::absolute(bin).map_err(|error| format!("{shown}: {error}"))?;
     Ok(path.display().to_string())
@@ -330,7 +341,7 @@ fn print_logs(store: &Path) {
     for log in logs {
         let node = log.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         let text = fs::read(&log).unwrap_or_default();
-        String::from_utf8_lossy(&text).lines().for_each(|line| eprintln!("{node}: {line}"));
+        String::from_utf8_lossy(&text).lines().for_each(|line| print_stderr(&format!("{node}: {line}")));
     }
 }
 
@@ -377,7 +388,7 @@ mod tests {
             ("--nodes a,b", "--nodes"),
             ("--log-net-send", "--log-net-send"),
             ("--consistency-models repeatable-read", "repeatable-read"),
-            ("--availability 0.123", "whole percent"),
+            ("--availability 0.123", "a multiple of 0.01"),
             ("--concurrency 2x", "such as 2n"),
             ("-w frobnicate", "frobnicate"),
         ] {
@@ -388,6 +399,6 @@ mod tests {
         assert!(told("--bin /bin/cat -w echo --consistency-models serializable").contains("for transactions"));
         assert!(told("--bin /bin/cat --node-count 1 --nemesis partition").contains("two nodes"));
         assert!(told("--bin /etc/passwd").contains("chmod +x"));
-        assert!(told("--bin ./no-such").contains("no program"));
+        assert!(told("--bin ./no-such").contains("does not exist"));
     }
 }

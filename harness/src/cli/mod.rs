@@ -9,8 +9,10 @@ mod compare;
 mod convert;
 mod directory;
 mod doctor;
+mod escape;
 mod findings;
 mod history;
+mod init;
 mod list;
 mod maelstrom;
 mod manual;
@@ -28,6 +30,7 @@ mod run;
 mod run_args;
 mod runs;
 mod runs_page;
+mod schema;
 mod seeds;
 mod serve;
 mod shard;
@@ -49,18 +52,19 @@ use clap::{Parser, Subcommand};
 
 use crate::bench;
 use crate::exit::{EXIT_USAGE, Outcome};
-use crate::report::{RunReport, render, render_brief};
+use crate::report::{Layout, RunReport, verdict_line};
 use crate::sandbox::{self, Role};
 
-/// Hearsay puts gossip on trial: it runs a cluster of real nodes, breaks its network, processes and disks on purpose,
-/// and judges what clients saw.
+/// Hearsay is a Jepsen-style chaos testing harness. It runs a cluster, injects network, process,
+/// clock and disk faults, and checks the operations that clients observed.
 #[derive(Debug, Parser)]
-#[command(name = "hearsay", version, after_help = EXIT_CODES)]
+#[command(name = "hearsay", version, after_help = EXIT_CODES, max_term_width = 100)]
 struct Cli {
-    /// Say more: the marks that were never hit, the verdict of every model
+    /// Print more detail, such as the verdict of every model and the coverage probes that were not
+    /// hit
     #[arg(short, long, global = true)]
     verbose: bool,
-    /// Say nothing but the result: of a run its last line
+    /// Print only the result. For a run, this is the one line with the verdict
     #[arg(short, long, global = true, conflicts_with = "verbose")]
     quiet: bool,
     #[command(subcommand)]
@@ -78,7 +82,7 @@ struct NodeCli {
 
 #[derive(Debug, Subcommand)]
 enum NodeCommand {
-    /// Run a node
+    /// Run a Hearsay node
     Node(hearsay_node::cli::NodeArgs),
 }
 
@@ -113,70 +117,80 @@ fn joined(arguments: impl Iterator<Item = OsString>) -> Vec<OsString> {
 }
 
 const EXIT_CODES: &str = "\
-Exit codes: 0 as expected; 1 a violation, or a node died; 2 unknown: too little evidence, a fault that never bit;
-3 the replicas did not become equal; 4 nothing ran; 64 bad usage or a bad file; 70 the harness itself failed.
-`kv` and `node` have their own, see their help.";
+Exit codes:
+   0  the result was as expected
+   1  a checker found a violation, or a node exited unexpectedly
+   2  unknown: the evidence is insufficient, for example because a fault did not take effect
+   3  the replicas did not converge
+   4  nothing ran
+  64  invalid usage or an invalid input file
+  70  Hearsay itself failed
+`kv` and `node` have their own exit codes; see their help.";
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run a campaign, or a saved plan, against real nodes in a sandbox, or with --sim on virtual time
+    /// Create an example server, client, subject and campaign to start from
+    Init(init::InitArgs),
+    /// Run a campaign or a saved plan, on real processes in a sandbox or in the simulator
     Run(Box<run_args::RunArgs>),
-    /// Join the results of runs on many machines (`run --results`) into one report
+    /// Combine the results of `run --results` from several machines into one report
     Merge(night::MergeArgs),
-    /// Judge a stored run again, or a history by itself, of other systems too
+    /// Check a stored run again, or check a history from any system
     Check(Box<check::CheckArgs>),
-    /// Write a history in another format: JSON lines, Jepsen's EDN or text
+    /// Convert a history to JSON Lines, Jepsen's EDN or text
     Convert(convert::ConvertArgs),
-    /// Show what happened around an operation, message by message, in the simulator
+    /// Replay a run in the simulator and show the messages around an operation
     Trace(trace::TraceArgs),
-    /// Shrink the plan of a run that was not as expected to the few faults and operations that matter
+    /// Reduce the plan of a failed run to the faults and operations that cause the failure
     Shrink(shrink::ShrinkArgs),
-    /// List the stored runs, and remove those that are not to be kept
+    /// List stored runs, or delete old ones
     Runs(runs::RunsArgs),
-    /// Show the stored runs in a browser of this machine
+    /// Browse stored runs through a local web server
     Serve(serve::ServeArgs),
-    /// Make the page of stored runs again: one HTML file with the verdict, a timeline and charts
+    /// Regenerate the HTML report of stored runs
     Report(report::ReportArgs),
-    /// Try out the description of somebody else's system
+    /// Work with subjects, the descriptions of systems under test
     Subject(subject::SubjectArgs),
-    /// Try nodes that speak Maelstrom's protocol, with Maelstrom's flags
+    /// Test nodes that speak Maelstrom's protocol, using Maelstrom's flags
     Maelstrom(maelstrom::MaelstromArgs),
-    /// Say what this machine can do, and what mends what it can't
+    /// Check whether this machine can run real processes, and show how to fix problems
     Doctor(doctor::DoctorArgs),
-    /// List campaigns, checkers, faults and workloads
+    /// List the built-in campaigns, subjects, checkers, faults and workloads
     List(list::ListArgs),
-    /// Say what a configuration promises, and prove it in the simulator
+    /// Show the guarantees of a node configuration, and test them in the simulator
     Promises(Box<promises::PromisesArgs>),
-    /// Hunt every planted bug, and say what found it
+    /// Check that the campaigns detect every planted (deliberately injected) bug
     #[cfg(feature = "planted-bugs")]
     Planted(planted::PlantedArgs),
-    /// Read and write keys of a running cluster
+    /// Read and write keys in a running cluster
     Kv(hearsay_node::cli::KvArgs),
-    /// Show the members of a running cluster's ring, or have one leave or removed
+    /// Show the ring of a running cluster, or remove a member from it
     Ring(hearsay_node::cli::RingArgs),
-    /// Have a running node compare everything with its neighbours now, and repair both ways
+    /// Make a running node compare and repair all its data with the other replicas
     Repair(hearsay_node::cli::RepairArgs),
-    /// Run a node
+    /// Run a Hearsay node
     Node(hearsay_node::cli::NodeArgs),
-    /// Make the certificates of a cluster
+    /// Generate the TLS certificates for a cluster
     Certificates(hearsay_node::cli::CertificatesArgs),
-    /// Measure what this build can do here, each figure beside its reference
+    /// Run benchmarks on this machine, and compare each result with its baseline
     Bench(bench::BenchArgs),
-    /// Show what the literature says of anti-entropy and gossip, each figure beside what this node's code brings
+    /// Compare published claims about anti-entropy and gossip with measurements of the node
     Claims(claims::ClaimsArgs),
-    /// Draw the overlay of a running cluster, of a stored run, or of simulated nodes when a part of them fails
+    /// Plot the gossip overlay of a running cluster, a stored run or a simulation
     Overlay(overlay::OverlayArgs),
-    /// Print the script by which a shell completes commands and flags
+    /// Print the JSON Schema of campaign or subject files, for editor completion
+    Schema(schema::SchemaArgs),
+    /// Print a shell completion script
     Completions(manual::CompletionsArgs),
-    /// Write manual pages
+    /// Write man pages for all commands
     Manual(manual::ManualArgs),
-    /// Measure inside a sandbox of its own
+    /// Run a benchmark inside its own sandbox
     #[command(hide = true)]
     BenchInside(bench::BenchInsideArgs),
-    /// Measure a simulated cluster of one size
+    /// Benchmark a simulated cluster of one size
     #[command(hide = true)]
     BenchSimulated(bench::BenchSimulatedArgs),
-    /// Serve the echo that key-value rates are compared with
+    /// Run the echo server that is the baseline for key-value throughput
     #[command(hide = true)]
     BenchEchoServer(bench::EchoServerArgs),
 }
@@ -201,8 +215,7 @@ fn dispatch() -> ExitCode {
     let cli = match parse() {
         Ok(cli) => cli,
         Err(error) => {
-            // Nobody to tell when even printing fails.
-            let _ = error.print();
+            print_usage_error(&error);
             if !error.use_stderr() {
                 return ExitCode::SUCCESS;
             }
@@ -216,6 +229,7 @@ fn dispatch() -> ExitCode {
         (false, true) => Verbosity::Verbose,
     });
     match cli.command {
+        Command::Init(args) => init::run(&args),
         Command::Run(args) => run::run(&args, inside),
         Command::Merge(args) => night::merge(&args),
         Command::Check(args) => check::run(&args),
@@ -244,6 +258,7 @@ fn dispatch() -> ExitCode {
         Command::Bench(args) => bench::run(&args).unwrap_or_else(|error| failed(&format!("{error:#}"))),
         Command::Claims(args) => claims::run(&args),
         Command::Overlay(args) => overlay::run(&args),
+        Command::Schema(args) => schema::run(&args),
         Command::Completions(args) => manual::completions(&args),
         Command::Manual(args) => manual::manual(&args),
         Command::BenchInside(args) => {
@@ -270,6 +285,17 @@ fn dispatch() -> ExitCode {
     }
 }
 
+/// Prints clap's help or error. Colors are omitted if the message may quote an unsafe argument.
+fn print_usage_error(error: &clap::Error) {
+    let is_unsafe = |argument: &str| argument.contains('\n') || escape::text(argument) != argument;
+    if error.use_stderr() && std::env::args_os().any(|argument| is_unsafe(&argument.to_string_lossy())) {
+        print_stderr(error.to_string().trim_end());
+    } else {
+        // If printing fails, there is no other channel to report that on.
+        let _ = error.print();
+    }
+}
+
 /// Results went nowhere: the run must not look green.
 static RESULTS_LOST: AtomicBool = AtomicBool::new(false);
 
@@ -287,7 +313,16 @@ fn verbosity() -> Verbosity {
     VERBOSITY.get().copied().unwrap_or(Verbosity::Normal)
 }
 
-/// What is said besides results, before them.
+/// The flag that gives a child process the verbosity of this one.
+fn verbosity_flag() -> Option<&'static str> {
+    match verbosity() {
+        Verbosity::Quiet => Some("--quiet"),
+        Verbosity::Normal => None,
+        Verbosity::Verbose => Some("--verbose"),
+    }
+}
+
+/// Prints text that accompanies a result, unless `--quiet` or `--json` is given.
 fn announce(text: &str) {
     if verbosity() != Verbosity::Quiet && !JSON.load(Ordering::Relaxed) {
         print(text);
@@ -302,18 +337,49 @@ fn print_result(text: &str) {
     }
 }
 
-/// The report of a run whose first two lines were announced.
-fn print_report(report: &RunReport) {
-    let text = if verbosity() == Verbosity::Verbose { render(report) } else { render_brief(report) };
-    print_result(text.splitn(3, '\n').nth(2).expect("a report has more than two lines"));
+/// Like [`announce`], for prose that is wrapped to the width of the terminal.
+fn announce_wrapped(text: &str) {
+    announce(&Layout::terminal().wrap(text));
 }
 
-/// Prints to stdout. A reader that has gone away (`| head`) is no reason to end a run.
+/// Prints a summary at the width of the terminal, or as one line with `--quiet`.
+fn print_summary(text: &str) {
+    match verbosity() {
+        Verbosity::Quiet => print(&one_line(text)),
+        Verbosity::Normal | Verbosity::Verbose => print(&Layout::terminal().wrap(text)),
+    }
+}
+
+/// The last line of a summary, followed by the `evidence:` and `replay:` lines that precede it.
+fn one_line(summary: &str) -> String {
+    let mut lines = summary.trim_end().lines().rev();
+    let last = lines.next().unwrap_or_default();
+    let mut parts: Vec<&str> =
+        lines.take_while(|line| line.starts_with("evidence: ") || line.starts_with("replay: ")).collect();
+    parts.push(last);
+    parts.reverse();
+    parts.join("; ") + "\n"
+}
+
+/// Prints the report of a run whose heading was already announced.
+fn print_report(report: &RunReport) {
+    print(&match verbosity() {
+        Verbosity::Quiet => verdict_line(report),
+        level => Layout::terminal().run_details(report, level == Verbosity::Verbose),
+    });
+}
+
+/// Prints to stdout, with control characters and workflow commands escaped.
 fn print(text: &str) {
+    print_verbatim(&escape::text(text));
+}
+
+/// Prints text that is already safe, such as an annotation. A closed pipe (`| head`) is not an error.
+fn print_verbatim(text: &str) {
     let mut out = std::io::stdout().lock();
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-            eprintln!("hearsay: the results could not be written to the standard output: {error}");
+            print_error(&format!("cannot write the results to standard output: {error}"));
             RESULTS_LOST.store(true, Ordering::Relaxed);
         }
         _ => {}
@@ -321,7 +387,24 @@ fn print(text: &str) {
 }
 
 fn print_json<T: serde::Serialize>(value: &T) {
-    print(&format!("{}\n", serde_json::to_string(value).expect("reports always serialize")));
+    let json = serde_json::to_string(value).expect("reports always serialize");
+    print_verbatim(&(escape::json(&json) + "\n"));
+}
+
+/// Prints a line to stderr, with control characters and workflow commands escaped.
+fn print_stderr(line: &str) {
+    // If stderr is closed, there is no other channel to report that on.
+    let _ = std::io::stderr().write_all((escape::text(line) + "\n").as_bytes());
+}
+
+/// Prints an error to stderr. The caller chooses the exit code.
+fn print_error(error: &dyn std::fmt::Display) {
+    print_stderr(&format!("error: {error}"));
+}
+
+/// Prints a warning to stderr.
+fn warn(warning: &dyn std::fmt::Display) {
+    print_stderr(&format!("warning: {warning}"));
 }
 
 /// Whether results are for a program.
@@ -341,16 +424,16 @@ fn tell_programs(outcome: &str, error: &dyn std::fmt::Display, exit_code: u8) {
     }
 }
 
-/// Something the user can mend in what was typed or written.
+/// Reports an error in the command line or in an input file, and returns exit code 64.
 fn misused(error: &dyn std::fmt::Display) -> ExitCode {
-    eprintln!("hearsay: {error}");
+    print_error(error);
     tell_programs("bad-usage", error, EXIT_USAGE);
     ExitCode::from(EXIT_USAGE)
 }
 
-/// The harness could not do its work.
+/// Reports a failure of Hearsay itself, and returns exit code 70.
 fn failed(error: &dyn std::fmt::Display) -> ExitCode {
-    eprintln!("hearsay: {error}");
+    print_error(error);
     night::tell_failure(error);
     let exit_code = Outcome::HarnessFailed.exit_code();
     tell_programs("harness-failed", error, exit_code);
@@ -364,6 +447,12 @@ mod tests {
     #[test]
     fn the_definitions_fit_together() {
         <Cli as clap::CommandFactory>::command().debug_assert();
+    }
+
+    #[test]
+    fn a_quiet_summary_is_its_verdict_with_the_evidence_and_the_replay_command() {
+        assert_eq!(one_line("2 runs\nevidence: a\nreplay: b\nverdict: c\n"), "verdict: c; evidence: a; replay: b\n");
+        assert_eq!(one_line("replay: b\n2 runs\nverdict: c\n"), "verdict: c\n");
     }
 
     #[test]
@@ -404,6 +493,10 @@ mod tests {
             "hearsay merge a b --shards 3 --junit j.xml",
             "hearsay run --sim --plan p.yaml",
             "hearsay run --plan p.yaml",
+            "hearsay run quickstart --sim --require-coverage",
+            "hearsay run quickstart --sim --require-marks",
+            "hearsay overlay latest --snapshots 2",
+            "hearsay overlay latest --moments 2",
             "hearsay check store/latest --model convergence,availability",
         ] {
             assert!(parse(good).is_ok(), "{good}");

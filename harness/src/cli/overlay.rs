@@ -23,28 +23,29 @@ use crate::sandbox::observer::Observer;
 /// Arguments of `hearsay overlay`.
 #[derive(Args, Debug)]
 pub(super) struct OverlayArgs {
-    /// A stored run, or its metrics.jsonl: its overlay over time
+    /// A stored run or its metrics.jsonl, to plot its overlay over time
     #[arg(conflicts_with_all = ["config", "nodes", "kill", "seed"], value_parser = super::directory::named)]
     run: Option<PathBuf>,
-    /// Configuration of a node of a running cluster; beside its ca.pem there are client.pem and client.key
+    /// The configuration file of a node in a running cluster. client.pem and client.key must be in
+    /// the same directory as its ca.pem
     #[arg(long, value_name = "FILE", conflicts_with_all = ["nodes", "kill", "seed"])]
     config: Option<PathBuf>,
-    /// Moments of a run or of a running cluster that are drawn side by side
-    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=12))]
+    /// The number of snapshots to plot, for a stored run or a running cluster
+    #[arg(long = "snapshots", visible_alias = "moments", value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=12))]
     moments: u64,
-    /// Seconds between two moments of a running cluster
+    /// The interval between snapshots of a running cluster, in seconds
     #[arg(long, default_value_t = 2.0)]
     every: f64,
-    /// Simulated nodes.
+    /// The number of nodes to simulate, if neither a run nor --config is given
     #[arg(long, default_value_t = 100)]
     nodes: u16,
-    /// Share of the nodes that fails at once.
+    /// The fraction of the simulated nodes that fail at the same time
     #[arg(long, default_value_t = 0.3)]
     kill: f64,
-    /// Seed.
+    /// The seed of the simulation
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Where the picture goes.
+    /// The file to write the diagram to
     #[arg(long, default_value = "overlay.svg")]
     svg: PathBuf,
 }
@@ -60,7 +61,7 @@ pub(super) fn run(args: &OverlayArgs) -> ExitCode {
     }
     if let Some(config) = &args.config {
         if !(0.0..=3_600.0).contains(&args.every) {
-            return misused(&"give --every from 0 to 3600 seconds");
+            return misused(&"--every is out of range\nhelp: use a value from 0 to 3600 seconds");
         }
         return match watch(config, args) {
             Ok((rounds, members)) => show(
@@ -78,9 +79,12 @@ pub(super) fn run(args: &OverlayArgs) -> ExitCode {
 fn show(title: &str, args: &OverlayArgs, rounds: &[&Round], members: &[NodeId]) -> ExitCode {
     let Drawn { picture, summary } = draw(rounds, members);
     if let Err(error) = std::fs::write(&args.svg, picture) {
-        return failed(&format!("{} could not be written: {error}; give another --svg", args.svg.display()));
+        return failed(&format!(
+            "cannot write {}: {error}\nhelp: choose a writable file with --svg",
+            args.svg.display()
+        ));
     }
-    print(&format!("{title}\n\n{summary}\npicture: {}\n", args.svg.display()));
+    print(&format!("{title}\n\n{summary}\ndiagram: {}\n", args.svg.display()));
     ExitCode::SUCCESS
 }
 
@@ -122,14 +126,17 @@ fn watch(config: &Path, args: &OverlayArgs) -> anyhow::Result<(Vec<Round>, Vec<N
             rounds.push(round);
         }
         let none = rounds.iter().all(|round| round.reports.is_empty());
-        ensure!(!none, "no node tells of an overlay; {}", refusal.unwrap_or_default());
+        ensure!(!none, "no node reported an overlay; {}", refusal.unwrap_or_default());
         Ok((rounds, addresses.keys().copied().collect()))
     })
 }
 
 fn simulated(args: &OverlayArgs) -> ExitCode {
     if !(2..=10_000).contains(&args.nodes) || !(0.0..1.0).contains(&args.kill) {
-        return misused(&"give --nodes from 2 to 10000 and --kill from 0 to below 1");
+        return misused(
+            &"--nodes or --kill is out of range\n\
+             help: --nodes must be from 2 to 10000, and --kill at least 0 and less than 1",
+        );
     }
     let origin = NodeId(1);
     let mut world = scenarios::grown(args.nodes, args.seed, 120_000);
@@ -142,14 +149,14 @@ fn simulated(args: &OverlayArgs) -> ExitCode {
     let at = places(&world, id);
     let mut moments = vec![moment(&world, "before")];
     let mut lines = format!(
-        "hearsay overlay: {} nodes, HyParView and Plumtree, {:.0} % fail at once, seed {}\n\n",
+        "hearsay overlay: {} nodes, HyParView and Plumtree, {:.0}% fail at the same time, seed {}\n\n",
         args.nodes,
         args.kill * 100.0,
         args.seed
     );
     scenarios::kill_share(&mut world, args.kill);
     let begun_ns = world.now_ns();
-    for (after_ms, title) in [(0, "at once"), (1_000, "after 1 s"), (10_000, "after 10 s")] {
+    for (after_ms, title) in [(0, "at failure"), (1_000, "after 1 s"), (10_000, "after 10 s")] {
         world.run_until_ns(begun_ns + after_ms * 1_000_000);
         if after_ms > 0 {
             world.publish(origin, 64);
@@ -162,7 +169,7 @@ fn simulated(args: &OverlayArgs) -> ExitCode {
     }
     let shape = shape(&world);
     lines.push_str(&format!(
-        "\nat the end: {:.2} neighbours a node, clustering {:.4}, path length {:.2}, {} one-sided links\npicture: {}\n",
+        "\nat the end: {:.2} neighbors per node, clustering {:.4}, path length {:.2}, {} one-sided links\ndiagram: {}\n",
         shape.degree_mean,
         shape.clustering,
         shape.path_mean,
@@ -170,7 +177,10 @@ fn simulated(args: &OverlayArgs) -> ExitCode {
         args.svg.display()
     ));
     if let Err(error) = std::fs::write(&args.svg, strip(&moments, &at)) {
-        return failed(&format!("{} could not be written: {error}", args.svg.display()));
+        return failed(&format!(
+            "cannot write {}: {error}\nhelp: choose a writable file with --svg",
+            args.svg.display()
+        ));
     }
     print(&lines);
     ExitCode::SUCCESS

@@ -17,7 +17,7 @@ pub(super) fn make_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, 
     let is_new = !store.exists();
     let time = jiff::Zoned::now().strftime("%Y%m%dT%H%M%S").to_string();
     let directory = RunDirectory::create(store, &plan.campaign, &time, plan.seed)
-        .map_err(|error| format!("{error}; give a place that can be written with --store"))?;
+        .map_err(|error| format!("{error}\nhelp: choose a writable directory with --store"))?;
     give_back(is_new.then_some(store), &store.join("latest"), &directory);
     Ok(directory)
 }

@@ -20,22 +20,22 @@ use super::{failed, planted_shrink, print, print_json};
 /// Which bugs.
 #[derive(Clone, Debug, Args)]
 pub(super) struct PlantedArgs {
-    /// These alone; without any, all
+    /// The bugs to test. The default is all planted bugs
     #[arg(value_name = "BUG", value_parser = hearsay_node::cli::bug_name)]
     bugs: Vec<String>,
     /// Print the table as one JSON object
     #[arg(long)]
     json: bool,
-    /// Runs at once; without it one per core
+    /// The number of runs to execute in parallel. The default is one per CPU core
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
-    /// Shrink each failing plan instead, one core each, and show what is left of it
+    /// Shrink the failing plan of each bug, on one core per bug, and show the resulting sizes
     #[arg(long)]
     shrink: bool,
-    /// With --shrink: try no further plan of a bug after this much processor time
+    /// With --shrink: the CPU time limit per bug
     #[arg(long, value_name = "TIME", default_value = "60s", value_parser = parse_time, requires = "shrink")]
     budget: Duration,
-    /// With --shrink: save each smaller plan as DIR/BUG.yaml
+    /// With --shrink: save each shrunk plan as DIR/BUG.yaml
     #[arg(long, value_name = "DIR", requires = "shrink")]
     out: Option<PathBuf>,
 }
@@ -197,7 +197,7 @@ fn line(case: &'static Case, found: Option<Found>, seconds: f64) -> Line {
 fn text(summary: &Summary) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
-    table.set_header(["bug", "seen in", "campaign", "checker", "seeds", "within", "seconds"]);
+    table.set_header(["bug", "seen in", "campaign", "checker", "seeds", "seed limit", "seconds"]);
     for line in &summary.bugs {
         table.add_row([
             line.bug.to_owned(),

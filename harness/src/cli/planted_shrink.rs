@@ -59,12 +59,15 @@ pub(super) fn run(cases: &[&'static Case], jobs: usize, budget: Duration, out: O
     if let Some(out) = out
         && let Err(error) = std::fs::create_dir_all(out)
     {
-        return failed(&format!("can't make {}: {error}; give a place that can be written with --out", out.display()));
+        return failed(&format!(
+            "cannot create {}: {error}\nhelp: choose a writable directory with --out",
+            out.display()
+        ));
     }
     let stop = Arc::new(AtomicBool::new(false));
     let interrupted = match watch_signals(Arc::clone(&stop)) {
         Ok(interrupted) => interrupted,
-        Err(error) => return failed(&format!("signals can't be blocked: {error}")),
+        Err(error) => return failed(&format!("cannot block signals: {error}")),
     };
     let bar = progress_bar(Some(cases.len() as u64));
     bar.set_style(ProgressStyle::with_template("{spinner} {pos} of {len} bugs, {msg}").expect("a constant template"));
@@ -141,12 +144,12 @@ fn text(summary: &Summary) -> String {
         "nodes",
         "virtual s",
         "tried",
-        "cpu s",
+        "CPU s",
         "replays",
     ]);
     let yes = |line: &Line| match (line.replays, line.needs_bug) {
         (true, true) => "yes",
-        (true, false) => "ALSO WITHOUT THE BUG",
+        (true, false) => "FAILS WITHOUT THE BUG",
         (false, _) => "NO",
     };
     for line in &summary.bugs {
@@ -173,7 +176,7 @@ fn text(summary: &Summary) -> String {
     let (all, asked, seconds, exit_code) = (summary.bugs.len(), summary.asked, summary.seconds, summary.exit_code);
     let short = if all < asked { format!("interrupted after {all} of {asked} bugs\n") } else { String::new() };
     text + &format!(
-        "\n{short}{good} of {all} shrunk to at most {FAULTS_GOAL} faults and {OPERATIONS_GOAL} operations that replay, and only with \
-         the bug; {seconds:.1} s (exit code {exit_code})\n"
+        "\n{short}{good} of {all} shrunk to at most {FAULTS_GOAL} faults and {OPERATIONS_GOAL} \
+         operations, and fail only with the bug; {seconds:.1} s (exit code {exit_code})\n"
     )
 }

@@ -25,75 +25,77 @@ use crate::sim::{Settings, simulate};
 use super::owner::make_directory;
 use super::report::write_reports;
 use super::sim::progress_bar;
-use super::{announce, failed, misused, print, print_json, trace};
+use super::{announce, failed, misused, print, print_json, print_result, trace};
 
 /// The configuration, in the words of a campaign.
 #[derive(Clone, Debug, Args)]
 pub(super) struct PromisesArgs {
-    /// Replicas of each key
+    /// The number of replicas of each key
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=ClusterConfig::REPLICATION_MAX as i64))]
     replication: u8,
-    /// Replicas that a read asks: one, two, three, quorum, all, or a number
+    /// The consistency level of reads: one, two, three, quorum, all, or a number of replicas
     #[arg(long, value_name = "LEVEL", default_value = "quorum", value_parser = read_level)]
     read: Level,
-    /// Replicas that acknowledge a write: any, one, two, three, quorum, all, or a number
+    /// The consistency level of writes: any, one, two, three, quorum, all, or a number of replicas
     #[arg(long, value_name = "LEVEL", default_value = "quorum")]
     write: Level,
-    /// Nodes of the cluster; without it one more than replicas
+    /// The number of nodes. The default is one more than --replication
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=50))]
     nodes: Option<u16>,
-    /// What a read does when replicas disagree
+    /// How a read repairs replicas that disagree
     #[arg(long, default_value = "blocking", value_parser = word::<ReadRepair>(&["blocking", "async", "none"]))]
     read_repair: ReadRepair,
-    /// What becomes of concurrent writes: the last one wins, or they are kept as siblings
+    /// How concurrent writes are resolved: lww (last write wins) or dcc (dotted causal containers,
+    /// which keep them as siblings)
     #[arg(long, default_value = "lww", value_parser = word::<Conflict>(&["lww", "dcc"]))]
     conflict: Conflict,
-    /// The next nodes on the ring stand in for replicas out of reach
+    /// Use sloppy quorums: the next nodes on the ring act as fallbacks for unreachable replicas
     #[arg(long)]
     sloppy: bool,
-    /// With --sloppy: so many of the replicas that a read asks are the key's own
+    /// With --sloppy: how many of the replicas in a read must be primary replicas of the key
     #[arg(long, value_name = "LEVEL", requires = "sloppy", value_parser = read_level)]
     read_primaries: Option<Level>,
-    /// With --sloppy: so many of those that acknowledge a write are the key's own
+    /// With --sloppy: how many of the replicas that acknowledge a write must be primary replicas
     #[arg(long, value_name = "LEVEL", requires = "sloppy", value_parser = read_level)]
     write_primaries: Option<Level>,
-    /// Who keeps a write for a replica out of reach
+    /// Which node stores a hint for an unreachable replica (hinted handoff)
     #[arg(long, default_value = "none", value_parser = word::<Hints>(&["none", "coordinator"]))]
     hints: Hints,
-    /// Between two comparisons of replicas; 0s: they never compare
+    /// The interval between anti-entropy exchanges. 0s disables them
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = parse_time)]
     merkle_interval: Duration,
-    /// Each client keeps to one node
+    /// Assume that each client always uses the same node
     #[arg(long)]
     sticky: bool,
-    /// Nodes may lose their disks, too, one at a time
+    /// Assume that nodes can also lose their disks, one node at a time
     #[arg(long)]
     lost_disks: bool,
-    /// Longest time that a replica is out of reach, such as 3h
+    /// The longest time for which a replica can be unreachable, such as 3h
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_time)]
     outage: Duration,
-    /// Age at which the mark of a deleted key is removed
+    /// The age at which the tombstone of a deleted key is removed
     #[arg(long, value_name = "TIME", default_value = "10d", value_parser = parse_time)]
     tombstone_grace: Duration,
-    /// Run it in the simulator: what is promised has to hold, and what is not gets a counterexample, shrunk and drawn
+    /// Test the configuration in the simulator. Every guarantee must hold. For other models, search
+    /// for a counterexample, shrink it and write a diagram
     #[arg(long)]
     measure: bool,
-    /// With --measure: seeds of each campaign
+    /// With --measure: the number of seeds per campaign
     #[arg(long, value_name = "N", default_value_t = 10, requires = "measure", value_parser = clap::value_parser!(u64).range(1..=10_000))]
     seeds: u64,
     /// With --measure: the first seed
     #[arg(long, value_name = "S", default_value_t = 1, requires = "measure")]
     seed: u64,
-    /// With --measure: look for a smaller counterexample for so long, each
+    /// With --measure: the time limit for shrinking each counterexample
     #[arg(long, value_name = "TIME", default_value = "10s", requires = "measure", value_parser = parse_time)]
     budget: Duration,
-    /// With --measure: where counterexamples are kept
+    /// With --measure: the directory in which counterexamples are stored
     #[arg(long, value_name = "DIR", default_value = "store", requires = "measure")]
     store: PathBuf,
-    /// Print the page with every pair of levels instead
+    /// Print a Markdown page that covers every pair of read and write levels
     #[arg(long, conflicts_with_all = ["replication", "read", "write", "nodes", "read_repair", "conflict", "sloppy", "hints", "merkle_interval", "sticky", "lost_disks", "outage", "tombstone_grace", "budget", "store", "json"])]
     all: bool,
-    /// Print one JSON object
+    /// Print the result as one JSON object
     #[arg(long)]
     json: bool,
 }
@@ -102,12 +104,13 @@ pub(super) struct PromisesArgs {
 fn word<T: DeserializeOwned + Clone + Send + Sync + 'static>(
     words: &'static [&'static str],
 ) -> impl TypedValueParser<Value = T> {
-    PossibleValuesParser::new(words).map(|word| serde_json::from_value(word.into()).expect("nodes know these words"))
+    PossibleValuesParser::new(words)
+        .map(|word| serde_json::from_value(word.into()).expect("every possible value is a valid node setting"))
 }
 
 fn read_level(text: &str) -> Result<Level, String> {
     let level = text.parse().ok().filter(|level| *level != Level::Any);
-    level.ok_or_else(|| format!("allowed: {LEVELS_ALLOWED}"))
+    level.ok_or_else(|| format!("expected {LEVELS_ALLOWED}"))
 }
 
 impl PromisesArgs {
@@ -193,7 +196,7 @@ struct Proven<'a> {
 fn run_measured(args: &PromisesArgs, configuration: &Configuration) -> Result<Outcome, String> {
     let bar = progress_bar(None);
     let measurement = measure(configuration, None, (args.seed, args.seeds), &|| bar.inc(1))?;
-    bar.set_message("looking for smaller counterexamples");
+    bar.set_message("shrinking counterexamples");
     let counterexamples = counterexamples(args, &measurement.models)?;
     bar.finish_and_clear();
     let (outcome, Measurement { models, problems }) = (measurement.outcome(), &measurement);
@@ -206,17 +209,17 @@ fn run_measured(args: &PromisesArgs, configuration: &Configuration) -> Result<Ou
     }
     // The others are about another conflict policy.
     for model in models.iter().filter(|model| model.is_judged()) {
-        print(&row(&model.promise, &evidence(model)));
+        announce(&row(&model.promise, &evidence(model)));
     }
     let places: BTreeSet<&String> = counterexamples.values().collect();
     for place in places {
         let shown = counterexamples.iter().filter(|(_, known)| *known == place).map(|(model, _)| *model);
-        print(&format!("\n{}: {place}/messages.svg", shown.collect::<Vec<_>>().join(", ")));
+        announce(&format!("\n{}: {place}/messages.svg", shown.collect::<Vec<_>>().join(", ")));
     }
     if let Some(first) = problems.first() {
-        print(&format!("\n{} problems with runs, such as {}", problems.len(), first.message));
+        announce(&format!("\nthe runs had {} problems; the first is: {}", problems.len(), first.message));
     }
-    print(&format!("\n\nverdict: {} (exit code {})\n", outcome.words(), outcome.exit_code()));
+    print_result(&format!("\n\nverdict: {} (exit code {})\n", outcome.words(), outcome.exit_code()));
     Ok(outcome)
 }
 
@@ -227,18 +230,18 @@ fn evidence(model: &Measured) -> String {
         let unknown = if unknown > 0 { format!(", unknown in {unknown}") } else { String::new() };
         match violated {
             0 => format!("held in {held} of {runs} runs{unknown}"),
-            violated => format!("broken in {violated} of {runs} runs{unknown}"),
+            violated => format!("violated in {violated} of {runs} runs{unknown}"),
         }
     };
     let (calm, off) = (model.clocks_agree, model.clocks_off);
     if model.promise.standing == Standing::NotPromised && calm.violated + off.violated == 0 {
         return format!("no counterexample in {} runs", calm.held + off.held + calm.unknown + off.unknown);
     }
-    let broken = if model.is_broken() { "A BROKEN PROMISE: " } else { "" };
+    let broken = if model.is_broken() { "GUARANTEE VIOLATED: " } else { "" };
     if model.promise.standing == Standing::NotPromised || off == Tally::default() {
         return format!("{broken}{}", told(calm + off));
     }
-    format!("{broken}{}; with clocks off {}", told(calm), told(off))
+    format!("{broken}{}; with clock skew, {}", told(calm), told(off))
 }
 
 /// Shrinks a run for each model that was broken, stores it and draws it; where it is stored, by model. What breaks a weak model breaks

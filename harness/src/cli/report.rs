@@ -25,7 +25,7 @@ use crate::store::{
     Observed, RunDirectory, StoreError, load_case, load_json, plain_or_packed, write_json, write_whole,
 };
 
-use super::{directory, failed, misused, print, trace};
+use super::{directory, escape, failed, misused, print, trace, warn};
 
 /// A drawing takes two more simulations of the run: about a second at this length.
 const DRAWN_EVENTS_MAX: u64 = 500_000;
@@ -33,10 +33,11 @@ const DRAWN_EVENTS_MAX: u64 = 500_000;
 /// Which pages to make again.
 #[derive(Clone, Debug, Args)]
 pub(super) struct ReportArgs {
-    /// Directories of stored runs, such as store/latest
+    /// Stored runs, such as `latest`
     #[arg(value_name = "RUN", required = true, value_parser = directory::named_or_planned)]
     runs: Vec<PathBuf>,
-    /// Write the page of a single run to this file; without it each goes to report.html in its run's directory
+    /// Write the report of a single run to this file. The default is report.html in each run's
+    /// directory
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
@@ -44,7 +45,7 @@ pub(super) struct ReportArgs {
 /// Makes the pages and prints where they are.
 pub(super) fn run(args: &ReportArgs) -> ExitCode {
     if args.out.is_some() && args.runs.len() > 1 {
-        return misused(&"--out takes the page of a single run; leave it out, or give one run");
+        return misused(&"--out can hold the report of only one run\nhelp: name a single run, or remove --out");
     }
     for path in &args.runs {
         let run = RunDirectory::open(path);
@@ -57,7 +58,7 @@ pub(super) fn run(args: &ReportArgs) -> ExitCode {
         };
         let file = args.out.clone().unwrap_or_else(|| run.page());
         if let Err(error) = write_whole(&file, html.as_bytes()) {
-            return failed(&format!("{error}; give a place that can be written with --out"));
+            return failed(&format!("{error}\nhelp: choose a writable file with --out"));
         }
         print(&format!("{}\n", file.display()));
     }
@@ -72,14 +73,15 @@ pub(super) fn run(args: &ReportArgs) -> ExitCode {
 pub(super) fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Result<(), StoreError> {
     let written = write_three(run, plan, report);
     if let Err(error) = run.pack() {
-        eprintln!("hearsay: {error}; the run is whole without");
+        warn(&format!("could not compress the run's files: {error}. The results are complete."));
     }
     written
 }
 
 fn write_three(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Result<(), StoreError> {
     let write = |report: &RunReport| {
-        write_json(&run.verdict(), report).and_then(|()| write_whole(&run.report(), render(report).as_bytes()))
+        write_json(&run.verdict(), report)
+            .and_then(|()| write_whole(&run.report(), escape::text(&render(report)).as_bytes()))
     };
     write(report)?;
     draw_violation(run, report);
@@ -90,9 +92,12 @@ fn write_three(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Resul
     let reason = match made {
         Ok(Ok(())) => return Ok(()),
         Ok(Err(error)) => error.to_string(),
-        Err(_) => "its making failed, see the standard error".to_owned(),
+        Err(_) => "the renderer panicked (see standard error)".to_owned(),
     };
-    report.notes.push(format!("report.html is missing: {reason}. `hearsay report {}` makes it.", run.path().display()));
+    report.notes.push(format!(
+        "report.html is missing: {reason}. Run `hearsay report {}` to generate it.",
+        run.path().display()
+    ));
     write(report)
 }
 
@@ -117,7 +122,7 @@ pub(super) fn refresh(folder: &Path) {
     }
     let write = |html: String| write_whole(&run.page(), html.as_bytes()).map_err(|error| error.to_string());
     if let Err(error) = page_of(&run).and_then(write) {
-        eprintln!("hearsay: {} stays as it was: {error}", run.page().display());
+        warn(&format!("could not update {}: {error}", run.page().display()));
     }
 }
 
@@ -162,14 +167,14 @@ fn html_of(run: &RunDirectory, report: &RunReport, slots: Option<u64>) -> Result
 fn unended(run: &RunDirectory, plan: Option<&Plan>) -> Result<RunReport, StoreError> {
     let observed: Observed = load_json(&run.phases())?.unwrap_or_default();
     let faults = evidence::faults(run)?;
-    let message = "the run did not come to its end: it has no verdict.json".to_owned();
+    let message = "the run did not finish: it has no verdict.json".to_owned();
     let problems = vec![Problem { kind: ProblemKind::DidNotEnd, message }];
     let phases: Vec<Phase> = observed.phases;
     if let Some(plan) = plan {
         return Ok(report_of(plan, run, "", RunOutcome { phases, faults, problems, ..RunOutcome::default() }));
     }
     let name = run.path().display().to_string();
-    let about = "There is no plan beside this history.".to_owned();
+    let about = "This history has no plan file.".to_owned();
     Ok(RunReport { phases, faults, problems, ..bare_report(name, about, Outcome::Unknown) })
 }
 
@@ -215,9 +220,9 @@ pub(super) fn write_history_page(
         "{} operations; {}",
         operations.len(),
         if has_times {
-            "times are those of the file"
+            "times are taken from the file"
         } else {
-            "the file has no usable times, so each event is drawn a millisecond after the one before"
+            "the file has no usable timestamps, so events are shown 1 ms apart"
         }
     );
     let judged = |verdict: &Verdict| JudgedVerdict {

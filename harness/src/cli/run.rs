@@ -18,7 +18,10 @@ use super::night::{self, Recorder};
 use super::owner::make_directory;
 use super::report::write_reports;
 use super::run_args::{RunArgs, fits_processes};
-use super::{Verbosity, announce, directory, failed, misused, print_json, print_report, seeds, sim, verbosity};
+use super::{
+    Verbosity, announce_wrapped, directory, failed, misused, print_error, print_json, print_report, seeds, sim,
+    verbosity, warn,
+};
 
 /// Seeds that are drawn stay below, so that they can be read out and typed.
 const DRAWN_SEED_END: u64 = 1_000_000_000;
@@ -28,8 +31,9 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     if let Some(plan) = args.campaign.as_deref().and_then(directory::plan_of_stored_run) {
         if args.seed.is_some() || args.runs_max().is_some() || args.swarm || !args.more.is_empty() {
             return misused(&format!(
-                "{} is the plan of one run, and nothing is drawn\n  mend: leave out --seed, --seeds, --for, --swarm and other \
-                 campaigns, or give its campaign",
+                "{} is the plan of a single run, so it cannot be combined with --seed, --seeds, --for, \
+                 --swarm or other campaigns\n\
+                 help: remove those arguments, or name the campaign instead of the run",
                 plan.display()
             ));
         }
@@ -54,7 +58,7 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
         Err(error) => return misused(&error),
     };
     if let (true, Err(reason)) = (args.sim, plan.can_be_simulated()) {
-        return misused(&format!("{reason}\n  mend: leave out --sim"));
+        return misused(&format!("{reason}\nhelp: remove --sim to run on real processes"));
     }
     if args.sim {
         return sim::run(args, &plan);
@@ -74,7 +78,10 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
             let missing = examine_for(&plan, args.firewall, args.disks);
             let missing: Vec<_> = missing.iter().filter(|check| check.hinders()).map(ToString::to_string).collect();
             if !missing.is_empty() {
-                return failed(&format!("this machine can't run it, nothing was started:\n{}", missing.join("\n")));
+                return failed(&format!(
+                    "this machine cannot run the campaign, so nothing was started:\n{}",
+                    missing.join("\n")
+                ));
             }
             match sandbox::supervise() {
                 Ok(code) => code,
@@ -89,7 +96,7 @@ fn load(args: &RunArgs, is_first: bool) -> Result<Plan, String> {
     if let Some(path) = &args.plan {
         return Plan::load(path).map_err(|error| error.to_string());
     }
-    let name = args.campaign.as_deref().expect("the command line asks for a campaign or a plan");
+    let name = args.campaign.as_deref().expect("clap requires a campaign or a plan");
     let campaign = campaign::load(name).map_err(|error| error.to_string())?;
     // Once, of all the processes of a run. Those that ship are about one thing each.
     let is_own = hearsay_workloads::campaign(name).is_none();
@@ -105,11 +112,11 @@ fn tell_less(name: &str, campaign: &Campaign) {
     if less.is_empty() {
         return;
     }
-    eprintln!("hearsay: {name} expects less than its cluster promises:");
-    for promise in less {
-        eprintln!("  {}: {}", promise.model, promise.reason);
-    }
-    eprintln!("  mend: expect that it `holds`, or leave out `expect`: then whatever is promised has to hold");
+    let guarantees: String = less.iter().map(|promise| format!("  {}: {}\n", promise.model, promise.reason)).collect();
+    warn(&format!(
+        "{name} does not require every guarantee of its cluster configuration:\n{guarantees}\
+         help: set these checkers to `holds` under `expect`, or remove `expect` to require all guarantees"
+    ));
 }
 
 /// Randomly keyed hashing is what the standard library has for randomness.
@@ -120,14 +127,14 @@ fn drawn_seed() -> u64 {
 /// Asks the kernel for SIGKILL when the parent ends; what is inside a sandbox ends with its supervisor.
 pub(super) fn end_with(parent: i32) -> Result<(), String> {
     nix::sys::prctl::set_pdeathsig(nix::sys::signal::Signal::SIGKILL)
-        .map_err(|error| format!("can't be made to end with its parent: {error}"))?;
+        .map_err(|error| format!("cannot arrange to exit with the parent process: {error}"))?;
     // It may have ended before the kernel was asked.
     let now = nix::unistd::getppid().as_raw();
-    if now == parent { Ok(()) } else { Err(format!("its parent {parent} has ended")) }
+    if now == parent { Ok(()) } else { Err(format!("the parent process {parent} has exited")) }
 }
 
 fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
-    announce(&format!("{}\n{}\n", header(&plan.campaign, plan.seed, crate::COMMIT), about(plan)));
+    announce_wrapped(&format!("{}\n{}\n", header(&plan.campaign, plan.seed, crate::COMMIT), about(plan)));
     let directory = match make_directory(&args.store, plan) {
         Ok(directory) => directory,
         Err(error) => return failed(&error),
@@ -135,7 +142,8 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     if sandbox.forgets(directory.path()) {
         let store = args.store.display();
         return failed(&format!(
-            "{store} would be gone with the sandbox: make the folder before, or give another --store"
+            "the store {store} would be deleted together with the sandbox\n\
+             help: create the directory first, or choose another one with --store"
         ));
     }
     if let Err(error) = plan.save(&directory.plan()) {
@@ -143,7 +151,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     }
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return failed(&format!("the runtime could not be started: {error}")),
+        Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
     };
     let progress = if verbosity() == Verbosity::Quiet { Progress::silent() } else { Progress::new() };
     let _heartbeat = args.heartbeat_alone(&plan.campaign);
@@ -154,9 +162,9 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
         }
     });
     if let Some(version) = plan.subject.as_ref().and_then(crate::subjects::version) {
-        outcome.notes.push(format!("its version: {version}"));
+        outcome.notes.push(format!("subject version: {version}"));
     }
-    progress.phase("judging", None);
+    progress.phase("checking", None);
     let mut report = report_of(plan, &directory, &args.replay_options(), outcome);
     progress.clear();
     let kept = keep((args, plan), &directory, &mut report);
@@ -171,7 +179,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     match kept {
         Ok(()) => ExitCode::from(exit_code),
         Err(error) => {
-            eprintln!("hearsay: {error}");
+            print_error(&error);
             ExitCode::from(report.outcome.max(Outcome::HarnessFailed).exit_code())
         }
     }

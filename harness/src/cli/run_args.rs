@@ -26,77 +26,80 @@ const SEEDS_MAX: u64 = 100_000;
 #[group(skip)]
 #[command(group = ArgGroup::new("many").args(["seeds", "time"]).multiple(true))]
 pub(super) struct RunArgs {
-    /// One that ships (see `hearsay list`), a file, or a stored run such as latest
+    /// A built-in campaign (see `hearsay list`), a campaign file, or a stored run such as `latest`
     #[arg(value_name = "CAMPAIGN", required_unless_present = "plan", conflicts_with = "plan")]
     pub(super) campaign: Option<String>,
-    /// More of them, one after the other; a folder stands for the campaign files in it
+    /// More campaigns, which run one after another. A directory selects all campaign files in it
     #[arg(value_name = "CAMPAIGN", conflicts_with = "plan")]
     pub(super) more: Vec<String>,
-    /// Draw faults and operations from this seed; without it one is drawn and printed
+    /// The seed that generates the faults and operations. By default, a random seed is chosen and
+    /// printed
     #[arg(long, value_name = "S", conflicts_with = "plan")]
     pub(super) seed: Option<u64>,
-    /// So many runs with seeds that follow each other, and one summary
+    /// Run N consecutive seeds and print one summary
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX), conflicts_with = "plan")]
     pub(super) seeds: Option<u64>,
-    /// Per seed a random part of the campaign's faults and mix, and what its `swarm` section gives bounds for
+    /// For each seed, use a random subset of the campaign's faults and operations, and vary the
+    /// settings in its `swarm` section
     #[arg(long, conflicts_with = "plan")]
     pub(super) swarm: bool,
-    /// Start no further run after this time; without --seeds as many as fit into it
+    /// Start no new run after this time. Without --seeds, run as many seeds as fit
     #[arg(long = "for", value_name = "TIME", value_parser = parse_time, conflicts_with = "plan")]
     pub(super) time: Option<Duration>,
-    /// Execute a saved plan again, or that of a stored run, such as latest
+    /// Replay a saved plan, or the plan of a stored run such as `latest`
     #[arg(long, value_name = "FILE", value_parser = directory::named_plan)]
     pub(super) plan: Option<PathBuf>,
-    /// How links are cut
+    /// The firewall that creates network partitions
     #[arg(long, value_enum, default_value_t)]
     pub(super) firewall: FirewallKind,
-    /// What the nodes keep their stores on
+    /// The kind of disk that holds the nodes' data
     #[arg(long, value_enum, default_value_t)]
     pub(super) disks: DiskKind,
-    /// Where runs are kept
+    /// The directory in which runs are stored
     #[arg(long, value_name = "DIR", default_value = STORE)]
     pub(super) store: PathBuf,
     /// Print the verdict as one JSON object
     #[arg(long)]
     pub(super) json: bool,
-    /// Keep the nodes' disks even when all was as expected
+    /// Keep the nodes' data directories even if the result is as expected
     #[arg(long)]
     pub(super) keep_data: bool,
-    /// In one process on virtual time, bit-identical per seed, instead of real processes in a sandbox
+    /// Run in the deterministic simulator, in virtual time, instead of on real processes
     #[arg(long, conflicts_with_all = ["firewall", "disks", "keep_data"])]
     pub(super) sim: bool,
-    /// Simulated runs at once; without it one per core
+    /// The number of simulated runs to execute in parallel. The default is one per CPU core
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024), requires_all = ["sim", "many"])]
     pub(super) jobs: Option<u16>,
-    /// Start no further run after so many that were not as expected
+    /// Start no new run after K runs had an unexpected result
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u64).range(1..), requires = "many")]
     pub(super) stop_after: Option<u64>,
-    /// Start no further run after one that found this, expected or not: a kind such as stale-read, a checker, or both as in
-    /// the summary
+    /// Start no new run after a run shows this finding, even if the campaign expects it. Give a
+    /// kind such as stale-read, a checker, or "checker: kind" as in the summary
     #[arg(long, value_name = "FINDING", requires = "many")]
     pub(super) stop_on: Option<String>,
-    /// Try the plan of a real run that was not as expected again, so many times, and say how often it ended so
+    /// Replay each failed run on real processes N times, and report how often the failure recurs
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000), requires = "many", conflicts_with = "sim")]
     pub(super) retry: Option<u64>,
-    /// Keep simulated runs that were as expected, too
+    /// Also store the simulated runs whose result is as expected
     #[arg(long, requires_all = ["sim", "many"])]
     pub(super) store_all: bool,
-    /// Plant this bug in every node (see `hearsay planted`)
+    /// Enable this planted bug in every node (see `hearsay planted`)
     #[cfg(feature = "planted-bugs")]
     #[arg(long, value_name = "BUG", value_parser = hearsay_node::cli::bug_name)]
     pub(super) plant: Option<String>,
-    /// Carry the plan out twice, side by side, and show the first event that differs, if one does
+    /// Check determinism: simulate the plan twice, and show the first event that differs
     #[arg(long, requires = "sim", conflicts_with_all = ["seeds", "events"])]
     pub(super) twice: bool,
     /// Write every event of the run to this file, for `hearsay trace --compare`
     #[arg(long, value_name = "FILE", requires = "sim", conflicts_with = "seeds")]
     pub(super) events: Option<PathBuf>,
-    /// Rare branches of the node's code that no run takes make the outcome unknown
-    #[arg(long, requires = "sim")]
+    /// Report `unknown` unless the runs hit every coverage probe. The probes mark rarely taken
+    /// branches in the node's code
+    #[arg(long = "require-coverage", visible_alias = "require-marks", requires = "sim")]
     pub(super) require_marks: bool,
     #[command(flatten)]
     pub(super) night: NightArgs,
-    /// End with this parent process
+    /// Exit when this parent process exits
     #[arg(long, value_name = "PID", hide = true)]
     pub(super) end_with: Option<i32>,
 }
@@ -107,16 +110,17 @@ pub(super) struct RunArgs {
 pub(super) struct NightArgs {
     #[command(flatten)]
     pub(super) outputs: OutputArgs,
-    /// Write the results into a file of its own in this folder, for `hearsay merge`
+    /// Write the results to a new file in this directory, for `hearsay merge`
     #[arg(long, value_name = "DIR")]
     pub(super) results: Option<PathBuf>,
-    /// Run part K of N of the seeds: each seed belongs to one part, whatever the time; all parts need the same --seed
+    /// Run only shard K of N. Each seed belongs to exactly one shard. All shards need the same
+    /// --seed
     #[arg(long, value_name = "K/N", requires_all = ["seed", "many"])]
     pub(super) shard: Option<Shard>,
-    /// Fewer runs of a campaign that come to a verdict count as if nothing ran
+    /// Exit with code 4 (nothing ran) if fewer than N runs of a campaign reach a verdict
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..), requires = "many")]
     pub(super) at_least: Option<u64>,
-    /// Leave what the runs brought in this file, for the process that reports on them
+    /// Write the tally of the runs to this file, for the parent process
     #[arg(long, value_name = "FILE", hide = true)]
     pub(super) hand_over: Option<PathBuf>,
 }
@@ -125,16 +129,19 @@ pub(super) struct NightArgs {
 #[derive(Clone, Debug, Default, Args)]
 #[group(skip)]
 pub(super) struct OutputArgs {
-    /// Write a JUnit report with a test case for each campaign and checker
+    /// Write a JUnit report with one test case per campaign and checker
     #[arg(long, value_name = "FILE")]
     pub(super) junit: Option<PathBuf>,
-    /// Append a summary in Markdown, worst first; without it to $GITHUB_STEP_SUMMARY where that is set
+    /// Append a Markdown summary to this file, worst findings first. The default is
+    /// $GITHUB_STEP_SUMMARY, if it is set
     #[arg(long, value_name = "FILE")]
     pub(super) summary: Option<PathBuf>,
-    /// Write one page with all findings, which leads to the pages of their runs where these are at hand
+    /// Write an HTML page with all findings. It links to the reports of the runs that are available
+    /// locally
     #[arg(long, value_name = "FILE")]
     pub(super) html: Option<PathBuf>,
-    /// Remember findings in this file from night to night, and report those that are new first; a shard only reads it, and `merge` adds
+    /// Track known findings in this file across batches, and report new findings first. A shard
+    /// only reads the file; `hearsay merge` updates it
     #[arg(long, value_name = "FILE")]
     pub(super) known: Option<PathBuf>,
 }
@@ -189,7 +196,7 @@ impl RunArgs {
 
     /// Which runs of a swarm or of many seeds there will be, in words.
     pub(super) fn seeds_words(&self, first: u64) -> String {
-        let swarm = if self.swarm { ", a swarm" } else { "" };
+        let swarm = if self.swarm { ", with --swarm" } else { "" };
         let time = self.time.map_or(String::new(), |time| format!(" for {:.0} s", time.as_secs_f64()));
         let count = self.seeds.map_or(String::new(), |count| format!("{count} "));
         format!("{count}seeds from {first}{time}{swarm}{}", self.shard_words())
@@ -211,7 +218,7 @@ impl RunArgs {
     pub(super) fn check_shard(&self) -> Result<(), String> {
         match (self.night.shard, self.seed) {
             (Some(shard), Some(first)) if self.seed_range(first).count() == 0 => Err(format!(
-                "none of the {} is in shard {shard}\n  mend: give more --seeds, or make fewer shards",
+                "shard {shard} contains none of the {}\nhelp: raise --seeds, or use fewer shards",
                 self.seeds_asked(first)
             )),
             _ => Ok(()),
@@ -238,8 +245,8 @@ pub(super) fn fits_processes(plan: &Plan) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "{} has {nodes} nodes, too many to run as processes: the limit is {PROCESSES_MAX}\n  mend: add --sim, or lower \
-         cluster.nodes to {PROCESSES_MAX}",
+        "{} has {nodes} nodes, but at most {PROCESSES_MAX} can run as real processes\n\
+         help: add --sim, or lower `cluster.nodes` to {PROCESSES_MAX}",
         plan.campaign
     ))
 }

@@ -22,19 +22,19 @@ use super::{failed, misused, print, print_json};
 pub(super) struct RunsArgs {
     #[command(flatten)]
     store: StoreArgs,
-    /// Only those of this campaign
+    /// Select only the runs of this campaign
     #[arg(long, value_name = "NAME")]
     campaign: Option<String>,
-    /// Only those that were not as expected, or did not end
+    /// Select only the runs that had an unexpected result or did not finish
     #[arg(long)]
     failures: bool,
-    /// Remove all but the newest N of them
+    /// Delete all selected runs except the newest N
     #[arg(long, value_name = "N")]
     keep: Option<usize>,
-    /// Remove none that was not as expected, or did not end
+    /// With --keep: never delete a run that had an unexpected result or did not finish
     #[arg(long, requires = "keep", conflicts_with = "failures")]
     keep_failures: bool,
-    /// Print one JSON object
+    /// Print the runs as one JSON object
     #[arg(long)]
     json: bool,
 }
@@ -92,7 +92,13 @@ struct Runs {
 pub(super) fn run(args: &RunsArgs) -> ExitCode {
     let found = match stored(args.store.path()) {
         Ok(found) => found,
-        Err(error) => return misused(&format!("{} can't be read: {error}", args.store.path().display())),
+        Err(error) => {
+            return misused(&format!(
+                "cannot read the store {}: {error}\n\
+             help: name the directory in which `hearsay run` stored its runs",
+                args.store.path().display()
+            ));
+        }
     };
     let is_meant = |run: &Stored| {
         args.campaign.as_ref().is_none_or(|name| *name == run.campaign) && (!args.failures || run.is_failure())
@@ -107,7 +113,7 @@ pub(super) fn run(args: &RunsArgs) -> ExitCode {
             continue;
         }
         if let Err(error) = fs::remove_dir_all(&run.directory) {
-            return failed(&format!("{} can't be removed: {error}", run.directory.display()));
+            return failed(&format!("cannot delete {}: {error}", run.directory.display()));
         }
         removed.push(run);
     }
@@ -115,7 +121,7 @@ pub(super) fn run(args: &RunsArgs) -> ExitCode {
         && let Err(error) = mend_latest(args.store.path())
     {
         return failed(&format!(
-            "{} can't point at the newest run: {error}",
+            "cannot link {} to the newest run: {error}",
             args.store.path().join("latest").display()
         ));
     }
@@ -132,27 +138,27 @@ impl Runs {
     fn text(&self) -> String {
         let mut table = Table::new();
         table.load_style(presets::NOTHING);
-        table.set_header(["began", "campaign", "seed", "", "verdict", "MB", "run"]);
+        table.set_header(["started", "campaign", "seed", "", "verdict", "MB", "run"]);
         for run in &self.runs {
             table.add_row([
                 run.began(),
                 run.campaign.clone(),
                 run.seed.map_or_else(String::new, |seed| seed.to_string()),
                 if run.simulated { "simulated" } else { "" }.to_owned(),
-                run.outcome.map_or("did not end", Outcome::words).to_owned(),
+                run.outcome.map_or("did not finish", Outcome::words).to_owned(),
                 megabytes(run.bytes),
                 run.directory.display().to_string(),
             ]);
         }
         for column in [2, 5] {
-            table.column_mut(column).expect("seven columns").set_cell_alignment(CellAlignment::Right);
+            table.column_mut(column).expect("the table has seven columns").set_cell_alignment(CellAlignment::Right);
         }
         let lines = table.lines().map(|line| format!("{}\n", line.trim()));
         let list: String = if self.runs.is_empty() { String::new() } else { lines.collect::<String>() + "\n" };
         let sum = |runs: &[Stored]| megabytes(runs.iter().map(|run| run.bytes).sum());
         let removed = match self.removed.len() {
             0 => String::new(),
-            count => format!("; {count} removed, {} MB", sum(&self.removed)),
+            count => format!("; deleted {count} ({} MB)", sum(&self.removed)),
         };
         format!("{list}{} runs, {} MB{removed}\n", self.runs.len(), sum(&self.runs))
     }

@@ -89,7 +89,7 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
     }
     // Whether numbers stand below it, its words, and what it sorts by.
     let heads = [
-        (false, "began", "time"),
+        (false, "started", "time"),
         (false, "campaign", "campaign"),
         (true, "seed", "seed"),
         (false, "verdict", "verdict"),
@@ -101,12 +101,12 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
         &html! {
             h1 { "Stored runs" }
             form action="/" {
-                label { "campaign " select name="campaign" {
+                label { "Campaign " select name="campaign" {
                     option value="" { "all" }
                     @for name in campaigns { option selected[name == query.campaign] { (name) } }
                 } }
-                label { input type="checkbox" name="failures" checked[query.failures]; " not as expected" }
-                button { "show" }
+                label { input type="checkbox" name="failures" checked[query.failures]; " Only unexpected results" }
+                button { "Filter" }
                 span { (runs.len()) " of " (all.len()) " runs" }
             }
             form action="/compare" {
@@ -114,7 +114,7 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
                     thead { tr { th { } @for (number, head, sort) in heads { th.number[number] { a href=(query.sorted(sort)) { (head) } } } } }
                     tbody { @for run in runs { (row(store, run)) } }
                 }
-                button { "two side by side" }
+                button { "Compare two selected runs" }
             }
         },
     ))
@@ -127,7 +127,7 @@ fn row(store: &Path, run: &Stored) -> Markup {
         Some(Outcome::AsExpected) => ("good", Outcome::AsExpected.words()),
         Some(outcome @ (Outcome::Violation | Outcome::HarnessFailed)) => ("bad", outcome.words()),
         Some(outcome) => ("unsure", outcome.words()),
-        None => ("unsure", "did not end"),
+        None => ("unsure", "did not finish"),
     };
     html! {
         tr {
@@ -148,12 +148,12 @@ fn row(store: &Path, run: &Stored) -> Markup {
 /// It names not two; what to do.
 pub(super) fn compare(query: &str) -> Result<String, &'static str> {
     let [first, second] = &Query::parse(query).runs[..] else {
-        return Err("mark two runs in the list, and then compare them");
+        return Err("Select exactly two runs in the list to compare them.");
     };
     let frame = |run: &str| {
         html! { section { h2 { (run) } iframe title=(run) src=(format!("/{}/report.html", encoded(run))) { } } }
     };
-    Ok(page("Two runs", &html! { div.beside { (frame(first)) (frame(second)) } }))
+    Ok(page("Run comparison", &html! { div.beside { (frame(first)) (frame(second)) } }))
 }
 
 fn page(title: &str, body: &Markup) -> String {

@@ -24,7 +24,7 @@ use crate::store::RunDirectory;
 use super::findings::{Findings, Shortest, names};
 use super::night::{Heartbeat, Recorder};
 use super::run_args::RunArgs;
-use super::{announce, failed, print_json, print_result};
+use super::{announce_wrapped, failed, print_json, print_summary, verbosity_flag};
 
 /// Letters of a reason in a summary.
 const REASON_LETTERS_MAX: usize = 300;
@@ -89,10 +89,10 @@ enum Heard {
 pub(super) fn run(args: &RunArgs, first: u64) -> ExitCode {
     let seeds = args.seed_range(first);
     let began = Instant::now();
-    let campaign = args.campaign.clone().expect("seeds belong to a campaign");
+    let campaign = args.campaign.clone().expect("--seeds requires a campaign");
     let signals: SigSet = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP].into_iter().collect();
     if let Err(error) = signals.thread_block() {
-        return failed(&format!("signals can't be blocked: {error}"));
+        return failed(&format!("cannot block signals: {error}"));
     }
     let (heard_sender, heard) = mpsc::channel();
     let for_signals = heard_sender.clone();
@@ -104,7 +104,7 @@ pub(super) fn run(args: &RunArgs, first: u64) -> ExitCode {
             }
         }
     });
-    announce(&format!("hearsay run {campaign}, {}, commit {}\n\n", args.seeds_words(first), crate::COMMIT));
+    announce_wrapped(&format!("hearsay run {campaign}, {}, commit {}\n\n", args.seeds_words(first), crate::COMMIT));
     let mut summary = Summary {
         campaign: campaign.clone(),
         outcome: Outcome::AsExpected,
@@ -122,7 +122,7 @@ pub(super) fn run(args: &RunArgs, first: u64) -> ExitCode {
     let heartbeat = Heartbeat::new(&campaign);
     for seed in (0..).map_while(|index| seeds.get(index)) {
         if let Some(time) = args.time.filter(|time| began.elapsed() >= *time) {
-            summary.stopped = Some(format!("its time of {:.0} s is over", time.as_secs_f64()));
+            summary.stopped = Some(format!("the time limit of {:.0} s expired", time.as_secs_f64()));
             break;
         }
         let mut run = |subject: &Subject<'_>| run_one(args, subject, &heard_sender, &heard, &mut summary.interrupted);
@@ -141,7 +141,7 @@ pub(super) fn run(args: &RunArgs, first: u64) -> ExitCode {
             }
         }
         let is_awaited = report.is_some_and(|report| note(&mut summary.findings, &report, args.stop_on.as_deref()));
-        announce(&format!("seed {}: {}  {}{}\n", line.seed, line.outcome.words(), line.directory, line.why));
+        announce_wrapped(&format!("seed {}: {}  {}{}\n", line.seed, line.outcome.words(), line.directory, line.why));
         summary.outcome = summary.outcome.max(line.outcome);
         heartbeat.set(format!("{} of {} runs", summary.runs.len() + 1, seeds.count()));
         summary.runs.push(line);
@@ -168,7 +168,7 @@ pub(super) fn run(args: &RunArgs, first: u64) -> ExitCode {
     if args.json {
         print_json(&summary);
     } else {
-        print_result(&text(&summary, seeds.count(), &args.again(&campaign)));
+        print_summary(&text(&summary, seeds.count(), &args.again(&campaign)));
     }
     ExitCode::from(recorder.end(summary.outcome, summary.interrupted))
 }
@@ -177,7 +177,7 @@ impl Line {
     fn tried_again(&mut self, again: Option<Retries>) {
         self.again = again;
         if let Some(Retries { times, found }) = again {
-            self.why.push_str(&format!("\n    the same plan again: {found} of {times} times"));
+            self.why.push_str(&format!("\n    reproduced in {found} of {times} replays"));
         }
     }
 }
@@ -215,8 +215,8 @@ fn run_one(
     heard: &mpsc::Receiver<Heard>,
     interrupted: &mut bool,
 ) -> Result<(Line, Option<Box<RunReport>>), String> {
-    let child = start(args, subject).map_err(|error| format!("this program can't be run again: {error}"))?;
-    let pid = Pid::from_raw(i32::try_from(child.id()).expect("process numbers are small"));
+    let child = start(args, subject).map_err(|error| format!("cannot start a Hearsay child process: {error}"))?;
+    let pid = Pid::from_raw(i32::try_from(child.id()).expect("a process ID fits in an i32"));
     let (Subject::Seed { seed, .. } | Subject::Plan { seed, .. }) = *subject;
     let sender = ended.clone();
     thread::spawn(move || {
@@ -237,7 +237,7 @@ fn run_one(
                 return Ok((line, Some(report)));
             }
             Heard::Ended(code, None) => {
-                let why = format!("\n    it ended with exit code {code} and no verdict");
+                let why = format!("\n    the process exited with code {code} without a verdict");
                 let directory = String::new();
                 let line = Line { seed, outcome: Outcome::HarnessFailed, directory, why, again: None };
                 return Ok((line, None));
@@ -248,7 +248,7 @@ fn run_one(
 
 fn start(args: &RunArgs, subject: &Subject<'_>) -> std::io::Result<Child> {
     let mut command = Command::new("/proc/self/exe");
-    command.args(["run", "--json"]);
+    command.args(["run", "--json"]).args(verbosity_flag());
     match subject {
         Subject::Seed { campaign, seed } => command.args([campaign, "--seed", &seed.to_string()]),
         Subject::Plan { path, .. } => command.arg("--plan").arg(path),
@@ -276,7 +276,7 @@ fn start(args: &RunArgs, subject: &Subject<'_>) -> std::io::Result<Child> {
 
 fn wait(mut child: Child) -> (u8, Option<Box<RunReport>>) {
     let mut printed = Vec::new();
-    let read = child.stdout.take().expect("it was asked for").read_to_end(&mut printed);
+    let read = child.stdout.take().expect("stdout is piped").read_to_end(&mut printed);
     let code = child.wait().ok().and_then(|status| status.code());
     let code = code.and_then(|code| u8::try_from(code).ok()).unwrap_or(Outcome::HarnessFailed.exit_code());
     let report = read.ok().and_then(|_| serde_json::from_slice(&printed).ok());
@@ -326,21 +326,22 @@ fn text(summary: &Summary, asked: u64, command: &str) -> String {
         summary.by_outcome.iter().map(|(outcome, count)| format!("{count} {}", outcome.words())).collect();
     let mut text = String::new();
     if summary.interrupted {
-        writeln!(text, "interrupted after {} of {asked} runs", summary.runs.len()).expect("a String takes all");
+        writeln!(text, "interrupted after {} of {asked} runs", summary.runs.len())
+            .expect("writing to a String cannot fail");
     }
-    summary.findings.write(&mut text, command).expect("a String takes all");
+    summary.findings.write(&mut text, command).expect("writing to a String cannot fail");
     if let Some(reason) = &summary.stopped {
-        writeln!(text, "\nno further run was started: {reason}").expect("a String takes all");
+        writeln!(text, "\nstopped early: {reason}").expect("writing to a String cannot fail");
     }
     if let Some(reason) = &summary.too_few {
-        writeln!(text, "\n{reason}").expect("a String takes all");
+        writeln!(text, "\n{reason}").expect("writing to a String cannot fail");
     }
     let again = summary.runs.iter().find(|run| run.outcome == summary.outcome && run.outcome != Outcome::AsExpected);
     let again =
-        again.map_or(String::new(), |run| format!("; evidence: {}; again: {command} {}", run.directory, run.seed));
+        again.map_or(String::new(), |run| format!("evidence: {}\nreplay: {command} {}\n", run.directory, run.seed));
     let (words, code) = (summary.outcome.words(), summary.exit_code);
-    writeln!(text, "\n{} runs: {}", summary.runs.len(), counts.join(", ")).expect("a String takes all");
-    writeln!(text, "verdict: {words} (exit code {code}){again}").expect("a String takes all");
+    writeln!(text, "\n{} runs: {}", summary.runs.len(), counts.join(", ")).expect("writing to a String cannot fail");
+    writeln!(text, "{again}verdict: {words} (exit code {code})").expect("writing to a String cannot fail");
     text
 }
 
@@ -385,7 +386,7 @@ mod tests {
         summary.count();
         assert_eq!((summary.finished, summary.failing.len()), (3, 2));
         let expected = "interrupted after 3 of 5 runs\n\n3 runs: 1 as expected, 1 unknown, 1 VIOLATION\n\
-                        verdict: VIOLATION (exit code 1); evidence: store/q/2; again: hearsay run q --seed 2\n";
+                        evidence: store/q/2\nreplay: hearsay run q --seed 2\nverdict: VIOLATION (exit code 1)\n";
         assert_eq!(text(&summary, 5, "hearsay run q --seed"), expected);
     }
 }

@@ -29,7 +29,7 @@ use super::{announce, failed, misused, runs_page};
 pub(super) struct ServeArgs {
     #[command(flatten)]
     store: StoreArgs,
-    /// Port on 127.0.0.1; 0: any that is free
+    /// The port to listen on at 127.0.0.1. Use 0 for any free port
     #[arg(long, value_name = "PORT", default_value_t = 7300)]
     port: u16,
 }
@@ -38,21 +38,35 @@ pub(super) struct ServeArgs {
 pub(super) fn run(args: &ServeArgs) -> ExitCode {
     let store = match args.store.path().canonicalize() {
         Ok(store) => Arc::new(store),
-        Err(error) => return misused(&format!("{} can't be read: {error}", args.store.path().display())),
+        Err(error) => {
+            return misused(&format!(
+                "cannot read the store {}: {error}\n\
+             help: name the directory in which `hearsay run` stored its runs",
+                args.store.path().display()
+            ));
+        }
     };
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return failed(&format!("the runtime could not be started: {error}")),
+        Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
     };
     runtime.block_on(async {
         let listener = match TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).await {
             Ok(listener) => listener,
             Err(error) => {
-                return misused(&format!("port {} can't be listened on: {error}; give another --port", args.port));
+                return misused(&format!(
+                    "cannot listen on port {}: {error}\nhelp: choose another port with --port",
+                    args.port
+                ));
             }
         };
-        let Ok(address) = listener.local_addr() else { return failed(&"the port has no address") };
-        announce(&format!("http://{address}/ shows {}; Ctrl-C ends it\n", args.store.path().display()));
+        let Ok(address) = listener.local_addr() else {
+            return failed(&"cannot determine the address of the listening socket");
+        };
+        announce(&format!(
+            "http://{address}/ serves the runs in {}. Press Ctrl-C to stop.\n",
+            args.store.path().display()
+        ));
         tokio::select! {
             () = serve(&listener, address, &store) => ExitCode::SUCCESS,
             _ = tokio::signal::ctrl_c() => ExitCode::SUCCESS,
@@ -79,16 +93,22 @@ fn answer<B>(request: &Request<B>, address: SocketAddr, store: &Path) -> Answer 
     let host = request.headers().get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let own = [format!("127.0.0.1:{}", address.port()), format!("localhost:{}", address.port())];
     if !own.iter().any(|name| name == host) {
-        return told(StatusCode::MISDIRECTED_REQUEST, format!("this is http://{}/ and no other host\n", own[0]));
+        return told(
+            StatusCode::MISDIRECTED_REQUEST,
+            format!("This server accepts requests only for http://{}/.\n", own[0]),
+        );
     }
     if ![Method::GET, Method::HEAD].contains(request.method()) {
-        return told(StatusCode::METHOD_NOT_ALLOWED, "runs can be read here, and nothing else\n".to_owned());
+        return told(
+            StatusCode::METHOD_NOT_ALLOWED,
+            "This server is read-only. It accepts only GET and HEAD requests.\n".to_owned(),
+        );
     }
     let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
     match path {
         "/" => match runs_page::list(store, query) {
             Ok(page) => page_of(page, "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'"),
-            Err(error) => told(StatusCode::INTERNAL_SERVER_ERROR, format!("the store can't be read: {error}\n")),
+            Err(error) => told(StatusCode::INTERNAL_SERVER_ERROR, format!("Cannot read the store: {error}\n")),
         },
         "/compare" => match runs_page::compare(query) {
             Ok(page) => page_of(page, "default-src 'none'; style-src 'unsafe-inline'; frame-src 'self'"),
@@ -101,20 +121,20 @@ fn answer<B>(request: &Request<B>, address: SocketAddr, store: &Path) -> Answer 
 fn told(status: StatusCode, words: String) -> Answer {
     let mut answer = Response::new(Full::new(Bytes::from(words)));
     *answer.status_mut() = status;
-    answer.headers_mut().insert(CONTENT_TYPE, "text/plain; charset=utf-8".parse().expect("a plain value"));
+    answer.headers_mut().insert(CONTENT_TYPE, "text/plain; charset=utf-8".parse().expect("the header value is valid"));
     answer
 }
 
 fn page_of(page: String, policy: &'static str) -> Answer {
     let mut answer = told(StatusCode::OK, page);
-    answer.headers_mut().insert(CONTENT_TYPE, "text/html; charset=utf-8".parse().expect("a plain value"));
-    answer.headers_mut().insert(CONTENT_SECURITY_POLICY, policy.parse().expect("a plain value"));
+    answer.headers_mut().insert(CONTENT_TYPE, "text/html; charset=utf-8".parse().expect("the header value is valid"));
+    answer.headers_mut().insert(CONTENT_SECURITY_POLICY, policy.parse().expect("the header value is valid"));
     answer
 }
 
 /// A file of a run, such as `/quickstart/20261123T171103-7/report.html`, unpacked. Links are followed as long as they stay in the store.
 fn file(store: &Path, path: &str) -> Answer {
-    let nothing = || told(StatusCode::NOT_FOUND, format!("there is no {path} in the store\n"));
+    let nothing = || told(StatusCode::NOT_FOUND, format!("{path} was not found in the store.\n"));
     let Some(name) = runs_page::decoded(path.trim_start_matches('/')) else { return nothing() };
     let found = plain_or_packed(&store.join(name)).canonicalize().ok();
     let Some(found) = found.filter(|found| found.starts_with(store) && found.is_file()) else { return nothing() };
@@ -129,8 +149,8 @@ fn file(store: &Path, path: &str) -> Answer {
         _ => "text/plain; charset=utf-8",
     };
     let mut answer = Response::new(Full::new(Bytes::from(content)));
-    answer.headers_mut().insert(CONTENT_TYPE, kind.parse().expect("a plain value"));
-    answer.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, "nosniff".parse().expect("a plain value"));
+    answer.headers_mut().insert(CONTENT_TYPE, kind.parse().expect("the header value is valid"));
+    answer.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, "nosniff".parse().expect("the header value is valid"));
     answer
 }
 

@@ -35,7 +35,7 @@ impl FromStr for Shard {
         let parts = text.split_once('/').and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
         match parts {
             Some((number, of)) if (1..=of).contains(&number) && of <= SHARDS_MAX => Ok(Shard { of, number }),
-            _ => Err(format!("allowed: K/N such as 2/3, from 1/N to N/N, N up to {SHARDS_MAX}")),
+            _ => Err(format!("expected K/N, such as 2/3, where K is from 1 to N and N is at most {SHARDS_MAX}")),
         }
     }
 }

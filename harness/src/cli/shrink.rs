@@ -21,40 +21,47 @@ use crate::store::{RunDirectory, load_json, write_json, write_whole};
 
 use super::report::{refresh, write_reports};
 use super::sim::watch_signals;
-use super::{directory, failed, misused, print, print_json, shrink_real};
+use super::{
+    Verbosity, announce_wrapped, directory, escape, failed, misused, print_error, print_json, print_summary,
+    shrink_real, verbosity,
+};
 
 /// What to shrink, and for how long.
 #[derive(Clone, Debug, Args)]
 pub(super) struct ShrinkArgs {
-    /// A stored run, such as store/latest, or a plan
+    /// A stored run, such as `latest`, or a plan file
     #[arg(value_name = "RUN", value_parser = directory::named_or_planned)]
     run: PathBuf,
-    /// Keep a violation of this checker, expected or not; without it the first that was not expected
+    /// Preserve a violation of this checker, even if the campaign expects it. The default is the
+    /// first unexpected failure
     #[arg(long, value_name = "NAME")]
     checker: Option<String>,
-    /// Keep a violation of this kind, such as stale-read or lost-write
+    /// Preserve a violation of this kind, such as stale-read or lost-write
     #[arg(long, value_name = "KIND")]
     kind: Option<String>,
-    /// Try no further plan after this time; 60s, with --real 10m
+    /// Stop trying candidate plans after this time. The default is 60s in the simulator and 10m on
+    /// real processes
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(super) budget: Option<Duration>,
-    /// Take away only what real processes can do without: begin with the largest part that the simulator took away and that
-    /// real processes do not miss
+    /// Accept only plans that reproduce the failure on real processes, starting from the
+    /// simulator's smallest such plan. Subjects are always shrunk on real processes
     #[arg(long)]
     pub(super) real: bool,
-    /// With --real: runs of each plan at most, as no two are the same
+    /// With --real: the maximum number of runs per candidate plan. Raise it for intermittent
+    /// failures
     #[arg(long, value_name = "K", default_value_t = 3, requires = "real", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub(super) repeats: u32,
-    /// With --real: so many of them have to show it
+    /// With --real: how many of those runs must reproduce the failure
     #[arg(long, value_name = "R", default_value_t = 1, requires = "real", value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub(super) needed: u32,
-    /// Plans tried at once, on real processes runs of one plan; without it one per core
+    /// The number of plans to simulate in parallel, or of parallel runs of one plan on real
+    /// processes. The default is one per CPU core
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
-    /// Seeds of the simulated world that a run's plan is tried with, until one shows it
+    /// The number of simulator seeds to try until the plan reproduces the failure
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     pub(super) seeds: u64,
-    /// Where the smaller plan goes; without it the directory `shrunk` beside the plan
+    /// The directory for the shrunk plan. The default is `shrunk`, next to the original plan
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Print the result as one JSON object
@@ -96,10 +103,8 @@ pub(super) fn run(args: &ShrinkArgs) -> ExitCode {
         Ok(subject) => subject,
         Err(error) => return misused(&error),
     };
-    if !args.json {
-        let Subject { name, anomaly, .. } = &subject;
-        print(&format!("hearsay shrink {name}, commit {}\nlooked for: {anomaly}\n", crate::COMMIT));
-    }
+    let Subject { name, anomaly, .. } = &subject;
+    announce_wrapped(&format!("hearsay shrink {name}, commit {}\nfailure to reproduce: {anomaly}\n", crate::COMMIT));
     // What can't be simulated is tried on real processes alone.
     if args.real || subject.plan.can_be_simulated().is_err() {
         return shrink_real::run(args, &subject, &simulator, began);
@@ -123,7 +128,7 @@ fn shrink_simulated(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator,
     // Before the first thread is there: what was found so far is kept when somebody has no more patience.
     let stop = Arc::new(AtomicBool::new(false));
     if let Err(error) = watch_signals(Arc::clone(&stop)) {
-        return failed(&format!("signals can't be blocked: {error}"));
+        return failed(&format!("cannot block signals: {error}"));
     }
     let progress = Progress::new(&subject.plan);
     let on_kept = |plan: &Plan, tried: u64| progress.kept(plan, tried);
@@ -147,7 +152,8 @@ fn shrink_simulated(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator,
     };
     let mut notes = Vec::new();
     if subject.real {
-        notes.push("The run was on real processes; its plan showed the same in the simulator.".to_owned());
+        notes
+            .push("The original run used real processes. Its plan reproduced the failure in the simulator.".to_owned());
     }
     let found = Found { plan, ended, tried, kept, real_s, world: "simulated", notes };
     tell(args, subject, &directory, &report, found)
@@ -189,7 +195,7 @@ pub(super) fn tell(
     if args.json {
         print_json(&shrunk);
     } else {
-        print(&render(&shrunk, &plan));
+        print_summary(&render(&shrunk, &plan));
     }
     ExitCode::SUCCESS
 }
@@ -200,16 +206,17 @@ fn not_shown(args: &ShrinkArgs, subject: &Subject) -> ExitCode {
     let seeds = args.seeds;
     let told = if *real {
         format!(
-            "the simulator does not show `{anomaly}` with the plan of {name}, over {seeds} seeds of its world\n  mend: try \
-             more with --seeds"
+            "the plan of {name} did not reproduce `{anomaly}` in the simulator with any of {seeds} \
+             seeds\n\
+             help: raise --seeds, or shrink on real processes with --real"
         )
     } else {
         format!(
-            "`{anomaly}` does not come again with the plan of {name}, over {seeds} seeds of the simulated world\n  mend: \
-             shrink with the version that found it, or try more with --seeds"
+            "the plan of {name} did not reproduce `{anomaly}` with any of {seeds} simulator seeds\n\
+             help: use the version of Hearsay that found the failure, or raise --seeds"
         )
     };
-    eprintln!("hearsay: {told}");
+    print_error(&told);
     ExitCode::from(Outcome::Unknown.exit_code())
 }
 
@@ -217,7 +224,7 @@ fn load(args: &ShrinkArgs, simulator: &Simulator) -> Result<Subject, String> {
     let name = args.run.display().to_string();
     let (folder, file) = if args.run.is_dir() {
         // `store/latest` points elsewhere tomorrow.
-        let folder = args.run.canonicalize().map_err(|error| format!("{name} can't be read: {error}"))?;
+        let folder = args.run.canonicalize().map_err(|error| format!("cannot read {name}: {error}"))?;
         let shown = std::env::current_dir().ok().and_then(|here| folder.strip_prefix(here).ok().map(Path::to_owned));
         let folder = shown.filter(|shown| !shown.as_os_str().is_empty()).unwrap_or(folder);
         let plan = RunDirectory::open(&folder).plan();
@@ -230,7 +237,7 @@ fn load(args: &ShrinkArgs, simulator: &Simulator) -> Result<Subject, String> {
     let choice = Choice { checker: args.checker.clone(), kind: args.kind.clone() };
     if let Some(checker) = args.checker.as_ref().filter(|checker| !plan.expect.contains_key(*checker)) {
         let known: Vec<&str> = plan.expect.keys().map(String::as_str).collect();
-        return Err(format!("the plan of {name} has no checker `{checker}`\n  allowed: {}", known.join(", ")));
+        return Err(format!("the plan of {name} has no checker `{checker}`\nhelp: choose one of {}", known.join(", ")));
     }
     let report: Option<RunReport> = if args.run.is_dir() {
         load_json(&RunDirectory::open(&folder).verdict()).map_err(|error| error.to_string())?
@@ -241,7 +248,10 @@ fn load(args: &ShrinkArgs, simulator: &Simulator) -> Result<Subject, String> {
     let report = match report {
         Some(report) => report,
         None if plan.can_be_simulated().is_err() => {
-            return Err(format!("{name} was never run\n  mend: run it, and give the run's directory"));
+            return Err(format!(
+                "{name} cannot be simulated and has no recorded verdict\n\
+                 help: run it with `hearsay run --plan`, and then shrink the stored run"
+            ));
         }
         // Nobody has judged it yet.
         None => simulate(&plan, simulator.settings).report(&plan, String::new(), String::new()),
@@ -262,7 +272,7 @@ fn keep(
     let path = args.place(subject);
     let directory = RunDirectory::open(&path);
     std::fs::create_dir_all(directory.logs()).map_err(|error| {
-        format!("can't make {}: {error}; give a place that can be written with --out", path.display())
+        format!("cannot create {}: {error}\nhelp: choose a writable directory with --out", path.display())
     })?;
     // It would be of what was shrunk here before.
     let _ = std::fs::remove_file(directory.drawing());
@@ -275,24 +285,25 @@ fn keep(
     // What is handed out replays: read from its file it is the same run, and shows what every step showed.
     let read = Plan::load(&directory.plan()).map_err(|error| error.to_string())?;
     let again = simulate(&read, simulator.settings);
-    assert!(read == *plan && again.run_hash() == simulated.run_hash(), "a saved plan is the same run again");
-    assert!(simulator.shows(&read, &subject.anomaly).is_some(), "the smaller plan shows what every step showed");
+    assert!(read == *plan && again.run_hash() == simulated.run_hash(), "a saved plan must replay exactly");
+    assert!(simulator.shows(&read, &subject.anomaly).is_some(), "the shrunk plan must reproduce the failure");
     Ok((directory, report))
 }
 
 fn write_result(directory: &RunDirectory, shrunk: &Shrunk, plan: &Plan) -> Result<(), String> {
     let path = |name: &str| directory.path().join(name);
-    let title = format!("hearsay shrink {}, commit {}\nlooked for: {}\n", shrunk.run, crate::COMMIT, shrunk.anomaly);
+    let title =
+        format!("hearsay shrink {}, commit {}\nfailure to reproduce: {}\n", shrunk.run, crate::COMMIT, shrunk.anomaly);
     let sim = if shrunk.world == "simulated" { " --sim" } else { "" };
     let script = format!(
-        "#!/bin/sh\n# Runs what is left of {} and shows `{}`; exit code {}.\nexec \"${{HEARSAY:-hearsay}}\" run{sim} --plan \
+        "#!/bin/sh\n# Replays the shrunk plan of {} to reproduce `{}`; exit code {}.\nexec \"${{HEARSAY:-hearsay}}\" run{sim} --plan \
          \"$(dirname \"$0\")/plan.yaml\" \"$@\"\n",
         shrunk.run.replace('\n', " "),
         shrunk.anomaly,
         shrunk.replay_exit_code
     );
     write_json(&path("shrink.json"), shrunk)
-        .and_then(|()| write_whole(&path("shrink.txt"), (title + &render(shrunk, plan)).as_bytes()))
+        .and_then(|()| write_whole(&path("shrink.txt"), escape::text(&(title + &render(shrunk, plan))).as_bytes()))
         .and_then(|()| write_whole(&path("replay.sh"), script.as_bytes()))
         .map_err(|error| error.to_string())
 }
@@ -317,8 +328,11 @@ pub(super) struct Progress {
 
 impl Progress {
     pub(super) fn new(plan: &Plan) -> Progress {
-        let target =
-            if std::io::stderr().is_terminal() { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
+        let target = if std::io::stderr().is_terminal() && verbosity() != Verbosity::Quiet {
+            ProgressDrawTarget::stderr()
+        } else {
+            ProgressDrawTarget::hidden()
+        };
         let bar = ProgressBar::with_draw_target(None, target);
         bar.set_style(ProgressStyle::with_template("{spinner} {wide_msg}").expect("a constant template"));
         bar.enable_steady_tick(Duration::from_millis(200));
@@ -331,7 +345,7 @@ impl Progress {
         let PlanSize { faults, operations, nodes, seconds, .. } = PlanSize::of(plan);
         let size = format!("{faults} faults, {operations} operations, {nodes} nodes, {seconds:.1} s");
         let passed = self.began.elapsed().as_secs_f64();
-        self.bar.set_message(format!("{size}; {tried} plans tried in {passed:.0} s"));
+        self.bar.set_message(format!("{size}; tried {tried} plans in {passed:.0} s"));
     }
 
     pub(super) fn clear(&self) {

@@ -15,7 +15,7 @@ use crate::shrink::{Budget, RealProcesses, Search, Simulator, anomalies_of, with
 use crate::store::RunDirectory;
 
 use super::shrink::{Found, Progress, ShrinkArgs, Subject, tell};
-use super::{failed, misused};
+use super::{failed, misused, print_error};
 
 /// How long it tries, when nobody says.
 const REAL_BUDGET: Duration = Duration::from_secs(600);
@@ -27,7 +27,10 @@ const SIMULATED_PART: u32 = 4;
 pub(super) fn run(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator, began: Instant) -> ExitCode {
     if args.needed > args.repeats {
         let (needed, repeats) = (args.needed, args.repeats);
-        return misused(&format!("{needed} of {repeats} runs can't show it\n  mend: give --repeats {needed} or more"));
+        return misused(&format!(
+            "--needed {needed} is greater than --repeats {repeats}\n\
+             help: set --repeats to at least {needed}"
+        ));
     }
     let budget = args.budget.unwrap_or(REAL_BUDGET);
     let progress = Progress::new(&subject.plan);
@@ -44,13 +47,17 @@ pub(super) fn run(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator, b
     found.real_s = began.elapsed().as_secs_f64();
     let (repeats, in_simulator) = (args.repeats, simulated.len());
     found.notes.push(match in_simulator {
-        0 if subject.plan.can_be_simulated().is_err() => "All steps were taken on real processes.".to_owned(),
-        0 => "The simulator did not show it; all steps were taken on real processes.".to_owned(),
+        0 if subject.plan.can_be_simulated().is_err() => "All candidate plans ran on real processes.".to_owned(),
+        0 => "The simulator did not reproduce the failure, so all candidate plans ran on real processes.".to_owned(),
         kept => format!(
-            "The simulator tried {tried_simulated} plans and kept {kept}; real processes began with one of them."
+            "The simulator tried {tried_simulated} plans and accepted {kept}. Shrinking on real \
+             processes started from one of those."
         ),
     });
-    found.notes.push(format!("{} of {repeats} runs of what is left showed it on real processes.", shown.count));
+    found.notes.push(format!(
+        "The shrunk plan reproduced the failure in {} of {repeats} runs on real processes.",
+        shown.count
+    ));
     tell(args, subject, &shown.directory, &shown.report, found)
 }
 
@@ -67,7 +74,7 @@ fn kept_in_the_simulator(
     }
     let kept = Mutex::new(Vec::new());
     let note = |plan: &Plan, tried: u64| {
-        kept.lock().expect("nobody panics while holding it").push(plan.clone());
+        kept.lock().expect("the lock is not poisoned").push(plan.clone());
         on_kept(plan, tried);
     };
     let budget = Budget { until, processor: None, trials_max: u64::MAX };
@@ -77,7 +84,7 @@ fn kept_in_the_simulator(
         search.run();
         tried = search.tried();
     }
-    (kept.into_inner().expect("nobody panicked while holding it"), tried)
+    (kept.into_inner().expect("the lock is not poisoned"), tried)
 }
 
 /// The run that is kept, and how many of those made for it showed the anomaly.
@@ -95,8 +102,10 @@ fn try_real(
     on_kept: &(dyn Fn(&Plan, u64) + Sync),
 ) -> Result<(Found, Shown), ExitCode> {
     let internal = |error: String| failed(&error);
-    let folder = tempfile::tempdir().map_err(|error| internal(format!("can't make a place for runs: {error}")))?;
-    let program = std::env::current_exe().map_err(|error| internal(format!("can't find this program: {error}")))?;
+    let folder =
+        tempfile::tempdir().map_err(|error| internal(format!("cannot create a temporary directory: {error}")))?;
+    let program =
+        std::env::current_exe().map_err(|error| internal(format!("cannot find the Hearsay executable: {error}")))?;
     let counts = (args.repeats, args.needed);
     let at_once = u32::try_from(args.jobs()).unwrap_or(u32::MAX);
     let mut real = RealProcesses::new(program.clone(), counts, until, folder.path().to_owned()).with_at_once(at_once);
@@ -118,14 +127,15 @@ fn try_real(
         return Ok((found, shown));
     }
     match real.broken() {
-        Some(reason) => Err(failed(&format!("no run on real processes could be carried out: {reason}"))),
+        Some(reason) => Err(failed(&format!("could not execute the plan on real processes: {reason}"))),
         None => {
             let (name, repeats) = (&subject.name, args.repeats);
-            eprintln!(
-                "hearsay: real processes do not show `{anomaly}` with the plan of {name} or a part of it, in {tried} plans run up to \
-                 {repeats} times each\n  mend: give them more time with --budget, or more runs with --repeats; without --real \
-                 the simulator alone decides"
-            );
+            print_error(&format!(
+                "the plan of {name} did not reproduce `{anomaly}` on real processes ({tried} variants, \
+                 up to {repeats} runs each)\n\
+                 help: raise --budget or --repeats; for Hearsay's own node, remove --real to use only \
+                 the simulator"
+            ));
             Err(ExitCode::from(Outcome::Unknown.exit_code()))
         }
     }
@@ -148,7 +158,7 @@ fn keep(args: &ShrinkArgs, subject: &Subject, real: &RealProcesses, plan: &Plan)
     let place = args.place(subject);
     let runs = place.join("runs");
     std::fs::create_dir_all(&runs).map_err(|error| {
-        format!("can't make {}: {error}; give a place that can be written with --out", runs.display())
+        format!("cannot create {}: {error}\nhelp: choose a writable directory with --out", runs.display())
     })?;
     // It would be of what the simulator shrank here before.
     let _ = std::fs::remove_file(RunDirectory::open(&place).drawing());
@@ -172,8 +182,8 @@ fn keep(args: &ShrinkArgs, subject: &Subject, real: &RealProcesses, plan: &Plan)
         }
     }
     let (_, mut report) = last.ok_or_else(|| {
-        let reason = real.broken().unwrap_or_else(|| "no reason is known".to_owned());
-        format!("what is left could not be run again: {reason}")
+        let reason = real.broken().unwrap_or_else(|| "the reason is unknown".to_owned());
+        format!("cannot replay the shrunk plan: {reason}")
     })?;
     report.replay = replay(&file);
     Ok(Shown { directory: RunDirectory::open(&place), report, count })

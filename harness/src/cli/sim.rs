@@ -31,7 +31,9 @@ use super::owner::make_directory;
 use super::report::write_reports;
 use super::run_args::RunArgs;
 use super::seeds::why;
-use super::{Verbosity, announce, failed, misused, print, print_json, print_report, print_result, verbosity};
+use super::{
+    Verbosity, announce, announce_wrapped, failed, misused, print_json, print_report, print_summary, verbosity,
+};
 
 /// Runs the plan, or with `--seeds` its campaign with the seeds that follow.
 pub(super) fn run(args: &RunArgs, plan: &Plan) -> ExitCode {
@@ -45,7 +47,7 @@ pub(super) fn run(args: &RunArgs, plan: &Plan) -> ExitCode {
 }
 
 fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
-    announce(&format!("{}\n{}\n", simulated_header(&plan.campaign, plan.seed, crate::COMMIT), about(plan)));
+    announce_wrapped(&format!("{}\n{}\n", simulated_header(&plan.campaign, plan.seed, crate::COMMIT), about(plan)));
     let directory = match make_run(&args.store, plan) {
         Ok(directory) => directory,
         Err(error) => return failed(&error),
@@ -87,7 +89,7 @@ fn end_when_interrupted(args: &RunArgs, plan: &Plan) -> Result<(), String> {
         exit_code: u8,
         interrupted: bool,
     }
-    let signals = block_signals().map_err(|error| format!("signals can't be blocked: {error}"))?;
+    let signals = block_signals().map_err(|error| format!("cannot block signals: {error}"))?;
     let outcome = Outcome::Unknown;
     let exit_code = outcome.exit_code();
     let (campaign, seed, json) = (plan.campaign.clone(), plan.seed, args.json);
@@ -98,9 +100,9 @@ fn end_when_interrupted(args: &RunArgs, plan: &Plan) -> Result<(), String> {
         if json {
             print_json(&Interrupted { campaign, seed, outcome, exit_code, interrupted: true });
         } else {
-            print(&format!(
-                "The run was interrupted; nothing of it is stored but its plan, which gives the same run again.\n\n\
-                 verdict: {} (exit code {exit_code})\n",
+            print_summary(&format!(
+                "The run was interrupted. Only its plan is stored; replaying the plan gives the same \
+                 run.\n\nverdict: {} (exit code {exit_code})\n",
                 outcome.words()
             ));
         }
@@ -116,13 +118,13 @@ fn simulate_watched(args: &RunArgs, plan: &Plan, directory: &RunDirectory) -> Re
         let ([first, second], difference) = run_both((plan, settings), (plan, settings));
         return match difference {
             None if first.run_hash() == second.run_hash() => {
-                announce("carried out twice: equal to the bit\n");
+                announce("simulated twice: both runs are identical\n");
                 Ok(first)
             }
-            None => Err("the two runs have different hashes, and no event that differs".to_owned()),
+            None => Err("the two runs have different hashes, although all their events are equal".to_owned()),
             Some(difference) => {
-                let told = difference.render(["the first time", "the second time"]);
-                Err(format!("carried out twice, the plan gave two different runs: {told}"))
+                let told = difference.render(["the first run", "the second run"]);
+                Err(format!("the simulator is not deterministic: two runs of the same plan differ: {told}"))
             }
         };
     }
@@ -137,7 +139,7 @@ fn simulate_watched(args: &RunArgs, plan: &Plan, directory: &RunDirectory) -> Re
 fn require_marks(report: &mut RunReport) {
     let never = never_hit(&report.marks).len();
     if never > 0 {
-        let message = format!("{never} marks were never hit: see `marks`");
+        let message = format!("{never} coverage probes were never hit; --verbose lists them");
         report.problems.push(Problem { kind: ProblemKind::MarksNotHit, message });
         report.outcome = outcome_of(&report.verdicts, &report.problems);
         report.exit_code = report.outcome.exit_code();
@@ -225,12 +227,12 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
     let stop = Arc::new(AtomicBool::new(false));
     let interrupted = match watch_signals(Arc::clone(&stop)) {
         Ok(interrupted) => interrupted,
-        Err(error) => return failed(&format!("signals can't be blocked: {error}")),
+        Err(error) => return failed(&format!("cannot block signals: {error}")),
     };
     let cores = crate::cores::cores();
     let jobs = args.jobs.map_or(cores, usize::from).min(usize::try_from(count).unwrap_or(usize::MAX));
     let (commit, words) = (crate::COMMIT, args.seeds_words(first));
-    announce(&format!("hearsay run {name}, simulated, {words}, {jobs} at once, commit {commit}\n"));
+    announce_wrapped(&format!("hearsay run {name}, simulated, {words}, {jobs} in parallel, commit {commit}\n"));
     let bar = progress_bar(args.seeds.map(|_| count));
     let heartbeat = Heartbeat::new(name);
     let mut recorder = Recorder::new(args);
@@ -268,7 +270,7 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
             if report.outcome != Outcome::AsExpected && !args.json {
                 let line =
                     format!("seed {}: {}  {}{}\n", report.seed, report.outcome.words(), report.directory, why(&report));
-                bar.suspend(|| print(&line));
+                bar.suspend(|| announce_wrapped(&line));
             }
             let enough = args.stop_after.is_some_and(|most| gathered.failing.len() as u64 >= most);
             if is_awaited {
@@ -298,7 +300,7 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
             gathered.too_few = recorder.too_few();
             let runs = gathered.hashes.len() as u64;
             if let Some(time) = args.time.filter(|time| runs < count && began.elapsed() >= *time) {
-                gathered.stopped.get_or_insert(format!("its time of {:.0} s is over", time.as_secs_f64()));
+                gathered.stopped.get_or_insert(format!("the time limit of {:.0} s expired", time.as_secs_f64()));
             }
             gathered.summary(
                 (name, args.planted()),
@@ -311,7 +313,7 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
     if args.json {
         print_json(&summary);
     } else {
-        print_result(&text(&summary, count, &args.again(name)));
+        print_summary(&text(&summary, count, &args.again(name)));
     }
     ExitCode::from(recorder.end(summary.outcome, summary.interrupted))
 }
@@ -358,8 +360,11 @@ pub(super) fn watch_signals(stop: Arc<AtomicBool>) -> nix::Result<Arc<AtomicBool
 
 /// On stderr when that is a terminal, hidden elsewhere.
 pub(super) fn progress_bar(count: Option<u64>) -> ProgressBar {
-    let target =
-        if std::io::stderr().is_terminal() { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
+    let target = if std::io::stderr().is_terminal() && verbosity() != Verbosity::Quiet {
+        ProgressDrawTarget::stderr()
+    } else {
+        ProgressDrawTarget::hidden()
+    };
     let template = if count.is_some() { "{spinner} {pos} of {len} runs, {msg}" } else { "{spinner} {pos} runs, {msg}" };
     let style = ProgressStyle::with_template(template).expect("a constant template");
     ProgressBar::with_draw_target(count, target).with_style(style)
@@ -441,7 +446,7 @@ impl Gathered {
 fn text(summary: &Summary, asked: u64, again: &str) -> String {
     let mut text = String::new();
     let written = write_text(&mut text, summary, asked, again);
-    written.expect("a String takes all that is written");
+    written.expect("writing to a String cannot fail");
     text
 }
 
@@ -451,7 +456,7 @@ fn write_text(out: &mut String, summary: &Summary, asked: u64, again: &str) -> s
     }
     summary.findings.write(out, again)?;
     if let Some(reason) = &summary.stopped {
-        writeln!(out, "\nno further run was started: {reason}")?;
+        writeln!(out, "\nstopped early: {reason}")?;
     }
     let counts: Vec<String> =
         summary.by_outcome.iter().map(|(outcome, count)| format!("{count} {}", outcome.words())).collect();
@@ -467,10 +472,10 @@ fn write_text(out: &mut String, summary: &Summary, asked: u64, again: &str) -> s
     if let Some(reason) = &summary.too_few {
         writeln!(out, "{reason}")?;
     }
-    let worst = summary.failing.iter().find(|failing| failing.outcome == *outcome);
-    let worst = worst
-        .map_or(String::new(), |failing| format!("; evidence: {}; again: {again} {}", failing.directory, failing.seed));
-    writeln!(out, "verdict: {} (exit code {exit_code}){worst}", outcome.words())
+    if let Some(worst) = summary.failing.iter().find(|failing| failing.outcome == *outcome) {
+        writeln!(out, "evidence: {}\nreplay: {again} {}", worst.directory, worst.seed)?;
+    }
+    writeln!(out, "verdict: {} (exit code {exit_code})", outcome.words())
 }
 
 #[cfg(test)]
@@ -503,10 +508,10 @@ mod tests {
             virtual_s: 300.0,
             real_s: 2.0,
         };
-        let expected = "\nno further run was started: seed 3 found stale-read\n\n\
+        let expected = "\nstopped early: seed 3 found stale-read\n\n\
                         5 runs: 3 as expected, 2 VIOLATION\n1000 events, 300 s of virtual time in 2.0 s, 150 times real time\n\
                         hash of all runs: ab\n\
-                        verdict: VIOLATION (exit code 1); evidence: store/q/3; again: hearsay run q --sim --seed 3\n";
+                        evidence: store/q/3\nreplay: hearsay run q --sim --seed 3\nverdict: VIOLATION (exit code 1)\n";
         assert_eq!(text(&summary, 5, "hearsay run q --sim --seed"), expected);
     }
 }

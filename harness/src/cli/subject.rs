@@ -14,7 +14,7 @@ use crate::sandbox::{self, Sandbox};
 use crate::store::RunDirectory;
 use crate::subjects;
 
-use super::{failed, misused, print_result};
+use super::{failed, misused, print_error, print_result};
 
 /// Other people's systems.
 #[derive(Debug, Args)]
@@ -25,12 +25,12 @@ pub(super) struct SubjectArgs {
 
 #[derive(Debug, Subcommand)]
 enum SubjectCommand {
-    /// Start a system, write and read one value, stop it, and say what does not work
+    /// Start the system, write and read a value through each node, and report any problem
     Check {
-        /// One that ships, or the file that describes it
+        /// A built-in subject (see `hearsay list`) or a subject file
         #[arg(value_name = "SUBJECT")]
         subject: PathBuf,
-        /// How long its nodes may take until they serve
+        /// How long to wait for the nodes to become ready
         #[arg(long, value_name = "TIME", default_value = "30s", value_parser = parse_time)]
         wait: Duration,
     },
@@ -41,10 +41,16 @@ pub(super) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
     let loaded = campaign::load(&name.to_string_lossy());
     let plan = match loaded.map(|campaign| make_plan(&campaign, 1)) {
         Ok(plan) if plan.subject.is_some() => plan,
-        Ok(_) => return misused(&format!("{} describes no system of somebody else", name.display())),
+        Ok(_) => {
+            return misused(&format!(
+                "{} does not describe a subject\n\
+             help: name a subject file or a built-in subject; `hearsay init` writes an example",
+                name.display()
+            ));
+        }
         Err(error) => return misused(&error),
     };
-    let subject = plan.subject.as_ref().expect("just seen");
+    let subject = plan.subject.as_ref().expect("the plan has a subject");
     if let Some(missing) = subjects::missing(subject) {
         return misused(&missing);
     }
@@ -58,14 +64,14 @@ pub(super) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
 }
 
 fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCode {
-    let subject = plan.subject.as_ref().expect("it is checked");
+    let subject = plan.subject.as_ref().expect("the caller checked that the plan has a subject");
     let directory = match RunDirectory::create(&sandbox.scratch().join("check"), &plan.campaign, "check", 1) {
         Ok(directory) => directory,
         Err(error) => return failed(&error),
     };
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return failed(&format!("the runtime could not be started: {error}")),
+        Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
     };
     match runtime.block_on(subjects::check(plan, &directory, sandbox, wait)) {
         Ok(took) => {
@@ -75,7 +81,7 @@ fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCod
                 nodes => format!("{nodes} nodes"),
             };
             print_result(&format!(
-                "{}{version} works: {nodes} served after {:.1} s, and a value was written and read through each.\n",
+                "{}{version} works: {nodes} became ready in {:.1} s, and each served a write and a read.\n",
                 subject.name,
                 took.as_secs_f64()
             ));
@@ -83,7 +89,7 @@ fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCod
         }
         Err(trouble) => {
             let line = line_of(name, trouble.key).map_or_else(String::new, |line| format!(":{line}"));
-            eprintln!("{}{line}: `{}`: {trouble}", name.display(), trouble.key);
+            print_error(&format!("{}{line}: `{}`: {trouble}", name.display(), trouble.key));
             ExitCode::from(Outcome::Violation.exit_code())
         }
     }

@@ -20,25 +20,27 @@ use super::{compare, directory, failed, misused, print};
 /// What to show.
 #[derive(Clone, Debug, Args)]
 pub(super) struct TraceArgs {
-    /// A run's directory, such as store/latest, or a plan
+    /// A stored run, such as `latest`, or a plan file
     #[arg(value_name = "RUN", required_unless_present = "compare", conflicts_with = "compare", value_parser = directory::named)]
     run: Option<PathBuf>,
-    /// Find the first event in which two runs differ: files of `hearsay run --sim --events`, run directories or plans
+    /// Find the first event in which two runs differ. Each can be a file from `hearsay run --sim
+    /// --events`, a stored run or a plan
     #[arg(long, num_args = 2, value_names = ["A", "B"], conflicts_with_all = ["around", "window", "svg"])]
     compare: Vec<PathBuf>,
-    /// An operation by its index, as verdicts print it, or a key; without it the operations of the first violation
+    /// The operation to show, by the index that verdicts print, or a key. The default is the
+    /// operations of the first violation
     #[arg(long, value_name = "OP|KEY")]
     around: Option<String>,
-    /// Show everything about the key so long before and after, such as 50ms
+    /// Also show all activity on the key for this long before and after, such as 50ms
     #[arg(long, value_name = "TIME", value_parser = parse_nanoseconds)]
     window: Option<u64>,
-    /// The middle of the window, from the start of the run, such as 12.3s
+    /// The center of the window, measured from the start of the run, such as 12.3s
     #[arg(long, value_name = "TIME", value_parser = parse_nanoseconds, requires = "window")]
     at: Option<u64>,
-    /// Also draw it as a picture
+    /// Also write the trace to this file as a sequence diagram
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
-    /// Rows at most
+    /// The maximum number of rows to print
     #[arg(long, value_name = "N", default_value_t = 400)]
     rows: usize,
 }
@@ -84,12 +86,12 @@ fn wrong(error: impl ToString) -> Stopped {
 }
 
 fn trace(args: &TraceArgs) -> Result<String, Stopped> {
-    let run = args.run.as_deref().expect("the command line asks for a run");
+    let run = args.run.as_deref().expect("clap requires a run");
     let recorded = Recorded::load(run)?;
     let plan = &recorded.plan;
     plan.can_be_simulated().map_err(|reason| {
         wrong(format!(
-            "{reason}, so there are no messages to show\n  mend: look at the logs of its nodes, and at report.html"
+            "{reason}, so there are no messages to trace\nhelp: read the run's report.html and the node logs instead"
         ))
     })?;
     let simulated = simulate(plan, Settings::default());
@@ -100,7 +102,7 @@ fn trace(args: &TraceArgs) -> Result<String, Stopped> {
         Some(Err(error)) => return Err(Stopped::Failed(error.clone())),
         None => {
             let problems: Vec<&str> = report.problems.iter().map(|problem| problem.message.as_str()).collect();
-            return Err(Stopped::Failed(format!("nothing was started in the simulator: {}", problems.join("; "))));
+            return Err(Stopped::Failed(format!("the simulation did not start: {}", problems.join("; "))));
         }
     };
     let mut lines = vec![
@@ -110,12 +112,12 @@ fn trace(args: &TraceArgs) -> Result<String, Stopped> {
     let mut around = args.around.as_deref().map_or(Around::FirstViolation, Around::parse);
     if let Some(real) = &recorded.real {
         lines.push(
-            "a run on real processes is not recorded message by message: its plan is traced in the simulator".into(),
+            "runs on real processes do not record messages, so this trace shows a simulation of the same plan".into(),
         );
         let slots = Load::of(plan).slots();
         if let Some(found) = counterpart_of(&around, real, &report, case, slots)? {
             let Counterpart { of, operation } = found;
-            lines.push(format!("{of} of that run is {} here", operation.index));
+            lines.push(format!("{of} of the real run corresponds to {} in the simulation", operation.index));
             around = Around::Operation(operation.index.0);
         }
     }
@@ -125,20 +127,20 @@ fn trace(args: &TraceArgs) -> Result<String, Stopped> {
     let traced = simulate_with(plan, Settings::default(), watch);
     if traced.run_hash() != simulated.run_hash() {
         return Err(Stopped::Failed(format!(
-            "the simulator did not repeat this plan: run hash {} and then {}; find the first difference with \
-             `hearsay run --sim --plan FILE --twice`",
+            "the simulator is not deterministic: the plan gave run hash {} and then {}\n\
+             help: find the first difference with `hearsay run --sim --plan FILE --twice`",
             simulated.run_hash(),
             traced.run_hash()
         )));
     }
-    let trace = traced.tape.expect("it was asked for");
+    let trace = traced.tape.expect("the simulation was started with a trace");
     let mut chart = tell(&trace, &focus, &case.history, &report.faults);
     lines.append(&mut chart.title);
     chart.title = lines;
     let mut text = render_text(&chart, args.rows);
     if let Some(path) = &args.svg {
         write_whole(path, render_svg(&chart).as_bytes()).map_err(wrong)?;
-        text.push_str(&format!("\ndrawn in {}\n", path.display()));
+        text.push_str(&format!("\ndiagram: {}\n", path.display()));
     }
     Ok(text)
 }
@@ -181,14 +183,17 @@ impl Recorded {
         let path = self.path.display();
         Err(match report.commit == crate::COMMIT {
             true => Stopped::Failed(format!(
-                "{path} has run hash {stored}, but this program, of the same commit {}, makes {now} of its plan: one of the two \
-                 was built with changes that are not committed, or a run is not repeatable (`hearsay run --sim --plan {path}/plan.yaml \
-                 --twice` tells)",
+                "{path} has run hash {stored}, but replaying its plan at the same commit ({}) gives \
+                 {now}\n\
+                 help: either one build had uncommitted changes, or the simulator is not deterministic; \
+                 `hearsay run --sim --plan {path}/plan.yaml --twice` checks for the latter",
                 report.commit
             )),
             false => wrong(format!(
-                "{path} was made by commit {} (run hash {stored}); this program is commit {} and makes another run of its plan \
-                 (run hash {now}): build that commit to trace it, or give the plan itself, {path}/plan.yaml",
+                "{path} was recorded by commit {} with run hash {stored}, but this build (commit {}) \
+                 gives run hash {now}\n\
+                 help: build the recorded commit to trace that run, or trace {path}/plan.yaml with this \
+                 build",
                 report.commit,
                 crate::COMMIT
             )),
@@ -215,9 +220,9 @@ fn counterpart_of<'a>(
         return Ok(None);
     };
     let known = real.history.operations.iter().find(|operation| operation.index.0 == *index);
-    let known = known.ok_or_else(|| wrong(format!("that run has no operation {index}")))?;
+    let known = known.ok_or_else(|| wrong(format!("the run has no operation {index}")))?;
     match counterpart(known, &case.history, slots) {
         Some(operation) => Ok(Some(Counterpart { of: known.index.to_string(), operation })),
-        None => Err(wrong(format!("{} of that run did not happen in the simulator", known.index))),
+        None => Err(wrong(format!("{} of the real run did not occur in the simulation", known.index))),
     }
 }

@@ -114,8 +114,8 @@ impl ProgramModel {
         }
         if differs {
             return Err(format!(
-                "The model program `{}` gave two answers to the same question, {}. Mend: let its answer depend on the question \
-                 alone, and change no state in place.",
+                "The model program `{}` gave two different responses to the same request, {}. Make each \
+                 response depend only on the request, and do not modify states in place.",
                 self.command,
                 shown(&question)
             ));
@@ -166,7 +166,7 @@ impl ProgramModel {
             } else {
                 format!("a list of {} lists", calls.len())
             };
-            let expected = format!("{lists}, for each operation the states that are possible after it");
+            let expected = format!("{lists}: for each operation, the states that are possible after it");
             return Err(self.rubbish(known, &question, &answer, &expected));
         };
         let numbers = lists.into_iter().map(|states| {
@@ -185,12 +185,13 @@ impl ProgramModel {
                 return silence.to_string();
             }
             let mend = match silence {
-                Silence::Hangs(_) => "let it answer each line with one line, and flush it",
-                _ => "give it that line by hand and see",
+                Silence::Hangs(_) => "Make it respond to each line with one line, and flush its output",
+                _ => "To debug it, run it manually with that line as input",
             };
-            let words = known.talk.last_words().map(|words| format!(" Its last words: {words}."));
+            let words =
+                known.talk.last_words().map(|words| format!(" The last line of its standard error was: {words}."));
             format!(
-                "The model program `{}` {silence} when it was asked line {}, {}.{} Mend: {mend}.",
+                "The model program `{}` {silence} on request {}, {}.{} {mend}.",
                 self.command,
                 known.questions,
                 shown(question),
@@ -201,7 +202,8 @@ impl ProgramModel {
 
     fn rubbish(&self, known: &Known, question: &str, answer: &str, expected: &str) -> String {
         format!(
-            "The model program `{}` answered {} to line {}, {}. Mend: answer with {expected}.",
+            "The model program `{}` returned the invalid response {} to request {}, {}. It must respond \
+             with {expected}.",
             self.command,
             shown(answer),
             known.questions,
@@ -239,7 +241,7 @@ impl NondeterministicModel for ProgramModel {
                 }
                 if known.bytes > self.budget.memory_bytes_max {
                     let megabytes = self.budget.memory_bytes_max >> 20;
-                    known.failure = Some(format!("The budget of {megabytes} MB of memory ended."));
+                    known.failure = Some(format!("The check exceeded its memory limit of {megabytes} MB."));
                 }
                 first
             }
@@ -265,7 +267,10 @@ impl Known {
             let number = self.number_of(&call);
             open.retain(|(ended, ..)| ended.is_none_or(|ended| ended >= operation.began));
             if open.iter().filter(|(ended, ..)| ended.is_none()).count() > OPEN_MAX {
-                let oldest = open.iter().position(|(ended, ..)| ended.is_none()).expect("there are some");
+                let oldest = open
+                    .iter()
+                    .position(|(ended, ..)| ended.is_none())
+                    .expect("an indeterminate operation was just counted");
                 open.remove(oldest);
             }
             for (_, other, _) in open.iter().filter(|(.., other)| other.key == call.key) {

@@ -31,17 +31,17 @@ const WATCH: &str = "read -r _; kill -s KILL -- \"-$1\"";
 /// Why there is no answer.
 #[derive(Debug, Error)]
 pub(super) enum Silence {
-    #[error("ended ({0})")]
+    #[error("exited ({0})")]
     Ended(String),
     #[error("closed its output")]
     Closed,
-    #[error("gave no answer within {} s", .0.as_secs_f64())]
+    #[error("did not respond within {} s", .0.as_secs_f64())]
     Hangs(Duration),
-    #[error("gave an answer of more than {} MB", ANSWER_BYTES_MAX >> 20)]
+    #[error("sent a response larger than {} MB", ANSWER_BYTES_MAX >> 20)]
     Endless,
-    #[error("can't be talked to: {0}")]
+    #[error("caused an I/O error ({0})")]
     Broken(#[from] std::io::Error),
-    #[error("The time for judging ended.")]
+    #[error("The check exceeded its time limit.")]
     Over,
 }
 
@@ -69,9 +69,9 @@ impl Talk {
         let talk = Talk {
             program,
             watch,
-            input: input.expect("it is a pipe"),
-            output: output.expect("it is a pipe"),
-            errors: errors.expect("it is a pipe"),
+            input: input.expect("the stream is piped"),
+            output: output.expect("the stream is piped"),
+            errors: errors.expect("the stream is piped"),
             received: Vec::new(),
             last_words: Vec::new(),
         };
@@ -163,7 +163,7 @@ impl Talk {
         loop {
             match waitid(Id::Pid(self.pid()), flags) {
                 Ok(WaitStatus::Exited(_, code)) => return Silence::Ended(format!("exit code {code}")),
-                Ok(WaitStatus::Signaled(_, signal, _)) => return Silence::Ended(format!("by {signal}")),
+                Ok(WaitStatus::Signaled(_, signal, _)) => return Silence::Ended(format!("killed by {signal}")),
                 _ if began.elapsed() > Duration::from_millis(END_MS_MAX) => return Silence::Closed,
                 _ => std::thread::sleep(Duration::from_millis(2)),
             }
@@ -171,7 +171,7 @@ impl Talk {
     }
 
     fn pid(&self) -> Pid {
-        Pid::from_raw(i32::try_from(self.program.id()).expect("the number of a process"))
+        Pid::from_raw(i32::try_from(self.program.id()).expect("a process ID fits in an i32"))
     }
 }
 

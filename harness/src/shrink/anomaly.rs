@@ -35,7 +35,7 @@ impl fmt::Display for Anomaly {
             Anomaly::NodeDied { words } if words.is_empty() => f.write_str("a node died"),
             Anomaly::NodeDied { words } => write!(f, "a node died: {words}"),
             Anomaly::Violation { checker, kind } => write!(f, "{checker}: {kind}"),
-            Anomaly::NotWhole => f.write_str("the cluster was not whole again after the faults"),
+            Anomaly::NotWhole => f.write_str("the cluster did not recover after the faults"),
         }
     }
 }
@@ -62,7 +62,7 @@ pub struct Choice {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NothingToShrink {
     /// Nothing was found that nobody expected.
-    #[error("{run} was as expected: there is nothing to shrink\n  mend: {mend}")]
+    #[error("{run} has no unexpected failure, so there is nothing to shrink\nhelp: {mend}")]
     AsExpected {
         /// The run.
         run: String,
@@ -70,7 +70,7 @@ pub enum NothingToShrink {
         mend: String,
     },
     /// What was asked for was not found.
-    #[error("{run} has no {asked}\n  allowed: {allowed}")]
+    #[error("{run} has no {asked}\nhelp: {allowed}")]
     NotFound {
         /// The run.
         run: String,
@@ -81,8 +81,9 @@ pub enum NothingToShrink {
     },
     /// It failed by what it did not show.
     #[error(
-        "{run} did not show what {checker} was to find: a smaller plan would show even less\n  mend: try other seeds, or make \
-         the campaign's faults stronger"
+        "{run} failed because {checker} did not find the expected violation, which shrinking cannot \
+         explain\n\
+         help: try other seeds, or make the campaign's faults stronger"
     )]
     NotShown {
         /// The run.
@@ -135,7 +136,11 @@ pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly,
     if is_named {
         let words = [&choice.checker, &choice.kind].into_iter().flatten().map(String::as_str);
         let asked = format!("violation `{}`", words.collect::<Vec<_>>().join(": "));
-        let allowed = if all.is_empty() { "nothing, it shows no anomaly".to_owned() } else { all };
+        let allowed = if all.is_empty() {
+            "the run has no failure of any kind".to_owned()
+        } else {
+            format!("the run found {all}")
+        };
         return Err(NothingToShrink::NotFound { run, asked, allowed });
     }
     let blind = report
@@ -146,9 +151,9 @@ pub fn choose(run: &str, report: &RunReport, choice: &Choice) -> Result<Anomaly,
         return Err(NothingToShrink::NotShown { run, checker: judged.verdict.checker.clone() });
     }
     let mend = if all.is_empty() {
-        "shrink a run that found something".to_owned()
+        "shrink a run in which a checker found a violation or a node died".to_owned()
     } else {
-        format!("--checker NAME shrinks what was expected, too; it found {all}")
+        format!("use --checker NAME to shrink an expected violation; the run found {all}")
     };
     Err(NothingToShrink::AsExpected { run, mend })
 }
@@ -158,7 +163,8 @@ pub(super) fn last_words(message: &str) -> String {
     let text = match message.split_once("panicked at ") {
         // A real node's log: place, then the sentence on the next line.
         Some((_, told)) => told.lines().nth(1).unwrap_or_default(),
-        None => match message.split_once("ended by itself: ") {
+        // Stored runs of earlier releases use the second wording.
+        None => match message.split_once("exited unexpectedly: ").or_else(|| message.split_once("ended by itself: ")) {
             Some((_, told)) => told.lines().next().unwrap_or_default(),
             None => "",
         },
@@ -184,6 +190,7 @@ mod tests {
         let real = "n1 ended by itself (exit status: 101); the end of its log:\nthread 'main' panicked at node/x.rs:1:2:\n\
                     entry 4 of 12 is missing\nnote: more";
         assert_eq!(last_words(simulated), "entry # of # is missing");
+        assert_eq!(last_words("n3 exited unexpectedly: entry 17 of 5 is missing"), last_words(simulated));
         assert_eq!(last_words(real), last_words(simulated));
         assert_eq!(last_words("n1 ended by itself (signal: 9); the end of its log:\nnothing"), "");
     }

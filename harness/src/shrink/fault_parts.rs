@@ -45,7 +45,7 @@ pub(super) fn renumber(node: NodeId, removed: NodeId) -> Option<NodeId> {
 }
 
 fn data_of(fault: &Fault) -> Value {
-    serde_json::to_value(fault).expect("a fault has only what JSON can say")
+    serde_json::to_value(fault).expect("a fault always serializes")
 }
 
 fn visit_lists(data: &mut Value, visit: &mut impl FnMut(&mut Vec<Value>)) {

@@ -78,7 +78,7 @@ impl Search<'_> {
 pub fn render(shrunk: &Shrunk, plan: &Plan) -> String {
     let mut text = String::new();
     let written = write_text(&mut text, shrunk, plan);
-    written.expect("a String takes all that is written");
+    written.expect("writing to a String cannot fail");
     text
 }
 
@@ -90,16 +90,16 @@ fn write_text(out: &mut String, shrunk: &Shrunk, plan: &Plan) -> std::fmt::Resul
     }
     let (tried, kept, real_s) = (shrunk.tried, shrunk.kept, shrunk.real_s);
     let ended = match shrunk.ended {
-        Ended::Minimal => "nothing more can be taken away",
-        Ended::Budget => "the budget ended, there may be more to take away",
-        Ended::Interrupted => "interrupted, there may be more to take away",
+        Ended::Minimal => "no smaller plan was found",
+        Ended::Budget => "the time budget expired, so a smaller plan may exist",
+        Ended::Interrupted => "the search was interrupted, so a smaller plan may exist",
     };
-    writeln!(out, "\n{tried} plans tried, {kept} kept, in {real_s:.1} s; {ended}")?;
+    writeln!(out, "\ntried {tried} plans and accepted {kept} in {real_s:.1} s; {ended}")?;
     if shrunk.seed != shrunk.seed_before {
-        writeln!(out, "seed of the world: {} in place of {}", shrunk.seed, shrunk.seed_before)?;
+        writeln!(out, "the seed changed to {} (it was {})", shrunk.seed, shrunk.seed_before)?;
     }
     if shrunk.after.faults * 2 + shrunk.after.operations <= LINES_MAX {
-        writeln!(out, "\nWhat is left")?;
+        writeln!(out, "\nShrunk plan")?;
         for (at_ms, line) in lines(plan) {
             writeln!(out, "  {:>6} ms  {line}", at_ms)?;
         }
@@ -112,7 +112,10 @@ fn write_text(out: &mut String, shrunk: &Shrunk, plan: &Plan) -> std::fmt::Resul
         writeln!(out, "\n{note}")?;
     }
     let (directory, replay, code) = (&shrunk.directory, &shrunk.replay, shrunk.replay_exit_code);
-    writeln!(out, "\nevidence: {directory}; again: {replay} (exit code {code})")
+    writeln!(out, "\nevidence: {directory}\nreplay: {replay}")?;
+    let count = |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+    let (faults, operations) = (count(shrunk.after.faults, "fault"), count(shrunk.after.operations, "operation"));
+    writeln!(out, "shrunk to {faults} and {operations} (the replay exits with code {code})")
 }
 
 /// The plan as a story, by time.

@@ -178,7 +178,7 @@ fn by_time(plan: &Plan) -> Vec<usize> {
 fn smaller_cluster(plan: &Plan, node: NodeId, moved: bool) -> Plan {
     let mut plan = plan.clone();
     plan.cluster.members.pop();
-    let nodes = u16::try_from(plan.cluster.members.len()).expect("few nodes");
+    let nodes = u16::try_from(plan.cluster.members.len()).expect("the number of nodes fits in a u16");
     let stays = |operation: PlannedOperation| {
         let neighbour = moved.then_some(NodeId(node.0 % nodes + 1));
         let node = renumber(operation.node, node).or(neighbour)?;
@@ -197,12 +197,12 @@ fn renumbered_clients(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
     let mut numbers: BTreeMap<u32, u32> = BTreeMap::new();
     for operation in &mut plan.operations {
-        let next = u32::try_from(numbers.len()).expect("few clients");
+        let next = u32::try_from(numbers.len()).expect("the number of clients fits in a u32");
         operation.client = *numbers.entry(operation.client).or_insert(next);
     }
     let keys: BTreeSet<&str> = plan.operations.iter().map(|operation| operation.action.key()).collect();
-    let keys = u32::try_from(keys.len()).expect("few keys");
-    let clients = u32::try_from(numbers.len()).expect("few clients");
+    let keys = u32::try_from(keys.len()).expect("the number of keys fits in a u32");
+    let clients = u32::try_from(numbers.len()).expect("the number of clients fits in a u32");
     let register = plan.workload.load_mut();
     register.clients = clients;
     register.keys = keys;

@@ -46,7 +46,7 @@ pub struct RealProcesses {
 impl RealProcesses {
     /// Tries with `program` in `folder`, which has to exist; of `repeats` runs of a plan `needed` have to show the anomaly.
     pub fn new(program: PathBuf, (repeats, needed): (u32, u32), until: Option<Instant>, folder: PathBuf) -> Self {
-        assert!((1..=repeats).contains(&needed), "no more runs can show it than there are");
+        assert!((1..=repeats).contains(&needed), "`needed` must be between 1 and `repeats`");
         RealProcesses { program, repeats, needed, at_once: 1, until, folder, broken: Mutex::new(None), stored: None }
     }
 
@@ -68,7 +68,7 @@ impl RealProcesses {
 
     /// Why a run could not be carried out, the last time that one could not.
     pub fn broken(&self) -> Option<String> {
-        self.broken.lock().expect("nobody panics while holding it").clone()
+        self.broken.lock().expect("the lock is not poisoned").clone()
     }
 
     /// Runs a plan once; everything of the run is below `store`. `None`: it was not carried out, or ended at the deadline.
@@ -88,8 +88,12 @@ impl RealProcesses {
         });
         let failed = |report: &RunReport| report.problems.iter().any(|problem| problem.kind == ProblemKind::Harness);
         let reason = match (&ended, &report) {
-            (Err(error), _) => Some(format!("{} can't be run: {error}", self.program.display())),
-            (Ok(Some(_)), None) => Some(fs::read_to_string(&said).unwrap_or_default().trim().to_owned()),
+            (Err(error), _) => Some(format!("cannot run {}: {error}", self.program.display())),
+            (Ok(Some(_)), None) => {
+                let stderr = fs::read_to_string(&said).unwrap_or_default();
+                // The caller prints this as part of an error of its own.
+                Some(stderr.trim().trim_start_matches("error: ").to_owned())
+            }
             (Ok(_), Some((_, report))) if failed(report) => {
                 report.problems.iter().find(|problem| problem.kind == ProblemKind::Harness).map(told)
             }
@@ -97,7 +101,7 @@ impl RealProcesses {
         };
         let _ = fs::remove_file(&said);
         if reason.is_some() {
-            *self.broken.lock().expect("nobody panics while holding it") = reason;
+            *self.broken.lock().expect("the lock is not poisoned") = reason;
         }
         report
     }
@@ -164,7 +168,7 @@ impl Trial for RealProcesses {
                 let count = count.fetch_add(1, Ordering::Relaxed) + 1;
                 let is_decided = match witness {
                     Some(witness) => {
-                        *last.lock().expect("nobody panics while holding it") = Some(witness);
+                        *last.lock().expect("the lock is not poisoned") = Some(witness);
                         count >= self.needed
                     }
                     None => is_over || count > self.repeats - self.needed,
@@ -173,7 +177,7 @@ impl Trial for RealProcesses {
             }
         };
         thread::scope(|scope| (0..self.at_once.min(self.repeats)).for_each(|_| drop(scope.spawn(work))));
-        let witness = last.into_inner().expect("nobody panicked while holding it");
+        let witness = last.into_inner().expect("the lock is not poisoned");
         witness.filter(|_| shown.into_inner() >= self.needed)
     }
 
@@ -261,7 +265,7 @@ mod tests {
         assert_eq!(real.broken().as_deref(), Some("no sandbox here"));
         let real = RealProcesses::new(here.path().join("nothing"), (1, 1), None, here.path().to_owned());
         assert!(real.shows(&plan, &stale_read()).is_none());
-        assert!(real.broken().unwrap().contains("nothing can't be run"));
+        assert!(real.broken().unwrap().starts_with("cannot run "));
     }
 
     #[test]

@@ -64,8 +64,8 @@ impl<'a> Search<'a> {
         budget: Budget,
         on_kept: &'a (dyn Fn(&Plan, u64) + Sync),
     ) -> Option<Search<'a>> {
-        assert!(jobs > 0 && seeds > 0, "somebody has to try something");
-        assert!(jobs == 1 || budget.processor.is_none(), "processor time is that of one thread");
+        assert!(jobs > 0 && seeds > 0, "`jobs` and `seeds` must be positive");
+        assert!(jobs == 1 || budget.processor.is_none(), "a CPU time budget requires a single job");
         let mut search = Search {
             trial,
             anomaly,
@@ -89,7 +89,7 @@ impl<'a> Search<'a> {
                 (on_kept)(&search.best, search.tried());
             }
             None => {
-                let others = usize::try_from(seeds - 1).expect("few seeds");
+                let others = usize::try_from(seeds - 1).expect("the number of seeds fits in a usize");
                 search.first_of(others, &|number| {
                     let seed = plan.seed.wrapping_add(number as u64 + 1);
                     Some(Plan { seed, ..plan.clone() })
@@ -162,7 +162,8 @@ impl<'a> Search<'a> {
     ) -> Option<usize> {
         let best = self.best.clone();
         let variations = self.variations.min(self.variations_max());
-        let places = count.saturating_mul(usize::try_from(variations).expect("few variations"));
+        let places =
+            count.saturating_mul(usize::try_from(variations).expect("the number of variations fits in a usize"));
         // All candidates as they are, then all in their next variation: what goes easily goes first.
         let place = self.first_of(places, &|place| {
             let candidate = make(&best, place % count).filter(|candidate| *candidate != best)?;
@@ -185,7 +186,7 @@ impl<'a> Search<'a> {
                 let Some(candidate) = make(number) else { continue };
                 if let Some(witness) = this.try_plan(&candidate) {
                     winner.fetch_min(number, Ordering::Relaxed);
-                    let mut won = won.lock().expect("nobody panics while holding it");
+                    let mut won = won.lock().expect("the lock is not poisoned");
                     if won.as_ref().is_none_or(|(known, ..)| number < *known) {
                         *won = Some((number, candidate, witness));
                     }
@@ -201,7 +202,7 @@ impl<'a> Search<'a> {
                 }
             });
         }
-        let (number, plan, witness) = won.into_inner().expect("nobody panicked while holding it")?;
+        let (number, plan, witness) = won.into_inner().expect("the lock is not poisoned")?;
         (self.best, self.witness) = (plan, witness);
         self.kept += 1;
         (self.on_kept)(&self.best, self.tried());
@@ -209,9 +210,9 @@ impl<'a> Search<'a> {
     }
 
     fn try_plan(&self, candidate: &Plan) -> Option<Witness> {
-        let bytes = serde_json::to_vec(candidate).expect("a plan has only what JSON can say");
+        let bytes = serde_json::to_vec(candidate).expect("a plan always serializes");
         let hash = *blake3::hash(&bytes).as_bytes();
-        let lock = || self.refuted.lock().expect("nobody panics while holding it");
+        let lock = || self.refuted.lock().expect("the lock is not poisoned");
         if lock().contains(&hash) || !candidate.validate().is_empty() {
             return None;
         }

@@ -139,10 +139,10 @@ fn what_to_shrink_is_what_nobody_expected_or_what_is_asked_for() {
         kind: kind.map(str::to_owned),
     };
     let error = choose("a run", &report, &Choice::default()).unwrap_err().to_string();
-    assert!(error.contains("as expected") && error.contains("monotonic-reads: stale-read"), "{error}");
+    assert!(error.contains("nothing to shrink") && error.contains("monotonic-reads: stale-read"), "{error}");
     assert_eq!(choose("a run", &report, &choice(Some("monotonic-reads"), None)), Ok(stale_read()));
     let error = choose("a run", &report, &choice(Some("convergence"), None)).unwrap_err().to_string();
-    assert!(error.contains("no violation `convergence`") && error.contains("allowed: "), "{error}");
+    assert!(error.contains("no violation `convergence`") && error.contains("help: the run found "), "{error}");
     let error = choose("a run", &report, &choice(None, Some("lost-write"))).unwrap_err().to_string();
     assert!(error.contains("lost-write"), "{error}");
     for judged in &mut report.verdicts {

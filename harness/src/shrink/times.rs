@@ -20,14 +20,14 @@ pub(super) fn gaps(plan: &Plan) -> Vec<u64> {
 /// The plan with these gaps in place of its own, in phases that fit it.
 pub(super) fn with_gaps(plan: &Plan, gaps: &[u64]) -> Plan {
     let before = instants(plan);
-    assert_eq!(before.len(), gaps.len() + 1, "one gap between two instants each");
+    assert_eq!(before.len(), gaps.len() + 1, "there must be one gap between each pair of instants");
     let mut after = vec![0];
     let mut now = 0;
     for gap in gaps {
         now += gap;
         after.push(now);
     }
-    let moved = |time: u64| after[before.binary_search(&time).expect("an instant of the plan")];
+    let moved = |time: u64| after[before.binary_search(&time).expect("the time occurs in the plan")];
     let mut plan = plan.clone();
     for operation in &mut plan.operations {
         operation.at_ms = moved(operation.at_ms);

@@ -126,7 +126,7 @@ impl Difference {
     pub fn render(&self, names: [&str; 2]) -> String {
         let mut out = String::new();
         let written = self.write(&mut out, names);
-        written.expect("a String takes all that is written");
+        written.expect("writing to a String cannot fail");
         out
     }
 
@@ -134,21 +134,21 @@ impl Difference {
     pub fn render_first(&self) -> String {
         let mut out = String::new();
         let written = self.first.iter().try_for_each(|event| write_event(&mut out, event));
-        written.expect("a String takes all that is written");
+        written.expect("writing to a String cannot fail");
         out
     }
 
     fn write(&self, out: &mut String, names: [&str; 2]) -> std::fmt::Result {
-        writeln!(out, "{} events are equal", self.position)?;
+        writeln!(out, "the first {} events are equal", self.position)?;
         if let Some(before) = &self.before {
-            writeln!(out, "\nthe last that both share")?;
+            writeln!(out, "\nlast common event")?;
             write_event(out, before)?;
         }
         for (name, event) in names.into_iter().zip([&self.first, &self.second]) {
-            writeln!(out, "\nthe first that differs, {name}")?;
+            writeln!(out, "\nfirst differing event in {name}")?;
             match event {
                 Some(event) => write_event(out, event)?,
-                None => writeln!(out, "  none: it has ended")?,
+                None => writeln!(out, "  none: the run has ended")?,
             }
         }
         Ok(())

@@ -63,7 +63,7 @@ pub fn write_events(
     header: &EventsHeader,
     events: impl Iterator<Item = LoggedEvent>,
 ) -> Result<u64, EventsError> {
-    let file = File::create(path).map_err(|error| failed(path, format!("can't be made: {error}")))?;
+    let file = File::create(path).map_err(|error| failed(path, format!("cannot create the file: {error}")))?;
     let mut out = BufWriter::new(file);
     let write = || -> std::io::Result<u64> {
         serde_json::to_writer(&mut out, header)?;
@@ -88,7 +88,7 @@ pub fn write_events(
         out.flush()?;
         Ok(count)
     };
-    write().map_err(|error| failed(path, format!("can't be written: {error}")))
+    write().map_err(|error| failed(path, format!("cannot write the file: {error}")))
 }
 
 /// A file of events, open.
@@ -107,11 +107,11 @@ impl EventFile {
     /// # Errors
     /// It can't be read.
     pub fn open(path: &Path) -> Result<Option<EventFile>, EventsError> {
-        let file = File::open(path).map_err(|error| failed(path, format!("can't be read: {error}")))?;
+        let file = File::open(path).map_err(|error| failed(path, format!("cannot read the file: {error}")))?;
         let mut input = BufReader::new(file);
         let mut line = Vec::new();
         let read = input.by_ref().take(HEADER_MAX).read_until(b'\n', &mut line);
-        read.map_err(|error| failed(path, format!("can't be read: {error}")))?;
+        read.map_err(|error| failed(path, format!("cannot read the file: {error}")))?;
         let header = serde_json::from_slice::<EventsHeader>(&line).ok().filter(|header| header.format == FORMAT);
         Ok(header.map(|header| EventFile { path: path.to_owned(), header, input, time: 0, count: 0 }))
     }
@@ -122,12 +122,13 @@ impl EventFile {
     /// The file can't be read, or does not end as it should.
     pub fn next_event(&mut self) -> Result<Option<LoggedEvent>, EventsError> {
         let path = self.path.clone();
-        let cut = || failed(&path, "ends before its end: the run that wrote it did not come to its own");
+        let cut = || failed(&path, "the file is truncated: the run that wrote it did not finish");
         let mut number = || read_number(&mut self.input).ok_or_else(cut);
         let node = match number()? {
             0 => {
                 let count = number()?;
-                let lost = || failed(&path, format!("is damaged: {} of {count} events are there", self.count));
+                let lost =
+                    || failed(&path, format!("the file is damaged: it contains {} of {count} events", self.count));
                 return if count == self.count { Ok(None) } else { Err(lost()) };
             }
             node => node - 1,
@@ -137,7 +138,8 @@ impl EventFile {
         self.input.read_exact(&mut digest).map_err(|_| cut())?;
         self.time = self.time.saturating_add(passed);
         self.count += 1;
-        let node = u16::try_from(node).map_err(|_| failed(&path, "is damaged: there is no such node"))?;
+        let node = u16::try_from(node)
+            .map_err(|_| failed(&path, "the file is damaged: an event has an invalid node number"))?;
         Ok(Some(LoggedEvent {
             time: self.time,
             sequence,
@@ -195,7 +197,7 @@ mod tests {
 
         let whole = std::fs::read(&path).unwrap();
         std::fs::write(&path, &whole[..whole.len() - 1]).unwrap();
-        assert!(read(&path).unwrap_err().to_string().contains("ends before its end"));
+        assert!(read(&path).unwrap_err().to_string().contains("is truncated"));
         std::fs::write(&path, b"campaign: quickstart\n").unwrap();
         assert!(EventFile::open(&path).unwrap().is_none(), "a plan is no file of events");
     }

@@ -56,15 +56,17 @@ pub struct Focus {
 pub enum FocusError {
     /// There is no such operation.
     #[error(
-        "this history has no operation {0}: an operation goes by the index of its invocation, as verdicts print it{1}"
+        "the history has no operation {0}\nhelp: use the index of the operation's invocation, as verdicts print it{1}"
     )]
     NoOperation(u64, String),
     /// Nobody asked for that key.
-    #[error("no operation of this history is about the key {0}: {1}")]
+    #[error("no operation in the history uses the key {0}\nhelp: {1}")]
     NoKey(String, String),
     /// Nobody asked for that key at that time.
     #[error(
-        "no operation is about {key} from {from} s to {to} s: its first begins at {first} s, its last at {last} s; choose --at between them"
+        "no operation uses {key} between {from} s and {to} s\n\
+         help: set --at between {first} s and {last} s, when the first and last operations on that key \
+         start"
     )]
     NothingThere {
         /// The key.
@@ -79,10 +81,13 @@ pub enum FocusError {
         last: String,
     },
     /// There is no violation to show.
-    #[error("this run has no violation to show: name an operation with --around OP, or a key with --around kKEY")]
+    #[error(
+        "the run has no violation to trace\n\
+         help: select an operation or a key with --around, as in `--around 12` or `--around k7`"
+    )]
     NoViolation,
     /// The violation names nothing.
-    #[error("the violation names no operation: name a key with --around kKEY; it says: {0}")]
+    #[error("the violation does not name an operation: {0}\nhelp: select a key with --around, as in `--around k7`")]
     NothingNamed(String),
 }
 
@@ -105,7 +110,7 @@ pub fn find_focus(
         Around::Operation(index) => {
             let operation = find(*index).ok_or_else(|| {
                 let near = operations.iter().rev().find(|operation| operation.index.0 < *index);
-                let near = near.map_or(String::new(), |near| format!("; the one before is {}", near.index.0));
+                let near = near.map_or(String::new(), |near| format!("; the previous operation is {}", near.index.0));
                 FocusError::NoOperation(*index, near)
             })?;
             (vec![operation], Vec::new())
@@ -115,7 +120,7 @@ pub fn find_focus(
             if of_key.is_empty() {
                 let known: BTreeSet<&str> = operations.iter().map(|operation| operation.key.as_str()).collect();
                 let some: Vec<&str> = known.iter().take(5).copied().collect();
-                let known = format!("it knows {} keys, such as {}", known.len(), some.join(", "));
+                let known = format!("the history has {} keys, such as {}", known.len(), some.join(", "));
                 return Err(FocusError::NoKey(key.clone(), known));
             }
             (of_key, Vec::new())

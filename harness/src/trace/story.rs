@@ -195,12 +195,12 @@ pub fn tell(trace: &Trace, focus: &Focus, history: &History, faults: &[FaultRepo
     let begins = rows.first().map_or(focus.span.0, |row| row.time);
     for fault in faults.iter().filter(|fault| fault.from.is_some_and(|from| from < begins)) {
         if fault.to.is_none_or(|to| to > begins) {
-            title.push(format!("in force at the start: {}", fault_name(fault)));
+            title.push(format!("active at the start: {}", fault_name(fault)));
         }
     }
     let mut notes = Vec::new();
     if trace.left_out() > 0 {
-        notes.push(format!("{} later notes found no room", trace.left_out()));
+        notes.push(format!("the trace buffer was full, so {} later events are missing", trace.left_out()));
     }
     Chart { title, columns: teller.columns, rows, notes }
 }
@@ -304,7 +304,7 @@ impl<'a> Teller<'a> {
                 if self.shows_step(*step, time) {
                     let text = match version {
                         Some(version) => format!("stores {} (not yet synced)", words::version(key, version)),
-                        None => format!("removes what it had of {} (not yet synced)", words::key(key)),
+                        None => format!("removes {} (not yet synced)", words::key(key)),
                     };
                     self.point(time, *node, Tone::Disk, &text);
                 }
@@ -319,11 +319,11 @@ impl<'a> Teller<'a> {
                 self.changes(time, *node, Life::Up, text);
             }
             What::Pauses(node) => self.changes(time, *node, Life::Paused, "is paused"),
-            What::Proceeds(node) => self.changes(time, *node, Life::Up, "goes on"),
+            What::Proceeds(node) => self.changes(time, *node, Life::Up, "resumes"),
             What::Link(node, peer, state) if self.is_in_span(time) && self.nodes.contains_key(peer) => {
                 let text = match state {
-                    Link::Up => format!("has a link to {peer}"),
-                    Link::Down => format!("has no link to {peer} any more"),
+                    Link::Up => format!("connects to {peer}"),
+                    Link::Down => format!("loses its connection to {peer}"),
                 };
                 self.point(time, *node, Tone::Around, &text);
             }
@@ -434,7 +434,7 @@ impl<'a> Teller<'a> {
             let held = self.held.get(&(node, key.clone())).and_then(Held::now);
             if let Some(held) = held.filter(|held| *held >= version) {
                 let text = match held == version {
-                    true => format!("has {} already", words::version(key, version)),
+                    true => format!("already has {}", words::version(key, version)),
                     false => format!("keeps {}, which is newer", words::version(key, held)),
                 };
                 self.point(time, node, Tone::Disk, &text);
@@ -452,7 +452,7 @@ impl<'a> Teller<'a> {
             for (_, version) in held.unsynced.drain(..done) {
                 told.push(match &version {
                     Some(version) => words::version(key, version),
-                    None => format!("that nothing is left of {}", words::key(key)),
+                    None => format!("the removal of {}", words::key(key)),
                 });
                 held.durable = version;
             }
@@ -486,7 +486,7 @@ impl<'a> Teller<'a> {
         }
         let text = match lost.is_empty() {
             true => "is killed".to_owned(),
-            false => format!("is killed and loses {}, not synced yet", lost.join(", ")),
+            false => format!("is killed and loses unsynced {}", lost.join(", ")),
         };
         self.changes(time, node, Life::Down, &text);
     }

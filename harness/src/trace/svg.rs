@@ -158,7 +158,7 @@ fn key(tone: Tone) -> (&'static str, &'static str) {
         Tone::Repair => ("#7a3fa0", "repair"),
         Tone::Disk => ("#2d7d46", "disk"),
         Tone::Trouble => (WRONG, "fault, loss"),
-        Tone::Around => ("#777777", "around it"),
+        Tone::Around => ("#777777", "context"),
     }
 }
 

@@ -103,9 +103,9 @@ op 0: write k7=311, process 4 at n1, 0.000000 to 0.012000 s, ok
     0.002000     |       |-------x       |      write k7=311 (blocked, never arrives)
     0.009000     |       |......>|       |      write k7=311 arrives, 7.0 ms after it left
     0.009000     |       |       *       |      n2 stores k7=311 (not yet synced)
-    0.010000     |       |       x       |      n2 is killed and loses k7=311, not synced yet
+    0.010000     |       |       x       |      n2 is killed and loses unsynced k7=311
     0.010000  ================================  f1 crash n2 begins
-    0.011000     |<------|               |      done
+    0.011000     |<------|               |      ok
                  |       |               |      ... 39.0 ms later
     0.050000     |       |       *       |      n2 starts
     0.050000  ================================  f1 crash n2 is healed
@@ -117,7 +117,7 @@ op 0: write k7=311, process 4 at n1, 0.000000 to 0.012000 s, ok
 fn a_chart_that_is_too_long_says_what_is_missing() {
     let (trace, focus, history) = a_write();
     let text = render_text(&tell(&trace, &focus, &history, &[]), 3);
-    assert!(text.ends_with("8 more rows: narrow it with --at and --window, or show more with --rows\n"), "{text}");
+    assert!(text.ends_with("8 more rows: narrow the trace with --at and --window, or raise --rows\n"), "{text}");
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn a_violation_of_a_simulated_run_is_shown_from_write_to_stale_read() {
     assert!(windowed.everything && !windowed.operations.is_empty());
     for (around, expected) in [
         (Around::Operation(u64::MAX), "has no operation"),
-        (Around::Key("nobody".to_owned()), "it knows 10 keys, such as k0"),
+        (Around::Key("nobody".to_owned()), "the history has 10 keys, such as k0"),
     ] {
         let error = find_focus(&around, (None, None), case, &report, timeout).unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");
@@ -181,7 +181,7 @@ fn two_runs_that_part_are_shown_at_the_first_event_that_differs() {
     assert_eq!(&alone, first);
     let told = difference.render(["one", "other"]);
     assert!(
-        told.contains("the first that differs, one\n") && told.contains("the first that differs, other\n"),
+        told.contains("first differing event in one\n") && told.contains("first differing event in other\n"),
         "{told}"
     );
     assert!(!first.words.is_empty() && told.contains(&first.words[0][..20.min(first.words[0].len())]), "{told}");

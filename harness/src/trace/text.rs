@@ -17,7 +17,7 @@ const TIMES: usize = 12;
 pub fn render_text(chart: &Chart, rows_max: usize) -> String {
     let mut text = String::new();
     let written = write_text(&mut text, chart, rows_max);
-    written.expect("a String takes all that is written");
+    written.expect("writing to a String cannot fail");
     text
 }
 
@@ -36,7 +36,7 @@ fn write_text(out: &mut String, chart: &Chart, rows_max: usize) -> std::fmt::Res
         writeln!(out, "{}", line.trim_end())?;
     }
     if let Some(more) = chart.rows.len().checked_sub(rows_max).filter(|&more| more > 0) {
-        writeln!(out, "{:>TIMES$}  {more} more rows: narrow it with --at and --window, or show more with --rows", "")?;
+        writeln!(out, "{:>TIMES$}  {more} more rows: narrow the trace with --at and --window, or raise --rows", "")?;
     }
     for line in &chart.notes {
         writeln!(out, "{line}")?;

@@ -33,12 +33,12 @@ pub(super) fn invocation(event: &HistoryEvent) -> String {
 /// What a client hears.
 pub(super) fn response(of: &str, response: &ClientResponse) -> String {
     match response {
-        ClientResponse::Written { .. } => "done".to_owned(),
+        ClientResponse::Written { .. } => "ok".to_owned(),
         ClientResponse::Read { value: Some(read), .. } => format!("{of}={}", value(read)),
         ClientResponse::Read { value: None, stamp: Some(_) } => format!("{of} is deleted"),
-        ClientResponse::Read { value: None, stamp: None } => format!("{of}: nothing"),
+        ClientResponse::Read { value: None, stamp: None } => format!("{of} not found"),
         ClientResponse::Failed(error) => error.message.clone(),
-        ClientResponse::Siblings { values, .. } if values.is_empty() => format!("{of}: nothing"),
+        ClientResponse::Siblings { values, .. } if values.is_empty() => format!("{of} not found"),
         ClientResponse::Siblings { values, .. } => {
             format!("{of}={}", values.iter().map(value).collect::<Vec<_>>().join(" and "))
         }
@@ -54,7 +54,7 @@ pub(super) fn response(of: &str, response: &ClientResponse) -> String {
         | ClientResponse::OptionSet { .. }
         | ClientResponse::Overlay(_)
         | ClientResponse::Rows { .. }
-        | ClientResponse::SiblingRows { .. } => "answer".to_owned(),
+        | ClientResponse::SiblingRows { .. } => "response".to_owned(),
     }
 }
 
@@ -66,16 +66,16 @@ pub(super) fn say(say: &Say, of: &str, repair: bool) -> String {
             Some(_) => format!("write {}", version(of, written)),
             None => format!("delete {}", key(of)),
         },
-        Say::Ack(_) if repair => "repaired, durably".to_owned(),
-        Say::Ack(_) => "stored, durably".to_owned(),
+        Say::Ack(_) if repair => "ack: repair is durable".to_owned(),
+        Say::Ack(_) => "ack: write is durable".to_owned(),
         Say::Read(_, of, false) => format!("read {}", key(of)),
-        Say::Read(_, of, true) => format!("digest of {}?", key(of)),
+        Say::Read(_, of, true) => format!("read digest of {}", key(of)),
         Say::Answer(_, ReadAnswer::Full(Some(read))) => version(&Key(of.as_bytes().to_vec()), read),
-        Say::Answer(_, ReadAnswer::Full(None)) => format!("{of}: nothing"),
+        Say::Answer(_, ReadAnswer::Full(None)) => format!("{of} not found"),
         Say::Answer(_, ReadAnswer::Digest(digest)) => format!("digest {:02x}{:02x}", digest[0], digest[1]),
-        Say::Answer(_, ReadAnswer::CatchingUp) => "not caught up, can't say".to_owned(),
-        Say::Lists(of) => format!("anti-entropy: compares a leaf with {}", key(of)),
-        Say::Wants(of) => format!("anti-entropy: wants {}", key(of)),
+        Say::Answer(_, ReadAnswer::CatchingUp) => "cannot answer, still catching up".to_owned(),
+        Say::Lists(of) => format!("anti-entropy: compares the leaf that contains {}", key(of)),
+        Say::Wants(of) => format!("anti-entropy: requests {}", key(of)),
         Say::Hands(of, version_) => format!("anti-entropy: {}", version(of, version_)),
     }
 }
@@ -85,7 +85,7 @@ pub(super) fn lost(why: Option<DropReason>) -> &'static str {
     match why {
         Some(DropReason::Blocked) => "blocked, never arrives",
         Some(DropReason::NobodyThere) => "the receiver is down, never arrives",
-        Some(DropReason::NoLink) => "no link, dropped",
+        Some(DropReason::NoLink) => "no connection, dropped",
         Some(DropReason::ConnectionLost) => "lost with its connection",
         Some(DropReason::Lost) => "lost",
         None => "never arrives",
@@ -105,9 +105,9 @@ pub(super) fn late(why: Option<DropReason>, nanoseconds: u64) -> String {
 /// A line of a node's log.
 pub(super) fn event(event: &NodeEvent) -> String {
     match event {
-        NodeEvent::PeerUp(peer) => format!("holds {peer} for alive"),
-        NodeEvent::PeerDown(peer) => format!("holds {peer} for dead"),
-        NodeEvent::CatchingUp => "catches up".to_owned(),
+        NodeEvent::PeerUp(peer) => format!("marks {peer} as up"),
+        NodeEvent::PeerDown(peer) => format!("marks {peer} as down"),
+        NodeEvent::CatchingUp => "starts catching up".to_owned(),
         NodeEvent::CaughtUp => "has caught up".to_owned(),
         NodeEvent::Ring(sentence) => sentence.clone(),
         NodeEvent::Warning(sentence) => sentence.clone(),
@@ -120,7 +120,7 @@ pub(super) fn operation(operation: &Operation) -> String {
     let value = match (f, value, outcome) {
         (Function::Write | Function::Add, Some(value), _) => format!("={value}"),
         (Function::Read, Some(value), Outcome::Ok) => format!(" -> {value}"),
-        (Function::Read, None, Outcome::Ok) => " -> nothing".to_owned(),
+        (Function::Read, None, Outcome::Ok) => " -> not found".to_owned(),
         _ => String::new(),
     };
     let node = node.as_ref().map_or(String::new(), |node| format!(" at {node}"));

@@ -34,7 +34,9 @@ pub(super) fn choose(args: &RunArgs) -> Result<Vec<Chosen>, String> {
     }
     if typed.len() > CAMPAIGNS_MAX {
         let count = typed.len();
-        return Err(format!("{count} campaigns are too many for one command\n  mend: at most {CAMPAIGNS_MAX}"));
+        return Err(format!(
+            "{count} campaigns are too many for one command\nhelp: run at most {CAMPAIGNS_MAX} at a time"
+        ));
     }
     let mut known: BTreeMap<String, String> = BTreeMap::new();
     let mut chosen = Vec::new();
@@ -45,8 +47,8 @@ pub(super) fn choose(args: &RunArgs) -> Result<Vec<Chosen>, String> {
         }
         if let Some(other) = known.insert(campaign.name.clone(), typed.clone()) {
             return Err(format!(
-                "{other} and {typed} are both called `{}`: their results could not be told apart\n  mend: give each campaign \
-                 once, with a name of its own in its line `campaign:`",
+                "{other} and {typed} are both named `{}`, so their results could not be distinguished\n\
+                 help: list each campaign once, and give each a unique name in its `campaign` key",
                 campaign.name
             ));
         }
@@ -62,19 +64,22 @@ pub(super) fn is_folder(given: &str) -> bool {
 
 /// Campaign files that stand in a folder itself, by name.
 fn files_in(folder: &str) -> Result<Vec<String>, String> {
-    let unreadable = |error| format!("the folder {folder} can't be read: {error}");
+    let unreadable = |error| format!("cannot read the directory {folder}: {error}");
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).map_err(unreadable)? {
         let path = entry.map_err(unreadable)?.path();
         let is_campaign = path.extension().is_some_and(|ending| ending == "yaml" || ending == "yml") && path.is_file();
         if is_campaign {
-            let name = path.to_str().ok_or_else(|| format!("{}: the name is no UTF-8", path.display()))?;
+            let name = path.to_str().ok_or_else(|| format!("the file name {} is not valid UTF-8", path.display()))?;
             files.push(name.to_owned());
         }
     }
     files.sort();
     if files.is_empty() {
-        return Err(format!("there is no campaign in the folder {folder}\n  mend: name a folder with .yaml files"));
+        return Err(format!(
+            "the directory {folder} contains no campaign\n\
+             help: name a directory that contains .yaml or .yml files"
+        ));
     }
     Ok(files)
 }

@@ -12,7 +12,10 @@ use crate::exit::{EXIT_USAGE, Outcome};
 use crate::report::night::{CampaignTally, Night, Row};
 
 use super::super::run_args::RunArgs;
-use super::super::{failed, misused, print, print_json};
+use super::super::{
+    Verbosity, announce_wrapped, failed, misused, print, print_error, print_json, print_summary, verbosity,
+    verbosity_flag, warn,
+};
 use super::campaigns::{Chosen, choose, is_folder};
 use super::hand_over::{HandOver, take};
 use super::outputs::{Outputs, try_to_write};
@@ -54,7 +57,7 @@ fn is_several(args: &RunArgs) -> bool {
 pub(in crate::cli) fn run(args: &RunArgs) -> ExitCode {
     let several = is_several(args);
     if several && (args.events.is_some() || args.twice) {
-        return misused(&"--events and --twice are about one run\n  mend: give one campaign");
+        return misused(&"--events and --twice apply to a single run\nhelp: name only one campaign");
     }
     let chosen = match choose(args) {
         Ok(chosen) => chosen,
@@ -68,7 +71,9 @@ pub(in crate::cli) fn run(args: &RunArgs) -> ExitCode {
     let hand_over = args.store.join(format!(".tally-{}.json", std::process::id()));
     if let Err(error) = try_to_write(&hand_over) {
         let store = args.store.display();
-        return failed(&format!("the store {store} can't be written: {error}; give another place with --store"));
+        return failed(&format!(
+            "cannot write to the store {store}: {error}\nhelp: choose a writable directory with --store"
+        ));
     }
     let mut campaigns =
         Campaigns { args, several, hand_over, began: Instant::now(), printed: Vec::new(), usage: false };
@@ -96,10 +101,15 @@ struct Campaigns<'a> {
 }
 
 impl Campaigns<'_> {
+    /// Whether this process prints a text summary after the output of its children.
+    fn prints_summary(&self) -> bool {
+        !self.args.json && (self.several || self.args.night.outputs.known.is_some())
+    }
+
     /// What is told of a campaign until it has ended, and for good when this process does not live to see that.
     fn pending(&self, chosen: &Chosen) -> CampaignTally {
         let mut tally = CampaignTally::new(&chosen.name, &self.args.command(&chosen.typed));
-        let said = "its runs did not come to their end: they were killed, or the machine went away";
+        let said = "the campaign did not finish: its process was killed, or the machine went down";
         tally.fall_short("did not end", Outcome::Unknown, said);
         tally.outcome = Outcome::Unknown;
         tally
@@ -107,36 +117,39 @@ impl Campaigns<'_> {
 
     /// Runs them in order; whether somebody interrupted that.
     fn run(&mut self, chosen: &[Chosen], night: &mut Night, outputs: &mut Outputs) -> Result<bool, String> {
-        let mut processes = Processes::new().map_err(|error| format!("signals can't be blocked: {error}"))?;
+        let mut processes = Processes::new().map_err(|error| format!("cannot block signals: {error}"))?;
         for (at, campaign) in chosen.iter().enumerate() {
             // What one leaves of its share is shared by those that follow.
-            let left = u32::try_from(chosen.len() - at).expect("there are fewer campaigns");
+            let left = u32::try_from(chosen.len() - at).expect("the number of campaigns is limited");
             let time = self.args.time.map(|time| time.saturating_sub(self.began.elapsed()) / left);
             let tally = if processes.interrupted {
-                self.not_run(campaign, "interrupted", "it was interrupted before its turn")
+                self.not_run(campaign, "interrupted", "the batch was interrupted before this campaign started")
             } else if self.several && time.is_some_and(|time| time.is_zero()) {
-                self.not_run(campaign, "no time", "all time was over before its turn: give more with --for")
+                self.not_run(campaign, "no time", "the time limit expired before this campaign started; raise --for")
             } else {
                 let mut command = Command::new("/proc/self/exe");
                 command.args(self.args.words(Some(campaign.typed.as_str()).filter(|it| !it.is_empty()), time));
                 command.arg("--hand-over").arg(&self.hand_over);
-                let is_captured = self.several && self.args.json;
-                if is_captured {
+                command.args(verbosity_flag());
+                if self.several && self.args.json {
                     command.stdout(Stdio::piped());
+                } else if self.prints_summary() && verbosity() == Verbosity::Quiet {
+                    // The summary's verdict is the only line.
+                    command.stdout(Stdio::null());
                 } else if at > 0 {
                     print("\n");
                 }
                 let _ = std::fs::remove_file(&self.hand_over);
                 let started = Instant::now();
                 let ended =
-                    processes.run(command).map_err(|error| format!("this program can't be run again: {error}"))?;
+                    processes.run(command).map_err(|error| format!("cannot start a Hearsay child process: {error}"))?;
                 let tally = self.tally(campaign, &ended, processes.interrupted);
                 CampaignTally { real_s: started.elapsed().as_secs_f64(), ..tally }
             };
             night.campaigns[at] = tally;
             if let Err(error) = outputs.write_files(night) {
-                // The disk may have room again at the end.
-                eprintln!("hearsay: {error}");
+                // The disk may have free space again at the end.
+                warn(&error);
             }
         }
         Ok(processes.interrupted)
@@ -158,8 +171,8 @@ impl Campaigns<'_> {
                 let mut tally = CampaignTally::new(&campaign.name, &self.args.command(&campaign.typed));
                 let (kind, outcome, said) = match left {
                     Some(HandOver::Failed(error)) => ("the harness failed", Outcome::HarnessFailed, error),
-                    _ if interrupted => ("interrupted", Outcome::Unknown, "it was interrupted".to_owned()),
-                    _ => ("the harness failed", Outcome::HarnessFailed, format!("{ended}, without a verdict")),
+                    _ if interrupted => ("interrupted", Outcome::Unknown, "the campaign was interrupted".to_owned()),
+                    _ => ("the harness failed", Outcome::HarnessFailed, format!("{ended} without a verdict")),
                 };
                 tally.fall_short(kind, outcome, &said);
                 tally.outcome = outcome;
@@ -167,12 +180,12 @@ impl Campaigns<'_> {
             }
         };
         if ended.code != Some(tally.outcome.exit_code()) && !self.usage {
-            tally.fall_short("the harness failed", Outcome::HarnessFailed, &format!("after its last run {ended}"));
+            tally.fall_short("the harness failed", Outcome::HarnessFailed, &format!("{ended} after its last run"));
         }
         if self.several && self.args.json {
             match serde_json::from_slice(&ended.printed) {
                 Ok(printed) => self.printed.push(printed),
-                Err(_) => self.print_silent(&campaign.name, tally.outcome, "it ended without a verdict"),
+                Err(_) => self.print_silent(&campaign.name, tally.outcome, "the process exited without a verdict"),
             }
         }
         tally
@@ -181,8 +194,8 @@ impl Campaigns<'_> {
     fn print_silent(&mut self, campaign: &str, outcome: Outcome, error: &str) {
         let silent = Silent { campaign, outcome, exit_code: outcome.exit_code(), error };
         self.printed.push(serde_json::to_value(silent).expect("reports always serialize"));
-        if self.several && !self.args.json {
-            print(&format!("\n{campaign}: {}: {error}\n", outcome.words()));
+        if self.several {
+            announce_wrapped(&format!("\n{campaign}: {}: {error}\n", outcome.words()));
         }
     }
 
@@ -192,15 +205,15 @@ impl Campaigns<'_> {
         match (self.args.json, self.several) {
             (true, true) => print_json(&Summary { outcome, exit_code, interrupted, campaigns: self.printed }),
             (true, false) => {}
-            (false, _) if self.args.night.outputs.known.is_some() => print(&night_text(night)),
-            (false, true) => print(&campaigns_text(night)),
+            (false, _) if self.args.night.outputs.known.is_some() => print_summary(&night_text(night)),
+            (false, true) => print_summary(&campaigns_text(night)),
             (false, false) => {}
         }
         match outputs.end(night) {
             Ok(()) if self.usage && outcome != Outcome::Violation => ExitCode::from(EXIT_USAGE),
             Ok(()) => ExitCode::from(exit_code),
             Err(error) => {
-                eprintln!("hearsay: {error}");
+                print_error(&error);
                 ExitCode::from(outcome.max(Outcome::HarnessFailed).exit_code())
             }
         }
@@ -219,7 +232,7 @@ fn finding_text(row: &Row<'_>) -> String {
     }
     let seeds = Some(row.seeds()).filter(|seeds| !seeds.is_empty()).map_or(String::new(), |seeds| format!("; {seeds}"));
     let said = row.gist();
-    let replay = if row.replay().is_empty() { String::new() } else { format!("    again: {}\n", row.replay()) };
+    let replay = if row.replay().is_empty() { String::new() } else { format!("    replay: {}\n", row.replay()) };
     format!("\n{}: {}{seeds}\n    {said}\n{replay}", row.outcome.words(), row.title())
 }
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::cli::{Verbosity, verbosity};
+use crate::cli::{Verbosity, print_stderr, verbosity};
 
 use super::super::run_args::RunArgs;
 
@@ -26,7 +26,7 @@ impl Heartbeat {
         if std::io::stderr().is_terminal() || verbosity() == Verbosity::Quiet {
             return Heartbeat { state: Arc::default(), _alive: None };
         }
-        Heartbeat::every(INTERVAL, name, |line| eprintln!("{line}"))
+        Heartbeat::every(INTERVAL, name, print_stderr)
     }
 
     fn every(interval: Duration, name: &str, say: impl Fn(&str) + Send + 'static) -> Heartbeat {
@@ -35,9 +35,9 @@ impl Heartbeat {
         let (name, shared, began) = (name.to_owned(), Arc::clone(&state), Instant::now());
         thread::spawn(move || {
             while ended.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
-                let state = shared.lock().expect("nobody panics while holding it").clone();
+                let state = shared.lock().expect("the lock is not poisoned").clone();
                 let state = if state.is_empty() { state } else { format!(", {state}") };
-                say(&format!("hearsay: {name} goes on: {:.0} s{state}", began.elapsed().as_secs_f64()));
+                say(&format!("{name} is still running: {:.0} s{state}", began.elapsed().as_secs_f64()));
             }
         });
         Heartbeat { state, _alive: Some(alive) }
@@ -45,7 +45,7 @@ impl Heartbeat {
 
     /// How far the work is.
     pub(in crate::cli) fn set(&self, state: String) {
-        *self.state.lock().expect("nobody panics while holding it") = state;
+        *self.state.lock().expect("the lock is not poisoned") = state;
     }
 }
 
@@ -69,7 +69,7 @@ mod tests {
         });
         beat.set("3 runs".to_owned());
         let line = said.iter().find(|line| line.contains("3 runs")).expect("it goes on");
-        assert!(line.starts_with("hearsay: quickstart goes on: 0 s, "), "{line}");
+        assert!(line.starts_with("quickstart is still running: 0 s, "), "{line}");
         drop(beat);
         // Ends because the thread does.
         said.iter().for_each(drop);

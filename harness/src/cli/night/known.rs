@@ -50,7 +50,7 @@ impl KnownFile {
             let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
             let made = folder.map_or(Ok(()), fs::create_dir_all).map_err(|error| error.to_string());
             made.and_then(|()| file.write())
-                .map_err(|error| named(format!("{error}\n  mend: give a file in a folder that can be written")))?;
+                .map_err(|error| named(format!("{error}\nhelp: choose a file in a writable directory")))?;
         }
         Ok(file)
     }
@@ -86,7 +86,8 @@ fn read(path: &Path) -> Result<KnownFindings, String> {
     let content: Result<Content, String> = read_versioned(path, (FORMAT, VERSION), "known findings");
     content.map(|content| content.known).map_err(|problem| {
         format!(
-            "{problem}; it was left as it is\n  mend: repair it or put back a copy, or name a new file and begin again"
+            "{problem}; the file was not changed\n\
+             help: repair the file, restore it from a copy, or name a new file to start over"
         )
     })
 }
@@ -139,15 +140,15 @@ mod tests {
         let place = tempfile::tempdir().expect("a folder");
         let path = place.path().join("known.json");
         for (content, words) in [
-            ("", "it is damaged"),
-            ("{\"format\":\"hearsay-known-fi", "it is damaged"),
+            ("", "the file is damaged"),
+            ("{\"format\":\"hearsay-known-fi", "the file is damaged"),
             ("{\"format\":\"hearsay-results\",\"version\":1}", "its format is `hearsay-results`"),
-            ("{\"format\":\"hearsay-known-findings\",\"version\":2}", "it has version 2"),
-            ("{\"name\":\"some-package\"}", "it is damaged"),
+            ("{\"format\":\"hearsay-known-findings\",\"version\":2}", "has format version 2"),
+            ("{\"name\":\"some-package\"}", "the file is damaged"),
         ] {
             fs::write(&path, content).expect("it is written");
             let error = KnownFile::open(&path, false).err().expect("it is refused");
-            assert!(error.contains(words) && error.contains("known.json") && error.contains("mend: "), "{error}");
+            assert!(error.contains(words) && error.contains("known.json") && error.contains("help: "), "{error}");
             assert_eq!(fs::read_to_string(&path).expect("it is there"), content);
         }
     }

@@ -13,7 +13,7 @@ use crate::report::night::Night;
 
 use super::super::run_args::OutputArgs;
 use super::super::shard::{SHARDS_MAX, Shard};
-use super::super::{misused, print, print_json};
+use super::super::{misused, print_error, print_json, print_summary};
 use super::command::night_text;
 use super::outputs::Outputs;
 use super::results::{Results, find, read};
@@ -21,15 +21,16 @@ use super::results::{Results, find, read};
 /// Whose results, and where to report them.
 #[derive(Clone, Debug, Args)]
 pub(in crate::cli) struct MergeArgs {
-    /// Folders with what `hearsay run --results` wrote, at any depth
+    /// Directories that contain the files written by `hearsay run --results`. Subdirectories are
+    /// searched too
     #[arg(value_name = "DIR", required = true)]
     places: Vec<PathBuf>,
     #[command(flatten)]
     outputs: OutputArgs,
-    /// So many shards there have to be; without it as many as the results speak of
+    /// The number of shards that must be present. By default, the number is taken from the results
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SHARDS_MAX))]
     shards: Option<u64>,
-    /// Print the night as one JSON object
+    /// Print the merged results as one JSON object
     #[arg(long)]
     json: bool,
 }
@@ -61,12 +62,12 @@ pub(in crate::cli) fn run(args: &MergeArgs) -> ExitCode {
     if args.json {
         print_json(&Merged { outcome, exit_code, night: &night });
     } else {
-        print(&format!("hearsay merge, {} files of results\n{}", found.len(), night_text(&night)));
+        print_summary(&format!("hearsay merge, {} results files\n{}", found.len(), night_text(&night)));
     }
     match outputs.end(&night) {
         Ok(()) => ExitCode::from(exit_code),
         Err(error) => {
-            eprintln!("hearsay: {error}");
+            print_error(&error);
             ExitCode::from(outcome.max(Outcome::HarnessFailed).exit_code())
         }
     }
@@ -78,14 +79,16 @@ fn collect(places: &[PathBuf], problems: &mut BTreeMap<String, String>) -> Vec<F
     for place in places {
         match find(place) {
             Ok(found) if found.is_empty() => {
-                let said = "no file of results is in it: nothing ran there, or its upload failed".to_owned();
+                let said = "the directory contains no results file: nothing ran, or the upload failed".to_owned();
                 problems.insert(format!("{} is empty", place.display()), said);
             }
             // One folder may be below another that is given.
             Ok(found) => paths.extend(found.into_iter().map(|path| path.canonicalize().unwrap_or(path))),
             Err(error) => {
-                let said =
-                    format!("it can't be read: {error}; what was to be in it did not run, or was not brought here");
+                let said = format!(
+                    "cannot read the path: {error}; its runs did not happen, or their results were \
+                         not copied here"
+                );
                 problems.insert(format!("{} is missing", place.display()), said);
             }
         }
@@ -97,7 +100,7 @@ fn collect(places: &[PathBuf], problems: &mut BTreeMap<String, String>) -> Vec<F
         match read(&path) {
             Ok(results) => all.push((path, results)),
             Err(error) => {
-                problems.insert(format!("{} can't be used", path.display()), error);
+                problems.insert(format!("{} cannot be used", path.display()), error);
             }
         }
     }
@@ -124,38 +127,42 @@ fn join(found: &[Found], shards: Option<u64>, night: &mut Night) {
     let is_sharded = shards.is_some() || of > 1;
     let expected: Vec<Shard> = (1..=of).filter(|_| is_sharded).map(|number| Shard { of, number }).collect();
     for shard in expected.iter().filter(|shard| !is_there(shard)) {
-        let said = "there are no results of it: it did not run, or they were not brought here".to_owned();
+        let said = "the shard has no results: it did not run, or its results were not copied here".to_owned();
         night.problems.insert(format!("shard {shard} is missing"), said);
     }
     for ((name, command), parts) in &by_campaign {
         let is_whole = shards.is_none() && parts.iter().all(|(_, results)| results.shard == Shard::WHOLE);
         let has = |shard: &Shard| parts.iter().any(|(_, results)| results.shard == *shard);
         for shard in expected.iter().filter(|shard| !is_whole && is_there(shard) && !has(shard)) {
-            night.problems.insert(format!("shard {shard} did not run {name}"), format!("others ran it: {command}"));
+            night
+                .problems
+                .insert(format!("shard {shard} did not run {name}"), format!("other shards ran it with: {command}"));
         }
         for (at, (path, results)) in parts.iter().enumerate() {
             let (shard, path) = (results.shard, path.display());
             if !is_whole && shard.of != of {
-                let said = format!("results of {name} were expected as shards of {of}");
-                night.problems.insert(format!("{path} is of shard {shard}"), said);
+                let said = format!("the results of {name} should come from {of} shards");
+                night.problems.insert(format!("{path} belongs to shard {shard}"), said);
             }
             if let Some((other, _)) = parts[..at].iter().find(|(_, other)| other.shard == shard) {
-                let said = format!("{name} is in {} and in {path}: runs are counted twice", other.display());
-                night.problems.insert(format!("shard {shard} is there twice"), said);
+                let said = format!("{name} is in both {} and {path}, so its runs are counted twice", other.display());
+                night.problems.insert(format!("shard {shard} appears twice"), said);
             }
         }
-        let seeds =
-            differing(parts, "", |results| results.seeds.clone().unwrap_or_else(|| "seeds of its own".to_owned()));
+        let seeds = differing(parts, "", |results| results.seeds.clone().unwrap_or_else(|| "random seeds".to_owned()));
         if let Some(said) = seeds.filter(|_| !is_whole) {
-            let said = format!("its shards make up no range of seeds: {said}; give all the same --seed and --seeds");
+            let said = format!(
+                "the shards used different seed ranges: {said}; give every shard the same --seed and \
+                 --seeds"
+            );
             night.problems.insert(format!("the seeds of {name} differ"), said);
         }
         let texts = differing(parts, "hash ", |results| results.campaigns.get(*name).cloned().unwrap_or_default());
-        night.notes.extend(texts.map(|said| format!("The campaign {name} is not the same everywhere: {said}.")));
+        night.notes.extend(texts.map(|said| format!("The campaign {name} differs between results files: {said}.")));
     }
     let all: Vec<&Found> = found.iter().collect();
     let commits = differing(&all, "", |results| results.commit.clone());
-    night.notes.extend(commits.map(|said| format!("The results are of different commits: {said}.")));
+    night.notes.extend(commits.map(|said| format!("The results come from different commits: {said}.")));
 }
 
 /// Where files do not agree: what the first says, and the first that says something else.
@@ -204,7 +211,7 @@ mod tests {
     #[test]
     fn what_does_not_fit_together_is_named() {
         let twice = [part(1, 2, &["a"]), part(2, 2, &["a"]), part(2, 2, &["a"])];
-        assert_eq!(joined(&twice, None), (Outcome::Unknown, vec!["shard 2/2 is there twice".to_owned()]));
+        assert_eq!(joined(&twice, None), (Outcome::Unknown, vec!["shard 2/2 appears twice".to_owned()]));
         let other = [part(1, 2, &["a", "b"]), part(2, 2, &["a"])];
         assert_eq!(joined(&other, None), (Outcome::Unknown, vec!["shard 2/2 did not run b".to_owned()]));
         let mut seeds = [part(1, 2, &["a"]), part(2, 2, &["a"])];

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use crate::report::night::{Night, annotations, html, junit, markdown};
 use crate::store::write_whole;
 
-use super::super::print;
 use super::super::run_args::OutputArgs;
+use super::super::{print_verbatim, warn};
 use super::known::KnownFile;
 use super::results::ResultsFile;
 
@@ -62,7 +62,9 @@ impl Outputs {
             [("--junit", &args.junit), ("--summary", &args.summary), ("--html", &args.html), ("--known", &args.known)];
         for (at, (option, path)) in files.iter().enumerate() {
             if let Some((other, _)) = files[..at].iter().find(|(_, other)| path.is_some() && other == path) {
-                return Err(format!("{other} and {option} name the same file\n  mend: give each a file of its own"));
+                return Err(format!(
+                    "{other} and {option} name the same file\nhelp: use a different file for each option"
+                ));
             }
         }
         let known = args.known.as_ref().map(|path| KnownFile::open(path, is_part)).transpose()?;
@@ -70,9 +72,7 @@ impl Outputs {
             if let Some(path) = path {
                 try_to_write(path).map_err(|error| {
                     let path = path.display();
-                    format!(
-                        "{option} {path} can't be written: {error}\n  mend: give a file in a folder that can be written"
-                    )
+                    format!("cannot write {option} {path}: {error}\nhelp: choose a file in a writable directory")
                 })?;
             }
         }
@@ -110,10 +110,11 @@ impl Outputs {
         let files = self.write_files(night).and(self.write_reports(night, is_stream));
         let summary = self.summary.as_ref().map_or(Ok(()), |path| append_summary(path, night));
         if let Some(Err(error)) = self.offered.as_ref().map(|path| append_summary(path, night)) {
-            eprintln!("hearsay: {error}");
+            warn(&error);
         }
         if self.annotates {
-            print(&annotations(night));
+            // These are workflow commands on purpose, and `annotations` escapes their data.
+            print_verbatim(&annotations(night));
         }
         let known = self.known.as_mut().map_or(Ok(()), |known| known.add(night));
         files.and(summary).and(known)
@@ -126,18 +127,18 @@ pub(super) fn try_to_write(path: &Path) -> std::io::Result<()> {
         fs::create_dir_all(folder)?;
     }
     if path.is_dir() || path.as_os_str().is_empty() {
-        return Err(std::io::Error::other("it is a folder"));
+        return Err(std::io::Error::other("it is a directory"));
     }
     OpenOptions::new().append(true).create(true).open(path).map(drop)
 }
 
 fn write_junit(path: &Path, night: &Night) -> Result<(), String> {
-    write_file(path, junit(night).as_bytes()).map_err(|error| format!("the JUnit report: {error}"))
+    write_file(path, junit(night).as_bytes()).map_err(|error| format!("cannot save the JUnit report: {error}"))
 }
 
 fn write_html(path: &Path, night: &Night) -> Result<(), String> {
     let page = html(night, &|directory| way(path, &Path::new(directory).join("report.html")));
-    write_file(path, page.as_bytes()).map_err(|error| format!("the page of the night: {error}"))
+    write_file(path, page.as_bytes()).map_err(|error| format!("cannot save the HTML report of the batch: {error}"))
 }
 
 /// How one file names another, so that both can be moved together; `None`: one of them is not there.
@@ -158,7 +159,7 @@ fn is_stream(path: &Path) -> bool {
 pub(super) fn write_file(path: &Path, content: &[u8]) -> Result<(), String> {
     if is_stream(path) {
         let written = OpenOptions::new().append(true).open(path).and_then(|mut stream| stream.write_all(content));
-        return written.map_err(|error| format!("can't write {}: {error}", path.display()));
+        return written.map_err(|error| format!("cannot write {}: {error}", path.display()));
     }
     // A link stays one.
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
@@ -171,13 +172,16 @@ fn append_summary(path: &Path, night: &Night) -> Result<(), String> {
 }
 
 fn append_within(path: &Path, night: &Night, is_shared: bool) -> Result<(), String> {
-    let failed = |error: std::io::Error| format!("the summary: can't write {}: {error}", path.display());
+    let failed = |error: std::io::Error| format!("cannot write the summary to {}: {error}", path.display());
     let mut file: File = OpenOptions::new().append(true).create(true).open(path).map_err(failed)?;
     let there = if is_shared { file.metadata().map_or(0, |metadata| metadata.len()) } else { 0 };
     let room = SUMMARY_BYTES_MAX.saturating_sub(usize::try_from(there).unwrap_or(usize::MAX));
     match markdown(night, room) {
         Some(text) => file.write_all(text.as_bytes()).map_err(failed),
-        None => Err(format!("the summary: {} is full: it may have {SUMMARY_BYTES_MAX} bytes", path.display())),
+        None => Err(format!(
+            "cannot append the summary: {} is full (the limit is {SUMMARY_BYTES_MAX} bytes)",
+            path.display()
+        )),
     }
 }
 
@@ -190,7 +194,7 @@ mod tests {
         let place = tempfile::tempdir().expect("a folder");
         let file = place.path().join("file");
         fs::write(&file, "kept").expect("it is written");
-        for (bad, said) in [(file.join("junit.xml"), "exists"), (place.path().to_owned(), "it is a folder")] {
+        for (bad, said) in [(file.join("junit.xml"), "exists"), (place.path().to_owned(), "it is a directory")] {
             let args = OutputArgs { junit: Some(bad), ..OutputArgs::default() };
             let error = Outputs::open(&args, true, false).err().expect("it can't be written");
             assert!(error.contains("--junit") && error.contains(said), "{error}");

@@ -27,9 +27,9 @@ pub(super) struct Ended {
 impl fmt::Display for Ended {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.code, self.status.and_then(|status| status.signal())) {
-            (Some(code), _) => write!(f, "it ended with exit code {code}"),
-            (None, Some(signal)) => write!(f, "signal {signal} killed it"),
-            (None, None) => f.write_str("it ended, nobody knows how"),
+            (Some(code), _) => write!(f, "the process exited with code {code}"),
+            (None, Some(signal)) => write!(f, "the process was killed by signal {signal}"),
+            (None, None) => f.write_str("the process exited with an unknown status"),
         }
     }
 }
@@ -65,7 +65,7 @@ impl Processes {
         command.arg("--end-with").arg(std::process::id().to_string());
         // Ctrl-C reaches this process alone, which passes it on.
         let mut child = command.process_group(0).spawn()?;
-        let pid = Pid::from_raw(i32::try_from(child.id()).expect("process numbers are small"));
+        let pid = Pid::from_raw(i32::try_from(child.id()).expect("a process ID fits in an i32"));
         let sender = self.sender.clone();
         thread::spawn(move || {
             let mut printed = Vec::new();

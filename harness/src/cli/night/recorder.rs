@@ -4,6 +4,7 @@ use crate::exit::Outcome;
 use crate::report::RunReport;
 use crate::report::night::CampaignTally;
 
+use super::super::print_error;
 use super::super::run_args::RunArgs;
 use super::hand_over::{leave, leave_rest};
 
@@ -58,7 +59,7 @@ impl Recorder {
         let (runs, finished) = (self.tally.runs(), self.tally.finished);
         match self.at_least {
             Some(least) if finished < least => {
-                Some(format!("too few runs: {finished} came to a verdict, and --at-least asks for {least}"))
+                Some(format!("too few runs: {finished} reached a verdict, but --at-least requires {least}"))
             }
             _ if runs == 0 => Some("no run was started".to_owned()),
             _ => None,
@@ -72,7 +73,7 @@ impl Recorder {
             self.tally.fall_short(
                 "interrupted",
                 Outcome::Unknown,
-                "it was interrupted before all runs that were asked for",
+                "the campaign was interrupted before all requested runs had finished",
             );
         }
         if let Some(why) = self.too_few() {
@@ -82,7 +83,7 @@ impl Recorder {
         match leave(&self.tally) {
             Ok(()) => outcome.exit_code(),
             Err(error) => {
-                eprintln!("hearsay: {error}");
+                print_error(&error);
                 outcome.max(Outcome::HarnessFailed).exit_code()
             }
         }

@@ -79,10 +79,9 @@ impl ResultsFile {
         let seeds = args.seed.filter(|_| args.runs_max().is_some()).map(|first| args.seeds_asked(first));
         let results = Results { seeds, campaigns, ..Results::of(shard, Night::default()) };
         let mut file = ResultsFile { path: folder.join(name), results };
-        let made = fs::create_dir_all(folder).map_err(|error| format!("can't make it: {error}"));
-        made.and_then(|()| file.write(&Night::default())).map_err(|error| {
-            format!("--results {}: {error}\n  mend: give a folder that can be written", folder.display())
-        })?;
+        let made = fs::create_dir_all(folder).map_err(|error| format!("cannot create the directory: {error}"));
+        made.and_then(|()| file.write(&Night::default()))
+            .map_err(|error| format!("--results {}: {error}\nhelp: choose a writable directory", folder.display()))?;
         Ok(Some(file))
     }
 
@@ -121,19 +120,20 @@ pub(super) fn read_versioned<T: DeserializeOwned>(
 ) -> Result<T, String> {
     let mut text = Vec::new();
     let read = fs::File::open(path).and_then(|file| file.take(FILE_SIZE_MAX + 1).read_to_end(&mut text));
-    read.map_err(|error| format!("it can't be read: {error}"))?;
+    read.map_err(|error| format!("cannot read the file: {error}"))?;
     if text.len() as u64 > FILE_SIZE_MAX {
-        return Err(format!("it is damaged: it has more than {FILE_SIZE_MAX} bytes"));
+        return Err(format!("the file is damaged: it is larger than {FILE_SIZE_MAX} bytes"));
     }
-    let damaged = |error: serde_json::Error| format!("it is damaged: {error}");
+    let damaged = |error: serde_json::Error| format!("the file is damaged: {error}");
     let head: Head = serde_json::from_slice(&text).map_err(damaged)?;
     if head.format != format {
-        return Err(format!("it is no file of {what}: its format is `{}`", head.format));
+        return Err(format!("the file does not contain {what}: its format is `{}`", head.format));
     }
     if head.version != known {
         let version = head.version;
         return Err(format!(
-            "it has version {version} of the format, and this release reads {known}: take the one that wrote it"
+            "the file has format version {version}, but this release reads version {known}; use the \
+             release that wrote it"
         ));
     }
     serde_json::from_slice(&text).map_err(damaged)

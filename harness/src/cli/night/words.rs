@@ -46,7 +46,7 @@ impl RunArgs {
             ("--sim", self.sim),
             ("--store-all", self.store_all),
             ("--twice", self.twice),
-            ("--require-marks", self.require_marks),
+            ("--require-coverage", self.require_marks),
         ] {
             if is_set {
                 words.push(name.into());

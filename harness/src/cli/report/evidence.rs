@@ -14,7 +14,7 @@ use crate::store::{RunDirectory, StoreError, load_json, open_lines};
 
 /// A value of the lines of a file, one after the other; a last line that was cut off is none. No file, no lines.
 pub(super) fn each_line<T: DeserializeOwned>(path: &Path, mut take: impl FnMut(T)) -> Result<(), StoreError> {
-    let failed = |source| StoreError::Io { action: "can't read", path: path.to_owned(), source };
+    let failed = |source| StoreError::Io { action: "cannot read", path: path.to_owned(), source };
     let mut file = match open_lines(path) {
         Ok(file) => file,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
@@ -118,7 +118,7 @@ pub(super) fn faults(run: &RunDirectory) -> Result<Vec<FaultReport>, StoreError>
                 bit: false,
                 bit_evidence: String::new(),
                 healed: false,
-                heal_evidence: "the run ended before".to_owned(),
+                heal_evidence: "the run ended before the fault was healed".to_owned(),
             });
             faults.len() - 1
         });

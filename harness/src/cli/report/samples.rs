@@ -60,7 +60,7 @@ pub(super) fn samples(run: &RunDirectory) -> Result<Vec<Sample>, StoreError> {
         if rounds.last().and_then(|round| round.values().next()).is_none_or(|other| other.time != line.time) {
             rounds.push(BTreeMap::new());
         }
-        rounds.last_mut().expect("there is one by now").insert(line.node.clone(), line);
+        rounds.last_mut().expect("at least one round was pushed").insert(line.node.clone(), line);
     })?;
     let state: FinalState = load_json(&run.final_state())?.unwrap_or_default();
     let mut samples = samples_of(&rounds, usize::try_from(state.replication).unwrap_or(0));

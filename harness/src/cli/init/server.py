@@ -1,0 +1,79 @@
+"""A single-node key-value server. It is the system under test; replace it with your own.
+
+Usage: python3 server.py ADDRESS DATA_DIRECTORY
+
+A request is one line of JSON, ["write", key, value] or ["read", key, null]. The response is one
+line of JSON with the value of the key.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import socketserver
+import sys
+import threading
+from pathlib import Path
+
+PORT = 7000
+
+
+class Store:
+    """Keeps the values in memory, and appends every write to a log on disk."""
+
+    def __init__(self, directory: Path) -> None:
+        self.values: dict[str, int] = {}
+        self.lock = threading.Lock()
+        self.log = os.open(directory / "log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+        self.recover(directory / "log")
+
+    def recover(self, path: Path) -> None:
+        """Replays the log up to the first record that a power cut damaged."""
+        intact_bytes = 0
+        with path.open("rb") as records:
+            for record in records:
+                if not record.endswith(b"\n") or b"\0" in record:
+                    break
+                key, value = json.loads(record)
+                self.values[key] = value
+                intact_bytes += len(record)
+        os.truncate(path, intact_bytes)
+        # Make the log and its directory entry durable before any client can read from it.
+        for name in (path, path.parent):
+            descriptor = os.open(name, os.O_RDONLY)
+            os.fsync(descriptor)
+            os.close(descriptor)
+
+    def write(self, key: str, value: int) -> None:
+        with self.lock:
+            os.write(self.log, (json.dumps([key, value]) + "\n").encode())
+            os.fsync(self.log)  # Delete this line, and a power cut loses acknowledged writes.
+            self.values[key] = value
+
+    def read(self, key: str) -> int | None:
+        with self.lock:
+            return self.values.get(key)
+
+
+class Handler(socketserver.StreamRequestHandler):
+    """Serves the requests of one connection."""
+
+    def handle(self) -> None:
+        for line in self.rfile:
+            operation, key, value = json.loads(line)
+            if operation == "write":
+                store.write(key, value)
+            else:
+                value = store.read(key)
+            self.wfile.write((json.dumps(value) + "\n").encode())
+
+
+class Server(socketserver.ThreadingTCPServer):
+    allow_reuse_address = True
+    daemon_threads = True
+    request_queue_size = 128
+
+
+if __name__ == "__main__":
+    store = Store(Path(sys.argv[2]))
+    Server((sys.argv[1], PORT), Handler).serve_forever()
