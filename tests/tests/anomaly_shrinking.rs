@@ -26,18 +26,21 @@ fn a_stored_run_becomes_a_small_plan_that_replays() {
     assert_eq!(code, 0);
     let (code, _, told) = hearsay(here.path(), &["shrink", "store/latest"]);
     assert_eq!(code, 64);
-    assert!(told.contains("there is nothing to shrink") && told.contains("mend: --checker NAME"), "{told}");
+    assert!(told.contains("there is nothing to shrink") && told.contains("help: use --checker NAME"), "{told}");
 
     let asked = ["shrink", "store/latest", "--checker", "monotonic-quorum-reads", "--budget", "10m"];
     let (code, printed, told) = hearsay(here.path(), &asked);
     assert_eq!(code, 0, "{printed}{told}");
-    for expected in
-        ["looked for: monotonic-quorum-reads: stale-read", "What is left", "partition", "nothing more can be"]
-    {
+    for expected in [
+        "failure to reproduce: monotonic-quorum-reads: stale-read",
+        "Shrunk plan",
+        "partition",
+        "no smaller plan was found",
+    ] {
         assert!(printed.contains(expected), "{expected}:\n{printed}");
     }
     let last = printed.lines().last().unwrap();
-    let again = last.split_once("again: hearsay ").unwrap().1.split(" (exit code").next().unwrap();
+    let again = last.split_once("replay: hearsay ").unwrap().1.split(" (exit code").next().unwrap();
     let again: Vec<&str> = again.split(' ').collect();
     let (code, printed, told) = hearsay(here.path(), &[&again[..], &["--json"]].concat());
     assert_eq!(code, 0, "{printed}{told}");
@@ -74,14 +77,14 @@ fn a_stored_run_becomes_a_small_plan_that_replays() {
 }
 
 #[test]
-fn what_can_not_be_shrunk_is_said_with_its_mend() {
+fn shrink_errors_explain_the_fix() {
     let here = tempfile::tempdir().unwrap();
     let (code, _, told) = hearsay(here.path(), &["shrink", "no-such/run"]);
     assert_eq!(code, 64);
-    assert!(told.contains("no-such/run") && told.contains("mend"), "{told}");
+    assert!(told.contains("no-such/run") && told.contains("help: "), "{told}");
     let (code, _, told) = hearsay(here.path(), &["shrink", "x", "--budget", "60"]);
     assert_eq!(code, 64);
-    assert!(told.contains("a number with its unit"), "{told}");
+    assert!(told.contains("a duration with a unit"), "{told}");
     let (code, ..) = hearsay(here.path(), &["run", "stale-reads", "--sim", "--seed", "4"]);
     assert_eq!(code, 0);
     let (code, _, told) = hearsay(here.path(), &["shrink", "store/latest", "--checker", "no-such"]);
@@ -95,7 +98,10 @@ fn what_can_not_be_shrunk_is_said_with_its_mend() {
     let asked = ["shrink", "store/latest", "--checker", "monotonic-reads", "--seeds", "2"];
     let (code, _, told) = hearsay(here.path(), &asked);
     assert_eq!(code, 2);
-    assert!(told.contains("does not come again") && told.contains("over 2 seeds") && told.contains("mend"), "{told}");
+    assert!(
+        told.contains("did not reproduce") && told.contains("any of 2 simulator seeds") && told.contains("help: "),
+        "{told}"
+    );
 }
 
 /// A read behind a partition is stale, whatever else there is.
@@ -138,7 +144,10 @@ fn on_real_processes_what_they_do_not_need_goes_too() {
     let asked = ["shrink", "plan.yaml", "--real", "--repeats", "2", "--needed", "3", "--checker", "monotonic-reads"];
     let (code, _, told) = hearsay(here.path(), &asked);
     assert_eq!(code, 64, "{told}");
-    assert!(told.contains("3 of 2 runs") && told.contains("mend: give --repeats 3"), "{told}");
+    assert!(
+        told.contains("--needed 3 is greater than --repeats 2") && told.contains("help: set --repeats to at least 3"),
+        "{told}"
+    );
 }
 
 #[test]

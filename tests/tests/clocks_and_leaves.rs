@@ -22,7 +22,7 @@ fn clocks_that_disagree_lose_later_writes_and_the_report_says_so() {
         .replace("acknowledged-writes: holds", "linearizable: violated\n  acknowledged-writes: any");
     place.file("small.yaml", &campaign);
     let ended = place.run(&["run", "small.yaml", "--seed", "7"]);
-    ended.expect_code(0).expect_words("as they say").expect_words("set right");
+    ended.expect_code(0).expect_words("nodes reported a skew of up to").expect_words("clocks restored");
     let lines = evidence(&place);
     let made = lines.iter().find(|line| line["step"] == "inject").expect("a fault was made");
     let numbers = made["evidence"]["numbers"].as_object().expect("numbers");
@@ -38,9 +38,9 @@ fn nodes_leave_in_order_and_join_again_with_their_disk_or_an_empty_one() {
                   - leave: {nodes: one, join: empty, for: 1s, quiet: 2s, weight: 0}";
     place.file("small.yaml", &small_campaign(faults, PHASES));
     let ended = place.run(&["run", "small.yaml", "--seed", "7"]);
-    ended.expect_code(0).expect_words("ended when asked to").expect_words("joined again, empty");
+    ended.expect_code(0).expect_words("shut down on request").expect_words("rejoined with an empty disk");
     let logs: String = (1..=3)
         .map(|node| std::fs::read_to_string(place.latest().join(format!("logs/n{node}.log"))).expect("a log"))
         .collect();
-    assert!(logs.contains("requests in work are answered first") && !logs.contains("ERROR"), "{logs}");
+    assert!(logs.contains("in-flight requests before shutting down") && !logs.contains("ERROR"), "{logs}");
 }

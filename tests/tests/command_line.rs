@@ -53,7 +53,7 @@ fn devices_and_pipes_are_no_campaigns_nor_plans() {
     nix::unistd::mkfifo(&place.path().join("pipe.yaml"), nix::sys::stat::Mode::S_IRWXU).expect("a pipe can be made");
     for path in ["/dev/zero", "pipe.yaml"] {
         for arguments in [&["run", path, "--sim"][..], &["run", "--sim", "--plan", path]] {
-            place.run(arguments).expect_code(64).expect_words("no regular file");
+            place.run(arguments).expect_code(64).expect_words("not a regular file");
         }
     }
 }
@@ -87,8 +87,7 @@ fn the_replay_line_finds_the_same_store() {
     place.file("small.yaml", &small_campaign("", CALM));
     let ended = place.run(&["run", "small.yaml", "--sim", "--seed", "7", "--store", "my store"]);
     ended.expect_code(0).expect_words(" --store 'my store'");
-    let line = ended.stdout.lines().last().expect("a last line").to_owned();
-    let (_, again) = line.split_once("again: hearsay ").expect("the replay line");
+    let again = ended.stdout.lines().find_map(|line| line.strip_prefix("replay: hearsay ")).expect("the replay line");
     let runs = || std::fs::read_dir(place.path().join("my store/small")).expect("the store").count();
     assert_eq!(runs(), 1);
     let shell = format!("\"$0\" {again}");
@@ -173,7 +172,7 @@ fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
         place.run(&["kv", "--config", "demo/n1.yaml", "publish", "hello"]);
         let ended = drawn("1");
         let is_one = ended.stdout.contains("7 nodes") && ended.stdout.contains(" 0 dead, 1 component");
-        (is_one && ended.stdout.contains(" is at 7,")).then_some(())
+        (is_one && hearsay_tests::unwrapped(&ended.stdout).contains(" reached 7 nodes,")).then_some(())
     });
     nodes.0.pop().expect("the last one").kill().expect("it can be killed");
     let ended = drawn("2");
@@ -292,7 +291,7 @@ fn histories_of_other_systems_are_judged_as_they_are_read_where_memory_is_short(
 }
 
 #[test]
-fn what_is_no_history_is_named_with_the_mend() {
+fn a_file_that_is_not_a_history_is_rejected_with_the_reason() {
     let place = Workplace::new();
     for (name, content, expected) in [
         ("empty.edn", "", "the file is empty: expected a history"),
@@ -311,7 +310,11 @@ fn what_is_no_history_is_named_with_the_mend() {
     }
     std::fs::write(place.path().join("cut.jsonl.gz"), b"\x1f\x8b\x08\x00\x00").expect("it is written");
     place.run(&["check", "cut.jsonl.gz"]).expect_code(64).expect_words("is empty");
-    place.run(&["check", "."]).expect_code(64).expect_words("no history.jsonl; give one of its files: blank.log");
+    place
+        .run(&["check", "."])
+        .expect_code(64)
+        .expect_words("no history.jsonl")
+        .expect_words("help: name one of its files: blank.log");
 }
 
 #[test]

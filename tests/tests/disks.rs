@@ -37,27 +37,30 @@ fn power_cuts_lose_what_was_not_synced_and_nothing_that_was_acknowledged() {
 #[test]
 fn on_plain_disks_a_power_cut_is_only_a_kill_and_that_is_said() {
     let ended = run(POWER_CUTS, &["--disks", "plain"]);
-    ended.expect_code(0).expect_words("killed; weaker: plain disks").expect_words("note: weaker evidence");
+    ended
+        .expect_code(0)
+        .expect_words("killed only: the disks are plain directories")
+        .expect_words("note: weaker evidence");
 }
 
 #[test]
-fn slow_and_failing_disks_bite_where_disks_are_served() {
+fn slow_and_failing_disks_take_effect_on_served_disks() {
     let ended = run(SYNCS, &[]);
     match can_serve() {
         true => {
-            ended.expect_code(0).expect_words("syncs took").expect_words("ended by themselves: 1 of 1");
+            ended.expect_code(0).expect_words("syncs took").expect_words("1 of 1 nodes exited");
         }
         false => {
-            ended.expect_code(2).expect_words("whose syncs can't be touched");
+            ended.expect_code(2).expect_words("disk faults cannot be injected");
         }
     }
 }
 
 #[test]
-fn disks_that_were_asked_for_and_can_not_be_served_are_named_with_the_mend() {
+fn served_disks_either_work_or_fail_with_a_fix() {
     let ended = run(POWER_CUTS, &["--disks", "served"]);
     match can_serve() {
         true => ended.expect_code(0),
-        false => ended.expect_code(70).expect_words("disks that lose power").expect_words("mend: "),
+        false => ended.expect_code(70).expect_words("disks that lose power").expect_words("help: "),
     };
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 
 use hearsay::store::open_lines;
-use hearsay_tests::{Ended, Workplace, processes_naming, small_campaign, wait_for};
+use hearsay_tests::{Ended, Workplace, processes_naming, small_campaign, unwrapped, wait_for};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -59,8 +59,12 @@ fn a_short_run_of_every_fault_is_as_expected_and_can_be_judged_and_run_again() {
     let ended = place.run(&["run", "small.yaml", "--seed", "7"]);
     ended.expect_code(0);
     // Where the device is missing, the run goes on without, and says so.
-    let links = ["packets held, p50 ", "left out, so the evidence is weaker: /dev/net/tun "];
-    assert!(links.iter().any(|words| ended.stdout.contains(words)), "nothing is said of bad links:\n{}", ended.stdout);
+    let links = ["packets delayed, p50 ", "/dev/net/tun"];
+    assert!(
+        links.iter().any(|words| unwrapped(&ended.stdout).contains(words)),
+        "nothing is said of bad links:\n{}",
+        ended.stdout
+    );
     let store = place.latest();
     for file in [
         "plan.yaml",
@@ -283,6 +287,6 @@ fn a_node_that_dies_after_the_load_is_named() {
     let child = waiting_for_convergence(&place);
     let victim = *nodes_of(&place).first().expect("nodes are running");
     kill(Pid::from_raw(victim), Signal::SIGABRT).expect("the node is there");
-    end(child).expect_words("ended by itself");
+    end(child).expect_words("exited unexpectedly");
     expect_nothing_left(&place);
 }

@@ -29,7 +29,10 @@ fn a_store_below_run_is_kept() {
     let mut temporary = place.hearsay(&["run", &path("small.yaml"), "--seed", "3"]);
     assert!(temporary.env("TMPDIR", folder.path()).status().expect("the program starts").success(), "as TMPDIR");
     let lost = "/run/made-inside-the-sandbox";
-    place.run(&["run", &path("small.yaml"), "--store", lost]).expect_code(70).expect_words("would be gone");
+    place
+        .run(&["run", &path("small.yaml"), "--store", lost])
+        .expect_code(70)
+        .expect_words("would be deleted together with the sandbox");
     assert!(!Path::new(lost).exists());
 }
 
@@ -58,7 +61,7 @@ fn a_fault_that_can_not_be_made_is_refused_before_the_start() {
         let faults = format!("  between: [500ms, 1s]\n  kinds: [{{{fault}: {{nodes: one, for: 1s}}}}]");
         place.file("disks.yaml", &small_campaign(&faults, FAULTS));
         let ended = place.run(&["run", "disks.yaml", "--disks", "plain"]);
-        ended.expect_code(70).expect_words("nothing was started").expect_words("mend:");
+        ended.expect_code(70).expect_words("nothing was started").expect_words("help: ");
         assert!(!place.path().join("store").exists(), "{fault}");
     }
 }
@@ -75,8 +78,8 @@ fn as_much_is_said_as_was_asked_for() {
     let (quiet, normal, verbose) = (run(&["-q"]), run(&[]), run(&["-v"]));
     assert!(quiet.lines().count() == 1 && quiet.starts_with("verdict: as expected"), "{quiet}");
     assert!(normal.lines().all(|line| line.len() < 300), "{normal}");
-    assert!(normal.contains("\nmarks: ") && !normal.contains("never: "), "{normal}");
-    assert!(verbose.contains("; never: "), "{verbose}");
+    assert!(normal.contains("\ncoverage probes: ") && !normal.contains("not hit: "), "{normal}");
+    assert!(verbose.contains("; not hit: "), "{verbose}");
 }
 
 #[test]
@@ -118,7 +121,7 @@ fn stored_runs_are_listed_named_and_pruned() {
     let pruned = runs(&["--keep", "1", "--keep-failures"]);
     assert_eq!((count(&pruned, "runs"), count(&pruned, "removed")), (2, 3), "{pruned}");
     assert!(place.path().join("store/small/notes-1").exists(), "what is no run stays");
-    place.run(&["runs", "--store", "elsewhere"]).expect_code(64).expect_words("elsewhere can't be read");
+    place.run(&["runs", "--store", "elsewhere"]).expect_code(64).expect_words("cannot read the store elsewhere");
     place.run(&["runs", "--store", "store"]).expect_code(0).expect_words("2 runs");
     place.run(&["runs"]).expect_code(0).expect_words("2 runs").expect_words("VIOLATION");
     runs(&["--keep", "0"]);
@@ -177,10 +180,13 @@ fn limits_on_counters_are_judged_in_both_worlds_and_again_later() {
         place.run(&[&["run", "small.yaml", "--seed", "1"], world].concat())
     };
     run("hints_dropped: 0, writes_applied: [1, 1000000]", &["--sim"]).expect_code(0);
-    run("writes_aplied: 5", &["--sim"]).expect_code(2).expect_words("No node told of a counter writes_aplied");
+    run("writes_aplied: 5", &["--sim"]).expect_code(2).expect_words("No node reported a counter named writes_aplied");
     run("writes_applied: many", &["--sim"]).expect_code(64);
     for world in [&[][..], &["--sim"]] {
-        run("writes_applied: 0", world).expect_code(1).expect_words("writes_applied; the campaign allows 0 to 0");
+        run("writes_applied: 0", world)
+            .expect_code(1)
+            .expect_words("The counter writes_applied totals ")
+            .expect_words("; the campaign allows 0 to 0");
         place.run(&["check", "latest"]).expect_code(1);
     }
     place.run(&["shrink", "latest"]).expect_code(0).expect_words("too-many-writes-applied");
@@ -196,5 +202,5 @@ fn a_stored_run_is_run_and_reported_by_each_of_its_names() {
         place.run(&["report", name]).expect_code(0).expect_words("report.html");
     }
     place.run(&["run", "latest"]).expect_code(0).expect_words("seed 77");
-    place.run(&["run", "latest", "--sim", "--seeds", "2"]).expect_code(64).expect_words("the plan of one run");
+    place.run(&["run", "latest", "--sim", "--seeds", "2"]).expect_code(64).expect_words("the plan of a single run");
 }

@@ -137,15 +137,15 @@ fn thousands_of_operations_take_seconds() {
 #[test]
 fn a_program_that_dies_is_named_with_its_last_words() {
     let verdict = judge_by_script("echo 'no such table' >&2\nexit 3", &CheckOptions::default());
-    assert_unknown(&verdict, &["model.sh", "exit code 3", "no such table", "line 1", "Mend"]);
+    assert_unknown(&verdict, &["model.sh", "exit code 3", "no such table", "request 1", "To debug it"]);
     let verdict = judge_by_script("read a\necho '{\"initial\":0}'\nread b\nkill -9 $$", &CheckOptions::default());
-    assert_unknown(&verdict, &["by SIGKILL", "line 2", "push"]);
+    assert_unknown(&verdict, &["by SIGKILL", "request 2", "push"]);
 }
 
 #[test]
 fn a_program_that_hangs_is_named_and_ended_with_its_children() {
     let verdict = judge_by_script("sleep 1000 &\nsleep 1000", &CheckOptions::default()); // the case itself
-    assert_unknown(&verdict, &["no answer within 1.5 s", "line 1", "flush"]);
+    assert_unknown(&verdict, &["did not respond within 1.5 s", "request 1", "flush"]);
 }
 
 #[test]
@@ -154,16 +154,16 @@ fn the_time_for_judging_ends_a_program_too() {
     let stop = StopFn::new(move || began.elapsed() > Duration::from_millis(200));
     let options = CheckOptions { budget: Budget { stop: Some(stop), ..Budget::default() }, ..CheckOptions::default() };
     let verdict = judge_by_script("sleep 1000", &options); // the case itself
-    assert_unknown(&verdict, &["The time for judging ended"]);
+    assert_unknown(&verdict, &["The check exceeded its time limit"]);
 }
 
 #[test]
 fn rubbish_is_shown() {
     let verdict = judge_by_script("echo hello\nread a\ncat > /dev/null", &CheckOptions::default());
-    assert_unknown(&verdict, &["`hello`", "line 1", "{\"initial\":[]}"]);
+    assert_unknown(&verdict, &["`hello`", "request 1", "{\"initial\":[]}"]);
     let verdict =
         judge_by_script("read a\necho '{\"initial\":0}'\nread b\necho '[]'\nread c", &CheckOptions::default());
-    assert_unknown(&verdict, &["`[]`", "line 2", "a list of 1 list"]);
+    assert_unknown(&verdict, &["`[]`", "request 2", "a list of 1 list"]);
     let verdict = judge_by_script("yes", &CheckOptions::default());
     assert_unknown(&verdict, &["`y`"]);
 }
@@ -173,15 +173,15 @@ fn two_answers_to_one_question_are_no_model() {
     let counts = "read a\necho '{\"initial\":0}'\nat=0\nwhile read b; do case $b in\n\
                   *operations*) at=$((at + 1)); echo \"[[$at]]\";;\n*) echo '{\"initial\":0}';;\nesac; done";
     let verdict = judge_by_script(counts, &CheckOptions::default());
-    assert_unknown(&verdict, &["two answers to the same question", "operations"]);
+    assert_unknown(&verdict, &["two different responses to the same request", "operations"]);
 }
 
 #[test]
-fn what_is_no_command_is_refused_with_the_mend() {
+fn an_invalid_command_is_rejected() {
     let refuse = |command: &str| {
         judge_by_program(command, &small(), &CheckOptions::default(), ProgramLimits::default()).expect_err("no command")
     };
-    assert!(refuse("python3 'stack.py").contains("quotation mark"));
-    assert!(refuse("  ").contains("no name"));
-    assert!(refuse("no-such-program-anywhere x").contains("can't be started"));
+    assert!(refuse("python3 'stack.py").contains("unclosed quote"));
+    assert!(refuse("  ").contains("command is empty"));
+    assert!(refuse("no-such-program-anywhere x").contains("cannot start the model program"));
 }

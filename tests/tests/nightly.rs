@@ -55,7 +55,7 @@ fn a_red_night_of_three_shards_with_one_missing() {
         r#"<testcase name="monotonic-reads" classname="red""#,
         r#"type="stale-read""#,
         "of 4 runs: seeds ",
-        "again: hearsay run red.yaml --sim --seed ",
+        "replay: hearsay run red.yaml --sim --seed ",
         r#"<testcase name="shard 3/3 is missing" classname="night""#,
     ] {
         assert!(junit.contains(expected), "{expected} is not in\n{junit}");
@@ -94,8 +94,8 @@ fn a_red_night_of_three_shards_with_one_missing() {
     place
         .run(&["merge", "results"])
         .expect_code(2)
-        .expect_words("hearsay-damaged.json can't be used")
-        .expect_words("it is damaged");
+        .expect_words("hearsay-damaged.json cannot be used")
+        .expect_words("the file is damaged");
     place.run(&["merge", "no-such"]).expect_code(4).expect_words("nothing ran");
 }
 
@@ -137,8 +137,9 @@ fn github_gets_a_summary_and_annotations_unless_a_program_reads_the_output() {
     };
     let ended = run(&[]);
     ended.expect_code(1).expect_words("\n::error title=red%3A monotonic-reads%3A stale-read::");
-    ended
-        .expect_words("Findings: 1 new, 0 known from earlier nights.\n\nVIOLATION: red: monotonic-reads: stale-read; ");
+    ended.expect_words(
+        "Findings: 1 new, 0 known from earlier batches.\n\nVIOLATION: red: monotonic-reads: stale-read; ",
+    );
     let ended = run(&["--json"]);
     assert!(!ended.stdout.contains("::error"), "{}", ended.stdout);
     let summary = read(&place, "step.md");
@@ -160,7 +161,7 @@ fn the_reports_of_a_night_say_how_often_a_real_failure_came_again() {
     place.run(&[&["run", "wrong.yaml", "--seeds", "1", "--retry", "2"], &reports[..]].concat()).expect_code(1);
     for file in ["junit.xml", "summary.md", "night.html"] {
         let text = read(&place, file);
-        assert!(text.contains("the same plan again: 2 of 2 times"), "{file}:\n{text}");
+        assert!(text.contains("reproduced in 2 of 2 retries"), "{file}:\n{text}");
     }
 }
 
@@ -211,7 +212,7 @@ fn a_report_that_can_not_be_written_loses_no_result() {
     calm(&place, "calm");
     let run = ["run", "calm.yaml", "--sim", "--seed", "1", "--junit"];
     let ended = place.run(&[&run[..], &["/dev/full", "--results", "results"]].concat());
-    ended.expect_code(70).expect_words("verdict: as expected").expect_words("can't write /dev/full");
+    ended.expect_code(70).expect_words("verdict: as expected").expect_words("cannot write /dev/full");
     place.run(&["merge", "results"]).expect_code(0);
     let ended = place.run(&[&run[..], &["/dev/stdout"]].concat());
     ended.expect_code(0).expect_words("verdict: as expected");
@@ -225,12 +226,12 @@ fn what_did_not_run_is_not_green() {
     let run = ["run", "calm.yaml", "--sim", "--seeds", "2", "--at-least"];
     place.run(&[&run[..], &["2"]].concat()).expect_code(0);
     let ended = place.run(&[&run[..], &["3", "--junit", "junit.xml"]].concat());
-    ended.expect_code(4).expect_words("too few runs: 2 came to a verdict, and --at-least asks for 3");
+    ended.expect_code(4).expect_words("too few runs: 2 reached a verdict, but --at-least requires 3");
     assert!(read(&place, "junit.xml").contains("too few runs"));
     // A mistake is known before anything has run.
     place.run(&["run", "calm.yaml", "no-such.yaml", "--sim"]).expect_code(64).expect_words("no-such.yaml");
     place.run(&["run", "calm.yaml", "--sim", "--junit", "calm.yaml/j.xml"]).expect_code(64).expect_words("--junit");
-    place.run(&["run", "calm.yaml", "calm.yaml", "--sim"]).expect_code(64).expect_words("both called `calm`");
+    place.run(&["run", "calm.yaml", "calm.yaml", "--sim"]).expect_code(64).expect_words("both named `calm`");
 }
 
 #[test]

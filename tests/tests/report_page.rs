@@ -156,7 +156,7 @@ fn the_morning_after() {
     place.run(&["report", "latest"]).expect_code(0);
     browser.open(&run.join("report.html"));
     assert!(drawn() > Some(0));
-    assert_eq!(browser.script("return document.body.innerText.includes('in the smallest plan')"), true);
+    assert_eq!(browser.script("return document.body.innerText.includes('of the shrunk plan')"), true);
     // Its command works more than once, though each run is the latest then.
     let smaller = browser.script("return document.getElementById('smaller').innerText");
     let words: Vec<&str> = smaller.as_str().expect("a command").split(' ').skip(1).collect();
@@ -214,7 +214,7 @@ fn runs_of_earlier_releases_and_crashed_ones_have_a_page() {
     fs::copy(released.join("history.jsonl"), crashed.join("history.jsonl")).expect("it is copied");
     place.run(&["report", "crashed"]).expect_code(0).expect_words("crashed/report.html");
     let page = fs::read_to_string(crashed.join("report.html")).expect("it was written");
-    assert!(page.contains("the run did not come to its end") && page.contains("id=\"lanes\""), "{page}");
+    assert!(page.contains("the run did not finish") && page.contains("id=\"lanes\""), "{page}");
 
     place.run(&["report", "."]).expect_code(64).expect_words("history");
 }
@@ -247,5 +247,5 @@ fn a_page_that_cannot_be_written_takes_nothing_from_the_verdict() {
     let report = fs::read_to_string(place.path().join("small/report.txt")).expect("a run has a report");
     assert!(report.contains("note: report.html is missing: ") && report.contains("verdict: "), "{report}");
     let page = fs::read_to_string(place.latest().join("report.html")).expect("the run has its page");
-    assert!(!page.contains("The smallest plan"), "what was put elsewhere is not beside the run");
+    assert!(!page.contains("Shrunk plan that reproduces"), "what was put elsewhere is not beside the run");
 }

@@ -104,7 +104,7 @@ fn many_seeds_give_one_hash_however_many_at_once_and_keep_only_what_failed() {
     assert!(awaited["stopped"].as_str().unwrap().ends_with("found stale-read"), "{awaited}");
     // What is never found stops nothing; the time does.
     let late = until(&["--stop-on", "lost-write", "--for", "300ms"]);
-    assert!(late["stopped"].as_str().unwrap().contains("its time"), "{late}");
+    assert!(late["stopped"].as_str().unwrap().contains("time limit"), "{late}");
     assert!(late["runs"].as_u64().unwrap() < 50, "{late}");
     let failing = stopped["failing"].as_array().unwrap();
     let kept = failing.iter().filter(|run| directory(run).join("history.jsonl.gz").exists()).count();
@@ -118,8 +118,8 @@ fn a_cluster_too_large_for_processes_is_refused_before_anything_starts() {
     let ran = command.args(["run", "ten-thousand", "--seed", "1", "--store"]).arg(store.path()).output().unwrap();
     let told = String::from_utf8_lossy(&ran.stderr);
     assert_eq!(ran.status.code(), Some(64), "{told}");
-    let expected = "ten-thousand has 10000 nodes, too many to run as processes: the limit is 250";
-    assert!(told.contains(expected) && told.contains("mend: add --sim"), "{told}");
+    let expected = "ten-thousand has 10000 nodes, but at most 250 can run as real processes";
+    assert!(told.contains(expected) && told.contains("help: add --sim"), "{told}");
     assert_eq!(fs::read_dir(store.path()).unwrap().count(), 0);
 }
 
@@ -157,5 +157,5 @@ fn the_first_event_that_differs_between_two_processes_is_shown() {
         shown.iter().any(|line| line.contains("\"k3\"")) && shown.iter().any(|line| line.contains("\"k4\"")),
         "{told}"
     );
-    assert!(told.contains("as recorded") && told.contains("carried out again"), "{told}");
+    assert!(told.contains("Recorded events") && told.contains("Replayed at commit"), "{told}");
 }

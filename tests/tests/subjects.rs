@@ -38,11 +38,11 @@ fn a_description_is_tried_out_and_what_is_wrong_is_named_with_its_line() {
     assert_eq!(checked.code, Some(0), "{}{}", checked.stdout, checked.stderr);
     let text = fs::read_to_string(place.path().join("python.yaml")).expect("it was written");
     let cases = [
-        ("node.py", "no-such.py", 1, "`start`: n1 ended by itself"),
-        ("{program: [python3, client.py]}", "no-such", 64, "there is no client `no-such`"),
+        ("node.py", "no-such.py", 1, "`start`: n1 exited unexpectedly"),
+        ("{program: [python3, client.py]}", "no-such", 64, "unknown client `no-such`"),
         ("python3, node.py", "no-such-program, node.py", 64, "needs the program `no-such-program`"),
-        ("{address}\", \"{data}", "{adress}\", \"{data}", 64, "write {address}?"),
-        ("linearizable", "linearisable", 64, "write `linearizable`?"),
+        ("{address}\", \"{data}", "{adress}\", \"{data}", 64, "did you mean `{address}`?"),
+        ("linearizable", "linearisable", 64, "did you mean `linearizable`?"),
         ("start:", "strat:", 64, "strat"),
     ];
     for (old, new, code, told) in cases {
@@ -139,7 +139,7 @@ fn what_only_our_nodes_can_do_is_refused_before_anything_starts() {
     place.file("ring.yaml", &ring);
     let refused = place.run(&["run", "ring.yaml"]);
     assert_eq!(refused.code, Some(64), "{}", refused.stderr);
-    assert!(refused.stderr.contains("a subject's ring can't be changed"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("`replace` faults are not available for a subject"), "{}", refused.stderr);
 }
 
 /// A client that keeps accounts, queues, locks and registers in a file; with `broken` it forgets what each of them is about.

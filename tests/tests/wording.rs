@@ -33,6 +33,21 @@ const NONSTANDARD: &[(&[&str], &str)] = &[
 /// This file lists the released wording of messages, which the hashes of simulated runs depend on.
 const RELEASED_WORDING: &str = "harness/sim/src/hashed_wording.rs";
 
+/// Phrases that these files need for compatibility with earlier releases.
+const EXEMPT: &[(&str, &str)] = &[
+    // The hashes of simulated runs cover this client error.
+    ("node/core/src/coordination/admission.rs", "in work"),
+    // Names of findings in JSON output and stored results. Reports show other labels.
+    ("harness/report/src/night/labels.rs", "never bit"),
+    ("harness/report/src/night/labels.rs", "whole again"),
+    ("harness/report/src/night/tally.rs", "never bit"),
+    ("harness/report/src/night/tally.rs", "whole again"),
+    ("harness/src/cli/findings.rs", "never bit"),
+    ("harness/src/cli/findings.rs", "whole again"),
+    // The shrinker parses this message in stored runs.
+    ("harness/src/shrink/anomaly.rs", "ended by itself"),
+];
+
 /// A piece of text and the line on which it starts.
 type Passage = (usize, String);
 
@@ -67,10 +82,11 @@ fn markdown_passages(page: &str) -> Vec<Passage> {
     passages
 }
 
-/// Returns the comments and the `about` lines of a YAML file.
+/// Returns the comments and the `about` lines of a YAML file, except comments that show a command.
 fn yaml_passages(file: &str) -> Vec<Passage> {
     let prose = |line: &str| Some(line.strip_prefix("about:").or(line.split_once("# ").map(|cut| cut.1))?.to_owned());
-    (1..).zip(file.lines()).filter_map(|(number, line)| Some((number, prose(line)?))).collect()
+    let passages = (1..).zip(file.lines()).filter_map(|(number, line)| Some((number, prose(line)?)));
+    passages.filter(|(_, text)| !text.trim_start().starts_with("hearsay ")).collect()
 }
 
 /// Returns the string literals that contain a space, except those in attributes for docs or tests and in test items.
@@ -121,7 +137,8 @@ fn assert_standard_terms(ending: &str, passages: fn(&str) -> Vec<Passage>) {
         for (line, text) in passages(&read(&path)) {
             checked += 1;
             let describe = |(phrase, standard)| format!("{name}:{line}: replace \"{phrase}\" with: {standard}");
-            found.extend(nonstandard_phrases(&text).into_iter().map(describe));
+            let phrases = nonstandard_phrases(&text).into_iter();
+            found.extend(phrases.filter(|(phrase, _)| !EXEMPT.contains(&(&name, phrase))).map(describe));
         }
     }
     assert!(checked > 0, "found no text in any {ending} file");
