@@ -1,4 +1,9 @@
-//! `hearsay completions` and `hearsay manual`: what shells and `man` want to know, made of the one definition of every flag.
+//! `hearsay completions` and `hearsay manual`: shell completions and man pages, generated from the command-line definitions.
+//!
+//! The Markdown reference pages are generated in the same way, by a test in the `reference` module.
+
+#[cfg(test)]
+mod reference;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -6,19 +11,19 @@ use std::process::ExitCode;
 use clap::{Args, CommandFactory};
 use clap_complete::Shell;
 
-use super::{Cli, failed, print};
+use super::{Cli, failed, print_verbatim};
 
-/// For which shell.
+/// The arguments of `hearsay completions`.
 #[derive(Clone, Debug, Args)]
 pub(super) struct CompletionsArgs {
-    /// The shell; its manual says where the script belongs, such as ~/.local/share/bash-completion/completions/hearsay
+    /// The shell to generate completions for. For bash, save the output as ~/.local/share/bash-completion/completions/hearsay
     shell: Shell,
 }
 
-/// Where to.
+/// The arguments of `hearsay manual`.
 #[derive(Clone, Debug, Args)]
 pub(super) struct ManualArgs {
-    /// An existing folder for the pages, such as ~/.local/share/man/man1
+    /// An existing directory for the man pages, such as ~/.local/share/man/man1
     #[arg(value_name = "DIR")]
     directory: PathBuf,
 }
@@ -27,7 +32,7 @@ pub(super) struct ManualArgs {
 pub(super) fn completions(args: &CompletionsArgs) -> ExitCode {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut Cli::command(), "hearsay", &mut script);
-    print(&String::from_utf8_lossy(&script));
+    print_verbatim(&String::from_utf8_lossy(&script));
     ExitCode::SUCCESS
 }
 
@@ -35,6 +40,9 @@ pub(super) fn completions(args: &CompletionsArgs) -> ExitCode {
 pub(super) fn manual(args: &ManualArgs) -> ExitCode {
     match clap_mangen::generate_to(Cli::command(), &args.directory) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => failed(&format!("the pages can't be written to {}: {error}", args.directory.display())),
+        Err(error) => failed(&format!(
+            "cannot write the man pages to {}: {error}\nhelp: give a directory that exists and is writable",
+            args.directory.display()
+        )),
     }
 }

@@ -1,0 +1,218 @@
+//! Every key of a node's configuration file, with its type, default and meaning.
+//!
+//! The node reads the file with serde. The tests in `parser_tests` compare these tables with what it accepts.
+
+use hearsay_core::ClusterConfig;
+use hearsay_faults::key;
+use hearsay_faults::reading::{KeySpec, Shape};
+
+const ANY: Shape = Shape::Integer(0, u64::MAX);
+const POSITIVE: Shape = Shape::Integer(1, u64::MAX);
+const POSITIVE_U32: Shape = Shape::Integer(1, u32::MAX as u64);
+const HOPS: Shape = Shape::Integer(0, u8::MAX as u64);
+const PATH: Shape = Shape::Text("path");
+const ADDRESS: Shape = Shape::Pattern { label: "IP:PORT", regex: ":[0-9]+$", example: "127.0.0.1:7200" };
+const NODE: Shape = Shape::Pattern { label: "node name", regex: "^n?[0-9]+$", example: "n2" };
+const NODE_NUMBERS: Shape = Shape::List(&Shape::Integer(1, u16::MAX as u64));
+const DIRECTION: Shape = Shape::Word(&["push", "pull", "push-pull"]);
+
+pub(super) const NODE_KEYS: &[KeySpec] = &[
+    key!(
+        "cluster",
+        Shape::Text("DNS label"),
+        required,
+        "The name of the cluster, as in its certificates: 1 to 40 lowercase letters, digits and hyphens."
+    ),
+    key!("node", NODE, required, "The name of this node, from `n1` to `n65535`."),
+    key!("listen", ADDRESS, unset "this node's address in `members` or `join`", "The UDP address to listen on."),
+    key!("data", PATH, required, "The directory of the store. It is created if it does not exist."),
+    key!(
+        "certificates",
+        Shape::Map(CERTIFICATE_KEYS),
+        required,
+        "The TLS files, as `hearsay certificates` writes them."
+    ),
+    key!(
+        "members",
+        Shape::Dictionary("node name", &ADDRESS),
+        required,
+        "The initial members of the cluster and their addresses. The map is the same \
+         on all nodes, including those that join \
+         later."
+    ),
+    key!("join", Shape::Map(JOIN_KEYS), unset "this node is an initial member",
+        "Makes this node join a running cluster. The node must not be in `members`."),
+    key!("settings", Shape::Map(SETTINGS_KEYS), default "{}",
+        "The protocol settings. They must be the same on all nodes; nodes with different settings reject each other."),
+    key!("clock_correction", PATH, unset "no correction",
+        "A file with a correction to apply to the machine's wall clock."),
+    key!("log", Shape::Text("log filter"), default "info",
+        "`error`, `warn`, `info`, `debug`, `trace`, or directives per module. `RUST_LOG` overrides it."),
+];
+
+const CERTIFICATE_KEYS: &[KeySpec] = &[
+    key!("authority", PATH, required, "The certificate of the cluster's certificate authority."),
+    key!("certificate", PATH, required, "The certificate of this node."),
+    key!("key", PATH, required, "The private key of this node."),
+];
+
+const JOIN_KEYS: &[KeySpec] = &[
+    key!("address", ADDRESS, required, "The address at which other nodes reach this node."),
+    key!("replaces", NODE, unset "the node gets its own place on the ring",
+        "A permanently failed node whose place on the ring this node takes."),
+];
+
+const SETTINGS_KEYS: &[KeySpec] = &[
+    key!("members", NODE_NUMBERS, unset "the top-level `members`",
+        "The numbers of the initial members. Omit it: if given, it must match the top-level `members`."),
+    key!("replication", Shape::Integer(1, ClusterConfig::REPLICATION_MAX as u64), default "3",
+        "The number of replicas of each key (N). It cannot exceed the number of members."),
+    key!("vnodes", Shape::Integer(1, ClusterConfig::VNODES_MAX as u64), default "8",
+        "The number of ring tokens (virtual nodes) per node."),
+    key!("read_repair", Shape::Word(&["blocking", "async", "none"]), default "blocking",
+        "What a coordinator does when replicas disagree: repair them before it responds (`blocking`), repair them \
+         afterwards (`async`), or leave them (`none`)."),
+    key!("request_timeout_ms", POSITIVE, default "1000", "How long a coordinator works on one client request."),
+    key!("repair_timeout_ms", POSITIVE, default "200",
+        "How long blocking read repair waits for a replica before it tries other replicas.")
+    .formerly("repair_patience_ms"),
+    key!("requests_max", POSITIVE_U32, default "4096",
+        "The maximum number of requests in flight at one coordinator. Further requests are rejected as overloaded."),
+    key!("heartbeat_interval_ms", POSITIVE, default "250",
+        "The interval between heartbeats to each connected peer. With HyParView, the interval grows in proportion \
+         once a node may have more than 8 peers."),
+    key!("heartbeat_timeout_ms", Shape::Integer(2, u64::MAX), default "1500",
+        "How long a peer may be silent before it is marked down. It must be at least twice `heartbeat_interval_ms`."),
+    key!("detection", Shape::Word(&["timeout", "phi"]), default "timeout",
+        "The failure detector: a fixed timeout, or phi accrual."),
+    key!("phi_threshold", Shape::Integer(1, ClusterConfig::PHI_THRESHOLD_MAX as u64), default "8",
+        "With `detection: phi`, the suspicion level at which a peer is marked down. The probability of a false alarm \
+         is 10^-phi."),
+    key!("merkle_interval_ms", ANY, default "2000",
+        "The interval between the Merkle exchanges that a node starts. `0` disables the schedule; a node can still \
+         catch up."),
+    key!("merkle_depth", Shape::Integer(0, ClusterConfig::MERKLE_DEPTH_MAX as u64), default "13",
+        "The depth of the Merkle tree of each range. A tree has 2^depth leaves."),
+    key!("merkle_fan_out", Shape::Word(&["2", "4", "8", "16"]), default "16",
+        "How many descendants of a differing tree node are compared at once. A higher value needs fewer round trips \
+         but more hashes."),
+    key!("merkle_bytes_per_s", ANY, default "0",
+        "The rate limit for the Merkle exchanges of a node, in bytes of keys and values per second. `0` means \
+         unlimited."),
+    key!("tombstone_grace_ms", POSITIVE, default "864000000",
+        "The age at which the tombstone of a deleted key is removed (10 days by default). It must be at least \
+         `request_timeout_ms`."),
+    key!("hints", Shape::Word(&["none", "coordinator"]), default "none",
+        "Hinted handoff: which node stores a write for an unreachable replica. A hint counts only toward the write \
+         level `any`."),
+    key!("sloppy", Shape::Boolean, default "false",
+        "Sloppy quorums: whether the next nodes on the ring act as fallback replicas for those marked down."),
+    key!("hint_window_ms", ANY, default "10800000",
+        "No new hints are stored for a node that has been unreachable for longer than this (3 hours by default)."),
+    key!("hints_bytes_max", Shape::Integer(1, ClusterConfig::HINTS_BYTES_MAX), default "33554432",
+        "The maximum size of the hints and fallback copies that a node stores for one other node, in bytes."),
+    key!("hint_replay_per_s", POSITIVE_U32, default "40000",
+        "The maximum number of hints per second that a node delivers to one other node."),
+    key!("speculative_delay_ms", POSITIVE, unset "the value of `repair_timeout_ms`",
+        "How long a read waits for a replica before it also asks another one."),
+    key!("speculative_percentile", Shape::Integer(50, 99), unset "only `speculative_delay_ms` applies",
+        "Ask another replica once a read is slower than this percentile of recent reads, at the latest after \
+         `speculative_delay_ms`."),
+    key!("digest_reads", Shape::Boolean, default "true",
+        "Whether all replicas but one answer a read with a digest instead of the value."),
+    key!("conflict", Shape::Word(&["lww", "dcc"]), default "lww",
+        "How concurrent writes are resolved: last write wins (`lww`), or dotted causal containers keep them as \
+         siblings (`dcc`)."),
+    key!("exchange_interval_ms", ANY, default "500",
+        "With `dcc`, the interval between the version vector exchanges that a node starts. `0` disables them."),
+    key!("dot_log_max", POSITIVE_U32, default "1000000",
+        "With `dcc`, the maximum number of dots that a node logs for peers that may lack them. Merkle exchanges \
+         repair the rest."),
+    key!("dissemination", Shape::Map(DISSEMINATION_KEYS), unset "disabled",
+        "The gossip layer, which spreads broadcasts and cluster metadata."),
+];
+
+const DISSEMINATION_KEYS: &[KeySpec] = &[
+    key!("protocol", Shape::Word(&["direct", "periodic", "rumor", "tree", "plumtree"]), default "plumtree",
+        "The broadcast protocol. `direct` and `tree` require `membership: full`."),
+    key!("membership", Shape::Word(&["full", "hyparview"]), default "hyparview",
+        "Whether a node gossips with all members (`full`) or with a partial view of them (`hyparview`)."),
+    key!("exchange", Shape::Map(EXCHANGE_KEYS), default "{}",
+        "The periodic digest exchange. It backs up every protocol, and `periodic` uses nothing else."),
+    key!("rumor", Shape::Map(RUMOR_KEYS), default "{}", "The settings of rumor mongering."),
+    key!("tree", Shape::Map(TREE_KEYS), default "{}", "The settings of the static spanning tree."),
+    key!("plumtree", Shape::Map(PLUMTREE_KEYS), default "{}", "The settings of Plumtree."),
+    key!("hyparview", Shape::Map(HYPARVIEW_KEYS), default "{}", "The settings of HyParView."),
+];
+
+const EXCHANGE_KEYS: &[KeySpec] = &[
+    key!("direction", DIRECTION, default "push-pull",
+        "Whether the node that starts an exchange sends updates, receives them, or both."),
+    key!("interval_ms", ANY, default "2000",
+        "The interval between the exchanges that a node starts. `0` disables them."),
+    key!("fan_out", POSITIVE, default "1", "The number of peers in each exchange."),
+];
+
+const RUMOR_KEYS: &[KeySpec] = &[
+    key!("direction", DIRECTION, default "push",
+        "Whether the node that makes a contact sends rumors, receives them, or both."),
+    key!("interest", Shape::Word(&["blind", "feedback"]), default "feedback",
+        "Which contacts make a node lose interest in a rumor: all (`blind`), or those where the peer already knew it \
+         (`feedback`)."),
+    key!("loss_by", Shape::Word(&["coin", "counter"]), default "counter",
+        "Whether a node loses interest with probability 1/k at each such contact (`coin`), or after k of them \
+         (`counter`)."),
+    key!("k", POSITIVE_U32, default "3", "The parameter k of `loss_by`."),
+    key!("fan_out", POSITIVE, default "1", "The number of peers that a node contacts in each round."),
+    key!("round_ms", POSITIVE, default "100", "The interval between rounds."),
+];
+
+const TREE_KEYS: &[KeySpec] = &[key!("fan_out", POSITIVE, default "4", "The number of children of each node.")];
+
+const PLUMTREE_KEYS: &[KeySpec] = &[
+    key!("announce_delay_ms", ANY, default "20",
+        "How long announcements are held so that they can be sent in a batch."),
+    key!("graft_timeout_ms", POSITIVE, default "300",
+        "The maximum time to wait for an announced message before requesting it. The node adapts the actual timeout."),
+    key!("graft_timeout_min_ms", ANY, default "40", "The lower bound of the adaptive graft timeout."),
+    key!("graft_retry_ms", POSITIVE, default "100", "How long to wait for one announcer before asking the next."),
+    key!("missing_ms", POSITIVE, default "30000", "How long a message that never arrives is remembered as missing."),
+    key!("recent_ms", ANY, default "30000", "The maximum age of the messages that are announced to a new neighbor."),
+    key!("threshold", Shape::Integer(0, u16::MAX as u64), default "7",
+        "How many hops shorter an announced path must be to replace the path that delivered the message."),
+];
+
+const HYPARVIEW_KEYS: &[KeySpec] = &[
+    key!("active_max", Shape::Integer(1, 64), default "5", "The size of the active view: the fan-out plus one."),
+    key!("passive_max", Shape::Integer(1, 1_000), default "30",
+        "The size of the passive view. It must be at least `active_max`."),
+    key!("arwl", HOPS, default "6", "The active random walk length: the number of hops of a FORWARDJOIN message."),
+    key!("prwl", HOPS, default "3",
+        "The passive random walk length: the number of remaining hops at which a FORWARDJOIN also enters the passive \
+         view."),
+    key!("shuffle_active", ANY, default "3", "The number of active peers in a shuffle."),
+    key!("shuffle_passive", ANY, default "4", "The number of passive peers in a shuffle."),
+    key!("shuffle_ttl", HOPS, default "6", "The number of hops of a shuffle."),
+    key!("shuffle_interval_ms", POSITIVE, default "10000", "The interval between shuffles."),
+    key!("neighbor_timeout_ms", POSITIVE, default "1000",
+        "How long to wait for a response to a JOIN or NEIGHBOR message."),
+    key!("replenish_interval_ms", POSITIVE, default "1000",
+        "The delay before candidates are retried after all of them failed. It doubles each time, up to 32 times this \
+         value."),
+    key!("probe_interval_ms", POSITIVE, default "10000",
+        "The delay before lost peers and other contacts are retried. It doubles each time, up to 8 times this value."),
+    key!("swap_interval_ms", ANY, default "4000",
+        "The delay before a node swaps a neighbor to mix the overlay. It quadruples after each swap, up to 1024 \
+         times this value. `0` disables swaps."),
+    key!("contacts", NODE_NUMBERS, default "[]",
+        "The numbers of the nodes through which a node joins the overlay. If empty, the first members are used."),
+];
+
+const SIGNED: Shape = Shape::Pattern { label: "signed integer", regex: "^-?[0-9]+$", example: "-5" };
+
+pub(super) const CORRECTION_KEYS: &[KeySpec] = &[
+    key!("offset_ns", SIGNED, required, "The nanoseconds to add to the wall clock at the reference time."),
+    key!("drift_ppb", SIGNED, default "0", "The nanoseconds to add for every second since the reference time."),
+    key!("reference_ns", ANY, default "0",
+        "The reference time on the machine's wall clock, in nanoseconds since 1970."),
+];

@@ -1,0 +1,435 @@
+//! Tests that each key table describes its parser: the keys, their bounds, their aliases and their defaults.
+//!
+//! Each test edits one key at a time in a few valid documents and compares what the parser returns. Keys constrain each other,
+//! so not every claim of a table can be shown in every document. Each claim must be confirmed by at least one.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use hearsay_faults::reading::{KeySpec, Omitted, Shape, show_ms};
+use hearsay_node::config::{Correction, NodeConfig};
+use hearsay_plan::campaign::{self, CAMPAIGN_KEYS};
+use hearsay_plan::subject::{self, SUBJECT_KEYS, Subject};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::node_keys::{CORRECTION_KEYS, NODE_KEYS};
+
+/// The value of each derived default in the documents below.
+const DERIVED: &[(&str, &str)] = &[
+    ("3, or `nodes` if that is smaller", "3"),
+    ("250ms", "250ms"),
+    ("1500ms, or three default intervals if that is longer", "1500ms"),
+    ("the subject's `nodes`", "3"),
+    ("twice `cluster.request_timeout`; 2s for a subject", "2s"),
+    ("one for each listed variant", "2"),
+    ("one for each value of `between`", "2"),
+    ("3s with `join: empty`, otherwise 0s", "3s"),
+];
+
+/// A key that may only repeat what another key says.
+const REDUNDANT: &str = ".settings.members";
+
+const UNKNOWN_KEY: &str = "no_such_key";
+
+/// A parser's result in its `Debug` form, or its error message.
+type Parsed = Result<String, String>;
+
+struct Format<'a> {
+    parse: &'a dyn Fn(&str) -> Parsed,
+    /// The keys that the parser lists when it rejects a document because of [`UNKNOWN_KEY`].
+    listed_keys: fn(&Value) -> BTreeSet<String>,
+    /// Whether that list includes aliases.
+    lists_aliases: bool,
+}
+
+/// A map inside a valid document.
+struct Site<'a> {
+    format: &'a Format<'a>,
+    document: &'a Value,
+    /// The JSON pointer of the map.
+    pointer: String,
+}
+
+impl Site<'_> {
+    /// The document with the key removed under both its names, and these entries added.
+    fn edited(&self, key: &KeySpec, entries: &[(&str, &Value)]) -> Value {
+        let mut document = self.document.clone();
+        let map = document.pointer_mut(&self.pointer).and_then(Value::as_object_mut).unwrap();
+        map.remove(key.name);
+        map.extend(entries.iter().map(|&(name, value)| (name.to_owned(), value.clone())));
+        document
+    }
+
+    fn parse(&self, key: &KeySpec, entries: &[(&str, &Value)]) -> Parsed {
+        (self.format.parse)(&format!("{:#}", self.edited(key, entries)))
+    }
+
+    fn with(&self, key: &KeySpec, value: &Value) -> Parsed {
+        self.parse(key, &[(key.name, value)])
+    }
+
+    fn at(&self, step: &str) -> Self {
+        Site { pointer: format!("{}/{step}", self.pointer), ..*self }
+    }
+
+    fn value(&self) -> Option<&Value> {
+        self.document.pointer(&self.pointer)
+    }
+}
+
+fn check_format(keys: &[KeySpec], format: &Format<'_>, documents: &[Value]) {
+    let mut confirmed = BTreeSet::new();
+    for document in documents {
+        (format.parse)(&format!("{document:#}")).unwrap_or_else(|error| panic!("{error}"));
+        check_map(keys, "", &Site { format, document, pointer: String::new() }, &mut confirmed);
+    }
+    let unconfirmed: Vec<String> = claims(keys, "").into_iter().filter(|claim| !confirmed.contains(claim)).collect();
+    assert!(unconfirmed.is_empty(), "no document confirms these claims of the key tables: {unconfirmed:#?}");
+}
+
+/// The tables directly below a shape, each with the suffix of its path.
+fn tables(shape: &Shape) -> Vec<(String, &'static [KeySpec])> {
+    match *shape {
+        Shape::Map(keys) => vec![(String::new(), keys)],
+        Shape::List(item) => tables(item),
+        Shape::Choice(alternatives) => {
+            alternatives.iter().map(|key| (format!(".{}", key.name), tables(&key.shape)[0].1)).collect()
+        }
+        Shape::Either(shapes) => {
+            shapes.iter().flat_map(tables).enumerate().map(|(form, (_, keys))| (format!("#{form}"), keys)).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Everything that the tables claim, in the form in which [`check_key`] confirms it.
+fn claims(keys: &[KeySpec], parent: &str) -> Vec<String> {
+    let mut all = Vec::new();
+    for key in keys {
+        let path = format!("{parent}.{}", key.name);
+        assert!(key.description.ends_with('.'), "{path} needs a description in complete sentences");
+        all.push(format!("{path}: if omitted"));
+        let is_container = !tables(&key.shape).is_empty() || matches!(key.shape, Shape::Dictionary(..));
+        all.extend((!is_container && path != REDUNDANT).then(|| format!("{path}: has an effect")));
+        all.extend(bounds(&key.shape).map(|_| format!("{path}: bounds")));
+        all.extend(key.alias.map(|_| format!("{path}: alias")));
+        all.extend(words(&key.shape).iter().map(|word| format!("{path}: accepts {word}")));
+        all.extend(tables(&key.shape).iter().flat_map(|(suffix, keys)| claims(keys, &format!("{path}{suffix}"))));
+    }
+    all
+}
+
+fn check_map(keys: &[KeySpec], path: &str, site: &Site<'_>, confirmed: &mut BTreeSet<String>) {
+    let mut with_unknown_key = site.document.clone();
+    with_unknown_key.pointer_mut(&site.pointer).unwrap()[UNKNOWN_KEY] = json!(1);
+    let aliases = keys.iter().filter_map(|key| key.alias).filter(|_| site.format.lists_aliases);
+    let documented: BTreeSet<String> = keys.iter().map(|key| key.name).chain(aliases).map(str::to_owned).collect();
+    assert_eq!((site.format.listed_keys)(&with_unknown_key), documented, "the keys of `{path}`");
+    for key in keys {
+        let path = format!("{path}.{}", key.name);
+        // Most documents repeat most sections. One complete confirmation of a key is enough.
+        if !claims(&[*key], path.rsplit_once('.').unwrap().0).iter().all(|claim| confirmed.contains(claim)) {
+            confirmed.extend(check_key(key, &path, site).iter().map(|claim| format!("{path}: {claim}")));
+            descend(&key.shape, &path, &site.at(key.name), confirmed);
+        }
+    }
+}
+
+/// Checks the maps that the document has at this site.
+fn descend(shape: &Shape, path: &str, site: &Site<'_>, confirmed: &mut BTreeSet<String>) {
+    match (shape, site.value()) {
+        (Shape::List(item), Some(Value::Array(items))) => {
+            (0..items.len()).for_each(|index| descend(item, path, &site.at(&index.to_string()), confirmed));
+        }
+        (Shape::Choice(alternatives), Some(Value::Object(_))) => {
+            for key in *alternatives {
+                descend(&key.shape, &format!("{path}.{}", key.name), &site.at(key.name), confirmed);
+            }
+        }
+        (_, Some(Value::Object(map))) => {
+            let fits = |keys: &[KeySpec]| map.keys().all(|name| keys.iter().any(|key| key.name == name));
+            if let Some((suffix, keys)) = tables(shape).into_iter().find(|(_, keys)| fits(keys)) {
+                check_map(keys, &format!("{path}{suffix}"), site, confirmed);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Returns the claims about one key that this document confirms, and panics on any that it refutes.
+fn check_key(key: &KeySpec, path: &str, site: &Site<'_>) -> Vec<String> {
+    let mut confirmed = Vec::new();
+    let omitted = site.parse(key, &[]);
+    let yaml = |text: &str| serde_yaml::from_str::<Value>(text).unwrap();
+    let is_as_documented = match key.omitted {
+        Omitted::Required => {
+            assert!(omitted.is_err(), "{path} is not required");
+            true
+        }
+        Omitted::Default(text) => {
+            let explicit = site.with(key, &yaml(text));
+            assert_eq!(omitted.as_ref().ok(), explicit.as_ref().ok(), "the default of {path} is not {text}");
+            omitted.is_ok()
+        }
+        Omitted::Derived(rule) => {
+            let (_, text) = DERIVED.iter().find(|(known, _)| *known == rule).expect("DERIVED has every rule");
+            omitted.is_ok() && omitted == site.with(key, &yaml(text))
+        }
+        _ => omitted.is_ok(),
+    };
+    confirmed.extend(is_as_documented.then(|| "if omitted".to_owned()));
+
+    let mut results: BTreeSet<String> = omitted.into_iter().collect();
+    for value in samples(&key.shape).iter().chain(site.at(key.name).value()) {
+        let Ok(result) = site.with(key, value) else { continue };
+        confirmed.push(format!("accepts {}", value.as_str().unwrap_or_default()));
+        if value.is_number() {
+            assert_eq!(site.with(key, &json!(value.to_string())).as_ref(), Ok(&result), "{path} in quotes");
+        }
+        if let Some(alias) = key.alias {
+            assert_eq!(site.parse(key, &[(alias, value)]).as_ref(), Ok(&result), "the alias of {path}");
+            assert!(site.parse(key, &[(key.name, value), (alias, value)]).is_err(), "{path} under both names");
+            confirmed.push("alias".to_owned());
+        }
+        results.insert(result);
+    }
+    confirmed.extend((results.len() > 1).then(|| "has an effect".to_owned()));
+
+    if let Some((min, max, unit)) = bounds(&key.shape) {
+        let parse = |number: i128| {
+            site.with(key, &if unit.is_empty() { json!(number) } else { json!(format!("{number}{unit}")) })
+        };
+        let show = |number: u64| if unit.is_empty() { number.to_string() } else { show_ms(number) };
+        assert!(parse(i128::from(min) - 1).is_err(), "{path} accepts less than {min}");
+        let holds = if max == u64::MAX {
+            parse(min.into()).is_ok()
+        } else {
+            let error = parse(i128::from(max) + 1).expect_err(path);
+            let states_bounds =
+                error.lines().any(|line| line.ends_with(&format!("from {} to {}", show(min), show(max))));
+            states_bounds || (parse(min.into()).is_ok() && parse(max.into()).is_ok())
+        };
+        confirmed.extend(holds.then(|| "bounds".to_owned()));
+    }
+    if let Shape::Word(words) | Shape::OneOrMore(&Shape::Word(words)) = key.shape {
+        let error = site.with(key, &json!("no-such-word")).expect_err(path);
+        if let Some(allowed) = error.lines().find_map(|line| line.strip_prefix("allowed: ")) {
+            assert_eq!(allowed, words.join(", "), "the values of {path}");
+        }
+    }
+    confirmed
+}
+
+/// The bounds of a numeric shape, and the unit in which to write them.
+fn bounds(shape: &Shape) -> Option<(u64, u64, &'static str)> {
+    match *shape {
+        Shape::Integer(min, max) => Some((min, max, "")),
+        Shape::Duration(min, max) => Some((min, max, "ms")),
+        Shape::Range(item) => bounds(item),
+        _ => None,
+    }
+}
+
+fn words(shape: &Shape) -> Vec<&'static str> {
+    match *shape {
+        Shape::Word(words) | Shape::FormerWord(words) => words.to_vec(),
+        Shape::OneOrMore(item) => words(item),
+        Shape::Either(shapes) => shapes.iter().flat_map(words).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// Some values of a shape. Other keys of a document may rule out some of them.
+fn samples(shape: &Shape) -> Vec<Value> {
+    let within = |min: u64, max: u64| [min, 2, 5, 60, 700, 5_000].into_iter().filter(move |n| (min..=max).contains(n));
+    match *shape {
+        Shape::Boolean => vec![json!(true), json!(false)],
+        Shape::Integer(min, max) => within(min, max.min(700)).map(Value::from).collect(),
+        Shape::Duration(min, max) => within(min, max).map(|number| json!(format!("{number}ms"))).collect(),
+        Shape::Text(_) | Shape::Scalar => vec![json!("other"), json!("redis")],
+        Shape::Pattern { example, .. } => vec![json!(example)],
+        Shape::Word(words) | Shape::FormerWord(words) => words.iter().map(|word| json!(word)).collect(),
+        Shape::Range(item) | Shape::OneOrMore(item) => samples(item),
+        Shape::List(item) => samples(item).into_iter().map(|sample| json!([sample])).collect(),
+        Shape::Either(shapes) => shapes.iter().flat_map(samples).collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn debug<T: std::fmt::Debug, E: ToString>(result: Result<T, E>) -> Parsed {
+    result.map(|parsed| format!("{parsed:?}")).map_err(|error| error.to_string())
+}
+
+/// The fields that serde lists in "unknown field `x`, expected one of `a`, `b`".
+fn serde_fields<T: DeserializeOwned + std::fmt::Debug>(document: &Value) -> BTreeSet<String> {
+    let error = serde_json::from_value::<T>(document.clone()).unwrap_err().to_string();
+    error.split('`').skip(3).step_by(2).map(str::to_owned).collect()
+}
+
+fn campaign_fields(document: &Value) -> BTreeSet<String> {
+    let errors = campaign::parse("test.yaml", &format!("{document:#}")).unwrap_err().mistakes;
+    let error = errors.into_iter().find(|error| error.what.contains(UNKNOWN_KEY)).unwrap();
+    error.allowed.unwrap().split(", ").map(str::to_owned).collect()
+}
+
+/// Merges the top-level keys of `changes` into a copy of `base`.
+fn changed(base: &Value, changes: Value) -> Value {
+    let mut document = base.clone();
+    document.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+    document
+}
+
+#[test]
+fn the_campaign_and_fault_tables_match_the_parser() {
+    let directory = tempfile::tempdir().unwrap();
+    let maelstrom = directory.path().join("maelstrom.yaml");
+    std::fs::write(&maelstrom, "subject: nodes\nstart: [node]\nclient: maelstrom\n").unwrap();
+    // The maximums of `keys` and `clients` let `hot.keys` and `sticky` reach theirs.
+    let load = |mix: Value| {
+        let hot = json!({"keys": 1, "share": 9});
+        json!({"keys": 1_000_000, "clients": 10_000, "rate": 10, "mix": mix, "hot": hot})
+    };
+    let base = json!({
+        "campaign": "test",
+        "cluster": {"nodes": 7, "sloppy": true, "dissemination": {"membership": "full"}},
+        "workload": {"register": load(json!({"read": 1, "write": 1}))},
+        "phases": {"warmup": "1s"},
+    });
+    let with_faults = |kinds: Value, spares: u16| {
+        let faults = json!({"between": "1s", "spares": spares, "kinds": kinds});
+        json!({"phases": {"faults": "30m"}, "faults": faults})
+    };
+    let sized = json!({"nodes": ["one", "all"], "for": "1s"});
+    let mut documents = vec![
+        base.clone(),
+        changed(&base, json!({"cluster": {"nodes": 7, "request_timeout": "1ms"}, "swarm": {}})),
+        changed(&base, with_faults(json!([{"leave": sized}]), 0)),
+        changed(
+            &base,
+            with_faults(
+                json!([
+                    {"partition": {"shapes": ["halves", "bridge"], "for": "1s"}},
+                    {"crash": sized}, {"pause": sized}, {"power-cut": sized},
+                    {"slow-disk": sized}, {"failing-disk": sized}, {"full-disk": sized},
+                    {"wipe": {"for": "1s"}}, {"bit-rot": {"for": "1s"}},
+                    {"clock": changed(&sized, json!({"offset": "2s"}))},
+                    {"leave": {"nodes": "one", "join": ["kept", "empty"], "for": "1s"}},
+                    {"links": {"between": ["nodes", "clients"], "latency": "5ms", "bandwidth": "1Mbit/s", "for": "1s"}},
+                    {"join": {"for": "1s"}}, {"retire": {"for": "1s"}}, {"replace": {"for": "1s"}},
+                ]),
+                8,
+            ),
+        ),
+    ];
+    for (name, mix) in [("set", "add"), ("counter", "add"), ("scan", "write")] {
+        documents.push(changed(&base, json!({"workload": {name: load(json!({"read": 1, mix: 1}))}})));
+    }
+    for name in ["broadcast", "options"] {
+        documents.push(changed(
+            &base,
+            json!({
+                "cluster": {"nodes": 3, "dissemination": {}},
+                "workload": {name: {"clients": 10_000, "rate": 10, "at_most": {}}},
+                "expect": {"hints-drained": "holds"},
+            }),
+        ));
+    }
+    let on_subject =
+        changed(&base, json!({"subject": "etcd", "cluster": {"arguments": ["-v"]}, "expect": {"restarts": "holds"}}));
+    documents.push(changed(&on_subject, with_faults(json!([{"crash": sized}]), 0)));
+    for (name, mix) in [
+        ("cas", json!({"read": 1, "write": 1})),
+        ("list-append", json!({"read": 1, "write": 1})),
+        ("bank", json!({"read": 1, "transfer": 1})),
+        ("queue", json!({"enqueue": 1, "dequeue": 1})),
+        ("lock", json!({"acquire": 1})),
+        ("watch", json!({"write": 1, "watch": 1})),
+        ("revision", json!({"write": 1, "revision": 1})),
+    ] {
+        documents.push(changed(&on_subject, json!({"workload": {name: load(mix)}})));
+    }
+    let echo = changed(&load(json!({"read": 1, "write": 1})), json!({"workload": "echo"}));
+    documents.push(changed(&on_subject, json!({"subject": maelstrom, "workload": {"maelstrom": echo}})));
+    let parse = |text: &str| debug(campaign::parse("test.yaml", text));
+    check_format(
+        CAMPAIGN_KEYS,
+        &Format { parse: &parse, listed_keys: campaign_fields, lists_aliases: false },
+        &documents,
+    );
+}
+
+#[test]
+fn derived_campaign_defaults_follow_their_rules() {
+    let parse = |cluster: &str| {
+        let rest = "workload: {register: {keys: 1, clients: 1, rate: 1}}\nphases: {warmup: 1s}";
+        campaign::parse("test.yaml", &format!("campaign: test\ncluster: {{{cluster}}}\n{rest}")).unwrap()
+    };
+    assert_eq!(parse("nodes: 2").cluster.replication, 2);
+    assert_eq!(parse("nodes: 3, request_timeout: 3s").workload.load().client_timeout_ms, 6_000);
+    for (cluster, expected) in [
+        ("nodes: 49", (250, 1_500)),
+        ("nodes: 50", (500, 1_500)),
+        ("nodes: 100", (1_000, 3_000)),
+        ("nodes: 1000", (2_500, 7_500)),
+        ("nodes: 100, dissemination: {membership: hyparview}", (250, 1_500)),
+    ] {
+        let config = parse(cluster).cluster;
+        assert_eq!((config.heartbeat_interval_ms, config.heartbeat_timeout_ms), expected, "{cluster}");
+    }
+}
+
+#[test]
+fn the_subject_table_matches_the_parser() {
+    let directory = tempfile::tempdir().unwrap();
+    let parse = |text: &str| {
+        std::fs::write(directory.path().join("test.yaml"), text).unwrap();
+        debug(subject::load("test.yaml", directory.path()))
+    };
+    let base = json!({
+        "subject": "test",
+        "start": ["server"],
+        "rejoin": {"start": ["server"]},
+        "ready": {"http": "http://{address}"},
+        "client": {"program": ["client"]},
+    });
+    let documents = [changed(&base, json!({"client": {"maelstrom": {}}})), base];
+    check_format(
+        SUBJECT_KEYS,
+        &Format { parse: &parse, listed_keys: serde_fields::<Subject>, lists_aliases: true },
+        &documents,
+    );
+}
+
+#[test]
+fn the_node_tables_match_the_parser() {
+    let members: serde_json::Map<String, Value> =
+        (1..=9).map(|number| (format!("n{number}"), json!(format!("127.0.0.1:710{number}")))).collect();
+    let base = json!({
+        "cluster": "test",
+        "node": "n1",
+        "data": "data",
+        "certificates": {"authority": "ca.pem", "certificate": "n1.pem", "key": "n1.key"},
+        "members": members,
+        "settings": {"dissemination": {
+            "membership": "full", "exchange": {}, "rumor": {}, "tree": {}, "plumtree": {}, "hyparview": {},
+        }},
+    });
+    // These values let the keys that depend on them reach their bounds.
+    let extreme = json!({
+        "request_timeout_ms": 1,
+        "heartbeat_interval_ms": 1,
+        "dissemination": {"hyparview": {"active_max": 1, "passive_max": 1_000}},
+    });
+    let joining = changed(&base, json!({"node": "n10", "join": {"address": "127.0.0.1:7110"}, "settings": extreme}));
+    let parse = |text: &str| debug(NodeConfig::parse(text, Path::new("node.yaml")));
+    check_format(
+        NODE_KEYS,
+        &Format { parse: &parse, listed_keys: serde_fields::<NodeConfig>, lists_aliases: true },
+        &[base, joining],
+    );
+
+    let parse = |text: &str| debug(Correction::parse(text));
+    let format = Format { parse: &parse, listed_keys: serde_fields::<Correction>, lists_aliases: true };
+    check_format(CORRECTION_KEYS, &format, &[json!({"offset_ns": 1})]);
+}

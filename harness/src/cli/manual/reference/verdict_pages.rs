@@ -1,0 +1,102 @@
+//! The reference pages for models and exit codes, from the checker registry and [`Outcome`].
+
+use hearsay_workloads::{DataType, END_CHECKERS, MaelstromWorkload};
+
+use super::markdown::{code_list, table};
+use crate::exit::{EXIT_USAGE, Outcome};
+
+pub(super) fn models_page() -> String {
+    let mut text = "# Models
+
+A model is a property that a history can have, such as linearizability. Each model has a checker of
+the same name, whose verdict is `holds`, `violated` or `unknown`. Use the names with
+`hearsay check --model`, in a campaign's `expect` and in a subject's `promises`.
+
+"
+    .to_owned();
+    let checkers = hearsay_checkers::checkers().iter();
+    let rows = checkers.map(|checker| [format!("`{}`", checker.name), checker.meaning.into(), checker.source.into()]);
+    text += &table(["Model", "Meaning of `holds`", "Source"], rows);
+    text += "## Checkers of each workload
+
+With Hearsay's own node, the checkers in the second column always run, and those in the third run if
+`expect` names them. With a subject, only the checkers named in `expect` or `promises` run.
+
+";
+    text += &table(["Workload", "Checkers", "On request"], workload_rows());
+    text + &format!(
+        "With Hearsay's own node, every campaign may also expect {}.
+
+A subject does not report what its nodes store, so those checkers, `convergence` and
+`acknowledged-writes` are not available for it. A campaign with a subject may expect
+`restarts: violated` if the system is known not to start again after a fault.",
+        code_list(END_CHECKERS.iter())
+    )
+}
+
+fn workload_rows() -> Vec<[String; 3]> {
+    let own_node = [
+        ("`register`", "register", "keys: 1"),
+        ("`set`", "set", "keys: 1"),
+        ("`set` with `remove`", "set", "keys: 1, mix: {add: 1, remove: 1}"),
+        ("`counter`", "counter", "keys: 1"),
+        ("`scan`", "scan", "keys: 1"),
+        ("`broadcast`", "broadcast", "sticky: 0"),
+        ("`options`", "options", "sticky: 0"),
+    ];
+    let own_node = own_node.into_iter().map(|(label, name, keys)| {
+        let yaml = format!(
+            "campaign: example\ncluster: {{nodes: 3, dissemination: {{}}}}\nphases: {{warmup: 1s}}\n\
+             workload: {{{name}: {{clients: 1, rate: 1, {keys}}}}}\nexpect: {{hints-drained: any}}\n"
+        );
+        let campaign = hearsay_plan::campaign::parse("example.yaml", &yaml).unwrap_or_else(|error| panic!("{error}"));
+        let on_request = campaign.workload.checkers_on_demand().into_iter().filter(|name| !END_CHECKERS.contains(name));
+        [label.to_owned(), code_list(campaign.workload.checkers()), code_list(on_request)]
+    });
+    let data_types = DataType::ALL.iter().filter(|(data, _)| !matches!(data, DataType::Maelstrom(_)));
+    let subjects =
+        data_types.map(|(data, _)| [format!("`{}`", data.name()), code_list(data.checkers()), String::new()]);
+    let maelstrom = (MaelstromWorkload::ALL.iter())
+        .map(|(name, _, checkers)| [format!("`maelstrom`: `{name}`"), code_list(*checkers), String::new()]);
+    own_node.chain(subjects).chain(maelstrom).collect()
+}
+
+pub(super) fn exit_codes_page() -> String {
+    use Outcome::{AsExpected, HarnessFailed, NotConverged, NothingRan, Unknown, Violation};
+    let mut outcomes = [AsExpected, Violation, Unknown, NotConverged, NothingRan, HarnessFailed];
+    let json_name = |outcome: Outcome| serde_json::to_string(&outcome).unwrap().replace('"', "`");
+    let mut rows: Vec<(u8, String, &str)> =
+        outcomes.iter().map(|&outcome| (outcome.exit_code(), json_name(outcome), meaning(outcome))).collect();
+    rows.push((EXIT_USAGE, "`bad-usage`".to_owned(), "The command line or an input file is invalid."));
+    rows.sort();
+    let rows = rows.into_iter().map(|(code, name, meaning)| [code.to_string(), name, meaning.to_owned()]);
+    outcomes.sort_by(|first, second| second.cmp(first));
+    format!(
+        "# Exit codes
+
+{}If several outcomes apply, for example in a batch of runs, the exit code is the first of these that
+applies: {}.
+
+The commands that operate a cluster by hand (`node`, `kv`, `ring`, `repair` and `certificates`) have
+their own exit codes. The [commands](commands.md) page lists them.",
+        table(["Code", "`outcome` in JSON", "Meaning"], rows),
+        outcomes.map(|outcome| outcome.exit_code().to_string()).join(", ")
+    )
+}
+
+fn meaning(outcome: Outcome) -> &'static str {
+    match outcome {
+        Outcome::AsExpected => "Every expectation was met. This includes a violation that the campaign expects.",
+        Outcome::Violation => {
+            "A model that should hold was violated, a model that should be violated held, \
+             or a node exited unexpectedly."
+        }
+        Outcome::Unknown => {
+            "There is too little evidence for a verdict, a fault did not take effect, \
+             or recovery could not be verified."
+        }
+        Outcome::NotConverged => "The replicas did not converge within `phases.converge_within`.",
+        Outcome::NothingRan => "No operation succeeded, so there was nothing to check.",
+        Outcome::HarnessFailed => "Hearsay itself failed. This says nothing about the system under test.",
+    }
+}
