@@ -43,7 +43,7 @@ impl Table {
         let cells_width = rows.iter().map(|row| row.width()).max().unwrap_or(0);
         let available = layout.width().saturating_sub(cells_width);
         let longest = self.prose.iter().flatten().map(|paragraph| paragraph.width()).max().unwrap_or(0);
-        let fits_beside = available >= longest.min(PROSE_WIDTH_MIN);
+        let fits_beside = cells_width + longest.min(PROSE_WIDTH_MIN) <= layout.width();
         let mut lines = Vec::new();
         for (number, (row, paragraphs)) in rows.iter().zip(&self.prose).enumerate() {
             if fits_beside {

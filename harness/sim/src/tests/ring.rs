@@ -62,7 +62,7 @@ fn a_change_of_the_ring_bit_when_nodes_hear_of_it_before_its_proof_is_given_up()
     let spare = plan.faults[0].fault.ring_change().and_then(RingChange::comes).expect("it joins");
     let ran = simulate(&plan, Settings::default()).ran;
     assert!(ran.faults[0].bit && ran.faults[0].healed && ran.problems.is_empty(), "{ran:#?}");
-    assert_eq!(ran.faults[0].bit_evidence, format!("{spare} normal for 6 of 6 nodes"));
+    assert_eq!(ran.faults[0].bit_evidence, format!("{spare} normal according to 6 of 6 nodes"));
 
     // It dies before it has said a word, and comes back too late.
     let cut = Fault::PowerCut { nodes: vec![spare], hold_ms: 40, torn: false, seed: 0 };
