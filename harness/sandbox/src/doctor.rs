@@ -75,6 +75,10 @@ impl Check {
     fn verdict(mut self, ok: bool, found: impl Into<String>, mend: impl Into<String>) -> Check {
         self.ok = ok;
         self.found = found.into();
+        // The check has its own advice, so drop the `help:` line of an underlying error.
+        if let Some(help) = self.found.find("\nhelp: ") {
+            self.found.truncate(help);
+        }
         self.mend = if ok { String::new() } else { mend.into() };
         self
     }
@@ -394,6 +398,12 @@ mod tests {
         assert!(files(1_000_000_000).hinders());
         assert!(tasks(1_000_000_000).hinders());
         assert!(memory(1).ok && files(1).ok && tasks(1).ok);
+    }
+
+    #[test]
+    fn a_failed_check_has_one_help_line() {
+        let check = Check::new("tool", "tests", true).verdict(false, "not installed\nhelp: inner", "outer");
+        assert_eq!(check.to_string(), "MISSING tool: not installed\n        needed for tests\n        help: outer");
     }
 
     #[test]

@@ -196,7 +196,7 @@ pub(super) fn run_probe() -> Result<Vec<u8>, SandboxError> {
             let said = String::from_utf8_lossy(&output.stderr).trim().to_string();
             Err(SandboxError::Setup {
                 what: "the probe failed".to_string(),
-                source: io::Error::other(format!("{} ({said})", output.status)),
+                source: io::Error::other(format!("{}: {said}", output.status)),
                 mend: namespace_mend(),
             })
         }

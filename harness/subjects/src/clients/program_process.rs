@@ -161,12 +161,12 @@ mod tests {
     async fn what_is_no_answer_is_unknown_and_never_a_failure() {
         assert_eq!(says(1, r#"{"ok": [1]}"#, false).ask(json!({})).await, Answer::Ok(json!([1])));
         for (line, shared, told) in [
-            ("ok", false, "allowed: one of"),
-            ("{}", false, "allowed: one of"),
-            (r#"{"ok": 1, "fail": "both"}"#, false, "allowed: one of"),
+            ("ok", false, "exactly one of"),
+            ("{}", false, "exactly one of"),
+            (r#"{"ok": 1, "fail": "both"}"#, false, "exactly one of"),
             (r#"{"fail": "whose?"}"#, true, "the `id` of its request"),
             (r#"{"id": 9, "fail": "not asked"}"#, false, "the `id` of its request"),
-            ("", false, "ended"),
+            ("", false, "exited"),
         ] {
             let answer = says(1, line, shared).ask(json!({})).await;
             assert!(matches!(&answer, Answer::Unknown(reason) if reason.contains(told)), "{line}: {answer:?}");

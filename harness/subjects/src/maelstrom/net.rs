@@ -313,7 +313,7 @@ mod tests {
         }
         let notes = net.tally.notes();
         for (note, expected) in
-            notes.iter().zip(["something that is no message", "`n9`, whom nobody knows", "says it is from `n2`"])
+            notes.iter().zip(["not a valid message", "unknown destination `n9`", "wrong source `n2`"])
         {
             assert!(note.starts_with("n1 sent") && note.contains(expected), "{note}");
         }
