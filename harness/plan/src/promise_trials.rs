@@ -119,7 +119,7 @@ workload:
 phases: {{warmup: 1s, faults: {faults}, healed: 1s, converge_within: 1m}}
 faults:
   between: [200ms, 600ms]
-  at_once: 2
+  max_concurrent: 2
   kinds:
 {kinds}"
     )

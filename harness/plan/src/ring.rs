@@ -360,18 +360,18 @@ mod tests {
         assert_eq!(of(&[(0, 900, Fault::Retire { node: n(2) }), (100, 100, crash(2))]), [""; 0]);
         for (faults, expected) in [
             (vec![(0, 900, crash(6))], "n6 is not a member of the ring at that time"),
-            (vec![(0, 900, Fault::Retire { node: n(2) }), (900, 100, crash(2))], "n2 is no member"),
-            (vec![(0, 900, Fault::Replace { node: n(2), by: n(6) }), (100, 100, crash(2))], "n2 is no member"),
-            (vec![(0, 900, Fault::Join { node: n(2) })], "has to be a spare"),
-            (vec![(0, 900, Fault::Retire { node: n(7) })], "one that goes a member"),
-            (vec![(0, 900, crash(2)), (100, 100, Fault::Retire { node: n(2) })], "takes n2 off the ring while f0"),
+            (vec![(0, 900, Fault::Retire { node: n(2) }), (900, 100, crash(2))], "n2 is not a member"),
+            (vec![(0, 900, Fault::Replace { node: n(2), by: n(6) }), (100, 100, crash(2))], "n2 is not a member"),
+            (vec![(0, 900, Fault::Join { node: n(2) })], "must be a spare"),
+            (vec![(0, 900, Fault::Retire { node: n(7) })], "a leaving node must be a member"),
+            (vec![(0, 900, crash(2)), (100, 100, Fault::Retire { node: n(2) })], "removes n2 from the ring while f0"),
             (
                 vec![
                     (0, 900, Fault::Retire { node: n(1) }),
                     (900, 100, Fault::Retire { node: n(2) }),
                     (1_000, 100, Fault::Retire { node: n(3) }),
                 ],
-                "leaves 2 members for 3 replicas",
+                "leaves only 2 members for 3 replicas",
             ),
         ] {
             let problems = of(&faults);

@@ -305,7 +305,7 @@ mod tests {
             let plans = (1..=9).map(|seed| make_swarm_plan(&campaign, seed));
             plans.map(|plan| plan.limits["hints_stored"]).collect::<BTreeSet<_>>()
         };
-        assert_eq!(limits("as-given"), [(3, 9)].into());
+        assert_eq!(limits("fixed"), [(3, 9)].into());
         assert!(limits("drawn").contains(&(0, 9)));
     }
 
@@ -314,13 +314,13 @@ mod tests {
         let text = hearsay_workloads::campaign("departures").unwrap();
         let departures = parse("departures.yaml", text).unwrap();
         assert!((1..=9).all(|seed| make_swarm_plan(&departures, seed).faults == make_plan(&departures, seed).faults));
-        let refused = parse("departures.yaml", &text.replace("{faults: as-given}", "{nodes: [7, 9]}")).unwrap_err();
-        assert!(refused.to_string().contains("a swarm can't draw `nodes`"), "{refused}");
+        let refused = parse("departures.yaml", &text.replace("{faults: fixed}", "{nodes: [7, 9]}")).unwrap_err();
+        assert!(refused.to_string().contains("`swarm` cannot vary `nodes`"), "{refused}");
     }
 
     #[test]
     fn a_mix_that_expectations_rest_on_stays() {
-        let [kept, drawn] = ["as-given", "drawn"].map(|mix| campaign(&format!("swarm: {{mix: {mix}}}")));
+        let [kept, drawn] = ["fixed", "drawn"].map(|mix| campaign(&format!("swarm: {{mix: {mix}}}")));
         let mixes =
             |campaign| (1..=9).map(|seed| make_swarm_plan(campaign, seed).workload.load().mix).collect::<Vec<_>>();
         assert!(mixes(&kept).iter().all(|mix| *mix == kept.workload.load().mix));

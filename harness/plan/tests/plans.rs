@@ -343,7 +343,7 @@ fn plans_that_cannot_be_executed_say_why() {
     assert_problem(set(&[fault("f1", 2_000, halves(&[(node(1), node(9))]))]), "f1 names n9");
     let leave = |nodes: &[u16], join| Fault::Leave { nodes: nodes.iter().copied().map(NodeId).collect(), join };
     assert_problem(set(&[fault("f1", 2_000, leave(&[], Disk::Kept))]), "f1 names no nodes");
-    assert_problem(set(&[fault("f1", 2_000, leave(&[1, 2], Disk::Empty))]), "f1 empties several disks at once");
+    assert_problem(set(&[fault("f1", 2_000, leave(&[1, 2], Disk::Empty))]), "f1 empties several disks");
     assert_problem(
         set(&[fault("f1", 2_000, leave(&[1], Disk::Empty)), fault("f2", 3_000, crash(&[2]))]),
         "f1 (leave n1) and f2 (crash n2) overlap, but no other fault may be active",

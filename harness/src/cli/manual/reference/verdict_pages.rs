@@ -1,5 +1,7 @@
 //! The reference pages for models and exit codes, from the checker registry and [`Outcome`].
 
+use clap::{Args, Command};
+use hearsay_node::cli::{CertificatesArgs, KvArgs, NodeArgs, RepairArgs, RingArgs};
 use hearsay_workloads::{DataType, END_CHECKERS, MaelstromWorkload};
 
 use super::markdown::{code_list, table};
@@ -70,6 +72,13 @@ pub(super) fn exit_codes_page() -> String {
     rows.push((EXIT_USAGE, "`bad-usage`".to_owned(), "The command line or an input file is invalid."));
     rows.sort();
     let rows = rows.into_iter().map(|(code, name, meaning)| [code.to_string(), name, meaning.to_owned()]);
+    let own_codes = [
+        own_exit_codes::<NodeArgs>("node"),
+        own_exit_codes::<KvArgs>("kv"),
+        own_exit_codes::<RingArgs>("ring"),
+        own_exit_codes::<RepairArgs>("repair"),
+        own_exit_codes::<CertificatesArgs>("certificates"),
+    ];
     outcomes.sort_by(|first, second| second.cmp(first));
     format!(
         "# Exit codes
@@ -77,11 +86,23 @@ pub(super) fn exit_codes_page() -> String {
 {}If several outcomes apply, for example in a batch of runs, the exit code is the first of these that
 applies: {}.
 
-The commands that operate a cluster by hand (`node`, `kv`, `ring`, `repair` and `certificates`) have
-their own exit codes. The [commands](commands.md) page lists them.",
+## Commands that operate a cluster
+
+These commands have their own exit codes.
+
+{}",
         table(["Code", "`outcome` in JSON", "Meaning"], rows),
-        outcomes.map(|outcome| outcome.exit_code().to_string()).join(", ")
+        outcomes.map(|outcome| outcome.exit_code().to_string()).join(", "),
+        table(["Command", "Exit codes"], own_codes)
     )
+}
+
+/// The exit codes that the documentation of a command's arguments states.
+fn own_exit_codes<A: Args>(name: &'static str) -> [String; 2] {
+    let command = A::augment_args(Command::new(name));
+    let about = command.get_long_about().map(ToString::to_string).unwrap_or_default();
+    let (_, codes) = about.split_once("Exit codes: ").unwrap_or_else(|| panic!("`{name}` states no exit codes"));
+    [format!("`{name}`"), codes.to_owned()]
 }
 
 fn meaning(outcome: Outcome) -> &'static str {
