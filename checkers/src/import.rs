@@ -20,6 +20,7 @@
 mod arrange;
 mod audit;
 mod cell;
+mod clock;
 mod decode;
 mod edn;
 mod guess;
@@ -40,6 +41,7 @@ mod roles;
 mod row;
 mod rows;
 mod scan;
+mod slots;
 mod source;
 mod spelling;
 mod table;

@@ -87,6 +87,7 @@ fn the_usual_names_of_start_and_end_work_in_every_format() {
 fn an_operation_may_have_a_duration_instead_of_an_end() {
     let log = "client,op,key,value,start_ms,latency_us\n0,write,x,1,10,900\n0,write,x,2,30,?\n1,read,x,1,50,900\n";
     assert_both(log, "25000", "900");
+    assert_both(&log.replace("start_ms", "end_ms").replace("1,50,900", "1,50,?"), "25000", "900");
     assert!(refusal(&log.replace("latency_us", "latency").replace('?', "9")).contains("this duration has no unit"));
 }
 
@@ -239,6 +240,12 @@ fn operations_without_a_client_keep_their_own_start_and_end() {
 }
 
 #[test]
+fn times_outrank_an_index_that_only_counts_rows() {
+    let rows = "0,1,invoke,read,,50\n1,1,ok,read,?,60\n2,0,invoke,write,1,10\n3,0,ok,write,1,20\n";
+    assert_both(&format!("index,client,type,op,value,time\n{rows}"), "1", "");
+}
+
+#[test]
 fn titles_and_repeated_headers_are_skipped() {
     let second = "--- client 1 ---\nend,start,value,key,op,client\n60,50,?,x,read,1\n";
     for title in ["=== load test ===", "[run 7]", "# exported", "Run of May, all clients"] {
@@ -326,6 +333,11 @@ fn an_empty_role_with_a_candidate_is_refused_and_the_suggested_map_works() {
         (
             "client,op,key,value,start,end,why\n0,write,x,1,1,2,\n0,write,x,2,3,4,timed out\n1,read,x,1,5,6,\n",
             "outcome=why",
+        ),
+        (
+            "client,event,op,value,how\n0,call,write,1,\n0,return,write,1,ok\n1,call,read,,\n1,return,read,1,ok\n\
+             1,call,read,,\n1,return,read,,timeout\n",
+            "outcome=how",
         ),
         (&format!("client,type,op,value,clock\n{events}"), "time=clock"),
     ] {

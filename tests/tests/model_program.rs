@@ -2,26 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use hearsay::model_program::{ProgramLimits, judge_by_program};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::record::{Datum, Process, Record, Recording};
 use hearsay_checkers::{Budget, Case, CheckOptions, EventType, Judgement, StopFn, Verdict};
+use hearsay_tests::require_tool;
 
 fn models() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../harness/models")
-}
-
-/// Whether there is a Python to run the example with; says so loudly if not.
-fn has_python() -> bool {
-    let found = Command::new("python3").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
-    let found = found.is_ok_and(|status| status.success());
-    if !found {
-        eprintln!("NOT TESTED: there is no python3 here, so the example in Python was not run");
-    }
-    found
 }
 
 fn case(edn: &str) -> Case {
@@ -77,7 +67,7 @@ fn assert_unknown(verdict: &Verdict, words: &[&str]) {
 
 #[test]
 fn the_example_in_python_judges_its_history() {
-    if !has_python() {
+    if !require_tool("python3", "python3") {
         return;
     }
     let command = format!("python3 '{}'", models().join("stack.py").display());
@@ -96,7 +86,7 @@ fn the_example_in_python_judges_its_history() {
 
 #[test]
 fn thousands_of_operations_take_seconds() {
-    if !has_python() {
+    if !require_tool("python3", "python3") {
         return;
     }
     let mut drawn = 1_u64;
@@ -147,15 +137,15 @@ fn thousands_of_operations_take_seconds() {
 #[test]
 fn a_program_that_dies_is_named_with_its_last_words() {
     let verdict = judge_by_script("echo 'no such table' >&2\nexit 3", &CheckOptions::default());
-    assert_unknown(&verdict, &["model.sh", "exit code 3", "no such table", "line 1", "Mend"]);
+    assert_unknown(&verdict, &["model.sh", "exit code 3", "no such table", "request 1", "To debug it"]);
     let verdict = judge_by_script("read a\necho '{\"initial\":0}'\nread b\nkill -9 $$", &CheckOptions::default());
-    assert_unknown(&verdict, &["by SIGKILL", "line 2", "push"]);
+    assert_unknown(&verdict, &["by SIGKILL", "request 2", "push"]);
 }
 
 #[test]
 fn a_program_that_hangs_is_named_and_ended_with_its_children() {
     let verdict = judge_by_script("sleep 1000 &\nsleep 1000", &CheckOptions::default()); // the case itself
-    assert_unknown(&verdict, &["no answer within 1.5 s", "line 1", "flush"]);
+    assert_unknown(&verdict, &["did not respond within 1.5 s", "request 1", "flush"]);
 }
 
 #[test]
@@ -164,16 +154,16 @@ fn the_time_for_judging_ends_a_program_too() {
     let stop = StopFn::new(move || began.elapsed() > Duration::from_millis(200));
     let options = CheckOptions { budget: Budget { stop: Some(stop), ..Budget::default() }, ..CheckOptions::default() };
     let verdict = judge_by_script("sleep 1000", &options); // the case itself
-    assert_unknown(&verdict, &["The time for judging ended"]);
+    assert_unknown(&verdict, &["The check exceeded its time limit"]);
 }
 
 #[test]
 fn rubbish_is_shown() {
     let verdict = judge_by_script("echo hello\nread a\ncat > /dev/null", &CheckOptions::default());
-    assert_unknown(&verdict, &["`hello`", "line 1", "{\"initial\":[]}"]);
+    assert_unknown(&verdict, &["`hello`", "request 1", "{\"initial\":[]}"]);
     let verdict =
         judge_by_script("read a\necho '{\"initial\":0}'\nread b\necho '[]'\nread c", &CheckOptions::default());
-    assert_unknown(&verdict, &["`[]`", "line 2", "a list of 1 list"]);
+    assert_unknown(&verdict, &["`[]`", "request 2", "a list of 1 list"]);
     let verdict = judge_by_script("yes", &CheckOptions::default());
     assert_unknown(&verdict, &["`y`"]);
 }
@@ -183,15 +173,15 @@ fn two_answers_to_one_question_are_no_model() {
     let counts = "read a\necho '{\"initial\":0}'\nat=0\nwhile read b; do case $b in\n\
                   *operations*) at=$((at + 1)); echo \"[[$at]]\";;\n*) echo '{\"initial\":0}';;\nesac; done";
     let verdict = judge_by_script(counts, &CheckOptions::default());
-    assert_unknown(&verdict, &["two answers to the same question", "operations"]);
+    assert_unknown(&verdict, &["two different responses to the same request", "operations"]);
 }
 
 #[test]
-fn what_is_no_command_is_refused_with_the_mend() {
+fn an_invalid_command_is_rejected() {
     let refuse = |command: &str| {
         judge_by_program(command, &small(), &CheckOptions::default(), ProgramLimits::default()).expect_err("no command")
     };
-    assert!(refuse("python3 'stack.py").contains("quotation mark"));
-    assert!(refuse("  ").contains("no name"));
-    assert!(refuse("no-such-program-anywhere x").contains("can't be started"));
+    assert!(refuse("python3 'stack.py").contains("unclosed quote"));
+    assert!(refuse("  ").contains("command is empty"));
+    assert!(refuse("no-such-program-anywhere x").contains("cannot start the model program"));
 }

@@ -44,6 +44,8 @@ struct Usage {
     profile: Profile,
     /// Values in successful reads.
     in_reads: u64,
+    /// Values in successful reads that returned a value.
+    with_results: u64,
     /// Values in operations that need an argument.
     in_writes: u64,
     /// Values in completions, until one repeats.
@@ -59,6 +61,7 @@ pub(super) struct Audit {
     remembered: usize,
     rows: u64,
     completions: u64,
+    unsuccessful: u64,
     reads: u64,
     reads_with_value: u64,
     writes: u64,
@@ -75,6 +78,8 @@ pub(super) struct Context<'a> {
     pub(super) map: &'a FieldMap,
     /// Whether the history is EDN, where Jepsen's conventions apply.
     pub(super) is_edn: bool,
+    /// Whether an outcome field says explicitly that operations succeeded.
+    pub(super) reports_success: bool,
     /// Whether each file stands for one client.
     pub(super) has_several_files: bool,
 }
@@ -85,6 +90,7 @@ impl Audit {
         let has_value = u64::from(!record.value.is_nil());
         self.rows += 1;
         self.completions += u64::from(record.kind != EventType::Invoke);
+        self.unsuccessful += u64::from(matches!(record.kind, EventType::Fail | EventType::Info));
         if spelling::needs_value(&record.f) {
             self.writes += 1;
             self.writes_with_value += has_value;
@@ -106,7 +112,9 @@ impl Audit {
         if value.is_nil() {
             return;
         }
-        usage.in_reads += u64::from(record.kind == EventType::Ok && spelling::returns_value(&record.f));
+        let is_read = record.kind == EventType::Ok && spelling::returns_value(&record.f);
+        usage.in_reads += u64::from(is_read);
+        usage.with_results += u64::from(is_read && !record.value.is_nil());
         usage.in_writes += u64::from(spelling::needs_value(&record.f));
         if record.kind != EventType::Invoke && !usage.repeats && usage.profile.collections == 0 {
             usage.repeats = usage.seen.contains(value);
@@ -119,7 +127,7 @@ impl Audit {
 
     /// Checks the complete history. An error is a message with its help.
     pub(super) fn finish(&self, context: Context<'_>) -> Result<(), String> {
-        let Context { fields, mapping, map, is_edn, has_several_files } = context;
+        let Context { fields, mapping, map, is_edn, reports_success, has_several_files } = context;
         let candidates = |fits: &dyn Fn(&Field, &Usage) -> bool| -> Vec<&str> {
             let all = fields.all.iter().zip(&self.usages).zip(&mapping.uses);
             all.filter(|((field, usage), used)| {
@@ -143,21 +151,23 @@ impl Audit {
             gaps.push((Role::Result, candidates(&fits)));
         }
 
-        let has_status = mapping.has(Role::Outcome) || map.has(Role::Outcome);
-        if !has_status && !map.has(Role::Error) {
+        // A field that only ever says "returned" or "ok" leaves room for another field to report the errors.
+        let reports_errors = mapping.has(Role::Outcome) && (self.unsuccessful > 0 || is_edn);
+        if !reports_errors && !map.has(Role::Outcome) && !map.has(Role::Error) {
             let is_status = |profile: &Profile| profile.all(profile.statuses) && profile.failures > 0;
             let is_flag = |field: &Field, profile: &Profile| {
-                let differs = profile.varies || profile.values < self.rows;
-                profile.all(profile.flags) && differs && !is_metadata(field)
+                let differs = profile.varies || profile.values < self.completions;
+                profile.all(profile.flags) && differs && !is_metadata(field) && !reports_success
             };
             let outcomes = candidates(&|field, usage| is_status(&usage.profile) || is_flag(field, &usage.profile));
-            let errors = candidates(&|field, Usage { profile, .. }| {
-                let is_sparse_text =
-                    profile.all(profile.texts) && profile.values * 2 < self.rows && !is_metadata(field);
-                !outcomes.contains(&&*field.name) && profile.texts > 0 && (profile.failures > 0 || is_sparse_text)
+            let errors = candidates(&|field, Usage { profile, with_results, .. }| {
+                // An operation that returned a value had no error.
+                let is_occasional = profile.all(profile.texts) && profile.values * 2 < self.rows;
+                let is_message = is_occasional && *with_results < profile.values && !is_metadata(field);
+                !outcomes.contains(&&*field.name) && profile.texts > 0 && (profile.failures > 0 || is_message)
             });
             gaps.push((Role::Outcome, outcomes));
-            if !mapping.has(Role::Error) {
+            if !mapping.has(Role::Error) && !reports_success {
                 gaps.push((Role::Error, errors));
             }
         }
@@ -232,7 +242,7 @@ pub(super) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
             times.retain(is_time);
         }
         times.extend(mapping.fields(Role::Time).map(|field| &*fields.all[field].name));
-        if !mapping.has(Role::Start) {
+        if !mapping.has(Role::Start) && !(mapping.has(Role::End) && mapping.has(Role::Duration)) {
             gaps.push((Role::Start, times.clone()));
         }
         if !mapping.has(Role::End) && !mapping.has(Role::Duration) {
@@ -264,7 +274,9 @@ pub(super) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
         quoted(&leftover(&|_| true))
     );
     let mut message = missing(&gaps, map, &problem);
-    if gaps.iter().any(|(role, _)| role.is_time()) {
+    if mapping.has(Role::Duration) && !mapping.has(Role::Start) {
+        message.push_str("\nhelp: if that time is the end of the operation, give it the role `end` instead");
+    } else if gaps.iter().any(|(role, _)| role.is_time()) {
         message.push_str("\nhelp: a record needs start and end times, or an event type (invoke, ok, fail or info)");
     }
     Err(message)
@@ -284,7 +296,7 @@ pub(super) fn check_map(fields: &Fields, mapping: &Mapping, map: &FieldMap) -> R
         if mapping.uses[field].role() != Some(*role) {
             let help = match mapping.layout {
                 Layout::Operations => {
-                    "each record is a complete operation, so map `start` and either `end` or `duration`"
+                    "each record is a complete operation, so map two of `start`, `end` and `duration`"
                 }
                 Layout::Events => "each record is an invocation or a completion, so map `time`",
             };

@@ -1,12 +1,13 @@
 //! Turns a row into records, as the mapping says. This is the one code path for CSV, JSON and EDN.
 
 use super::audit::Audit;
-use super::mapping::{Binding, Layout, Mapping, Style, Use, decimal_point};
+use super::clock::Clock;
+use super::mapping::{Binding, Layout, Mapping, Style, Use};
 use super::outcome::{self, Signal};
 use super::roles::Role;
 use super::row::{Fields, Row};
-use super::source::{Parsed, Stop, wrong};
-use super::time::{Basis, Scale, Stamp, TimeUnit, in_unit};
+use super::slots::{Slot, Slots};
+use super::source::{Parsed, wrong};
 use super::{cell, numbers, spelling};
 use crate::EventType;
 use crate::models::locks;
@@ -21,44 +22,11 @@ pub(super) enum Decoded {
     Operation(Record, Record),
 }
 
-/// The cell that fills a role in the current row.
-#[derive(Clone, Copy, Debug)]
-struct Slot {
-    cell: u16,
-    rank: u8,
-}
-
-/// A row whose cells have been sorted into roles.
-struct Slots<'r> {
-    row: &'r mut Row,
-    slots: [Option<Slot>; Role::COUNT],
-    /// The strongest signal of the outcome and error fields.
-    signal: Option<Signal>,
-    /// The word in Jepsen's `type` field.
-    event_type: Option<EventType>,
-    details: Vec<(Datum, Datum)>,
-    has_leftovers: bool,
-}
-
-impl Slots<'_> {
-    fn has(&self, role: Role) -> bool {
-        self.slots[role as usize].is_some()
-    }
-
-    /// Moves the value of a role out of the row, and returns it with its byte offset.
-    fn take(&mut self, role: Role) -> (Datum, usize) {
-        self.slots[role as usize].map_or((Datum::Nil, 0), |slot| {
-            let cell = &mut self.row.cells[usize::from(slot.cell)];
-            (std::mem::replace(&mut cell.value, Datum::Nil), cell.at)
-        })
-    }
-}
-
 /// Decodes the rows of one history.
 #[derive(Debug)]
 pub(super) struct Decoder {
     pub(super) mapping: Mapping,
-    pub(super) scale: Option<Scale>,
+    pub(super) clock: Clock,
     pub(super) audit: Audit,
     /// Whether keys and values are text, as in application logs, instead of typed data, as in Jepsen's histories.
     pub(super) is_textual: bool,
@@ -69,7 +37,6 @@ pub(super) struct Decoder {
     /// For each field, whether it filled a role in some row.
     pub(super) used: Vec<bool>,
     pub(super) hints: Option<Datum>,
-    pub(super) has_times: bool,
     pub(super) has_operation_codes: bool,
 }
 
@@ -187,7 +154,7 @@ impl Decoder {
     }
 
     fn function(&mut self, slots: &mut Slots<'_>, fields: &mut Fields) -> Parsed<Text> {
-        let field = slots.slots[Role::Function as usize].map(|slot| slots.row.cells[usize::from(slot.cell)].field);
+        let field = slots.cell(Role::Function).map(|cell| cell.field);
         match slots.take(Role::Function) {
             (Datum::Keyword(name) | Datum::Symbol(name) | Datum::Str(name), _) => {
                 Ok(spelling::function(&name).map_or(name, |known| fields.names.get(known)))
@@ -196,8 +163,7 @@ impl Decoder {
             (code, at) => {
                 let is_nested = field.is_some_and(|field| fields.all[field].parent.is_some());
                 let has_key = self.mapping.has(Role::Key);
-                let input =
-                    slots.slots[Role::Input as usize].map(|slot| &slots.row.cells[usize::from(slot.cell)].value);
+                let input = slots.cell(Role::Input).map(|cell| &cell.value);
                 let has_input = input.is_some_and(|input| !input.is_nil() && input.as_name() != Some(""));
                 // The operation codes of Porcupine's key-value and register models.
                 let f = match code {
@@ -276,7 +242,7 @@ impl Decoder {
         }
         let other = if record.kind == EventType::Invoke { Role::Start } else { Role::End };
         let role = if slots.has(Role::Time) { Role::Time } else { other };
-        record.time = self.time(slots, role)?;
+        record.time = self.clock.time(slots, role, &self.mapping)?;
         let index = match slots.take(Role::Index) {
             (Datum::Int(index @ 0..), _) => Some(index.cast_unsigned()),
             // Jepsen writes -1 for an operation that has no index yet.
@@ -288,10 +254,7 @@ impl Decoder {
     }
 
     fn operation(&mut self, mut record: Record, input: Datum, result: Datum, slots: &mut Slots<'_>) -> Parsed<Decoded> {
-        let Some(start) = self.time(slots, Role::Start)? else {
-            return wrong(0, "this operation has no start time\nhelp: add the time, or remove the record");
-        };
-        let end = self.end(slots, start)?;
+        let (start, end) = self.clock.interval(slots, &self.mapping)?;
         let returns_value = spelling::returns_value(&record.f);
         // Go writes 0 for the unused argument of a read.
         let input = if returns_value && input == Datum::Int(0) { Datum::Nil } else { input };
@@ -352,7 +315,7 @@ impl Decoder {
                 Datum::Bool(false) | Datum::Int(0) if spelling::is_cas(f) => Some(Signal::Failed),
                 Datum::Bool(false) if locks::has_parts(f) => Some(Signal::Failed),
                 Datum::Bool(done) => Some(if *done { Signal::Ok } else { Signal::Error }),
-                Datum::Int(code) if *code >= 400 && !argument.is_nil() && only_acknowledges => {
+                Datum::Int(code @ 400..) if !argument.is_nil() && only_acknowledges && slots.signal.is_none() => {
                     outcome::of_http_status(*code).map(|_| Signal::Error)
                 }
                 _ if argument.is_nil() && spelling::needs_value(f) => {
@@ -367,7 +330,7 @@ impl Decoder {
                 && slots.signal.is_none()
                 && result.as_name().is_some()
             {
-                let at = slots.slots[Role::Result as usize].map_or(0, |it| slots.row.cells[usize::from(it.cell)].at);
+                let at = slots.cell(Role::Result).map_or(0, |cell| cell.at);
                 return wrong(
                     at,
                     format!(
@@ -391,76 +354,6 @@ impl Decoder {
             Signal::NotFound | Signal::Error | Signal::NoAnswer | Signal::Invoked => EventType::Info,
         };
         Ok(())
-    }
-
-    fn time(&mut self, slots: &mut Slots<'_>, role: Role) -> Parsed<Option<u64>> {
-        let Some(slot) = slots.slots[role as usize] else { return Ok(None) };
-        let Use::Bound(Binding { unit, .. }) = self.mapping.uses[slots.row.cells[usize::from(slot.cell)].field] else {
-            return Ok(None);
-        };
-        let (value, at) = slots.take(role);
-        if value.is_nil() || value.as_name() == Some("") {
-            return Ok(None);
-        }
-        if let Some(problem) = cell::rounded(&value).filter(|_| slots.row.is_text) {
-            return wrong(at, problem);
-        }
-        let value = if slots.row.has_decimal_comma { decimal_point(&value, true) } else { value };
-        if self.scale.is_none() {
-            self.scale = Stamp::parse(&value).and_then(|stamp| Scale::infer(&[stamp], role == Role::Time));
-        }
-        self.has_times = true;
-        let scale = self.scale.unwrap_or(Scale::Numbers(TimeUnit::Nanoseconds, Basis::Assumed));
-        scale.nanoseconds(&value, unit).map(Some).or_else(|problem| wrong(at, problem))
-    }
-
-    /// The end time of an operation. Returns `None` if the operation never ended.
-    fn end(&mut self, slots: &mut Slots<'_>, start: u64) -> Parsed<Option<u64>> {
-        let role = if slots.has(Role::End) { Role::End } else { Role::Duration };
-        let Some(slot) = slots.slots[role as usize] else { return Ok(None) };
-        let cell = &slots.row.cells[usize::from(slot.cell)];
-        let (field, at) = (cell.field, cell.at);
-        let is_never = match &cell.value {
-            Datum::Int(-1 | i64::MAX) | Datum::Nil => true,
-            Datum::Int(0) => role == Role::End && start > 0,
-            Datum::Float(time) => time.is_infinite(),
-            // Go's zero time.
-            value => value.as_name().is_some_and(|text| text.starts_with("0001-01-01") || numbers::is_nil(text)),
-        };
-        if is_never {
-            return Ok(None);
-        }
-        if role == Role::End {
-            return match self.time(slots, role)? {
-                Some(end) if end < start => {
-                    wrong(at, "this operation ends before it starts\nhelp: check the fields with `hearsay inspect`")
-                }
-                end => Ok(end),
-            };
-        }
-        let unit = match (self.mapping.uses[field], self.scale) {
-            (Use::Bound(Binding { unit: Some(unit), .. }), Some(scale))
-                if !matches!(scale, Scale::Numbers(_, Basis::Assumed | Basis::Decimals)) =>
-            {
-                unit
-            }
-            (Use::Bound(Binding { unit: None, .. }), Some(Scale::Numbers(unit, Basis::User))) => unit,
-            (Use::Bound(Binding { unit: Some(_), .. }), _) => {
-                return wrong(
-                    at,
-                    "this duration has a unit, but the start time has none\nhelp: give it with --time-unit",
-                );
-            }
-            _ => {
-                let problem = "this duration has no unit\nhelp: add the unit to the field name, as in duration_ms, or \
-                               give one unit for starts and durations with --time-unit";
-                return wrong(at, problem);
-            }
-        };
-        let value = decimal_point(&slots.take(role).0, slots.row.has_decimal_comma);
-        let end = Stamp::parse(&value).and_then(|duration| start.checked_add(in_unit(duration, unit)?));
-        end.map(Some)
-            .ok_or_else(|| Stop::Wrong { at, problem: format!("{value} is not a duration\nhelp: write a number") })
     }
 }
 

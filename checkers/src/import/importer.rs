@@ -10,7 +10,7 @@ use super::mapping::{Layout, Use};
 use super::roles::{FieldMap, Role};
 use super::scan::{Scan, Sink, cut_off_warning};
 use super::time::{Basis, Scale, TimeUnit};
-use super::{Format, ImportError, ImportOptions, Streamed, arrange, intervals, merge, numbers, spelling};
+use super::{Format, ImportError, ImportOptions, Numbered, Streamed, arrange, intervals, merge, numbers, spelling};
 use crate::EventType;
 use crate::record::{ByProcess, Datum, Record, Recording};
 
@@ -230,6 +230,12 @@ impl Settings {
                     .to_owned(),
             );
         }
+        // An index that only counts the rows of an application log says less about their order than their times do.
+        let counts_rows =
+            || recording.records.is_sorted_by(|earlier, later| earlier.index.checked_add(1) == Some(later.index));
+        if is_textual && numbered.is_all() && recording.has_times() && counts_rows() {
+            numbered = Numbered::default();
+        }
         arrange::arrange(&mut recording, &numbered);
         if has_intervals {
             (recording.reading.tied, recording.reading.paired_by_index) = (tied, true);
@@ -299,9 +305,9 @@ fn describe(scan: &Scan, settings: &Settings) -> Description {
     };
     description.ignored = (0..decoder.used.len()).filter(is_ignored).map(name).collect();
     description.has_one_record_per_operation = rows.layout() == Layout::Operations;
-    description.times = decoder.scale.map(|scale| scale.to_string());
-    description.is_time_unit_assumed = matches!(decoder.scale, Some(Scale::Numbers(_, Basis::Assumed)));
-    let has_nanoseconds = matches!(decoder.scale, None | Some(Scale::Numbers(TimeUnit::Nanoseconds, _)));
+    description.times = decoder.clock.scale.map(|scale| scale.to_string());
+    description.is_time_unit_assumed = matches!(decoder.clock.scale, Some(Scale::Numbers(_, Basis::Assumed)));
+    let has_nanoseconds = matches!(decoder.clock.scale, None | Some(Scale::Numbers(TimeUnit::Nanoseconds, _)));
     description.is_standard = rows.has_standard_fields() && has_nanoseconds && settings.map.is_empty();
     description
 }
@@ -310,7 +316,7 @@ fn describe(scan: &Scan, settings: &Settings) -> Description {
 fn field_notes(scan: &Scan, description: &Description) -> Vec<String> {
     let Some(rows) = &scan.rows else { return Vec::new() };
     let mut notes = Vec::new();
-    match rows.decoder.scale {
+    match rows.decoder.clock.scale {
         None | Some(Scale::Numbers(TimeUnit::Nanoseconds, Basis::Convention | Basis::FieldName)) => {}
         Some(Scale::Dates { has_zone: true }) => {}
         Some(scale) => notes.push(format!("Times are {scale}.")),

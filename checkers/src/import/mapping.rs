@@ -86,7 +86,9 @@ impl Mapping {
         }
         // In a Jepsen history, `start` and `end` are not times but arguments, for example of a scan.
         let unused: &[Role] = match mapping.layout {
-            Layout::Operations if mapping.has(Role::End) => &[Role::Time, Role::Index, Role::Duration],
+            Layout::Operations if mapping.has(Role::Start) && mapping.has(Role::End) => {
+                &[Role::Time, Role::Index, Role::Duration]
+            }
             Layout::Operations => &[Role::Time, Role::Index],
             Layout::Events if mapping.has(Role::Time) => &[Role::Start, Role::End, Role::Duration],
             Layout::Events => &[Role::Duration],
@@ -191,8 +193,8 @@ impl Mapping {
 
     /// The scale of the times. `unit` comes from the user.
     pub(super) fn scale(&self, fields: &Fields, sample: &Sample, unit: Option<TimeUnit>) -> Option<Scale> {
-        let timed = || [Role::Time, Role::Start].into_iter().flat_map(|role| self.fields(role));
-        let field = timed().min_by_key(|field| match self.uses[*field] {
+        let role = [Role::Time, Role::Start, Role::End].into_iter().find(|role| self.has(*role))?;
+        let field = self.fields(role).min_by_key(|field| match self.uses[*field] {
             Use::Bound(binding) => binding.rank,
             _ => u8::MAX,
         })?;

@@ -1,6 +1,7 @@
 //! Reads the rows of CSV, JSON and EDN files, infers their mapping from a sample, and decodes them.
 
 use super::audit::{self, Audit, Context};
+use super::clock::Clock;
 use super::decode::{Decoded, Decoder};
 use super::importer::{LoadError, Settings};
 use super::jepsen_edn::Piece;
@@ -208,14 +209,13 @@ impl Rows {
                 && arguments.any(|field| row.get(field).and_then(outcome::of_error_result).is_some())
         };
         let decoder = Decoder {
-            scale: mapping.scale(&fields, &sample, settings.time_unit),
+            clock: Clock { scale: mapping.scale(&fields, &sample, settings.time_unit), has_times: false },
             audit: Audit::default(),
             is_textual,
             stores_error_words: is_textual && sample.rows.iter().any(stores_error_word),
             reports_success,
             used: vec![false; fields.all.len()],
             hints: None,
-            has_times: false,
             has_operation_codes: false,
             mapping,
         };
@@ -248,7 +248,8 @@ impl Rows {
     pub(super) fn check_end(&self, settings: &Settings, has_several_files: bool) -> Result<(), LoadError> {
         let (fields, mapping, map) = (&self.fields, &self.decoder.mapping, &settings.map);
         audit::check_map(fields, mapping, map).map_err(LoadError::Mapping)?;
-        let context = Context { fields, mapping, map, is_edn: self.is_edn, has_several_files };
+        let reports_success = self.decoder.reports_success;
+        let context = Context { fields, mapping, map, is_edn: self.is_edn, reports_success, has_several_files };
         self.decoder.audit.finish(context).map_err(LoadError::Mapping)
     }
 
@@ -294,8 +295,8 @@ impl Rows {
             known.uses.push(used);
         }
         self.decoder.used.resize(known.uses.len(), false);
-        if self.decoder.scale.is_none() {
-            self.decoder.scale = known.scale(&self.fields, &self.sample, settings.time_unit);
+        if self.decoder.clock.scale.is_none() {
+            self.decoder.clock.scale = known.scale(&self.fields, &self.sample, settings.time_unit);
         }
     }
 }

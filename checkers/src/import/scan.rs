@@ -127,7 +127,7 @@ impl Scan {
         if let Some(hints) = &rows.decoder.hints {
             self.hints = Hints::parse(hints);
         }
-        if settings.time_unit.is_some() && !rows.decoder.has_times {
+        if settings.time_unit.is_some() && !rows.decoder.clock.has_times {
             let problem = "--time-unit has no effect, because the history has no times\nhelp: name the field with `--map \
                            time=FIELD`, or remove --time-unit";
             return Err(LoadError::Mapping(problem.to_owned()));

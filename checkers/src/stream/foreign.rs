@@ -140,7 +140,7 @@ pub(super) fn survey<R: Read>(
         sample.notes.clear();
     }
     if unfit.is_none() {
-        unfit = match order.falls(streamed.numbered.is_all()) {
+        unfit = match order.falls(streamed.numbered.is_all() && !facts.is_textual) {
             Some(line) => Some(format!("Line {line}: the records are out of order and have to be sorted in memory.")),
             None if facts.has_unterminated_line => Some(
                 "The last line has no line end and may be cut off. Add a line end if it is complete, or else delete it."

@@ -100,7 +100,7 @@ fn text(configuration: &Configuration, (workload, keys): (&str, &str), clocks_of
     }
     format!(
         "campaign: promises
-about: what {replication} replicas promise with reads at {read} and writes at {write}
+about: checks the guarantees of {replication} replicas with reads at {read} and writes at {write}
 cluster:
   nodes: {nodes}
   replication: {replication}
@@ -119,7 +119,7 @@ workload:
 phases: {{warmup: 1s, faults: {faults}, healed: 1s, converge_within: 1m}}
 faults:
   between: [200ms, 600ms]
-  at_once: 2
+  max_concurrent: 2
   kinds:
 {kinds}"
     )

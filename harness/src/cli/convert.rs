@@ -8,7 +8,7 @@ use clap::Args;
 use hearsay_checkers::export::{ExportFormat, write_recording};
 
 use super::history::{HistoryArgs, Input};
-use super::{failed, misused};
+use super::{failed, misused, print_stderr};
 
 use crate::history_file::default_memory_bytes;
 
@@ -50,7 +50,7 @@ pub(super) fn run(args: &ConvertArgs) -> ExitCode {
         Err(error) => return misused(&error),
     };
     for note in notes.iter().chain(&recording.notes) {
-        eprintln!("{}{note}", if note.starts_with("warning: ") { "" } else { "note: " });
+        print_stderr(&if note.starts_with("warning: ") { note.clone() } else { format!("note: {note}") });
     }
     let out = BufWriter::new(std::io::stdout().lock());
     match write_recording(&recording, args.to, out) {
