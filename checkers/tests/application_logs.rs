@@ -87,7 +87,7 @@ fn the_usual_names_of_start_and_end_work_in_every_format() {
 fn an_operation_may_have_a_duration_instead_of_an_end() {
     let log = "client,op,key,value,start_ms,latency_us\n0,write,x,1,10,900\n0,write,x,2,30,?\n1,read,x,1,50,900\n";
     assert_both(log, "25000", "900");
-    assert_both(&log.replace("start_ms", "end_ms").replace("1,50,900", "1,50,?"), "25000", "900");
+    assert_both("client,op,value,end_ms,took_ms\n0,write,1,10,1\n0,write,2,30,1\n1,read,1,50,?\n", "25", "1");
     assert!(refusal(&log.replace("latency_us", "latency").replace('?', "9")).contains("this duration has no unit"));
 }
 

@@ -267,6 +267,10 @@ fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Us
         }
         role => role,
     };
+    // A mapped outcome field does not replace the field that tells invocations from completions.
+    if role == Role::Outcome && profile.invocations * 4 > profile.values {
+        return bound(role, rank + 1);
+    }
     // `--map value=...` also replaces the fields that would otherwise supply arguments.
     if map.has(role) || (role == Role::Input && map.has(Role::Value)) { Use::Leftover } else { bound(role, rank + 1) }
 }
