@@ -125,7 +125,7 @@ Exit codes:
    4  nothing ran
   64  invalid usage or an invalid input file
   70  Hearsay itself failed
-`kv` and `node` have their own exit codes; see their help.";
+Commands that operate a node or a cluster have their own codes; see docs/reference/exit-codes.md.";
 
 #[derive(Debug, Subcommand)]
 enum Command {
@@ -335,6 +335,11 @@ fn print_result(text: &str) {
         Verbosity::Quiet => print(&format!("{}\n", text.trim_end().lines().last().unwrap_or_default())),
         Verbosity::Normal | Verbosity::Verbose => print(text),
     }
+}
+
+/// A count with its noun, such as `1 run` or `2 runs`.
+fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Like [`announce`], for prose that is wrapped to the width of the terminal.

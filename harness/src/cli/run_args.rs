@@ -13,8 +13,8 @@ use crate::plan::{Plan, make_plan, make_swarm_plan};
 use crate::sandbox::FirewallKind;
 use crate::sandbox::disk::DiskKind;
 
-use super::directory;
 use super::shard::{Seeds, Shard};
+use super::{counted, directory};
 
 /// Where runs are kept unless another place is given.
 const STORE: &str = "store";
@@ -198,8 +198,8 @@ impl RunArgs {
     pub(super) fn seeds_words(&self, first: u64) -> String {
         let swarm = if self.swarm { ", with --swarm" } else { "" };
         let time = self.time.map_or(String::new(), |time| format!(" for {:.0} s", time.as_secs_f64()));
-        let count = self.seeds.map_or(String::new(), |count| format!("{count} "));
-        format!("{count}seeds from {first}{time}{swarm}{}", self.shard_words())
+        let seeds = self.seeds.map_or("seeds".to_owned(), |count| counted(count, "seed"));
+        format!("{seeds} from {first}{time}{swarm}{}", self.shard_words())
     }
 
     /// The command that runs a seed of the campaign; the seed is to follow.

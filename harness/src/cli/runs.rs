@@ -15,7 +15,7 @@ use crate::report::RunReport;
 use crate::store::{RunDirectory, load_json};
 
 use super::directory::StoreArgs;
-use super::{failed, misused, print, print_json};
+use super::{counted, failed, misused, print, print_json};
 
 /// Which runs, and what becomes of them.
 #[derive(Clone, Debug, Args)]
@@ -160,7 +160,7 @@ impl Runs {
             0 => String::new(),
             count => format!("; deleted {count} ({} MB)", sum(&self.removed)),
         };
-        format!("{list}{} runs, {} MB{removed}\n", self.runs.len(), sum(&self.runs))
+        format!("{list}{}, {} MB{removed}\n", counted(self.runs.len() as u64, "run"), sum(&self.runs))
     }
 }
 

@@ -24,7 +24,7 @@ use crate::store::RunDirectory;
 use super::findings::{Findings, Shortest, names};
 use super::night::{Heartbeat, Recorder};
 use super::run_args::RunArgs;
-use super::{announce_wrapped, failed, print_json, print_summary, verbosity_flag};
+use super::{announce_wrapped, counted, failed, print_json, print_summary, verbosity_flag};
 
 /// Letters of a reason in a summary.
 const REASON_LETTERS_MAX: usize = 300;
@@ -149,7 +149,7 @@ pub(super) fn run(args: &RunArgs, first: u64) -> ExitCode {
         if is_awaited {
             summary.stopped = Some(format!("seed {seed} found {}", args.stop_on.as_deref().unwrap_or_default()));
         } else if args.stop_after.is_some_and(|most| unexpected >= most) {
-            summary.stopped = Some(format!("{unexpected} runs were not as expected"));
+            summary.stopped = Some(format!("{} had an unexpected result", counted(unexpected, "run")));
         }
         if summary.interrupted || summary.stopped.is_some() {
             break;
@@ -340,7 +340,8 @@ fn text(summary: &Summary, asked: u64, command: &str) -> String {
     let again =
         again.map_or(String::new(), |run| format!("evidence: {}\nreplay: {command} {}\n", run.directory, run.seed));
     let (words, code) = (summary.outcome.words(), summary.exit_code);
-    writeln!(text, "\n{} runs: {}", summary.runs.len(), counts.join(", ")).expect("writing to a String cannot fail");
+    writeln!(text, "\n{}: {}", counted(summary.runs.len() as u64, "run"), counts.join(", "))
+        .expect("writing to a String cannot fail");
     writeln!(text, "{again}verdict: {words} (exit code {code})").expect("writing to a String cannot fail");
     text
 }

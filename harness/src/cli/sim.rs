@@ -32,7 +32,7 @@ use super::report::write_reports;
 use super::run_args::RunArgs;
 use super::seeds::why;
 use super::{
-    Verbosity, announce, announce_wrapped, failed, misused, print_json, print_report, print_summary, verbosity,
+    Verbosity, announce, announce_wrapped, counted, failed, misused, print_json, print_report, print_summary, verbosity,
 };
 
 /// Runs the plan, or with `--seeds` its campaign with the seeds that follow.
@@ -277,7 +277,7 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
                 let awaited = args.stop_on.as_deref().unwrap_or_default();
                 gathered.stopped.get_or_insert(format!("seed {} found {awaited}", report.seed));
             } else if enough {
-                let found = format!("{} runs were not as expected", gathered.failing.len());
+                let found = format!("{} had an unexpected result", counted(gathered.failing.len() as u64, "run"));
                 gathered.stopped.get_or_insert(found);
             }
             if gathered.stopped.is_some() {
@@ -462,7 +462,7 @@ fn write_text(out: &mut String, summary: &Summary, asked: u64, again: &str) -> s
         summary.by_outcome.iter().map(|(outcome, count)| format!("{count} {}", outcome.words())).collect();
     let Summary { runs, events, virtual_s, real_s, hash_of_all, outcome, exit_code, .. } = summary;
     let faster = virtual_s / real_s.max(1e-3);
-    writeln!(out, "\n{runs} runs: {}", counts.join(", "))?;
+    writeln!(out, "\n{}: {}", counted(*runs, "run"), counts.join(", "))?;
     writeln!(out, "{events} events, {virtual_s:.0} s of virtual time in {real_s:.1} s, {faster:.0} times real time")?;
     let marks = if verbosity() == Verbosity::Verbose { marks_line } else { marks_count };
     if let Some(line) = marks(&summary.marks) {

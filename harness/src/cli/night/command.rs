@@ -13,7 +13,7 @@ use crate::report::night::{CampaignTally, Night, Row};
 
 use super::super::run_args::RunArgs;
 use super::super::{
-    Verbosity, announce_wrapped, failed, misused, print, print_error, print_json, print_summary, verbosity,
+    Verbosity, announce_wrapped, counted, failed, misused, print, print_error, print_json, print_summary, verbosity,
     verbosity_flag, warn,
 };
 use super::campaigns::{Chosen, choose, is_folder};
@@ -228,7 +228,7 @@ pub(super) fn night_text(night: &Night) -> String {
 
 fn finding_text(row: &Row<'_>) -> String {
     if let (Some(date), Some(finding)) = (row.known_since(), row.finding) {
-        return format!("\nknown since {date}: {}; {} runs\n", row.title(), finding.runs);
+        return format!("\nknown since {date}: {}; {}\n", row.title(), counted(finding.runs, "run"));
     }
     let seeds = Some(row.seeds()).filter(|seeds| !seeds.is_empty()).map_or(String::new(), |seeds| format!("; {seeds}"));
     let said = row.gist();
@@ -242,7 +242,8 @@ fn campaigns_text(night: &Night) -> String {
     let mut text = if night.campaigns.is_empty() { "\n" } else { "\nCampaigns\n" }.to_owned();
     for tally in &night.campaigns {
         let (campaign, runs, words) = (&tally.campaign, tally.runs(), tally.outcome.words());
-        text += &format!("  {campaign:width$}  {runs:>6} runs  {words}\n");
+        let noun = if runs == 1 { "run" } else { "runs" };
+        text += &format!("  {campaign:width$}  {runs:>6} {noun:4}  {words}\n");
     }
     let outcome = night.outcome();
     text + &format!("verdict: {} (exit code {})\n", outcome.words(), outcome.exit_code())

@@ -13,7 +13,7 @@ use crate::report::night::Night;
 
 use super::super::run_args::OutputArgs;
 use super::super::shard::{SHARDS_MAX, Shard};
-use super::super::{misused, print_error, print_json, print_summary};
+use super::super::{counted, misused, print_error, print_json, print_summary};
 use super::command::night_text;
 use super::outputs::Outputs;
 use super::results::{Results, find, read};
@@ -62,7 +62,11 @@ pub(in crate::cli) fn run(args: &MergeArgs) -> ExitCode {
     if args.json {
         print_json(&Merged { outcome, exit_code, night: &night });
     } else {
-        print_summary(&format!("hearsay merge, {} results files\n{}", found.len(), night_text(&night)));
+        print_summary(&format!(
+            "hearsay merge, {}\n{}",
+            counted(found.len() as u64, "results file"),
+            night_text(&night)
+        ));
     }
     match outputs.end(&night) {
         Ok(()) => ExitCode::from(exit_code),
