@@ -74,6 +74,10 @@ fn every_checker_says_what_its_file_expects() {
             assert!(expected.contains(judgement), "{}: no case for `{judgement}`", path.display());
         }
         let said = judged(checker.name, expected.trim_end());
+        if std::env::var_os("UPDATE_GOLDEN").is_some() {
+            std::fs::write(&path, &said).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+            continue;
+        }
         let difference = expected.lines().zip(said.lines()).zip(1..).find(|((expected, said), _)| expected != said);
         if let Some(((expected, now), line)) = difference {
             panic!("{}:{line}\nexpected: {expected}\nsaid:     {now}\n\nall it says:\n{said}", path.display());
