@@ -224,7 +224,8 @@ pub(super) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
     let mut gaps = Vec::new();
     let functions = leftover(&|profile| profile.most(profile.functions));
     // Elle's histories of transactions may omit the function.
-    if !mapping.has(Role::Function) && !(has_event_types && mapping.layout == Layout::Events && functions.is_empty()) {
+    let may_omit_function = has_event_types && mapping.layout == Layout::Events && functions.is_empty();
+    if !mapping.has(Role::Function) && !may_omit_function {
         gaps.push((Role::Function, functions));
     }
     let event_types = leftover(&|profile| profile.all(profile.statuses) && profile.invocations > 0);
@@ -242,7 +243,8 @@ pub(super) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
             times.retain(is_time);
         }
         times.extend(mapping.fields(Role::Time).map(|field| &*fields.all[field].name));
-        if !mapping.has(Role::Start) && !(mapping.has(Role::End) && mapping.has(Role::Duration)) {
+        let implies_start = mapping.has(Role::End) && mapping.has(Role::Duration);
+        if !mapping.has(Role::Start) && !implies_start {
             gaps.push((Role::Start, times.clone()));
         }
         if !mapping.has(Role::End) && !mapping.has(Role::Duration) {
