@@ -39,8 +39,8 @@ fn a_stored_run_becomes_a_small_plan_that_replays() {
     ] {
         assert!(printed.contains(expected), "{expected}:\n{printed}");
     }
-    let last = printed.lines().last().unwrap();
-    let again = last.split_once("replay: hearsay ").unwrap().1.split(" (exit code").next().unwrap();
+    let again = printed.rsplit_once("replay: hearsay ").unwrap_or_else(|| panic!("no replay line:\n{printed}")).1;
+    let again = again.lines().next().unwrap().split(" (exit code").next().unwrap();
     let again: Vec<&str> = again.split(' ').collect();
     let (code, printed, told) = hearsay(here.path(), &[&again[..], &["--json"]].concat());
     assert_eq!(code, 0, "{printed}{told}");
@@ -155,8 +155,8 @@ fn a_server_that_forgets_to_sync_is_found_by_power_cuts_and_shrunk() {
     let place = subjects::examples();
     let run = place.run(&["run", "unsynced.yaml", "--seed", "3"]);
     assert_eq!(run.code, Some(0), "{}{}", run.stdout, run.stderr);
-    assert!(run.stdout.contains("linearizable  violated  violated  as expected"), "{}", run.stdout);
-    assert!(run.stdout.contains("1 node of unsynced"), "{}", run.stdout);
+    assert!(run.stdout.contains("\nverdict: as expected"), "{}", run.stdout);
+    run.expect_words("linearizable violated violated").expect_words("unsynced on 1 node");
     // What it left is judged again, and shown, by everything that reads runs.
     place.run(&["check", "latest"]).expect_code(0);
     let page = fs::read_to_string(place.latest().join("report.html")).expect("there is a page");

@@ -193,7 +193,7 @@ fn a_bad_campaign_is_refused_with_its_place_before_anything_starts() {
         assert!(!place.path().join("store").exists(), "{wrong}: something was started");
     }
     let place = Workplace::new();
-    place.run(&["run", "no-such-campaign"]).expect_code(64).expect_words("quickstart");
+    place.run(&["run", "no-such-campaign"]).expect_code(64).expect_words("help: run `hearsay list --all`");
     place.file("empty.yaml", "");
     place.run(&["run", "empty.yaml"]).expect_code(64);
     place.file("binary.yaml", "\u{0}\u{1}");

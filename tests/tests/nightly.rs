@@ -62,7 +62,7 @@ fn a_red_night_of_three_shards_with_one_missing() {
     }
     let summary = read(&place, "out/summary.md");
     let place_of = |words: &str| summary.find(words).unwrap_or_else(|| panic!("{words} is not in\n{summary}"));
-    assert!(summary.starts_with("## Hearsay: VIOLATION\n\n2 campaigns, 1 not as expected, 8 runs\n"), "{summary}");
+    assert!(summary.starts_with("## Hearsay: VIOLATION\n\n2 campaigns (1 not as expected), 8 runs\n"), "{summary}");
     assert!(place_of("red: monotonic-reads: stale-read") < place_of("shard 3/3 is missing"), "the worst comes first");
 
     // The first night that is remembered has nothing but news; the next one puts what it knows behind what is new.
@@ -245,5 +245,5 @@ fn a_night_that_is_killed_is_not_green_and_leaves_nothing_running() {
     night.kill().and_then(|()| night.wait()).expect("it can be killed");
     wait_for("the end of the runs", || processes_naming(place.path()).is_empty().then_some(()));
     assert!(read(&place, "junit.xml").contains("type=\"did not end\""));
-    place.run(&["merge", "results"]).expect_code(2).expect_words("did not end");
+    place.run(&["merge", "results"]).expect_code(2).expect_words("calm: runs: did not finish");
 }

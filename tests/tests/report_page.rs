@@ -191,7 +191,7 @@ fn the_page_of_a_red_night_leads_to_the_run_that_found_a_planted_bug() {
     let Some(browser) = Browser::start(profile.path()) else { return };
     browser.open(&place.path().join("out/night.html"));
     let headline = browser.script("return document.querySelector('h1').innerText");
-    assert_eq!(headline, "VIOLATION 1 campaign, 1 not as expected, 4 runs");
+    assert_eq!(headline, "VIOLATION 1 campaign (1 not as expected), 4 runs");
     browser.script("navigator.clipboard.writeText = async (text) => { window.copied = text; }");
     let copied = browser.script("document.querySelector('[data-copy]').click(); return window.copied");
     let copied = copied.as_str().and_then(|line| line.strip_prefix("hearsay ")).expect("a command was copied");

@@ -94,7 +94,7 @@ fn many_seeds_give_one_hash_however_many_at_once_and_keep_only_what_failed() {
     let found = &stopped["findings"]["monotonic-reads: stale-read"];
     assert_eq!((&found["count"], found["seeds"].as_array().unwrap().len() as u64), (&runs.into(), runs), "{stopped}");
     assert!(directory(&found["shortest"]).join("plan.yaml").exists(), "{stopped}");
-    assert!(stopped["stopped"].as_str().unwrap().contains("not as expected"), "{stopped}");
+    assert!(stopped["stopped"].as_str().unwrap().contains("had an unexpected result"), "{stopped}");
 
     let until = |rule: &[&str]| {
         let seeds = [&campaign, "--seed", "1", "--seeds", "50", "--jobs", "1"];

@@ -28,7 +28,7 @@ fn a_server_that_syncs_keeps_its_promise() {
     let place = examples();
     let run = place.run(&["run", "synced.yaml", "--seed", "3"]);
     assert_eq!(run.code, Some(0), "{}{}", run.stdout, run.stderr);
-    assert!(run.stdout.contains("unsynced bytes lost"), "a power cut bit: {}", run.stdout);
+    run.expect_words("unsynced bytes lost");
 }
 
 #[test]
