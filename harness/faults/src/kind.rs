@@ -11,8 +11,11 @@ use super::{
 };
 use crate::key;
 use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape};
-use crate::registry::{AT_LEAST_MAX, WEIGHT_MAX};
 
+/// The largest value of the key `at_least`.
+pub(super) const AT_LEAST_MAX: u64 = 1000;
+/// The largest value of the key `weight`.
+pub(super) const WEIGHT_MAX: u64 = 1000;
 /// Shortest fault: below, it is over before anything has noticed.
 pub const FAULT_MIN_MS: u64 = 100;
 /// How long nothing else happens around a fault that empties a disk, unless the campaign says otherwise.

@@ -3,13 +3,9 @@
 //! Programs build and match a [`Fault`] by its fields, `Fault::Crash { nodes }`, while a kind is a struct in a file of its own. So a kind is
 //! asked on a copy of those fields. What plans ask again and again is answered without one, since pairs may be many.
 
-use super::kind::{FAULT_MIN_MS, Kind};
+use super::kind::{AT_LEAST_MAX, FAULT_MIN_MS, Kind, WEIGHT_MAX};
 use super::{ActiveFaults, Fault, Variant};
 use crate::reading::{DURATION_MAX_MS, KeyDoc, Node, Reader, Span};
-
-/// Most faults of a kind in every run.
-pub(super) const AT_LEAST_MAX: u64 = 1000;
-pub(super) const WEIGHT_MAX: u64 = 1000;
 
 /// A [`Variant`] as its kind has it, as a pattern or a value: a tuple of its fields, unless the list says otherwise.
 macro_rules! of_kind {

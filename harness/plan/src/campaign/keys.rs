@@ -17,9 +17,11 @@ use self::workload::{
     AT_MOST_KEYS, BROADCAST_KEYS, COUNTER_KEYS, COUNTER_MIX_KEYS, HOT_KEYS, MIX_KEYS, OPTIONS_KEYS, REGISTER_KEYS,
     SCAN_KEYS, SCAN_MIX_KEYS, SET_KEYS, SET_MIX_KEYS, WORKLOAD_KEYS,
 };
-use super::parse_faults::CONCURRENT_MAX;
 use super::parse_ring::SPARES_MAX;
 use crate::bounds::NAME;
+
+/// The largest value of the key `max_concurrent`.
+pub(super) const CONCURRENT_MAX: u64 = 4;
 
 /// The top-level keys of a campaign file. The nested keys are reached through their shapes.
 pub const CAMPAIGN_KEYS: &[KeySpec] = &[

@@ -1,6 +1,6 @@
 //! The faults of a campaign file.
 
-use super::keys::FAULTS_KEYS;
+use super::keys::{CONCURRENT_MAX, FAULTS_KEYS};
 use super::parse_ring::{SPARES_MAX, check_spares};
 use super::types::FaultSchedule;
 use crate::bounds::FAULTS_MAX;
@@ -9,7 +9,6 @@ use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::kinds::{self, FAULT_KINDS};
 use hearsay_faults::reading::{DURATION_MAX_MS, Mistake, Node, Place, Reader, show_ms};
 
-pub(super) const CONCURRENT_MAX: u64 = 4;
 const KINDS_EXAMPLE: &str = "a list such as [{crash: {nodes: one, for: 2s}}, {wipe: {for: 2s}}]";
 
 /// `nodes` is unknown after a mistake there; `phase`: length and place of the fault phase.
