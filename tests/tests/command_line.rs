@@ -188,10 +188,7 @@ fn histories_of_other_systems_are_judged_and_converted() {
     let lines = "0\t:invoke\t:add\t1\n0\t:ok\t:add\t1\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\t#{1}\n";
     place.file("good.log", lines);
     let held = place.run(&["check", "good.log"]);
-    held.expect_code(0)
-        .expect_words("The format is log, guessed")
-        .expect_words("set-full")
-        .expect_words("verdict: holds");
+    held.expect_code(0).expect_words("Format: log (detected)").expect_words("set-full").expect_words("verdict: holds");
     let edn = place.run(&["convert", "good.log", "--to", "edn"]);
     edn.expect_code(0);
     assert!(edn.stdout.starts_with("{:index 0, :type :invoke, :process 0, :f :add, :value 1}\n"), "{}", edn.stdout);
@@ -208,7 +205,7 @@ fn histories_of_other_systems_are_judged_and_converted() {
     place.run(&["check", "good.log", "--format", "edn"]).expect_code(64).expect_words("line 1, column 1");
     place.file("other.edn", "{:type :ok :f :juggle :process 1}\n");
     place.run(&["check", "other.edn"]).expect_code(64).expect_words("no model fits");
-    place.run(&["check", "good.log", "--memory", "lots"]).expect_code(64).expect_words("no size");
+    place.run(&["check", "good.log", "--memory", "lots"]).expect_code(64).expect_words("`lots` is not a size");
     place
         .file("register.log", "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\tnil\n");
     place
@@ -243,13 +240,13 @@ fn a_history_is_judged_as_it_is_read_where_memory_is_short() {
     // What one pass can't decide and does not fit is unknown, with what it would take.
     judge("good.jsonl")
         .expect_code(2)
-        .expect_words("Judged as it was read: 400 operations, 1 pass of the file.")
-        .expect_words("takes 280 kB for 400 operations, more than the 100 kB allowed");
+        .expect_words("Checked 400 operations while reading, in 1 pass over the file.")
+        .expect_words("needs 280 kB for 400 operations, but the limit is 100 kB");
     place.file(
         "bad.jsonl",
         &lines.replace("\"read\",\"key\":\"x\",\"value\":398", "\"read\",\"key\":\"x\",\"value\":4"),
     );
-    judge("bad.jsonl").expect_code(1).expect_words("the first contradiction in the history");
+    judge("bad.jsonl").expect_code(1).expect_words("the first violation in the history");
 }
 
 #[test]
@@ -274,33 +271,29 @@ fn histories_of_other_systems_are_judged_as_they_are_read_where_memory_is_short(
     place.file("lists.edn", &lists);
     let judge = |name: &str, models: &str| place.run(&["check", name, "--model", models, "--memory", "100kB"]);
     for name in ["good.edn", "vector.edn"] {
-        judge(name, "linearizable").expect_code(0).expect_words("Judged as it was read: 400 operations, 2 passes");
-        judge(name, "regular")
-            .expect_code(2)
-            .expect_words("takes 280 kB for 400 operations, more than the 100 kB allowed");
+        judge(name, "linearizable").expect_code(0).expect_words("Checked 400 operations while reading, in 2 passes");
+        judge(name, "regular").expect_code(2).expect_words("needs 280 kB for 400 operations, but the limit is 100 kB");
     }
-    judge("bad.edn", "linearizable").expect_code(1).expect_words("the first contradiction in the history");
-    judge("lists.edn", "serializable").expect_code(2).expect_words("`txn` is no function of a register");
-    judge("lists.edn", "serializable").expect_words("more than the 100 kB allowed: allow more to have it judged");
+    judge("bad.edn", "linearizable").expect_code(1).expect_words("the first violation in the history");
+    judge("lists.edn", "serializable").expect_code(2).expect_words("`txn` is not a register operation");
+    judge("lists.edn", "serializable").expect_words("but the limit is 100 kB. Raise --memory.");
     place.run(&["check", "lists.edn", "--memory", "100kB"]).expect_code(2).expect_words("strict-serializable");
-    place.run(&["check", "good.edn", "--memory", "100kB", "--strongest"]).expect_code(64).expect_words("allow more");
+    place.run(&["check", "good.edn", "--memory", "100kB", "--strongest"]).expect_code(64).expect_words("--memory");
     // Without a limit of the user's, all is in memory.
-    place
-        .run(&["check", "lists.edn", "--model", "serializable"])
-        .expect_words("No committed transaction read anything");
+    place.run(&["check", "lists.edn", "--model", "serializable"]).expect_words("No committed transaction read a key");
 }
 
 #[test]
 fn a_file_that_is_not_a_history_is_rejected_with_the_reason() {
     let place = Workplace::new();
     for (name, content, expected) in [
-        ("empty.edn", "", "the file is empty: expected a history"),
-        ("blank.log", "\n\n; nothing\n", "no event in its 3 lines, only blanks and comments"),
-        ("packed.edn.gz", "\u{1f}\u{0}", "it is no text: byte 0x1f at offset 0"),
+        ("empty.edn", "", "the file is empty\nhelp: give a history"),
+        ("blank.log", "\n\n; nothing\n", "the file has only blank lines and comments"),
+        ("packed.edn.gz", "\u{1f}\u{0}", "the file is not text: it has the byte 0x1f at offset 0"),
         (
             "nemesis.edn",
             "{:process :nemesis, :type :info, :f :start, :value nil}\n",
-            "no client did anything in it: all its events (1) are of other processes, the first of nemesis on line 1",
+            "no client operations, only records of other processes, such as nemesis on line 1",
         ),
     ] {
         place.file(name, content);
@@ -325,7 +318,7 @@ fn what_breaks_a_level_of_transactions_is_drawn() {
         "w(1,1,0,0)\nr(2,0,0,0)\nw(2,1,1,1)\nr(1,0,1,1)\nr(1,1,2,2)\nr(2,0,2,2)\nr(2,1,3,3)\nr(1,0,3,3)\n",
     );
     let drawn = place.run(&["check", "skew.txt", "--model", "serializable", "--svg", "skew.svg"]);
-    drawn.expect_code(1).expect_words("The format is plume, guessed; there are 4 records.");
+    drawn.expect_code(1).expect_words("Format: plume (detected), 4 events.");
     let svg = std::fs::read_to_string(place.path().join("skew.svg")).expect("the picture is there");
     assert!(svg.contains("rw: ") && svg.matches("<polygon").count() >= 2, "{svg}");
 }

@@ -17,7 +17,9 @@ fn a_broadcast_that_is_tried_again_reaches_all_after_partitions() {
     let ended = test("broadcast", "broadcast.py", flags);
     ended.expect_code(0).expect_words("messages per operation").expect_words("eventual");
     let flags = format!("{flags} -- forgetful");
-    test("broadcast", "broadcast.py", &flags).expect_code(3).expect_words("never reached");
+    test("broadcast", "broadcast.py", &flags)
+        .expect_code(3)
+        .expect_words("In the final reads, that element is present at");
 }
 
 #[test]
@@ -25,7 +27,7 @@ fn ids_need_more_than_a_number() {
     let flags = "--time-limit 2 --rate 200 --nemesis partition --nemesis-interval 1 --availability total";
     test("unique-ids", "unique_ids.pl", flags).expect_code(0);
     let flags = format!("{flags} -- nameless");
-    test("unique-ids", "unique_ids.pl", &flags).expect_code(1).expect_words("given out more than once");
+    test("unique-ids", "unique_ids.pl", &flags).expect_code(1).expect_words("IDs generated more than once");
 }
 
 #[test]

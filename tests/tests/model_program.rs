@@ -81,7 +81,7 @@ fn the_example_in_python_judges_its_history() {
     let stale = history.replace(":f :pop, :value 3}", ":f :pop, :value 1}");
     let verdict = judge(&stale);
     assert_eq!(verdict.judgement, Judgement::Violated, "{:?}", verdict.explanation);
-    assert!(verdict.explanation.concat().contains("did pop, which returned 1"), "{:?}", verdict.explanation);
+    assert!(verdict.explanation.concat().contains("called pop, which returned 1"), "{:?}", verdict.explanation);
 }
 
 #[test]

@@ -249,6 +249,6 @@ for line in sys.stdin:
         place.file("campaign.yaml", &campaign);
         place.run(&["run", "campaign.yaml", "--seed", "3"])
     };
-    run(3, "60s").expect_code(0).expect_words("2 nodes had all");
-    run(1000, "1s").expect_code(3).expect_words("never reached n1");
+    run(3, "60s").expect_code(0).expect_words("The final reads at 2 nodes contain every expected element");
+    run(1000, "1s").expect_code(3).expect_words("but missing at n1");
 }
