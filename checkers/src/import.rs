@@ -24,6 +24,7 @@ mod clock;
 mod decode;
 mod edn;
 mod guess;
+mod habits;
 mod hints;
 mod importer;
 mod intervals;

@@ -148,12 +148,38 @@ fn a_write_that_certainly_failed_must_not_be_read() {
     let log =
         "client,op,value,start,end,status,error\n0,write,1,10,20,ok,\n0,write,2,30,40,failed,?\n1,read,2,50,60,ok,\n";
     assert_both(log, "i/o timeout", "invalid request");
+    assert_both(log, "leader changed", "");
+    assert!(refusal(&log.replace("error", "reason").replace('?', "timeout")).contains("`--map error=reason`"));
 }
 
 #[test]
 fn a_read_with_an_error_has_no_result_unless_the_key_was_not_found() {
     let log = "client,op,value,start,end,error\n0,write,1,10,20,\n1,read,1,30,40,\n1,read,,50,60,?\n";
-    assert_both(log, "timeout", "key not found");
+    for not_found in ["key not found", "sql: no rows in result set", "NoNodeException", "404 Not Found"] {
+        assert_both(log, "timeout", not_found);
+    }
+    assert_both(log, "host not found", "NotFound");
+    assert_both("client,op,value,found,start,end\n0,put,1,false,1,2\n1,get,1,?,3,4\n", "true", "false");
+}
+
+#[test]
+fn an_acknowledged_write_does_not_become_indeterminate() {
+    for (fields, write, read) in
+        [("ok", "", "true"), ("success,error", "true,retried once", "true,"), ("err", "ErrNone", "ErrNone")]
+    {
+        let rows = format!("0,put,1,1,2,{write}\n0,put,2,3,4,{write}\n1,get,?,5,6,{read}\n");
+        assert_both(&format!("client,op,value,start,end,{fields}\n{rows}"), "2", "1");
+    }
+}
+
+#[test]
+fn return_codes_and_error_output_are_not_values() {
+    assert_both("client,op,value,result,start,end\n0,put,1,0,1,2\n0,put,2,0,3,4\n1,get,?,0,5,6\n", "2", "1");
+    let output = "client,op,value,output,start,end\n0,put,1,,1,2\n1,get,,1,3,4\n1,get,,?,5,6\n";
+    assert_both(output, "curl: (28) Operation timed out", "(nil)");
+    let codes = "client,op,value,start,end,rc\n0,put,1,1,2,0\n1,get,,3,4,124\n1,get,1,5,6,0\n";
+    assert!(refusal(codes).contains("`--map error=rc`"));
+    assert_eq!(linearizable(read_with(codes, &mapped("error=rc"))), Holds);
 }
 
 #[test]

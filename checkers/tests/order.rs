@@ -60,7 +60,7 @@ fn logs_of_clients_put_together_are_ordered_by_time() {
         assert_eq!(verdict.judgement, judgement, "{text}{verdict:#?}");
         let notes = recording(&text).notes.join(" ");
         let moved = parts != [WRITER, STALE_READER];
-        assert_eq!(notes.contains("in the order of `time`"), moved, "{notes}");
+        assert_eq!(notes.contains("sorted by their time"), moved, "{notes}");
     }
 }
 
@@ -78,7 +78,7 @@ fn an_index_that_starts_anew_is_no_order() {
     let verdict = judged(&untimed, "linearizable");
     assert_eq!(verdict.judgement, Judgement::Unknown, "{verdict:#?}");
     assert!(
-        recording(&untimed).notes.join(" ").contains("Line 5: `index` starts anew"),
+        recording(&untimed).notes.join(" ").contains("Line 5: the index restarts"),
         "{:?}",
         recording(&untimed).notes
     );
@@ -102,7 +102,7 @@ fn an_index_outweighs_times_and_the_first_contradiction_has_a_line() {
         1 invoke read nil |, :index 2, :time 2
         1 ok read 1 |, :index 3, :time 4");
     let notes = recording(&text).notes.join(" ");
-    assert!(notes.starts_with("Line 4: `index` and `time` disagree, it comes after line 2"), "{notes}");
+    assert!(notes.starts_with("Line 4: this record follows line 2 by its index"), "{notes}");
     // Each client takes its time before it reaches the recorder.
     let jitter = text.replace(":time 2}", ":time 18}").replace(":time 4}", ":time 24}");
     assert_eq!(recording(&jitter).notes, Vec::<String>::new());
@@ -133,7 +133,7 @@ fn a_clock_that_went_back_is_told_and_breaks_nothing() {
         0 ok read 2 |, :time 8\n";
     assert_eq!(judged(&edn(alone), "linearizable").judgement, Judgement::Holds);
     let notes = recording(&edn(alone)).notes.join(" ");
-    assert!(notes.contains("Line 3: the clock went back") && notes.contains("order is that of the file"), "{notes}");
+    assert!(notes.contains("Line 3: the clock went back") && notes.contains("checked in file order"), "{notes}");
     let with_another = format!("{alone}1 invoke read nil |, :time 1\n1 ok read nil |, :time 2\n");
     let verdict = judged(&edn(&with_another), "linearizable");
     assert_eq!(verdict.judgement, Judgement::Unknown, "{verdict:#?}");
@@ -161,7 +161,7 @@ fn times_may_be_seconds_or_dates() {
     let text = dates(&edn(&(STALE_READER.to_owned() + WRITER)));
     let told = told(&judged(&text, "linearizable"));
     assert!(told.contains("acknowledged at 0.006 s") || told.contains("by 0.006 s"), "{told}");
-    assert!(recording(&text).notes.join(" ").contains("counted from 2024-05-06T05:08:09Z"));
+    assert!(recording(&text).notes.join(" ").contains("relative to 2024-05-06T05:08:09Z"));
 }
 
 #[test]
@@ -209,7 +209,8 @@ fn a_completion_that_may_be_of_several_is_refused_where_it_matters() {
     let several = edn("- invoke write 1\n- invoke write 2\n- ok write nil");
     let error = recording(&several).operations().unwrap_err().to_string();
     assert!(
-        error.starts_with("line 3: it completes one of 2 operations write") && error.contains("`process`"),
+        error.starts_with("line 3: this record could complete any of 2 write operations")
+            && error.contains("a process"),
         "{error}"
     );
     // Either read may be the one that began before 2 was written.
@@ -305,8 +306,7 @@ fn what_was_found_out_afterwards_decides() {
 fn what_is_judged_as_it_is_read_is_in_order_or_unknown() {
     let stale = edn(&(STALE_READER.to_owned() + WRITER));
     let named = edn(&(WRITER.to_owned() + STALE_READER)).replace(":process 0", ":process :a");
-    for (text, why) in [(&stale, "Line 3: the records are not in order"), (&named, "Line 1: the process is no number")]
-    {
+    for (text, why) in [(&stale, "Line 3: the records are out of order"), (&named, "Line 1: the process is the name")] {
         let file =
             ForeignFile { open: || Ok(text.as_bytes()), import: ImportOptions::default(), bytes: text.len() as u64 };
         let judged = judge_records(file, &["linearizable"], &CheckOptions::default()).unwrap();
@@ -393,8 +393,8 @@ proptest! {
             // Log lines have neither index nor time: nothing could put them in order.
             let texts = match format {
                 ExportFormat::Text => Vec::new(),
-                ExportFormat::Jsonl => vec![text.replace("\"index\":", "\"number\":"), text],
-                ExportFormat::Edn => vec![text.replace(":index ", ":number "), text],
+                ExportFormat::Jsonl => vec![text.replace("\"index\":", "\"trace\":"), text],
+                ExportFormat::Edn => vec![text.replace(":index ", ":trace "), text],
             };
             for text in texts {
                 let import = ImportOptions { format: Some(if format == ExportFormat::Edn { Format::Edn } else { Format::Json }), keyed: Some(false) };

@@ -64,6 +64,10 @@ pub(super) fn datum(value: &Datum, line: &mut Vec<u8>) {
         Datum::Int(number) => line.extend_from_slice(number.to_string().as_bytes()),
         Datum::Float(number) if number.is_finite() => line.extend_from_slice(format!("{number:?}").as_bytes()),
         Datum::Exact(text) if is_long_integer(text) => line.extend_from_slice(text.as_bytes()),
+        // A `BigDecimal` such as `45M`, which models use as a number.
+        Datum::Exact(text) if let Some(Ok(number)) = text.strip_suffix('M').map(str::parse::<serde_json::Number>) => {
+            line.extend_from_slice(number.to_string().as_bytes());
+        }
         Datum::Float(_) | Datum::Exact(_) => string(&value.to_string(), line),
         Datum::Char(letter) => string(letter.encode_utf8(&mut [0; 4]), line),
         Datum::Str(text) | Datum::Keyword(text) | Datum::Symbol(text) => string(text, line),

@@ -6,8 +6,9 @@
 use std::collections::BTreeSet;
 
 use super::mapping::{Layout, Mapping, Use};
+use super::outcome::{self, Signal};
 use super::profile::{Profile, Sample};
-use super::roles::{FieldMap, Role, is_same_field};
+use super::roles::{FieldMap, Role, is_same_field, normalize};
 use super::row::{Field, Fields};
 use super::spelling;
 use crate::EventType;
@@ -33,6 +34,20 @@ const METADATA_WORDS: [&str; 44] = [
 const KEY_WORDS: [&str; 12] =
     ["object", "obj", "item", "name", "path", "resource", "row", "doc", "document", "slot", "cell", "reg"];
 
+/// Words in the names of fields that report how a request ended.
+const STATUS_WORDS: [&str; 10] =
+    ["rc", "code", "exit", "status", "state", "sqlstate", "ret", "result", "response", "retval"];
+
+/// Names that decide which of several candidates is suggested for a role.
+fn likely_names(role: Role) -> &'static [&'static str] {
+    match role {
+        Role::Process => &["who", "user", "user-id", "actor", "conn", "connection", "pid", "tid", "goroutine"],
+        Role::Key => &KEY_WORDS,
+        Role::Value | Role::Result => &["data", "body", "payload", "content", "request-body", "response-body"],
+        _ => &[],
+    }
+}
+
 fn is_metadata(field: &Field) -> bool {
     field.word.split('-').any(|word| METADATA_WORDS.contains(&word))
         || matches!(field.word.as_str(), "request-id" | "req-id" | "op-id")
@@ -48,6 +63,10 @@ struct Usage {
     with_results: u64,
     /// Values in operations that need an argument.
     in_writes: u64,
+    /// Messages about a missing answer in operations that count as certainly failed.
+    in_failures: u64,
+    /// `false` in compare-and-set operations that count as successful.
+    in_swaps: u64,
     /// Values in completions, until one repeats.
     seen: BTreeSet<Datum>,
     repeats: bool,
@@ -115,6 +134,10 @@ impl Audit {
         let is_read = record.kind == EventType::Ok && spelling::returns_value(&record.f);
         usage.in_reads += u64::from(is_read);
         usage.with_results += u64::from(is_read && !record.value.is_nil());
+        let is_unanswered = || value.as_name().and_then(outcome::of_message) == Some(Signal::NoAnswer);
+        usage.in_failures += u64::from(record.kind == EventType::Fail && is_unanswered());
+        let is_swap = record.kind == EventType::Ok && spelling::is_cas(&record.f);
+        usage.in_swaps += u64::from(is_swap && *value == Datum::Bool(false));
         usage.in_writes += u64::from(spelling::needs_value(&record.f));
         if record.kind != EventType::Invoke && !usage.repeats && usage.profile.collections == 0 {
             usage.repeats = usage.seen.contains(value);
@@ -164,12 +187,21 @@ impl Audit {
                 // An operation that returned a value had no error.
                 let is_occasional = profile.all(profile.texts) && profile.values * 2 < self.rows;
                 let is_message = is_occasional && *with_results < profile.values && !is_metadata(field);
-                !outcomes.contains(&&*field.name) && profile.texts > 0 && (profile.failures > 0 || is_message)
+                let is_code = profile.varies && field.word.split('-').any(|word| STATUS_WORDS.contains(&word));
+                let is_error = is_code || (profile.texts > 0 && (profile.failures > 0 || is_message));
+                !outcomes.contains(&&*field.name) && is_error
             });
             gaps.push((Role::Outcome, outcomes));
             if !mapping.has(Role::Error) && !reports_success {
                 gaps.push((Role::Error, errors));
             }
+        }
+
+        if is_open(Role::Error) && !is_edn && reports_errors {
+            gaps.push((Role::Error, candidates(&|_, usage| usage.in_failures > 0)));
+        }
+        if is_open(Role::Result) && !is_edn && gaps.iter().all(|(_, found)| found.is_empty()) {
+            gaps.push((Role::Result, candidates(&|field, usage| usage.in_swaps > 0 && !is_metadata(field))));
         }
 
         if mapping.layout == Layout::Events {
@@ -318,15 +350,22 @@ fn quoted(names: &[&str]) -> String {
     crate::explain::listed(&listed)
 }
 
-/// `map` with a different candidate for each gap. `FIELD` stands for a required role without a candidate.
+/// `map` with a different candidate for each gap. `FIELD` stands for a choice that only the user can make.
 fn suggestion(gaps: &[(Role, Vec<&str>)], map: &FieldMap) -> String {
     let mut map = map.clone();
     for (role, candidates) in gaps {
-        match candidates.iter().find(|name| map.role_of(name).is_none()) {
-            Some(name) => map.entries.push((*role, (*name).to_owned())),
-            None if candidates.is_empty() || role.is_time() => map.entries.push((*role, "FIELD".to_owned())),
-            None => {}
-        }
+        let is_likely = |role: Role, name: &str| likely_names(role).contains(&normalize(name).as_str());
+        let belongs_elsewhere = |name: &str| gaps.iter().any(|(other, _)| other != role && is_likely(*other, name));
+        let is_free = |name: &&str| map.role_of(name).is_none() && (is_likely(*role, name) || !belongs_elsewhere(name));
+        let free: Vec<&str> = candidates.iter().copied().filter(is_free).collect();
+        let name = match (free.iter().find(|name| is_likely(*role, name)), free.as_slice()) {
+            (Some(name), _) | (None, [name]) => name,
+            // A log has the start before the end.
+            (None, [first, _]) if *role == Role::Start => first,
+            (None, []) if !candidates.is_empty() && !role.is_time() => continue,
+            _ => "FIELD",
+        };
+        map.entries.push((*role, name.to_owned()));
     }
     option(&map)
 }

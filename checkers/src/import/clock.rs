@@ -15,6 +15,7 @@ pub(super) struct Clock {
     /// `None` until the first time is seen.
     pub(super) scale: Option<Scale>,
     pub(super) has_times: bool,
+    pub(super) user_unit: Option<TimeUnit>,
 }
 
 /// The time unit in the name of a cell's field.
@@ -70,14 +71,20 @@ impl Clock {
 
     fn duration(&self, slots: &Slots<'_>, mapping: &Mapping) -> Parsed<Option<u64>> {
         let Some(cell) = slots.cell(Role::Duration).filter(|cell| !is_never(&cell.value)) else { return Ok(None) };
-        let unit = match (named_unit(cell, mapping), self.scale) {
+        if let Some(text) = cell.value.as_name()
+            && let Ok(duration) = text.parse::<jiff::SignedDuration>()
+            && !matches!(self.scale, Some(Scale::Numbers(_, Basis::Assumed | Basis::Decimals)))
+        {
+            return Ok(u64::try_from(duration.as_nanos()).ok());
+        }
+        let unit = match (named_unit(cell, mapping).or(self.user_unit), self.scale) {
             (Some(_), Some(Scale::Numbers(_, Basis::Assumed | Basis::Decimals))) => {
                 return wrong(
                     cell.at,
                     "this duration has a unit, but the times have none\nhelp: give it with --time-unit",
                 );
             }
-            (Some(unit), _) | (None, Some(Scale::Numbers(unit, Basis::User))) => unit,
+            (Some(unit), _) => unit,
             (None, _) => {
                 let problem = "this duration has no unit\nhelp: add the unit to the field name, as in duration_ms, or \
                                give one unit for times and durations with --time-unit";

@@ -2,6 +2,7 @@
 
 use super::audit::Audit;
 use super::clock::Clock;
+use super::habits::Habits;
 use super::mapping::{Binding, Layout, Mapping, Style, Use};
 use super::outcome::{self, Signal};
 use super::roles::Role;
@@ -30,10 +31,7 @@ pub(super) struct Decoder {
     pub(super) audit: Audit,
     /// Whether keys and values are text, as in application logs, instead of typed data, as in Jepsen's histories.
     pub(super) is_textual: bool,
-    /// Whether some write stores a word such as `timeout`. That word in a result is then data.
-    pub(super) stores_error_words: bool,
-    /// Whether an outcome field reports successes, and not only errors.
-    pub(super) reports_success: bool,
+    pub(super) habits: Habits,
     /// For each field, whether it filled a role in some row.
     pub(super) used: Vec<bool>,
     pub(super) hints: Option<Datum>,
@@ -46,6 +44,15 @@ impl Decoder {
         let mut slots = self.sort_cells(row, fields)?;
         let process = process(slots.take(Role::Process), fields)?;
         let f = self.function(&mut slots, fields)?;
+        if slots.is_missing && spelling::is_read(&f) && slots.signal.is_none_or(Signal::is_success) {
+            slots.signal = Some(Signal::NotFound);
+        }
+        if slots.is_declined && spelling::is_cas(&f) {
+            slots.signal = slots.signal.max(Some(Signal::Failed));
+        } else if slots.is_declined && self.habits.confirms(&f) {
+            // If the flag is never true for this function, false is only its default value.
+            slots.signal = slots.signal.max(Some(Signal::Error));
+        }
         let is_invocation = self.mapping.layout == Layout::Events && slots.signal == Some(Signal::Invoked);
         // A completion that did not succeed may describe the error in place of a value.
         let is_data = is_invocation || slots.signal.is_none_or(Signal::is_success);
@@ -112,6 +119,7 @@ impl Decoder {
     fn sort_cells<'r>(&mut self, row: &'r mut Row, fields: &Fields) -> Parsed<Slots<'r>> {
         let mut slots: [Option<Slot>; Role::COUNT] = [None; Role::COUNT];
         let (mut signal, mut event_type, mut details, mut has_leftovers) = (None, None, Vec::new(), false);
+        let (mut error, mut is_missing, mut is_declined) = (None, false, false);
         for (position, cell) in (0..).zip(&mut row.cells) {
             let binding = match self.mapping.uses[cell.field] {
                 Use::Bound(binding) => binding,
@@ -128,7 +136,16 @@ impl Decoder {
             if binding.role.is_shared() {
                 self.used[cell.field] = true;
                 let said = match (binding.role, binding.style) {
+                    (Role::Error, _) if self.habits.no_error.as_ref() == Some(&cell.value) => None,
                     (Role::Error, _) => outcome::of_error(&cell.value),
+                    (_, Style::Existence) => {
+                        is_missing |= outcome::flag(&cell.value) == Some(false);
+                        None
+                    }
+                    (_, Style::Flag) if cell.value == Datum::Bool(false) && fields.all[cell.field].parent.is_some() => {
+                        is_declined = true;
+                        None
+                    }
                     (_, Style::EventType) if let Some(kind) = cell.value.as_name().and_then(outcome::event_type) => {
                         event_type = Some(kind);
                         Some([Signal::Invoked, Signal::Ok, Signal::Failed, Signal::NoAnswer][kind as usize])
@@ -137,7 +154,8 @@ impl Decoder {
                     _ if event_type.is_some() && !self.is_textual => None,
                     _ => status(&cell.value, binding, &fields.all[cell.field].name).or_else(|it| wrong(cell.at, it))?,
                 };
-                signal = signal.max(said);
+                let strongest = if binding.role == Role::Error { &mut error } else { &mut signal };
+                *strongest = said.max(*strongest);
                 if binding.role == Role::Outcome || cell.value.is_nil() || (said.is_none() && self.is_textual) {
                     continue;
                 }
@@ -150,7 +168,8 @@ impl Decoder {
         for slot in slots.iter().flatten() {
             self.used[row.cells[usize::from(slot.cell)].field] = true;
         }
-        Ok(Slots { row, slots, signal, event_type, details, has_leftovers })
+        let signal = Signal::combine(signal, error);
+        Ok(Slots { row, slots, signal, event_type, is_missing, is_declined, details, has_leftovers })
     }
 
     fn function(&mut self, slots: &mut Slots<'_>, fields: &mut Fields) -> Parsed<Text> {
@@ -264,7 +283,7 @@ impl Decoder {
         }
         // A log that reports successes and is silent about this operation has not seen it succeed.
         let has_value = returns_value && !(result.is_nil() && record.value.is_nil());
-        if slots.signal.is_none() && !has_value && self.reports_success {
+        if slots.signal.is_none() && !has_value && self.habits.confirms(&record.f) {
             slots.signal = Some(Signal::NoAnswer);
         }
         let argument = if input.is_nil() && !returns_value { record.value.clone() } else { input.clone() };
@@ -297,7 +316,7 @@ impl Decoder {
                 record.value = result;
             }
             if self.is_textual
-                && !self.stores_error_words
+                && !self.habits.stores_error_words
                 && slots.signal != Some(Signal::Ok)
                 && let Some(error) = outcome::of_error_result(&record.value)
             {
@@ -310,7 +329,7 @@ impl Decoder {
                 spelling::is_write(f) || spelling::is_cas(f) || matches!(f, "delete" | "d" | "append");
             let said = match &result {
                 _ if result == argument => None,
-                _ if argument.is_nil() && self.stores_error_words && spelling::needs_value(f) => None,
+                _ if argument.is_nil() && self.habits.stores_error_words && spelling::needs_value(f) => None,
                 // The answer of a conditional operation whose condition was false.
                 Datum::Bool(false) | Datum::Int(0) if spelling::is_cas(f) => Some(Signal::Failed),
                 Datum::Bool(false) if locks::has_parts(f) => Some(Signal::Failed),
@@ -350,8 +369,8 @@ impl Decoder {
                 (record.value, record.error) = (Datum::Nil, None);
                 EventType::Ok
             }
-            Signal::Failed => EventType::Fail,
-            Signal::NotFound | Signal::Error | Signal::NoAnswer | Signal::Invoked => EventType::Info,
+            Signal::SaysFailed | Signal::Failed => EventType::Fail,
+            Signal::NotFound | Signal::Remark | Signal::Error | Signal::NoAnswer | Signal::Invoked => EventType::Info,
         };
         Ok(())
     }

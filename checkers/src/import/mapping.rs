@@ -2,10 +2,12 @@
 //!
 //! A field without a role is left over. [`super::audit`] checks that no leftover field could change the verdict.
 
+use std::collections::BTreeSet;
+
 use super::outcome::{self, Signal};
 use super::profile::Sample;
 use super::roles::{FieldMap, Role, split_unit};
-use super::row::{Field, Fields};
+use super::row::{Field, Fields, Row};
 use super::spelling;
 use super::time::{Basis, Scale, Stamp, TimeUnit};
 use crate::record::Datum;
@@ -34,6 +36,8 @@ pub(super) enum Style {
     Flag,
     /// True means an error.
     NegatedFlag,
+    /// False means that a read found no value.
+    Existence,
 }
 
 /// The role of one field.
@@ -79,6 +83,7 @@ impl Mapping {
         mapping.settle_type(fields, sample, map);
         mapping.settle_return(fields, map);
         mapping.settle_results(fields, sample, map);
+        mapping.drop_unrelated_results(fields, sample, map);
         let is_invoked = |field: usize| sample.profile(field).invocations * 4 > sample.rows.len() as u64;
         let has_invocations = mapping.fields(Role::Outcome).any(is_invoked);
         if !has_invocations && [Role::Start, Role::End, Role::Duration].into_iter().any(|role| mapping.has(role)) {
@@ -168,12 +173,11 @@ impl Mapping {
             }
             let (mut reads, mut elsewhere) = (false, false);
             for row in &sample.rows {
-                let f = self.fields(Role::Function).find_map(|f| row.get(f)?.as_name()).unwrap_or_default();
+                let f = self.function(row);
                 let is_success = |value: &Datum| {
                     *value == Datum::Bool(true) || outcome::of_status(value).is_some_and(Signal::is_success)
                 };
-                if spelling::returns_value(spelling::function(f).unwrap_or(f)) && row.get(field).is_some_and(is_success)
-                {
+                if spelling::returns_value(f) && row.get(field).is_some_and(is_success) {
                     let mut others = self.fields(Role::Value).chain(self.fields(Role::Result));
                     reads = true;
                     elsewhere |= others.any(|other| other != field && row.get(other).is_some_and(|it| !it.is_nil()));
@@ -184,11 +188,35 @@ impl Mapping {
                 let mut arguments = self.fields(Role::Value).chain(self.fields(Role::Input));
                 !value.is_nil() && arguments.any(|other| sample.values(other).any(|argument| argument == value))
             };
-            let distinct: std::collections::BTreeSet<&Datum> = sample.values(field).collect();
+            let distinct: BTreeSet<&Datum> = sample.values(field).collect();
             if reads && (elsewhere || !distinct.into_iter().any(is_written)) {
                 self.set_role(field, Role::Outcome);
             }
         }
+    }
+
+    /// A result field is something else, such as a return code, if reads have their values in the value field.
+    fn drop_unrelated_results(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
+        for field in self.fields(Role::Result).collect::<Vec<_>>() {
+            let value =
+                |row: &'_ Row| self.fields(Role::Value).find_map(|it| row.get(it).filter(|it| !it.is_nil()).cloned());
+            let (reads, writes): (Vec<&Row>, Vec<&Row>) =
+                sample.rows.iter().partition(|row| spelling::is_read(self.function(row)));
+            let written: BTreeSet<Datum> = writes.into_iter().filter_map(value).collect();
+            let differs = |row: &&Row| {
+                let result = row.get(field).filter(|result| !result.is_nil());
+                value(row).is_some_and(|value| written.contains(&value) && result.is_some_and(|it| *it != value))
+            };
+            if map.role_of(&fields.all[field].name).is_none() && reads.iter().any(differs) {
+                self.uses[field] = Use::Leftover;
+            }
+        }
+    }
+
+    /// The function of a row in its standard spelling, or `""`.
+    pub(super) fn function<'r>(&self, row: &'r Row) -> &'r str {
+        let f = self.fields(Role::Function).find_map(|field| row.get(field)?.as_name()).unwrap_or_default();
+        spelling::function(f).unwrap_or(f)
     }
 
     /// The scale of the times. `unit` comes from the user.
@@ -198,9 +226,6 @@ impl Mapping {
             Use::Bound(binding) => binding.rank,
             _ => u8::MAX,
         })?;
-        if let Some(unit) = unit {
-            return Some(Scale::Numbers(unit, Basis::User));
-        }
         let has_comma = sample.rows.first().is_some_and(|row| row.has_decimal_comma);
         let stamp = |value: &Datum| Stamp::parse(&decimal_point(value, has_comma));
         let ends = self.fields(Role::End).flat_map(|end| sample.values(end));
@@ -210,7 +235,9 @@ impl Mapping {
         stamps.extend(decimal_ends.take(1));
         let is_jepsen = self.layout == Layout::Events && fields.all[field].word == "time";
         match (Scale::infer(&stamps, is_jepsen), split_unit(&fields.all[field].word).1) {
-            (Some(dates @ Scale::Dates { .. }), _) => Some(dates),
+            // Next to dates, the user's unit can only be that of durations.
+            (Some(dates @ Scale::Dates { .. }), _) if unit.is_none() || self.has(Role::Duration) => Some(dates),
+            _ if let Some(unit) = unit => Some(Scale::Numbers(unit, Basis::User)),
             (_, Some(unit)) => Some(Scale::Numbers(unit, Basis::FieldName)),
             (scale, None) => scale,
         }
@@ -234,7 +261,8 @@ fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Us
     let bound = |role: Role, rank: u8| {
         let style = match field.word.as_str() {
             "type" => Style::EventType,
-            "failed" | "timed-out" | "is-error" => Style::NegatedFlag,
+            "failed" | "timed-out" | "is-error" | "unknown" => Style::NegatedFlag,
+            "found" | "exists" => Style::Existence,
             "success" | "ok" | "succeeded" | "successful" | "is-ok" | "is-success" => Style::Flag,
             // In a field named `status`, 0 could mean either success or failure.
             _ if profile.all(profile.flags) && field.suggested.is_none_or(|(role, _)| role != Role::Outcome) => {

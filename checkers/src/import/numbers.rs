@@ -53,6 +53,7 @@ pub(super) fn number(text: &str) -> Option<Datum> {
 /// Whether the text is a common way to print a missing value.
 pub(super) fn is_nil(text: &str) -> bool {
     matches!(text, "" | "nil" | "null" | "NULL" | "None" | "(nil)" | "<nil>" | "(null)" | "<null>")
+        || matches!(text, "undefined" | "<none>" | "Optional.empty" | "N/A" | "NaN" | "\\N" | "-")
 }
 
 /// Applies a function to every scalar in a value, including the keys of maps.
@@ -116,9 +117,10 @@ pub(super) fn settle(records: &mut [Record], has_result_field: bool) -> Vec<Stri
     let has = |functions: &[&str]| records.iter().any(|record| functions.contains(&&*record.f));
     let reads_lists = records.iter().any(|record| is_result(record) && record.value.items().is_some());
     let concatenates = has(&["append"]) && !reads_lists && records.iter().any(|record| is_read(&record.f));
-    let calculates = has(&["inc", "increment", "dec", "decrement", "transfer", "extract-min", "extract-max"])
-        || has(&["delete-min", "delete-max"])
-        || (has(&["add"]) && !reads_lists && records.iter().any(is_result));
+    let calculates =
+        has(&["inc", "incr", "increment", "dec", "decr", "decrement", "transfer", "extract-min", "extract-max"])
+            || has(&["delete-min", "delete-max"])
+            || (has(&["add"]) && !reads_lists && records.iter().any(is_result));
     if concatenates {
         for record in records.iter_mut() {
             if is_number(&record.value) {

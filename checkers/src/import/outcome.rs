@@ -11,13 +11,17 @@ use crate::record::Datum;
 pub(super) enum Signal {
     /// The operation returned. Other fields may say how.
     Returned,
+    /// An error field has text that does not look like an error. It counts as an error unless the status says `ok`.
+    Remark,
     Ok,
     /// The operation reported an error and may or may not have taken effect.
     Error,
-    /// The key did not exist. For a read, that is a result.
-    NotFound,
+    /// The status is `failed`, which programs also write for errors that leave the outcome open.
+    SaysFailed,
     /// The operation certainly had no effect.
     Failed,
+    /// The key did not exist. For a read, that is a result.
+    NotFound,
     /// No answer arrived, so the outcome cannot be known, whatever other fields call it.
     NoAnswer,
     Invoked,
@@ -26,6 +30,17 @@ pub(super) enum Signal {
 impl Signal {
     pub(super) fn is_success(self) -> bool {
         matches!(self, Signal::Returned | Signal::Ok)
+    }
+
+    /// Combines the signal of the outcome fields with that of the error fields.
+    pub(super) fn combine(status: Option<Signal>, error: Option<Signal>) -> Option<Signal> {
+        match (status, error) {
+            (Some(Signal::SaysFailed), Some(Signal::Remark | Signal::Error)) => Some(Signal::Error),
+            (Some(Signal::SaysFailed), Some(Signal::Failed)) => error,
+            // An error field alone never proves that the operation had no effect.
+            (_, Some(Signal::Failed)) => status.max(Some(Signal::Error)),
+            _ => status.max(error),
+        }
     }
 }
 
@@ -57,9 +72,8 @@ pub(super) fn of_word(word: &str) -> Option<Signal> {
         | "done" => Signal::Returned,
         "ok" | "success" | "succeeded" | "successful" | "ack" | "acked" | "acknowledged" | "committed" | "stored"
         | "applied" | "found" | "hit" => Signal::Ok,
-        "fail" | "failed" | "failure" | "aborted" | "rejected" | "refused" | "rolledback" | "conflict" => {
-            Signal::Failed
-        }
+        "failed" | "failure" => Signal::SaysFailed,
+        "fail" | "aborted" | "rejected" | "refused" | "rolledback" | "conflict" => Signal::Failed,
         "notfound" | "keynotfound" | "errnotfound" | "errkeynotfound" | "nosuchkey" | "errnokey" | "nonode"
         | "redisnil" | "miss" => Signal::NotFound,
         "error" | "err" | "exception" | "unavailable" | "internal" => Signal::Error,
@@ -85,14 +99,24 @@ pub(super) fn of_message(text: &str) -> Option<Signal> {
         "indeterminate",
         "unknown",
     ];
-    const ERROR: [&str; 7] = ["error", "fail", "exception", "refused", "unavailable", "abort", "noleader"];
+    const ERROR: [&str; 8] = ["couldnot", "error", "fail", "exception", "refused", "unavailable", "abort", "noleader"];
+    const NOT_FOUND: [&str; 8] =
+        ["notfound", "nosuch", "notexist", "norows", "nodocuments", "cachemiss", "nonodeex", "keyerror"];
+    // These can be missing, too, and then the key was never looked up.
+    const OTHER_THINGS: [&str; 10] =
+        ["host", "leader", "route", "command", "table", "bucket", "region", "session", "server", "member"];
+    const REJECTED: [&str; 8] =
+        ["conflict", "invalid", "precondition", "mismatch", "rejected", "denied", "rolledback", "comparefailed"];
     let squeezed = letters(text);
-    if ["keynotfound", "nosuchkey", "keydoesnotexist"].iter().any(|part| squeezed.contains(part)) {
-        Some(Signal::NotFound)
-    } else if NO_ANSWER.iter().any(|part| squeezed.contains(part)) {
+    let has = |parts: &[&str]| parts.iter().any(|part| squeezed.contains(part));
+    if has(&NOT_FOUND) {
+        Some(if has(&OTHER_THINGS) { Signal::Error } else { Signal::NotFound })
+    } else if has(&NO_ANSWER) {
         Some(Signal::NoAnswer)
+    } else if has(&REJECTED) {
+        Some(Signal::Failed)
     } else {
-        (text.starts_with("ERR ") || ERROR.iter().any(|part| squeezed.contains(part))).then_some(Signal::Error)
+        (text.starts_with("ERR ") || has(&ERROR)).then_some(Signal::Error)
     }
 }
 
@@ -125,7 +149,13 @@ pub(super) fn flag(value: &Datum) -> Option<bool> {
 pub(super) fn of_status(value: &Datum) -> Option<Signal> {
     match value {
         Datum::Int(code) => of_http_status(*code),
-        _ => value.as_name().and_then(|text| of_word(text).or_else(|| of_message(text))),
+        _ => value.as_name().and_then(|text| {
+            // As in `200 OK`.
+            let code = text.split_once(' ').and_then(|(code, _)| code.parse().ok()).and_then(of_http_status);
+            // A message that is not a status word does not prove that the operation had no effect.
+            let message = || of_message(text).map(|it| if it == Signal::Failed { Signal::Error } else { it });
+            of_word(text).or(code).or_else(message)
+        }),
     }
 }
 
@@ -141,13 +171,13 @@ pub(super) fn of_error(value: &Datum) -> Option<Signal> {
                 letters(&text).as_str(),
                 "" | "0" | "nil" | "null" | "none" | "no" | "false" | "na" | "nan" | "noerror" | "ok" | "success"
             );
-            // An error field never proves that the operation had no effect.
             let signal = match of_word(&text).or_else(|| of_message(&text)) {
-                Some(signal @ (Signal::NotFound | Signal::NoAnswer)) => signal,
-                _ => Signal::Error,
+                Some(signal @ (Signal::NotFound | Signal::NoAnswer | Signal::Failed)) => signal,
+                Some(_) => Signal::Error,
+                None => Signal::Remark,
             };
             // An empty object is how Go's `encoding/json` writes most errors.
-            (!is_absent || value.entries().is_some()).then_some(signal)
+            (!(is_absent || super::numbers::is_nil(&text)) || value.entries().is_some()).then_some(signal)
         }
     }
 }
@@ -159,5 +189,6 @@ pub(super) fn of_error_result(value: &Datum) -> Option<Signal> {
     if prefixes.iter().any(|prefix| text.starts_with(prefix)) {
         return of_error(value);
     }
-    of_word(text).filter(|signal| !signal.is_success() && *signal != Signal::Invoked)
+    let message = || of_message(text).filter(|_| text.contains(' '));
+    of_word(text).or_else(message).filter(|signal| !signal.is_success() && *signal != Signal::Invoked)
 }

@@ -43,9 +43,12 @@ const ROLES: [(Role, &str, &[&str]); Role::COUNT] = [
     ]),
     (Role::Outcome, "outcome", &[
         "type", "event", "event-type", "kind", "phase", "status", "outcome", "status-code", "http-status", "success", "ok",
-        "succeeded", "successful", "is-ok", "is-success", "failed", "timed-out", "is-error",
+        "succeeded", "successful", "is-ok", "is-success", "failed", "timed-out", "is-error", "unknown", "found", "exists",
     ]),
-    (Role::Error, "error", &["error", "err", "exception", "error-message", "error-msg", "err-msg", "errmsg", "error-code"]),
+    (Role::Error, "error", &[
+        "error", "err", "exception", "error-message", "error-msg", "err-msg", "errmsg", "error-code",
+        "errors", "errno", "exit-code",
+    ]),
     (Role::Key, "key", &["key", "register", "k"]),
     (Role::Value, "value", &["value", "val", "v"]),
     (Role::Input, "input", &["input", "argument", "arguments", "arg", "args", "new", "new-value"]),

@@ -3,18 +3,17 @@
 use super::audit::{self, Audit, Context};
 use super::clock::Clock;
 use super::decode::{Decoded, Decoder};
+use super::habits::Habits;
 use super::importer::{LoadError, Settings};
 use super::jepsen_edn::Piece;
-use super::mapping::{Layout, Mapping, Style, Use};
+use super::mapping::{Layout, Mapping, Use};
 use super::nesting::Nesting;
-use super::outcome::{self, Signal};
 use super::profile::Sample;
 use super::roles::Role;
 use super::row::{Fields, Row};
 use super::source::{Next, Source, Stop};
 use super::table::Table;
-use super::{Format, ImportError, jepsen_edn, json, spelling};
-use crate::record::Datum;
+use super::{Format, ImportError, jepsen_edn, json};
 
 /// The number of rows from which the mapping is inferred, shared among all files.
 const SAMPLE_ROWS: usize = 10_000;
@@ -195,25 +194,15 @@ impl Rows {
             file.sampled.reverse();
         }
         let mapping = Mapping::infer(&fields, &sample, &settings.map);
-        let is_success = |value: &Datum| {
-            *value == Datum::Bool(true) || *value == Datum::Int(1) || outcome::of_status(value) == Some(Signal::Ok)
-        };
-        let reports_success = mapping.fields(Role::Outcome).any(|field| {
-            let is_negated = matches!(mapping.uses[field], Use::Bound(it) if it.style == Style::NegatedFlag);
-            !is_negated && sample.values(field).any(is_success)
-        });
-        let stores_error_word = |row: &Row| {
-            let f = mapping.fields(Role::Function).find_map(|field| row.get(field)?.as_name()).unwrap_or_default();
-            let mut arguments = mapping.fields(Role::Value).chain(mapping.fields(Role::Input));
-            spelling::needs_value(spelling::function(f).unwrap_or(f))
-                && arguments.any(|field| row.get(field).and_then(outcome::of_error_result).is_some())
-        };
         let decoder = Decoder {
-            clock: Clock { scale: mapping.scale(&fields, &sample, settings.time_unit), has_times: false },
+            clock: Clock {
+                scale: mapping.scale(&fields, &sample, settings.time_unit),
+                has_times: false,
+                user_unit: settings.time_unit,
+            },
             audit: Audit::default(),
             is_textual,
-            stores_error_words: is_textual && sample.rows.iter().any(stores_error_word),
-            reports_success,
+            habits: Habits::of(&sample, &mapping),
             used: vec![false; fields.all.len()],
             hints: None,
             has_operation_codes: false,
@@ -248,7 +237,7 @@ impl Rows {
     pub(super) fn check_end(&self, settings: &Settings, has_several_files: bool) -> Result<(), LoadError> {
         let (fields, mapping, map) = (&self.fields, &self.decoder.mapping, &settings.map);
         audit::check_map(fields, mapping, map).map_err(LoadError::Mapping)?;
-        let reports_success = self.decoder.reports_success;
+        let reports_success = self.decoder.habits.confirms_any();
         let context = Context { fields, mapping, map, is_edn: self.is_edn, reports_success, has_several_files };
         self.decoder.audit.finish(context).map_err(LoadError::Mapping)
     }

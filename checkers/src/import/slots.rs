@@ -21,6 +21,10 @@ pub(super) struct Slots<'r> {
     pub(super) signal: Option<Signal>,
     /// The word in Jepsen's `type` field.
     pub(super) event_type: Option<EventType>,
+    /// Whether a field such as `found` is false.
+    pub(super) is_missing: bool,
+    /// Whether a flag inside a response, such as `Output.Ok`, is false.
+    pub(super) is_declined: bool,
     pub(super) details: Vec<(Datum, Datum)>,
     pub(super) has_leftovers: bool,
 }

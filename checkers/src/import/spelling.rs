@@ -3,7 +3,7 @@
 use crate::record::{Datum, Names};
 
 /// Functions that models know. Other functions keep their spelling.
-const FUNCTIONS: [&str; 56] = [
+const FUNCTIONS: [&str; 58] = [
     "acquire",
     "add",
     "append",
@@ -14,6 +14,7 @@ const FUNCTIONS: [&str; 56] = [
     "consume",
     "crash",
     "dec",
+    "decr",
     "decrement",
     "delete",
     "deliver",
@@ -26,6 +27,7 @@ const FUNCTIONS: [&str; 56] = [
     "generate",
     "get",
     "inc",
+    "incr",
     "increment",
     "insert",
     "lock",

@@ -217,6 +217,11 @@ fn of_float(time: f64) -> Option<Stamp> {
 
 fn of_date(text: &str) -> Option<Stamp> {
     let nanoseconds = |time: Timestamp| u64::try_from(time.as_nanosecond()).ok();
+    // Go prints `2024-05-06 07:08:09.1 +0200 CEST m=+0.1`. The words after the offset add nothing.
+    let text = match text.match_indices(' ').nth(2) {
+        Some((end, _)) if text[..end].contains(" +") || text[..end].contains(" -") => &text[..end],
+        _ => text,
+    };
     if let Ok(time) = text.parse::<Timestamp>() {
         return Some(Stamp::Date { nanoseconds: nanoseconds(time)?, has_zone: true });
     }
@@ -265,6 +270,7 @@ mod tests {
                 vec![text("1970-01-01 00:00:03 +0000"), text("1970-01-01T00:00:04,25Z")],
                 vec![3 * BILLION, 4_250_000_000],
             ),
+            (vec![text("1970-01-01 01:00:05 +0100 CET m=+0.5")], vec![5 * BILLION]),
             (vec![text("1970-01-01 00:00:03,123")], vec![3_123_000_000]),
         ] {
             assert_eq!(convert(&values, false), Ok(expected), "{values:?}");

@@ -39,7 +39,7 @@ pub(super) const SIGNATURES: &[Signature] = &[
 
 /// Whether the result of a dequeue says that the queue was empty.
 pub(super) fn is_empty(result: &Datum) -> bool {
-    result.is_nil() || matches!(result, Datum::Keyword(word) if matches!(&**word, "exhausted" | "empty"))
+    result.is_nil() || matches!(result.as_name(), Some("exhausted" | "empty"))
 }
 
 pub(super) fn is_about(seen: &Seen<'_>) -> bool {
