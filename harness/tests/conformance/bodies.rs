@@ -156,7 +156,9 @@ fn time_outs(world: &dyn World) {
         assert_eq!(seen.kind(), EventType::Info, "{seen:?}");
         assert!((wanted_ms..wanted_ms + LATE_MS).contains(&seen.took_ms()), "{wanted_ms} ms: {seen:?}");
     }
-    assert!(by_client[0].error().contains("n2 did not answer within"), "{}", by_client[0].error());
+    // The simulator keeps the second wording, because run hashes cover it.
+    let timeouts = ["n2 did not respond within", "n2 did not answer within"];
+    assert!(timeouts.iter().any(|message| by_client[0].error().contains(message)), "{}", by_client[0].error());
     assert_eq!((by_coordinator[1].kind(), by_coordinator[1].ended.value), (EventType::Ok, Some(1)));
     // What the two were sent while they stood still was taken afterwards.
     assert_eq!(observed.held("a"), everywhere(1));

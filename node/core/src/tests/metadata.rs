@@ -314,10 +314,10 @@ fn what_is_no_option_is_refused_with_what_is_allowed() {
     let mut cluster = cluster(Planted::NONE);
     let long = "x".repeat(2_000);
     let table = [
-        ("replication", "2", "no option"),
+        ("replication", "2", "unknown option"),
         ("read_repair", "maybe", "blocking, async or none"),
-        ("schema.", "x", "no option"),
-        ("schema.a b", "x", "no option"),
+        ("schema.", "x", "unknown option"),
+        ("schema.a b", "x", "unknown option"),
         ("schema.a", long.as_str(), "1024 bytes"),
         ("request_timeout_ms", "0", "choose at least 1"),
     ];
