@@ -454,7 +454,8 @@ fn record(names: bool) -> impl Strategy<Value = hearsay_checkers::record::Record
     ];
     let time = proptest::option::of(0..u64::MAX >> 1);
     let error = proptest::option::of(datum(names).prop_filter("an error of nil is none", |error| !error.is_nil()));
-    (kind, process, "[a-z-]{1,9}", datum(names), time, proptest::option::of("n[0-9]"), error).prop_map(
+    let f = "[a-z-]{1,9}".prop_filter("synonyms get their standard name", |f| f != "set" && f != "del");
+    (kind, process, f, datum(names), time, proptest::option::of("n[0-9]"), error).prop_map(
         |(kind, process, f, value, time, node, error)| {
             let mut record = hearsay_checkers::record::Record::new(kind, process, &f, value);
             record.time = time;

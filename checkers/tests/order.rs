@@ -283,9 +283,9 @@ fn what_was_found_out_afterwards_decides() {
     assert_eq!(judgement("op 2 did not take effect\nop 10 took effect"), Judgement::Holds);
     assert_eq!(judgement("# from the log\nop 6 took effect"), Judgement::Violated);
     for (line, problem) in [
-        ("op 77 took effect", "there is no op 77"),
-        ("op 1 took effect", "1 is the end of op 0"),
-        ("op 0 did not take effect", "acknowledged on line 2"),
+        ("op 77 took effect", "the history has no op 77"),
+        ("op 1 took effect", "1 is the completion of op 0"),
+        ("op 0 did not take effect", "line 2 of the history acknowledges it"),
     ] {
         let error = known(&format!("\n{line}")).unwrap_err();
         assert!(error.line == 2 && error.problem.contains(problem), "{error}");

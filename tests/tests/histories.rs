@@ -83,7 +83,10 @@ fn a_bad_read_is_told_once_and_of_each_model_with_v() {
     let place = Workplace::new();
     let path = folder().join("by-client-stale.edn").display().to_string();
     let short = place.run(&["check", &path]);
-    short.expect_code(1).expect_words("is the first that breaks").expect_words("-v tells it of each model");
+    short
+        .expect_code(1)
+        .expect_words("`safe` is violated, and so are 2 stronger models")
+        .expect_words("use -v to see every model");
     assert!(short.stdout.lines().count() < 20, "{}", short.stdout);
     let long = place.run(&["check", &path, "-v"]);
     long.expect_code(1).expect_words("linearizable");
@@ -108,7 +111,7 @@ fn names_that_are_nearly_right_are_answered_with_the_right_one() {
     for (arguments, meant) in [
         (&["check", &path, "--model", "linearisable"][..], "did you mean `linearizable`?"),
         (&["check", &path, "--format", "ednn"], "did you mean `edn`?"),
-        (&["run", "quickstrat"], "write `quickstart`?"),
+        (&["run", "quickstrat"], "did you mean `quickstart`?"),
         (&["chekc", &path], "check"),
     ] {
         place.run(arguments).expect_code(64).expect_words(meant);

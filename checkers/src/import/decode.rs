@@ -287,11 +287,15 @@ impl Decoder {
             slots.signal = Some(Signal::NoAnswer);
         }
         let argument = if input.is_nil() && !returns_value { record.value.clone() } else { input.clone() };
+        let has_result = !result.is_nil();
         self.complete(&mut record, input, result, slots)?;
         if end.is_none() && record.kind == EventType::Ok {
             let what = if claims_success { "succeeded" } else { "returned a value" };
             return wrong(0, format!("this operation {what}, but it has no end time\nhelp: add the time"));
         }
+        // Without this, an increment by 1 that returned 1 would look as if it only repeated its argument.
+        let is_implied = has_result && argument == Datum::Int(1) && matches!(&*record.f, "inc" | "incr" | "increment");
+        let argument = if is_implied { Datum::Nil } else { argument };
         // Some logs have the value of a write in the result field.
         let argument =
             if argument.is_nil() && spelling::needs_value(&record.f) { record.value.clone() } else { argument };

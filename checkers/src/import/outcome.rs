@@ -103,8 +103,8 @@ pub(super) fn of_message(text: &str) -> Option<Signal> {
     const NOT_FOUND: [&str; 8] =
         ["notfound", "nosuch", "notexist", "norows", "nodocuments", "cachemiss", "nonodeex", "keyerror"];
     // These can be missing, too, and then the key was never looked up.
-    const OTHER_THINGS: [&str; 10] =
-        ["host", "leader", "route", "command", "table", "bucket", "region", "session", "server", "member"];
+    const OTHER_THINGS: [&str; 11] =
+        ["host", "addrinfo", "leader", "route", "command", "table", "bucket", "region", "session", "server", "member"];
     const REJECTED: [&str; 8] =
         ["conflict", "invalid", "precondition", "mismatch", "rejected", "denied", "rolledback", "comparefailed"];
     let squeezed = letters(text);
@@ -127,7 +127,7 @@ pub(super) fn of_http_status(code: i64) -> Option<Signal> {
         404 => Signal::NotFound,
         409 | 412 => Signal::Failed,
         408 | 499 | 502 | 504 => Signal::NoAnswer,
-        202 | 400 | 401 | 403 | 429 | 500 | 503 | 507 => Signal::Error,
+        400 | 401 | 403 | 429 | 500 | 503 | 507 => Signal::Error,
         _ => return None,
     })
 }

@@ -7,6 +7,7 @@ use clap::Args;
 use hearsay_checkers::transactions::{Allowed, UnknownAnomaly};
 use hearsay_checkers::{CheckOptions, NilReads, StopFn};
 use hearsay_node::cli::parse_time;
+use indicatif::DecimalBytes;
 
 use crate::history_file::default_memory_bytes;
 
@@ -77,10 +78,10 @@ impl ModelArgs {
             return Ok(());
         }
         Err(format!(
-            "the complete history has to be in memory and needs about {} MB, but the limit is {} MB\nhelp: raise --memory; \
+            "the complete history has to be in memory and needs about {}, but the limit is {}\nhelp: raise --memory; \
              a history of registers needs less memory without --strongest, --svg, --html, --known and --model-program",
-            bytes / 1_000_000,
-            self.memory_bytes() / 1_000_000
+            DecimalBytes(bytes),
+            DecimalBytes(self.memory_bytes())
         ))
     }
 
