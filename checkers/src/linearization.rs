@@ -5,7 +5,7 @@
 //! search goes on without it. Then a few of the changes before the first such call are left out in its place, and what
 //! leaves out the fewest is kept. So one lost write does not cost all reads after it.
 //!
-//! Registers whose values are unique are ordered by version, which is O(n log n) ([`versions`]); all else comes from the
+//! Registers whose values are unique are ordered by version, which is O(n log n) (`versions`); all else comes from the
 //! search that judges ([`crate::search`]), and ends with its budget. Every order is gone through once more with the model
 //! before it is returned.
 //!

@@ -5,7 +5,7 @@
 //! Jepsen's histories (`jepsen.history`).
 //!
 //! Invariants: records stand in the order of the recording, and that order is the real-time order (clocks of a foreign
-//! file may be missing or coarse); [`Record::position`]s count from 0. Values mean nothing here: what `[:append 5 1]` or
+//! file may be missing or coarse); positions count from 0. Values mean nothing here: what `[:append 5 1]` or
 //! `[3 4]` says is for the models.
 
 mod bounds;

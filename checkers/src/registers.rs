@@ -3,7 +3,7 @@
 //! An operation is 56 bytes without text; keys are numbers, and so are the values of foreign histories. Invariants: operations
 //! stand in the order of their invocations, the operations of a session do not overlap, and a session ends with an
 //! indeterminate operation (a process that goes on after one is a new session). Made from a [`History`] or from a
-//! [`Recording`] of reads and writes; what is neither is refused with the reason.
+//! [`crate::record::Recording`] of reads and writes; what is neither is refused with the reason.
 
 mod events;
 mod from_recording;

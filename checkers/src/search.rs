@@ -12,10 +12,10 @@
 //!   just before, unseen. A free operation need not take effect any more, and still may;
 //! - an indeterminate operation is free from the beginning;
 //! - of operations that do the same, the one that ends first goes first;
-//! - a way that needs more than another with the same state is dropped ([`frontier`]).
+//! - a way that needs more than another with the same state is dropped (`frontier`).
 //!
 //! A budget of steps and memory and the caller's deadline bound it; beyond them the answer is `unknown`. A violation is
-//! made small ([`core`]): the latest moment from which on no state explains the rest, and the fewest operations needed for that.
+//! made small (`core`): the latest moment from which on no state explains the rest, and the fewest operations needed for that.
 //! When the budget ends meanwhile, the violation stands and says that it could be smaller.
 //!
 //! Histories are judged without the search where they show an order themselves, in O(n log n): what is built by appends

@@ -1,10 +1,10 @@
 //! Histories larger than memory: judged as they are read, and read again where that is not enough.
 //!
-//! A first pass ([`pass`]) shows whether every register is linearizable, in memory that depends on what is under way at once
+//! A first pass (`pass`) shows whether every register is linearizable, in memory that depends on what is under way at once
 //! and not on the length of the history. If each is, every model of registers holds. If not, a model that judges each key by
 //! itself is judged on so many keys at a time as fit the memory allowed; one that looks at all keys at once needs all of the
 //! history in memory, and is unknown, with the memory it would take, where that is not allowed. Of a history that is not
-//! linearizable the contradiction itself is told even if one key alone does not fit ([`suspects`]).
+//! linearizable the contradiction itself is told even if one key alone does not fit (`suspects`).
 //!
 //! That goes for `history.jsonl` ([`judge_jsonl`]) and for registers in any format of records ([`judge_records`]). Whatever
 //! else a file of another system holds, transactions among it, is `unknown` here: its models need all of it at once.

@@ -19,7 +19,7 @@ use super::metrics::{sampled_counters, sampled_marks};
 use super::restarts::judge_restarts;
 use super::{RunOutcome, tombstones_collected};
 
-/// The verdicts of these checkers against what is expected of them; `options` by the name of the checker. Left out: [`judge_restarts`].
+/// The verdicts of these checkers against what is expected of them; `options` by the name of the checker. Left out: `judge_restarts`.
 ///
 /// # Errors
 /// There is no checker of that name.
@@ -41,7 +41,7 @@ pub fn judge_case(
 /// What a checker has to assume about the runs of a plan that lasted until `ended`, nanoseconds.
 ///
 /// Where the plan has wall clocks disagree, last-write-wins may keep the earlier of two writes. The checkers that are about
-/// that ([`ABOUT_REAL_TIME`]) say so; no other one may conclude anything from which of two writes came later.
+/// that (`ABOUT_REAL_TIME`) say so; no other one may conclude anything from which of two writes came later.
 pub fn options_of(plan: &Plan, ended: u64, checker: &str) -> CheckOptions {
     // Under `dcc` a later write replaces only what its client has seen; options count their changes and know no time.
     let clocks_agree = plan.cluster.conflict == Conflict::Lww

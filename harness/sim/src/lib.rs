@@ -9,12 +9,12 @@
 //! ```
 //!
 //! The run itself is the one of real processes ([`hearsay_engine`]). What stands in for the real thing is here: connections and streams
-//! ([`connection`], [`links`]), bad links ([`bad_links`]), disks ([`disk`]), processes ([`node`]), the firewall and signals ([`primitives`]).
+//! (`connection`, `links`), bad links (`bad_links`), disks (`disk`), processes (`node`), the firewall and signals (`primitives`).
 //!
 //! Invariants:
 //! - No clock, no thread, no ambient randomness: equal plans and settings give equal runs, to the bit.
-//! - Every random draw comes from a stream named by its purpose and its object ([`streams`]).
-//! - *Durable first* holds by construction: what an output sends waits until its batch is synced ([`node`]).
+//! - Every random draw comes from a stream named by its purpose and its object (`streams`).
+//! - *Durable first* holds by construction: what an output sends waits until its batch is synced (`node`).
 //!
 //! Left out: the time that computing takes, congestion windows, limits on accepted connections, logs of
 //! transport refusals (certificates and configurations always fit here).

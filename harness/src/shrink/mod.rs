@@ -2,11 +2,11 @@
 //!
 //! Delta debugging (Zeller and Hildebrandt, *Simplifying and isolating failure-inducing input*, 2002) that knows what a plan
 //! is made of. First the operations that the verdict names are tried alone, then with more and more of those around them
-//! ([`jump`]). What is left is taken apart: whole faults first, then nodes, keys, clients and operations in chunks, then times
+//! (`jump`). What is left is taken apart: whole faults first, then nodes, keys, clients and operations in chunks, then times
 //! and parts of faults, and all again until nothing can be taken away any more.
 //!
 //! Less traffic meets at other moments, so a smaller plan seldom fails as it stands. Each candidate is therefore tried in several
-//! variations ([`vary`]): other seeds of the world, operations moved a little. Small plans take milliseconds, so that is cheap.
+//! variations (`vary`): other seeds of the world, operations moved a little. Small plans take milliseconds, so that is cheap.
 //! The variation that failed is the plan that is kept: it replays to the bit.
 //!
 //! Invariants:

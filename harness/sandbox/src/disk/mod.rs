@@ -7,7 +7,7 @@
 //! ```
 //!
 //! A page cache survives SIGKILL, so killing processes never shows whether they synced what they acknowledged. Here the
-//! difference is kept: what an fsync was not asked for is gone after a power cut. The rules are in [`volume`].
+//! difference is kept: what an fsync was not asked for is gone after a power cut. The rules are in `volume`.
 //!
 //! Invariants:
 //! - **The harness never goes through a mount of its own**, not even to look: while it is being killed it would wait for itself
