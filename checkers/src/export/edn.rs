@@ -13,15 +13,20 @@ pub(super) fn write(record: &Record, hints: Option<&Datum>, layout: Layout, line
         if let Some(time) = record.time {
             write!(line, ", :time {time}")?;
         }
-        write!(line, ", :type :{}, :process ", record.kind.as_str())?;
+        for part in [", :type :", record.kind.as_str(), ", :process "] {
+            line.extend_from_slice(part.as_bytes());
+        }
         match &record.process {
-            Process::Client(number) => write!(line, "{number}")?,
-            Process::Named(name) => write!(line, "{}", Name(name))?,
+            Process::Client(number) => line.extend_from_slice(itoa::Buffer::new().format(*number).as_bytes()),
+            Process::Named(process) => name(process, line),
             Process::Unnamed => write!(line, "nil")?,
         }
         match record.f.as_ref() {
             "" => write!(line, ", :f nil")?,
-            f => write!(line, ", :f {}", Name(f))?,
+            f => {
+                line.extend_from_slice(b", :f ");
+                name(f, line);
+            }
         }
         let value = Edn(&record.value);
         match &record.key {
@@ -51,16 +56,18 @@ pub(super) fn write(record: &Record, hints: Option<&Datum>, layout: Layout, line
 
 /// Whether `:name` reads back as the same name.
 pub(super) fn is_keyword(name: &str) -> bool {
-    let is_allowed = |letter: char| letter.is_alphanumeric() || "*+!-_?<>=./$%&".contains(letter);
-    name.starts_with(|first: char| !first.is_ascii_digit()) && name.chars().all(is_allowed)
+    let is_allowed =
+        |byte: &u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'?' | b'!' | b'.' | b'/');
+    name.as_bytes().first().is_some_and(|first| !first.is_ascii_digit()) && name.as_bytes().iter().all(is_allowed)
 }
 
-/// Displays a name as a keyword if possible, and otherwise as a string.
-struct Name<'n>(&'n str);
-
-impl fmt::Display for Name<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if is_keyword(self.0) { write!(f, ":{}", self.0) } else { Datum::text(self.0).fmt(f) }
+/// Writes a name as a keyword if possible, and otherwise as a string.
+fn name(name: &str, line: &mut Vec<u8>) {
+    if is_keyword(name) {
+        line.push(b':');
+        line.extend_from_slice(name.as_bytes());
+    } else {
+        line.extend_from_slice(Datum::text(name).to_string().as_bytes());
     }
 }
 
@@ -82,7 +89,7 @@ impl fmt::Display for Edn<'_> {
                 Datum::Str(text.clone()).fmt(f)
             }
             Datum::Keyword(name) if name.is_empty() || name.bytes().any(crate::import::is_delimiter) => {
-                Name(name).fmt(f)
+                Datum::Str(name.clone()).fmt(f)
             }
             Datum::List(items) => list("[", items, "]"),
             Datum::Set(items) => list("#{", items, "}"),

@@ -14,7 +14,7 @@ pub(super) fn write(record: &Record, hints: Option<Datum>, layout: Layout, line:
     let mut extra = |name: &str, value: Datum| extras.push((Datum::keyword(name), value));
     let written = (|| {
         match &record.process {
-            Process::Client(number) => write!(line, "{number}")?,
+            Process::Client(number) => line.extend_from_slice(itoa::Buffer::new().format(*number).as_bytes()),
             Process::Named(name) if is_keyword(name) => write!(line, ":{name}")?,
             other => {
                 extra("process", if let Process::Named(name) = other { Datum::Str(name.clone()) } else { Datum::Nil });
@@ -25,7 +25,9 @@ pub(super) fn write(record: &Record, hints: Option<Datum>, layout: Layout, line:
         if f != &*record.f {
             extra("f", Datum::Str(record.f.clone()));
         }
-        write!(line, "\t:{}\t:{f}\t", record.kind.as_str())?;
+        for part in ["\t:", record.kind.as_str(), "\t:", f, "\t"] {
+            line.extend_from_slice(part.as_bytes());
+        }
         match &record.key {
             Some(key) if layout.keys_in_pairs => write!(line, "[{} {}]", Edn(key), Edn(&record.value))?,
             key => {

@@ -79,7 +79,16 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
             _ => {}
         }
         let key_at = cursor.at;
-        // Names of fields come again in every record: a keyword is looked at where it stands.
+        if cursor.peek()? == b':'
+            && let Some((field, length)) = fields.predicted(row.cells.len(), &cursor.bytes[key_at + 1..])
+            && let [b' ', next, ..] = cursor.bytes[key_at + 1 + length..]
+            && (next.is_ascii_alphanumeric() || matches!(next, b':' | b'[' | b'"'))
+        {
+            let at = key_at + length + 2;
+            cursor.at = at;
+            row.cells.push(Cell { field, at, value: cursor.datum(&mut fields.names, 1)? });
+            continue;
+        }
         let key;
         let name = if cursor.peek()? == b':' {
             let token = cursor.token()?;

@@ -68,9 +68,22 @@ fn skip(window: &[u8], from: usize) -> usize {
 }
 
 fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<()> {
-    object(cursor, &mut String::new(), |cursor, name| {
+    object(cursor, |cursor| {
+        let (position, name) = (row.cells.len(), cursor.at + 1);
+        let predicted = fields.predicted(position, &cursor.bytes[name..]);
+        let field = match predicted.filter(|(_, length)| cursor.bytes.get(name + length) == Some(&b'"')) {
+            Some((field, length)) => {
+                cursor.at = name + length + 1;
+                field
+            }
+            None => {
+                let mut escaped = String::new();
+                let text = string(cursor, &mut escaped)?;
+                fields.number(text.unwrap_or(&escaped), position, name - 1)?
+            }
+        };
+        colon(cursor)?;
         let at = skip(cursor.bytes, cursor.at);
-        let field = fields.number(name, row.cells.len(), at)?;
         let value = if cursor.bytes.get(at) == Some(&b'"') && fields.repeats(field) {
             cursor.at = at;
             let mut escaped = String::new();
@@ -84,12 +97,18 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
     })
 }
 
-/// Goes through the entries of an object; the cursor stands before each value in turn.
-fn object<'a>(
-    cursor: &mut Cursor<'a>,
-    escaped: &mut String,
-    mut entry: impl FnMut(&mut Cursor<'a>, &str) -> Parsed<()>,
-) -> Parsed<()> {
+/// Skips the colon after a name.
+fn colon(cursor: &mut Cursor<'_>) -> Parsed<()> {
+    cursor.at = skip(cursor.bytes, cursor.at);
+    if cursor.peek()? != b':' {
+        return wrong(cursor.at, format!("expected `:` after the name, but found {}", shown(cursor.bytes, cursor.at)));
+    }
+    cursor.at += 1;
+    Ok(())
+}
+
+/// Calls `entry` for each entry of an object, with the cursor on the opening quote of its name.
+fn object<'a>(cursor: &mut Cursor<'a>, mut entry: impl FnMut(&mut Cursor<'a>) -> Parsed<()>) -> Parsed<()> {
     cursor.at += 1;
     let mut first = true;
     loop {
@@ -112,19 +131,7 @@ fn object<'a>(
                 format!("expected a name in quotes, but found {}", shown(cursor.bytes, cursor.at)),
             );
         }
-        let name = string(cursor, escaped)?;
-        cursor.at = skip(cursor.bytes, cursor.at);
-        if cursor.peek()? != b':' {
-            return wrong(
-                cursor.at,
-                format!("expected `:` after the name, but found {}", shown(cursor.bytes, cursor.at)),
-            );
-        }
-        cursor.at += 1;
-        match name {
-            Some(name) => entry(cursor, name)?,
-            None => entry(cursor, &escaped.clone())?,
-        }
+        entry(cursor)?;
     }
 }
 
@@ -171,8 +178,11 @@ pub(super) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
         }
         b'{' => {
             let mut entries = Vec::new();
-            object(cursor, &mut String::new(), |cursor, name| {
-                let key = Datum::Str(names.get(name));
+            object(cursor, |cursor| {
+                let mut escaped = String::new();
+                let name = string(cursor, &mut escaped)?;
+                let key = Datum::Str(names.get(name.unwrap_or(&escaped)));
+                colon(cursor)?;
                 entries.push((key, datum(cursor, names, depth + 1)?));
                 Ok(())
             })?;

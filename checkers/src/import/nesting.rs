@@ -45,7 +45,9 @@ impl Nesting {
 
     /// Replaces each wrapper in the row with its entries.
     pub(super) fn expand(&mut self, row: &mut Row, fields: &mut Fields) -> Parsed<()> {
-        let mut position = 0;
+        let Some(mut position) = row.cells.iter().position(|cell| matches!(cell.value, Datum::Map(_))) else {
+            return Ok(());
+        };
         while let Some(cell) = row.cells.get_mut(position) {
             position += 1;
             let Datum::Map(entries) = &mut cell.value else { continue };

@@ -14,6 +14,8 @@ pub(super) const FIELDS_MAX: usize = 1024;
 pub(super) struct Field {
     /// The name in the file. A nested field has a dotted name, such as `Input.Key`.
     pub(super) name: Box<str>,
+    /// Whether the name is written the same way in a JSON string and in an EDN keyword.
+    is_simple: bool,
     /// The last part of the name, normalized.
     pub(super) word: String,
     /// The field that contains this field.
@@ -50,6 +52,15 @@ impl Fields {
         Ok(field)
     }
 
+    /// The field that the previous row had at `position`, with the length of its name, if `bytes` start with that name.
+    ///
+    /// This spares the readers from parsing and validating the same names in every record.
+    pub(super) fn predicted(&self, position: usize, bytes: &[u8]) -> Option<(usize, usize)> {
+        let field = *self.previous.get(position)?;
+        let Field { name, is_simple, .. } = &self.all[field];
+        (*is_simple && bytes.starts_with(name.as_bytes())).then_some((field, name.len()))
+    }
+
     /// The number of a field inside another field.
     pub(super) fn nested(&mut self, parent: usize, name: &str, at: usize) -> Parsed<usize> {
         let path = format!("{}.{name}", self.all[parent].name);
@@ -65,7 +76,9 @@ impl Fields {
         }
         let word = normalize(name);
         self.numbers.insert(path.into(), self.all.len());
-        self.all.push(Field { name: path.into(), suggested: suggested_role(&word), word, parent });
+        let is_simple =
+            !path.is_empty() && path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+        self.all.push(Field { name: path.into(), is_simple, suggested: suggested_role(&word), word, parent });
         Ok(self.all.len() - 1)
     }
 

@@ -85,21 +85,23 @@ impl<'r> RowFile<'r> {
                 _ => jepsen_edn::blank(window, ended, &mut fields.names),
             })?;
             (row.line, row.column) = (source.line(), source.column());
+            let start = source.consumed();
             let piece = match blank {
                 Next::CutOff => Next::CutOff,
                 Next::Form(()) => source.next(|window, ended| {
                     row.cells.clear();
-                    let (used, piece) = match format {
-                        Format::Json => json::piece(window, ended, inside.is_some(), fields, row)?,
-                        _ => jepsen_edn::piece(window, ended, *inside, fields, row)?,
-                    };
-                    row.newlines.clear();
-                    row.newlines.extend(memchr::memchr_iter(b'\n', &window[..used]));
-                    Ok((used, piece))
+                    match format {
+                        Format::Json => json::piece(window, ended, inside.is_some(), fields, row),
+                        _ => jepsen_edn::piece(window, ended, *inside, fields, row),
+                    }
                 })?,
             };
             match piece {
                 Next::Form(Piece::Row) => {
+                    row.newlines.clear();
+                    if source.line() > row.line {
+                        row.newlines.extend(memchr::memchr_iter(b'\n', source.form_since(start)));
+                    }
                     (row.is_text, row.has_decimal_comma, row.unterminated) = (false, false, None);
                     return Ok(true);
                 }

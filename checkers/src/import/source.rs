@@ -82,6 +82,11 @@ impl<'r> Source<'r> {
         self.drained + self.start as u64
     }
 
+    /// The bytes of the form that was just parsed. `start` is the result of [`Source::consumed`] before that.
+    pub(super) fn form_since(&self, start: u64) -> &[u8] {
+        &self.buffer[(start - self.drained) as usize..self.start]
+    }
+
     /// The number of NUL bytes at the end of the file, as a power cut leaves them. Parsers never see these bytes.
     pub(super) fn padding(&self) -> u64 {
         self.padding

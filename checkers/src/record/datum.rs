@@ -106,7 +106,7 @@ impl Datum {
 
     /// Whether it is `nil`.
     pub fn is_nil(&self) -> bool {
-        *self == Datum::Nil
+        matches!(self, Datum::Nil)
     }
 
     /// The value without its tags.

@@ -11,7 +11,7 @@
 //!
 //! Made over netlink in one buffer a node; indexes, hardware addresses and neighbours are chosen beforehand, so nothing is asked for and no
 //! ARP is ever sent. Invariants: a namespace lives exactly as long as this value or a process in it, and has no name on
-//! the host. Not here: which packets are dropped (`firewall`).
+//! the host. Not here: which packets are dropped ([`crate::firewall`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
