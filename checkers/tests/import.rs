@@ -452,7 +452,8 @@ fn record(names: bool) -> impl Strategy<Value = hearsay_checkers::record::Record
         Just(Process::Named("nemesis".into())),
         Just(Process::Unnamed)
     ];
-    let time = proptest::option::of(0..u64::MAX >> 1);
+    // Numbers between these ranges can be taken for Unix milliseconds or microseconds.
+    let time = proptest::option::of(prop_oneof![0..1_u64 << 39, 1 << 52..u64::MAX >> 1]);
     let error = proptest::option::of(datum(names).prop_filter("an error of nil is none", |error| !error.is_nil()));
     let f = "[a-z-]{1,9}".prop_filter("synonyms get their standard name", |f| f != "set" && f != "del");
     (kind, process, f, datum(names), time, proptest::option::of("n[0-9]"), error).prop_map(
