@@ -209,8 +209,7 @@ impl Audit {
                 |field: &Field, profile: &Profile| profile.times == self.rows && profile.varies && !is_metadata(field);
             if self.completions == self.rows && !is_edn && !map.has(Role::Start) {
                 // Without invocations, the verdict would ignore when operations started.
-                let fits = |field: &Field, usage: &Usage| is_time(field, &usage.profile) && !usage.repeats;
-                let mut found = candidates(&fits);
+                let mut found = candidates(&|field, usage| is_time(field, &usage.profile));
                 if !found.is_empty() {
                     found.extend(mapping.fields(Role::Time).map(|field| &*fields.all[field].name));
                 }
