@@ -155,7 +155,7 @@ fn a_campaign_that_fails_without_the_bug_says_nothing_of_it() {
     let elsewhere = Case { campaign: "stale-reads", checker: "monotonic-reads", ..*found };
     let budget = Budget { until: None, processor: None, trials_max: 10 };
     let refused = shrink_planted(&elsewhere, 4, 1, budget).expect_err("reads go backward there anyway").to_string();
-    assert!(refused.starts_with("stale-reads with seed 4 shows the same without the bug"), "{refused}");
+    assert!(refused.starts_with("stale-reads with seed 4 fails in the same way without the planted bug"), "{refused}");
 }
 
 /// What is left of its campaign is small, replays, and does not fail without the bug.
@@ -200,7 +200,7 @@ fn a_plan_that_fails_in_the_simulator_fails_on_real_processes_and_only_with_the_
     let phases = "{warmup: 1s, faults: 4s, healed: 1s, converge_within: 30s}";
     place.file("small.yaml", &small_campaign(faults, phases));
     let planted = ["run", "small.yaml", "--sim", "--seed", "1", "--plant", "update-not-logged"];
-    place.run(&planted).expect_code(1).expect_words("THE BUG update-not-logged IS PLANTED");
+    place.run(&planted).expect_code(1).expect_words("PLANTED BUG: update-not-logged");
     let plan = std::fs::read_to_string(place.latest().join("plan.yaml")).expect("the plan is stored");
     let with = place.file("with.yaml", &plan);
     let without = place.file("without.yaml", &plan.replace("planted: update-not-logged\n", ""));
