@@ -71,8 +71,8 @@ impl Decoder {
         if slots.has_leftovers && value.is_nil() && locks::has_parts(&f) {
             value = self.lock_parts(slots.row, fields);
         }
-        let (node, _) = slots.take(Role::Node);
-        let (error, _) = slots.take(Role::Error);
+        let mut optional = |role: Role| slots.has(role).then(|| slots.take(role).0);
+        let (node, error, version) = (optional(Role::Node), optional(Role::Error), optional(Role::Version));
         let mut record = Record {
             index: 0,
             time: None,
@@ -82,14 +82,14 @@ impl Decoder {
             f,
             key: key.filter(|key| !key.is_nil() || !self.is_textual),
             value,
-            node: match node {
+            node: node.and_then(|node| match node {
                 Datum::Keyword(name) | Datum::Symbol(name) | Datum::Str(name) => Some(name),
                 Datum::Int(number) if self.is_textual => Some(fields.names.get(&number.to_string())),
                 _ => None,
-            },
-            error: (!error.is_nil()).then(|| Box::new(error)),
+            }),
+            error: error.filter(|error| !error.is_nil()).map(Box::new),
             // Other things are called a version, too. Only a natural number is an order of writes.
-            version: slots.take(Role::Version).0.as_int().and_then(|version| u64::try_from(version).ok()),
+            version: version.and_then(|version| u64::try_from(version.as_int()?).ok()),
             details: None,
         };
         if !slots.details.is_empty() {
@@ -205,6 +205,7 @@ impl Decoder {
     }
 
     /// Takes a key or a value. With `is_checked`, a table cell that would be misread is an error.
+    #[inline]
     fn data(&self, slots: &mut Slots<'_>, role: Role, is_checked: bool, fields: &mut Fields) -> Parsed<Datum> {
         let (mut value, at) = slots.take(role);
         if self.is_textual {

@@ -39,6 +39,7 @@ impl Slots<'_> {
     }
 
     /// Moves the value of a role out of the row, and returns it with its byte offset.
+    #[inline]
     pub(super) fn take(&mut self, role: Role) -> (Datum, usize) {
         self.slots[role as usize].map_or((Datum::Nil, 0), |slot| {
             let cell = &mut self.row.cells[usize::from(slot.cell)];
