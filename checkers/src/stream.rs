@@ -1,6 +1,6 @@
 //! Histories larger than memory: judged as they are read, and read again where that is not enough.
 //!
-//! A first pass (`pass`) shows whether every register is linearizable, in memory that depends on what is under way at once
+//! A first pass (`pass`) shows whether every register is linearizable, in memory that depends on the operations in flight
 //! and not on the length of the history. If each is, every model of registers holds. If not, a model that judges each key by
 //! itself is judged on so many keys at a time as fit the memory allowed; one that looks at all keys at once needs all of the
 //! history in memory, and is unknown, with the memory it would take, where that is not allowed. Of a history that is not

@@ -53,7 +53,7 @@ fn is_metadata(field: &Field) -> bool {
         || matches!(field.word.as_str(), "request-id" | "req-id" | "op-id")
 }
 
-/// What the client records had in one leftover field.
+/// Counts of the values that client records had in one leftover field.
 #[derive(Debug, Default)]
 struct Usage {
     profile: Profile,

@@ -51,7 +51,7 @@ pub(super) struct Binding {
     pub(super) unit: Option<TimeUnit>,
 }
 
-/// What the importer does with a field.
+/// The way in which the importer uses a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Use {
     Bound(Binding),

@@ -6,7 +6,7 @@
 use crate::EventType;
 use crate::record::Datum;
 
-/// What one field says about an operation. If fields disagree, the greater signal wins.
+/// The outcome that one field reports. If fields disagree, the greater signal wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Signal {
     /// The operation returned. Other fields may say how.

@@ -153,7 +153,7 @@ pub(super) struct Rows {
     is_edn: bool,
 }
 
-/// What [`Rows::next`] found.
+/// A row that [`Rows::next`] has decoded.
 pub(super) struct Found {
     pub(super) records: Decoded,
     /// Set if the file ends in the last cell of the row: the role of that cell, and whether the cell is short.

@@ -83,7 +83,7 @@ impl Header {
     }
 }
 
-/// What a line of a table holds.
+/// The kind of a line in a table.
 enum Line {
     Row,
     Header,

@@ -33,7 +33,7 @@ pub struct Reading {
     pub(crate) tied: bool,
     /// A completion without a process has the index of its invocation.
     pub(crate) paired_by_index: bool,
-    /// What a read of nil meant in the format from which the history was converted.
+    /// The meaning of a read of nil in the format from which the history was converted.
     pub(crate) nil_reads: Option<crate::NilReads>,
     /// Nanoseconds by which the clocks of two processes may differ.
     pub(crate) clock_error: u64,
