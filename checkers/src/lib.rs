@@ -84,9 +84,6 @@ mod registry;
 mod retell;
 mod returned;
 pub mod search;
-#[cfg(test)]
-#[path = "../../tests/soak.rs"]
-mod soak;
 pub mod stream;
 pub mod svg;
 mod table;
@@ -98,6 +95,9 @@ mod version_graph;
 mod version_order;
 mod version_story;
 mod zones;
+
+#[cfg(test)]
+use hearsay_soak as soak;
 
 pub use aliases::model_aliases;
 pub use applicable::{applicable, closest_model, models_for, models_of};

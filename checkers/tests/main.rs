@@ -28,8 +28,6 @@ mod serial_order;
 mod sessions;
 mod shapes;
 mod simulated;
-#[path = "../../tests/soak.rs"]
-mod soak;
 mod stream;
 mod transactions_databases;
 mod transactions_import;
@@ -39,3 +37,5 @@ mod transactions_stories;
 mod two_atomic;
 mod watch;
 mod workloads;
+
+use hearsay_soak as soak;

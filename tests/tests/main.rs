@@ -20,7 +20,7 @@ mod nightly;
 mod released;
 mod report_page;
 mod simulate;
-#[path = "../soak.rs"]
-mod soak;
 mod subjects;
 mod wording;
+
+use hearsay_soak as soak;

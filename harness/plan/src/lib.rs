@@ -9,13 +9,13 @@ pub mod promise_trials;
 pub mod promises;
 mod ring;
 mod schedule;
-#[cfg(test)]
-#[path = "../../../tests/soak.rs"]
-mod soak;
 pub mod subject;
 mod swarm;
 mod types;
 mod validate;
+
+#[cfg(test)]
+use hearsay_soak as soak;
 
 pub use crate::campaign::{FAULTS_MAX, Phases};
 pub use file::{FORMAT, PlanError};

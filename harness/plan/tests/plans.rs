@@ -1,7 +1,6 @@
 //! Tests of plans: swarms of seeds, pinned plans, files, validation.
 
-#[path = "../../../tests/soak.rs"]
-mod soak;
+use hearsay_soak as soak;
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -10,8 +10,8 @@ mod processes;
 mod ring;
 mod runs;
 mod scale;
-#[path = "../../../../tests/soak.rs"]
-mod soak;
+
+use hearsay_soak as soak;
 
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, CoverageProbe, Joining, NodeId, StatusReport};
 

@@ -23,8 +23,8 @@ mod ring;
 mod scans;
 mod single;
 mod sloppy;
-#[path = "../../../../tests/soak.rs"]
-mod soak;
+
+use hearsay_soak as soak;
 
 // As in the program: simulated clusters allocate all the time.
 #[global_allocator]

@@ -1,21 +1,17 @@
 //! Scales the long tests. With `HEARSAY_SOAK=1`, which CI sets, they run all of their seeds and cases. Without it they
 //! run 20% of them. Every test runs in both modes.
-//!
-//! Several crates include this file with `#[path]`.
-
-#![allow(dead_code, reason = "not every crate uses every function")]
 
 /// Returns true unless this is a soak run. Assertions on how often each kind of case occurs need the full sample.
-pub(crate) fn is_quick() -> bool {
+pub fn is_quick() -> bool {
     std::env::var_os("HEARSAY_SOAK").is_none_or(|value| value.is_empty() || value == "0")
 }
 
 /// Returns how many seeds to run, given the number for a soak run. The result is rounded up.
-pub(crate) fn seeds(all: u64) -> u64 {
+pub fn seeds(all: u64) -> u64 {
     if is_quick() { all.div_ceil(5) } else { all }
 }
 
 /// Returns how many property test cases to run, given the number for a soak run.
-pub(crate) fn cases(all: u32) -> u32 {
+pub fn cases(all: u32) -> u32 {
     seeds(all.into()) as u32
 }
