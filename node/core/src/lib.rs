@@ -14,77 +14,37 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-pub mod anti_entropy;
 mod api;
-mod broadcast_host;
-pub mod causal;
-mod cluster;
-mod cluster_options;
-pub mod codec;
+mod common;
+mod compat;
 mod config;
+mod context;
 mod coordination;
-mod counters;
-mod coverage;
-pub mod dissemination;
-mod failure_detector;
-mod hash;
-mod hints;
-mod io;
-mod joinable;
-pub mod links;
+mod gossip;
 mod membership;
-pub mod merkle;
-pub mod message;
-pub mod metadata;
-mod metadata_host;
-mod overlay_report;
-mod paging;
 mod planted;
-mod policy;
 mod repair;
 mod replica;
 pub mod ring;
-mod rng;
-mod serving;
-mod siblings;
-mod status;
-mod store;
-mod store_codec;
-mod sync_host;
-pub mod table;
-#[cfg(test)]
-mod tests;
-mod timers;
-mod traffic;
-mod types;
+mod storage;
 
-pub use api::{
-    ClientError, ClientErrorKind, ClientRequest, ClientResponse, Delivered, KeyBound, KeyRange, KnownMember, Level,
-    LocalEntry, MemberReport, NodeOption, PeerStatus, ReadOptions, RepairReport, RingReport, Row, SiblingRow,
-    StatusReport, WriteOptions,
+pub use api::client::{
+    ClientError, ClientErrorKind, ClientRequest, ClientResponse, Delivered, KnownMember, Level, LocalEntry, NodeOption,
+    ReadOptions, Row, SiblingRow, WriteOptions,
 };
-pub use cluster::Cluster;
+pub use api::io::{Event, Input, Lane, Link, Output, RequestId, Send};
+pub use api::overlay::{OverlayBroadcast, OverlayPeer, OverlayReport};
+pub use api::status::{MemberReport, PeerStatus, RepairReport, RingReport, StatusReport};
+pub use api::traffic::{MessageKind, SentTraffic};
+pub use common::coverage::{CoverageCounts, CoverageProbe, Trigger};
+pub use common::key_range::{KeyBound, KeyRange};
+pub use common::types::{Key, NodeId, Now, Time, Value, Version, WallTime};
+pub use compat::*;
 pub use config::{ClusterConfig, ConfigError, Conflict, Detection, Hints, ReadRepair};
-pub use coverage::{CoverageCounts, CoverageProbe, Trigger};
-pub use io::{Event, Input, Lane, Link, Output, RecoveredState, RequestId, Send, WriteBatch};
-pub use overlay_report::{OverlayBroadcast, OverlayPeer, OverlayReport};
 #[cfg(feature = "planted-bugs")]
 pub use planted::Bug;
 pub use planted::Planted;
+pub use replica::cluster::Cluster;
 pub use replica::{Joining, Replica};
-pub use store_codec::{stored_key, stored_version};
-pub use traffic::{MessageKind, SentTraffic};
-use types::NodeMap;
-pub use types::{Key, NodeId, Now, Time, Value, Version, WallTime};
-
-/// The name of earlier releases.
-#[deprecated(note = "use `CoverageProbe`")]
-pub type Mark = CoverageProbe;
-
-/// The name of earlier releases.
-#[deprecated(note = "use `CoverageCounts`")]
-pub type Marks = CoverageCounts;
-
-/// The name of earlier releases.
-#[deprecated(note = "use `Trigger`")]
-pub type Reach = Trigger;
+pub use storage::batch::{RecoveredState, WriteBatch};
+pub use storage::disk_format::{stored_key, stored_version};

@@ -3,9 +3,14 @@
 use alloc::format;
 use alloc::vec::Vec;
 
-use crate::failure_detector::Liveness;
+use super::Requester;
+use super::fallback::Fallback;
+use crate::api::client::{ClientError, ClientErrorKind, Level};
+use crate::common::coverage::CoverageProbe;
+use crate::common::types::{Key, NodeId, NodeMap};
+use crate::membership::failure_detector::Liveness;
+use crate::replica::Replica;
 use crate::ring::Token;
-use crate::{ClientError, ClientErrorKind, CoverageProbe, Key, Level, NodeId, Replica};
 
 /// What a request asks for, before anything is known about the key.
 #[derive(Clone, Copy)]
@@ -26,6 +31,52 @@ pub(crate) struct Admitted {
     pub(crate) needed: usize,
     /// Replicas of the key itself.
     pub(crate) primaries: usize,
+}
+
+/// What a write waits for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Needed {
+    /// Acknowledgements of replicas and their fallbacks.
+    pub(crate) all: usize,
+    /// Of these, of replicas of the key itself.
+    pub(crate) primaries: usize,
+    /// Level `any`: a hint is enough.
+    pub(crate) any: bool,
+}
+
+/// Who can be reached for a write.
+#[derive(Debug)]
+pub(crate) struct Reach {
+    /// Replicas that are not held for dead.
+    pub(crate) usable: Vec<NodeId>,
+    pub(super) dead: Vec<NodeId>,
+    pub(super) fallbacks: Vec<Fallback>,
+}
+
+impl Reach {
+    pub(super) fn count(&self) -> usize {
+        self.usable.len() + self.fallbacks.len()
+    }
+
+    /// Who is sent the write, and for which replica: itself, or the one in whose place it takes it.
+    pub(super) fn asked(&self) -> NodeMap<NodeId> {
+        let fallbacks = self.fallbacks.iter().map(|fallback| (fallback.node, fallback.owner));
+        self.usable.iter().map(|&node| (node, node)).chain(fallbacks).collect()
+    }
+
+    /// Dead replicas in whose place nobody takes it.
+    pub(super) fn unserved(&self) -> Vec<NodeId> {
+        let is_served = |dead: &NodeId| self.fallbacks.iter().any(|fallback| fallback.owner == *dead);
+        self.dead.iter().copied().filter(|dead| !is_served(dead)).collect()
+    }
+}
+
+/// A write that has passed the checks.
+pub(crate) struct AdmittedWrite {
+    pub(crate) requester: Requester,
+    pub(crate) key: Key,
+    pub(crate) needed: Needed,
+    pub(crate) reach: Reach,
 }
 
 impl Replica {

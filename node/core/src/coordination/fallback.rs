@@ -2,7 +2,7 @@
 //!
 //! The next nodes on the ring behind the replicas that are not held for dead, one for each, in the order of the ring, nodes that
 //! leave last; so every coordinator that holds the same nodes for dead finds the same *fallback replicas*. What one of them takes
-//! it keeps apart from its own data, with the name of the replica (see [`crate::hints`]); under `dcc` it makes no dots, and its
+//! it keeps apart from its own data, with the name of the replica (see [`crate::repair::handoff`]); under `dcc` it makes no dots, and its
 //! clock says nothing of it.
 //!
 //! A sloppy quorum promises that the write is kept, not that every quorum read sees it: a fallback's copy is read only while
@@ -12,8 +12,9 @@
 
 use alloc::vec::Vec;
 
+use crate::common::types::{Key, NodeId};
+use crate::replica::Replica;
 use crate::ring::topology::Phase;
-use crate::{Key, NodeId, Replica};
 
 /// Nodes looked at for each fallback before it is left out: bounds the walk when most of the cluster is out of reach.
 const WALK_PER_REPLICA: usize = 8;

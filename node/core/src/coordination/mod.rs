@@ -20,16 +20,12 @@
 //! - At most `requests_max` requests are in work, each with one deadline.
 
 mod admission;
-mod digest_reads;
 mod fallback;
-mod latency;
+pub(crate) mod policy;
 mod read;
-mod read_repair;
-pub(crate) mod scan;
-mod scan_pages;
-mod scan_repair;
-mod speculative_retry;
-mod write;
+mod scan;
+mod serving;
+pub(crate) mod write;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -38,20 +34,24 @@ use alloc::vec::Vec;
 
 use rand_chacha::ChaCha8Rng;
 
-pub(crate) use self::admission::{Admitted, Conditions};
-use self::digest_reads::ReadWork;
-use self::latency::Latencies;
+use self::policy::Policy;
+use self::read::digests::ReadWork;
+use self::read::latency::Latencies;
 use self::scan::ScanWork;
-pub(crate) use self::write::{AdmittedWrite, Needed, Unacknowledged, WriteWork};
-use crate::hash::first_number;
-use crate::joinable::{Register, Siblings};
-use crate::message::OperationId;
-use crate::policy::Policy;
-use crate::timers::Timer;
-use crate::{
-    ClientError, ClientErrorKind, ClientResponse, CoverageProbe, Key, NodeId, NodeMap, Replica, RequestId, Time,
-    WallTime, planted,
-};
+use crate::api::client::{ClientError, ClientErrorKind, ClientResponse};
+use crate::api::io::RequestId;
+use crate::api::peer::OperationId;
+use crate::common::coverage::CoverageProbe;
+use crate::common::hash::first_number;
+use crate::common::types::{Key, NodeId, NodeMap, Time, WallTime};
+use crate::context::timers::Timer;
+use crate::planted;
+use crate::replica::Replica;
+use crate::storage::joinable::{Register, Siblings};
+
+pub(crate) use admission::{Admitted, Conditions};
+pub(crate) use admission::{AdmittedWrite, Needed};
+pub(crate) use write::{Unacknowledged, WriteWork};
 
 /// A request is in work, or nothing of it was sent or applied.
 pub(crate) type Begun = Result<(), ClientError>;
@@ -307,7 +307,7 @@ impl Replica {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::sub_stream;
+    use crate::common::rng::sub_stream;
 
     fn coordinator(incarnation: u64) -> Coordinator {
         Coordinator::new(incarnation, sub_stream(&[0; 32], "reads"))

@@ -4,10 +4,14 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::failure_detector::Liveness;
+use super::failure_detector::Liveness;
+use crate::api::client::ClientResponse;
+use crate::api::io::RequestId;
+use crate::api::status::{MemberReport, RingReport};
+use crate::common::types::NodeId;
+use crate::replica::Replica;
 use crate::ring::topology::{MemberMap, Phase, RingMember};
 use crate::ring::{Token, TokenRange};
-use crate::{ClientResponse, MemberReport, NodeId, Replica, RequestId, RingReport};
 
 impl Replica {
     /// The ring as this node sees it.

@@ -7,27 +7,32 @@ use alloc::vec::Vec;
 
 use rand::Rng;
 
+use super::cluster::Cluster;
+use super::siblings::SiblingState;
 use super::{Joining, Replica, SWEEP_INTERVAL_MS};
-use crate::anti_entropy::AntiEntropy;
-use crate::broadcast_host::BroadcastHost;
-use crate::causal::{CausalConfig, CausalStore};
-use crate::config::no_member;
+use crate::api::io::{Event, Output};
+use crate::common::counters::Counters;
+use crate::common::coverage::CoverageProbe;
+use crate::common::rng::sub_stream;
+use crate::common::types::{NodeId, Now};
+use crate::config::{ClusterConfig, ConfigError, Conflict, Detection, no_member};
+use crate::context::timers::{Timer, Timers};
 use crate::coordination::Coordinator;
-use crate::counters::Counters;
-use crate::failure_detector::FailureDetector;
-use crate::hints::{HintQueues, HintedHandoff};
+use crate::gossip::broadcast::BroadcastHost;
+use crate::gossip::metadata::service::MetadataHost;
+use crate::membership::failure_detector::FailureDetector;
 use crate::membership::{MembershipChange, fingerprint_of};
-use crate::metadata_host::MetadataHost;
+use crate::planted;
+use crate::planted::Planted;
+use crate::repair::handoff::HintedHandoff;
+use crate::repair::merkle_exchange::AntiEntropy;
 use crate::ring::topology::{MemberMap, Phase, RingMember, Topology, View, merge_members};
-use crate::rng::sub_stream;
-use crate::siblings::SiblingState;
-use crate::store::Store;
-use crate::table::Table;
-use crate::timers::{Timer, Timers};
-use crate::{
-    Cluster, ClusterConfig, ConfigError, Conflict, CoverageProbe, Detection, Event, NodeId, Now, Output, Planted,
-    RecoveredState, planted, store_codec,
-};
+use crate::storage::batch::RecoveredState;
+use crate::storage::causal::{CausalConfig, CausalStore};
+use crate::storage::hints::queue::HintQueues;
+use crate::storage::lww::Store;
+use crate::storage::table::Table;
+use crate::storage::{disk_format, recovery};
 
 impl Replica {
     /// A node at its start. `incarnation` is drawn by the driver and unique among the starts of this node; `seed` feeds
@@ -94,7 +99,7 @@ impl Replica {
         now: Now,
     ) -> Result<(Replica, Output), ConfigError> {
         let config = cluster.config.clone();
-        let mut content = store_codec::decode(recovered, config.conflict)?;
+        let mut content = recovery::decode(recovered, config.conflict)?;
         let topology = boot_topology(cluster, joining, identity, content.ring.as_ref())?;
         let (ring, fingerprint) = (topology.natural().clone(), fingerprint_of(&cluster.fingerprint, topology.view()));
         let is_founding = topology.view() == View::INITIAL;
@@ -207,10 +212,10 @@ impl Replica {
             replica.counters.mark(CoverageProbe::BootWhileCatchingUp);
         }
         if content.identity.is_none() {
-            replica.output.durable.puts.push(store_codec::identity_entry(identity));
+            replica.output.durable.puts.push(disk_format::identity_entry(identity));
         }
         if content.ring.is_none() && !is_founding {
-            replica.output.durable.puts.push(store_codec::ring_entry(replica.topology.members()));
+            replica.output.durable.puts.push(disk_format::ring_entry(replica.topology.members()));
         }
         if content.caught_up.is_some() && !caught_up && is_founding {
             replica.counters.mark(CoverageProbe::BootWithOtherRing);

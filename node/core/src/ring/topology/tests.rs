@@ -6,7 +6,7 @@ use alloc::vec;
 use proptest::prelude::*;
 
 use super::*;
-use crate::Key;
+use crate::common::types::Key;
 
 const VNODES: u16 = 4;
 const FOUNDERS: u16 = 5;

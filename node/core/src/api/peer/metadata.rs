@@ -1,0 +1,47 @@
+//! The messages of the metadata digest exchange.
+
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::storage::metadata::map::{Name, Record};
+
+/// A message of the exchange.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MetadataMessage {
+    /// The digest of the sender's map.
+    Root {
+        /// As [`MetadataMap::root`].
+        root: u64,
+    },
+    /// The roots differ: these are the sender's buckets.
+    Buckets {
+        /// As [`MetadataMap::buckets`].
+        hashes: Vec<u64>,
+    },
+    /// What the sender has in buckets that differ.
+    Pages {
+        /// In the order of the buckets.
+        pages: Vec<Page>,
+    },
+    /// Records that the receiver may lack, and names whose records the sender may lack.
+    Records {
+        /// By name.
+        records: Vec<(Name, Record)>,
+        /// Names, in no order.
+        wanted: Vec<Name>,
+    },
+}
+
+/// All names that the sender has in a part of a bucket.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Page {
+    /// Which bucket.
+    pub bucket: u8,
+    /// The part begins behind this name; `None`: with the bucket.
+    pub after: Option<Name>,
+    /// The part ends with this name; `None`: with the bucket.
+    pub until: Option<Name>,
+    /// The names there, ascending, each with the hash of its record.
+    pub names: Vec<(Name, u64)>,
+}

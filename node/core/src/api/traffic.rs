@@ -1,0 +1,206 @@
+//! What a node sends to others, counted by what it is for: messages, and bytes as framed. Kept by the drivers, which know the length of
+//! a frame; both name and count alike.
+
+use alloc::format;
+use alloc::string::String;
+
+use super::peer::causal::{CausalAnswer, CausalMessage};
+use super::peer::{PeerMessage, ReadAnswer, SyncMessage};
+use crate::common::types::NodeId;
+
+/// Declares [`MessageKind`] once: a meaning, the variant, and its name in counters.
+macro_rules! message_kinds {
+    ($(#[$meaning:meta] $kind:ident = $name:literal,)+) => {
+        /// What a message between nodes is for.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum MessageKind {
+            $(#[$meaning] $kind,)+
+        }
+
+        impl MessageKind {
+            /// All of them.
+            pub const ALL: [MessageKind; [$($name),+].len()] = [$(MessageKind::$kind,)+];
+
+            /// As the counters call it: `sent_NAME_messages`, `sent_NAME_bytes`.
+            pub fn name(self) -> &'static str {
+                match self { $(MessageKind::$kind => $name,)+ }
+            }
+        }
+    };
+}
+
+message_kinds! {
+    /// A heartbeat.
+    Heartbeat = "heartbeat",
+    /// A version for a replica or the node that stands in for it: writes and read repairs alike.
+    Write = "write",
+    /// Acknowledgement of a write.
+    WriteAck = "write_ack",
+    /// Question for a version.
+    Read = "read",
+    /// Question for the digest of a version.
+    DigestRead = "digest_read",
+    /// A whole version, or that there is none, or that the replica has not caught up.
+    ReadReply = "read_reply",
+    /// The digest of a version.
+    DigestReply = "digest_reply",
+    /// Hints and fallbacks' copies on their way to their owner, and repairs of scans.
+    Merge = "merge",
+    /// Acknowledgement of a merge.
+    MergeAck = "merge_ack",
+    /// A scan, or a page of its answer.
+    Scan = "scan",
+    /// Merkle exchange: hashes of tree nodes.
+    SyncHashes = "sync_hashes",
+    /// Merkle exchange: what is in leaves, and what the other side sends for it.
+    SyncLeaves = "sync_leaves",
+    /// Merkle exchange: what the other side wanted.
+    SyncValues = "sync_values",
+    /// Exchange of bitmap version vectors.
+    Exchange = "exchange",
+    /// Writes and deletes handed to a replica that coordinates them.
+    Forward = "forward",
+    /// Broadcasts and their overlay.
+    Dissemination = "dissemination",
+    /// Cluster metadata.
+    Metadata = "metadata",
+    /// The members of the ring.
+    Ring = "ring",
+}
+
+impl MessageKind {
+    /// Of this message.
+    pub fn of(message: &PeerMessage) -> MessageKind {
+        let read = |digest_only| if digest_only { MessageKind::DigestRead } else { MessageKind::Read };
+        match message {
+            PeerMessage::Heartbeat => MessageKind::Heartbeat,
+            PeerMessage::Write { .. } | PeerMessage::StandInWrite { .. } => MessageKind::Write,
+            PeerMessage::WriteAck { .. } => MessageKind::WriteAck,
+            PeerMessage::Read { digest_only, .. } | PeerMessage::StandInRead { digest_only, .. } => read(*digest_only),
+            PeerMessage::ReadReply { answer: ReadAnswer::Digest(_), .. } => MessageKind::DigestReply,
+            PeerMessage::ReadReply { .. } => MessageKind::ReadReply,
+            PeerMessage::Merge { .. } => MessageKind::Merge,
+            PeerMessage::MergeAck { .. } => MessageKind::MergeAck,
+            PeerMessage::Scan { .. } | PeerMessage::ScanReply { .. } => MessageKind::Scan,
+            PeerMessage::Sync(sync) => MessageKind::of_sync(sync),
+            PeerMessage::Causal(causal) => match causal {
+                CausalMessage::Write { .. } | CausalMessage::StandInWrite { .. } => MessageKind::Write,
+                CausalMessage::WriteAck { .. } => MessageKind::WriteAck,
+                CausalMessage::Read { digest_only, .. } | CausalMessage::StandInRead { digest_only, .. } => {
+                    read(*digest_only)
+                }
+                CausalMessage::ReadReply { answer: CausalAnswer::Digest(_), .. } => MessageKind::DigestReply,
+                CausalMessage::ReadReply { .. } => MessageKind::ReadReply,
+                CausalMessage::Forward { .. } | CausalMessage::Forwarded { .. } => MessageKind::Forward,
+                CausalMessage::HandOver { .. } => MessageKind::Merge,
+                CausalMessage::HandedOver { .. } => MessageKind::MergeAck,
+                CausalMessage::Scan { .. } | CausalMessage::ScanReply { .. } => MessageKind::Scan,
+                CausalMessage::Exchange(_) => MessageKind::Exchange,
+                CausalMessage::Sync(sync) => MessageKind::of_sync(sync),
+            },
+            PeerMessage::Dissemination(_) => MessageKind::Dissemination,
+            PeerMessage::Metadata(_) => MessageKind::Metadata,
+            PeerMessage::Ring(_) => MessageKind::Ring,
+            PeerMessage::InView { message, .. } => MessageKind::of(message),
+        }
+    }
+
+    fn of_sync<V>(message: &SyncMessage<V>) -> MessageKind {
+        match message {
+            SyncMessage::Nodes { .. } | SyncMessage::NodesDiffer { .. } => MessageKind::SyncHashes,
+            SyncMessage::Leaves { .. } | SyncMessage::LeavesReply { .. } => MessageKind::SyncLeaves,
+            SyncMessage::Values { .. } | SyncMessage::ValuesAck { .. } => MessageKind::SyncValues,
+        }
+    }
+}
+
+/// Messages and bytes sent, by kind, and bytes by receiver. What was sent and then lost is counted, too.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SentTraffic {
+    kinds: [(u64, u64); MessageKind::ALL.len()],
+    /// The first peers, one more than are told, and the bytes to each.
+    links: [(Option<NodeId>, u64); SentTraffic::LINKS_TOLD_MAX + 1],
+}
+
+impl SentTraffic {
+    /// Nodes with more peers do not tell their links apart: all nodes together would tell of their number squared.
+    const LINKS_TOLD_MAX: usize = 15;
+
+    /// As [`SentTraffic::note`], of a message to `peer`.
+    pub fn note_to(&mut self, peer: NodeId, kind: MessageKind, bytes: u64) {
+        self.note(kind, bytes);
+        if let Some(link) = self.links.iter_mut().find(|(to, _)| to.is_none_or(|to| to == peer)) {
+            *link = (Some(peer), link.1 + bytes);
+        }
+    }
+
+    /// Notes a message and the bytes of its frame, length and version included.
+    pub fn note(&mut self, kind: MessageKind, bytes: u64) {
+        let (messages, sum) = &mut self.kinds[kind as usize];
+        *messages += 1;
+        *sum += bytes;
+    }
+
+    /// Counters by name, of kinds that were sent, and of links where they are few.
+    pub fn by_name(&self) -> impl Iterator<Item = (String, u64)> + '_ {
+        let sent = MessageKind::ALL.into_iter().zip(self.kinds).filter(|(_, (messages, _))| *messages > 0);
+        let kinds = sent.flat_map(|(kind, (messages, bytes))| {
+            let name = kind.name();
+            [(format!("sent_{name}_messages"), messages), (format!("sent_{name}_bytes"), bytes)]
+        });
+        let links = self.links.iter().filter(|_| self.links[SentTraffic::LINKS_TOLD_MAX].0.is_none());
+        kinds.chain(links.filter_map(|(peer, bytes)| Some((format!("link_bytes_to_{}", (*peer)?), *bytes))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::BTreeSet;
+    use alloc::vec::Vec;
+
+    use super::*;
+
+    #[test]
+    fn every_kind_has_a_place_and_a_name_of_its_own() {
+        let mut sent = SentTraffic::default();
+        for (place, kind) in MessageKind::ALL.into_iter().enumerate() {
+            assert_eq!(kind as usize, place, "{}", kind.name());
+            sent.note(kind, 10 + place as u64);
+        }
+        let counters: Vec<_> = sent.by_name().collect();
+        let names: BTreeSet<_> = counters.iter().map(|(name, _)| name).collect();
+        assert_eq!((counters.len(), names.len()), (36, 36));
+        assert!(counters.contains(&("sent_exchange_bytes".into(), 23)));
+    }
+
+    #[test]
+    fn links_are_told_apart_where_they_are_few() {
+        let mut sent = SentTraffic::default();
+        let links = |sent: &SentTraffic| sent.by_name().filter(|(name, _)| name.starts_with("link_")).count();
+        for peer in 2..=16 {
+            sent.note_to(NodeId(peer), MessageKind::Write, 7);
+            sent.note_to(NodeId(peer), MessageKind::Heartbeat, 3);
+        }
+        assert!(sent.by_name().any(|counter| counter == ("link_bytes_to_n2".into(), 10)));
+        assert_eq!(links(&sent), 15);
+        sent.note_to(NodeId(17), MessageKind::Write, 7);
+        assert_eq!(links(&sent), 0);
+    }
+
+    #[test]
+    fn what_was_never_sent_is_left_out() {
+        let mut sent = SentTraffic::default();
+        let operation = crate::api::peer::OperationId(1);
+        for answer in [ReadAnswer::Digest([0; 16]), ReadAnswer::Full(None)] {
+            sent.note(MessageKind::of(&PeerMessage::ReadReply { operation, answer }), 20);
+        }
+        let names: Vec<_> = sent.by_name().map(|(name, _)| name).collect();
+        let expected = [
+            "sent_read_reply_messages",
+            "sent_read_reply_bytes",
+            "sent_digest_reply_messages",
+            "sent_digest_reply_bytes",
+        ];
+        assert_eq!(names, expected);
+    }
+}

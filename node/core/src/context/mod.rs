@@ -1,0 +1,3 @@
+//! The state that all layers share.
+
+pub(crate) mod timers;

@@ -1,0 +1,165 @@
+//! The policy `dcc`: concurrent writes stay side by side, and a write with a causal context replaces what its client has seen.
+//!
+//! Only a replica of the key can make a dot for a write; who is none forwards (see [`crate::replica::siblings`]).
+//!
+//! What a replica missed is handed over together with what its keeper knows of the key by then, so it is never older than its keeper: a
+//! value that was removed meanwhile is not even sent. Invariant: a hint says nothing that its owner could not have heard by a write. Left to
+//! the Merkle sessions, as with writes that are late: an owner whose log-less comparison (a lost disk, a full dot log) made it account for a
+//! removal and not for what was removed.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::vec::Vec;
+
+use super::{Data, Policy};
+use crate::api::client::{ClientResponse, SiblingRow};
+use crate::api::peer::causal::CausalMessage;
+use crate::api::peer::{OperationId, PeerMessage};
+use crate::common::coverage::CoverageProbe;
+use crate::common::hash::Digest;
+use crate::common::key_range::{KeyBound, KeyRange};
+use crate::common::types::{Key, Value, WallTime};
+use crate::coordination::{AdmittedWrite, Begun, Coordinator, Requests};
+use crate::planted;
+use crate::planted::Planted;
+use crate::replica::Replica;
+use crate::ring::Token;
+use crate::storage::causal::{CausalContext, Container, VersionVector};
+use crate::storage::hints::content::{Content, Parcel};
+use crate::storage::joinable::{Joinable, Siblings};
+use crate::storage::table::Record;
+
+/// Bytes of a message that hands over, beyond which nothing is added to what was kept.
+const MERGE_BYTES: usize = 512 << 10;
+
+impl Policy for Siblings {
+    type Update = Parcel;
+    type Record = Container;
+    /// What a replica does not store says nothing of what it knows to be removed.
+    const PAGES_TELL_ALL: bool = false;
+    const PAGE_BYTES: usize = 256 << 10;
+
+    fn write(node: &mut Replica, write: AdmittedWrite, value: Option<Value>, context: &[u8]) -> Begun {
+        let seen = match CausalContext::decode(context, &write.key) {
+            // A plain delete removes what its coordinator knows; any other write without a context has seen nothing.
+            Ok(_) if context.is_empty() && value.is_none() => None,
+            Ok(context) => Some(context.vector),
+            Err(error) => return Err(node.counters.refuse(CoverageProbe::ContextRefused, format!("{error}"))),
+        };
+        if write.reach.usable.is_empty() {
+            node.write_by_proxy(write, value, seen)
+        } else if node.makes_dots(&write.key) {
+            node.write_here(write, value, seen)
+        } else {
+            node.forward_write(write, value, seen)
+        }
+    }
+
+    fn written(_: &Parcel) -> ClientResponse {
+        ClientResponse::Written { stamp: WallTime(0) }
+    }
+
+    fn response(self, key: &Key) -> ClientResponse {
+        let values = self.values().iter().map(|(_, value)| value.clone()).collect();
+        ClientResponse::Siblings { values, context: CausalContext { vector: self.vector().clone() }.encode(key) }
+    }
+
+    fn rows(rows: BTreeMap<Key, ClientResponse>, next: Option<KeyBound>) -> ClientResponse {
+        let row = |(key, response)| match response {
+            ClientResponse::Siblings { values, context } => Some(SiblingRow { key, values, context }),
+            _ => None,
+        };
+        ClientResponse::SiblingRows { rows: rows.into_iter().filter_map(row).collect(), next }
+    }
+
+    fn entries<'a>(node: &'a Replica, range: &'a KeyRange) -> impl Iterator<Item = (&'a Key, Container)> {
+        let store = node.sibling_store();
+        store.table_ref().scan_range(range).map(|(key, _)| (key, store.get(key)))
+    }
+
+    fn stored(node: &Replica, _: Token, key: &Key) -> Siblings {
+        node.sibling_store().get(key)
+    }
+
+    fn stored_digest(node: &Replica, token: Token, key: &Key) -> Digest {
+        node.sibling_store().table_ref().digest_at(token, key)
+    }
+
+    fn kept(node: &Replica, key: &Key) -> Siblings {
+        node.handoff.queues.joined(key).map(|parcel| parcel.container).unwrap_or_default()
+    }
+
+    fn is_possible(&self, node: &Replica, key: &Key) -> bool {
+        self.is_whole(node.sibling_store().authors(key)) && self.is_storable()
+    }
+
+    fn is_possible_update(Parcel { container, dots }: &Parcel, node: &Replica, key: &Key) -> bool {
+        container.is_possible(node, key) && dots.iter().all(|dot| dot.counter > 0 && container.accounts_for(*dot))
+    }
+
+    fn into_update(self) -> Parcel {
+        Parcel { container: self, dots: [].into() }
+    }
+
+    fn apply(node: &mut Replica, key: Key, update: Parcel) -> bool {
+        node.apply_causal(update.into_update(key)).is_some()
+    }
+
+    fn hint(update: &Parcel, planted: Planted) -> Option<Content> {
+        let hint = if planted!(planted, HintWithoutContext) { without_context(update) } else { update.clone() };
+        Some(Content::Parcel(hint))
+    }
+
+    fn kept_updates(node: &Replica, entries: &[(Key, Content)]) -> Vec<(Key, Parcel)> {
+        let store = node.sibling_store();
+        let mut bytes: usize = entries.iter().map(|(key, content)| key.0.len() + content.payload_bytes()).sum();
+        let update = |(key, content): &(Key, Content)| {
+            let mut parcel = content.parcel()?.clone();
+            if store.owns(key) && !planted!(node.planted, HintWithoutContext) {
+                let known = store.get(key);
+                bytes += known.size();
+                if bytes <= MERGE_BYTES {
+                    parcel.join(&known, &[]);
+                }
+            }
+            Some((key.clone(), parcel))
+        };
+        entries.iter().filter_map(update).collect()
+    }
+
+    fn message(operation: OperationId, message: Data<Siblings>) -> PeerMessage {
+        let update = |(key, parcel): (Key, Parcel)| parcel.into_update(key);
+        PeerMessage::Causal(match message {
+            Data::Read(None, key, digest_only) => CausalMessage::Read { operation, key, digest_only },
+            Data::Read(Some(owner), key, digest_only) => {
+                CausalMessage::StandInRead { operation, owner, key, digest_only }
+            }
+            Data::ReadReply(answer) => CausalMessage::ReadReply { operation, answer },
+            Data::Write(None, key, parcel) => CausalMessage::Write { operation, update: update((key, parcel)) },
+            Data::Write(Some(owner), key, parcel) => {
+                CausalMessage::StandInWrite { operation, owner, update: update((key, parcel)) }
+            }
+            Data::WriteAck => CausalMessage::WriteAck { operation },
+            Data::Merge(all) => CausalMessage::HandOver { operation, updates: all.into_iter().map(update).collect() },
+            Data::MergeAck(foreign) => CausalMessage::HandedOver { operation, foreign },
+            Data::Scan(range, limit) => CausalMessage::Scan { operation, range, limit },
+            Data::ScanReply(from, answer) => CausalMessage::ScanReply { operation, from, answer },
+        })
+    }
+
+    fn requests(coordinator: &Coordinator) -> &Requests<Siblings> {
+        &coordinator.siblings
+    }
+
+    fn requests_mut(coordinator: &mut Coordinator) -> &mut Requests<Siblings> {
+        &mut coordinator.siblings
+    }
+}
+
+/// The same values as if their writer had seen nothing: a planted bug.
+fn without_context(update: &Parcel) -> Parcel {
+    let (mut container, seen) = (Container::default(), VersionVector::default());
+    update.dots.iter().for_each(|dot| container.write(&seen, *dot, None));
+    update.container.values().iter().for_each(|(dot, value)| container.write(&seen, *dot, Some(value.clone())));
+    Parcel { container, dots: update.dots.clone() }
+}

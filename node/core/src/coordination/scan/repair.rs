@@ -1,0 +1,115 @@
+//! Repairs of a scan: once a page is done, each replica is sent what it lacks of it, in one message.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::entry_bytes;
+use crate::api::peer::OperationId;
+use crate::common::coverage::CoverageProbe;
+use crate::common::types::{Key, NodeId, NodeMap};
+use crate::config::ReadRepair;
+use crate::coordination::policy::{Data, Policy};
+use crate::replica::Replica;
+
+/// A key on which replicas differ.
+#[derive(Debug)]
+pub(in crate::coordination) struct Lacking<P> {
+    pub(in crate::coordination) joined: P,
+    /// How many replicas hold that.
+    pub(in crate::coordination) holders: usize,
+    /// Who does not.
+    pub(in crate::coordination) nodes: Vec<NodeId>,
+}
+
+/// Repairs under way.
+#[derive(Debug)]
+pub(in crate::coordination) struct ScanRepair<P: Policy> {
+    needed: usize,
+    sent: NodeMap<Vec<(Key, P::Update)>>,
+    /// Keys that too few replicas hold yet, and how many more it takes.
+    missing: BTreeMap<Key, usize>,
+}
+
+impl<P: Policy> ScanRepair<P> {
+    pub(in crate::coordination) fn timeout_message(&self) -> String {
+        format!(
+            "the replicas disagreed and of {} keys fewer than {} replicas came to hold the newest version",
+            self.missing.len(),
+            self.needed
+        )
+    }
+}
+
+impl Replica {
+    /// The page is done: repairs as configured.
+    pub(in crate::coordination) fn repair_scan<P: Policy>(&mut self, id: OperationId) {
+        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
+        let (lacking, needed) = (core::mem::take(&mut scan.lacking), scan.pages.needed());
+        if lacking.is_empty() || self.config.read_repair == ReadRepair::None {
+            return self.answer_scan::<P>(id);
+        }
+        let mut repair = ScanRepair::<P> { needed, sent: NodeMap::new(), missing: BTreeMap::new() };
+        for (key, Lacking { joined, mut holders, nodes }) in lacking {
+            let bytes = entry_bytes(&key, &joined) as u64;
+            let update = joined.into_update();
+            for node in nodes {
+                self.counters.scan_repairs_sent += 1;
+                self.counters.read_repair_bytes += bytes;
+                if node == self.identity {
+                    P::apply(self, key.clone(), update.clone());
+                    holders += 1;
+                } else {
+                    repair.sent.entry(node).or_default().push((key.clone(), update.clone()));
+                }
+            }
+            if holders < needed {
+                repair.missing.insert(key, needed - holders);
+            }
+        }
+        for (node, entries) in &repair.sent {
+            self.send_data::<P>(*node, id, Data::Merge(entries.clone()));
+        }
+        if repair.missing.is_empty() || self.config.read_repair == ReadRepair::Async {
+            return self.answer_scan::<P>(id);
+        }
+        self.counters.read_repairs_blocking += 1;
+        self.coordinator.scan_in_work::<P>(id).expect("looked up above").repair = Some(repair);
+    }
+
+    /// Sends the repairs again that were not acknowledged.
+    pub(in crate::coordination) fn repair_silent<P: Policy>(&mut self, id: OperationId) {
+        let repair = self.coordinator.scan_in_work::<P>(id).and_then(|scan| scan.repair.as_ref());
+        for (node, entries) in repair.map(|repair| repair.sent.clone()).unwrap_or_default() {
+            if self.is_usable(node) {
+                self.send_data::<P>(node, id, Data::Merge(entries));
+            }
+        }
+    }
+
+    /// A peer has merged what it was sent at once: a batch of what was kept for it, or the repairs of a scan.
+    pub(crate) fn on_merge_ack<P: Policy>(&mut self, from: NodeId, id: OperationId, foreign: &[u32]) {
+        if self.on_handed_over(from, id, foreign) {
+            return;
+        }
+        let Some(scan) = self.coordinator.scan_in_work::<P>(id) else {
+            return self.counters.note_late(CoverageProbe::AckLate);
+        };
+        let repaired = scan.repair.as_mut().and_then(|repair| Some((repair.sent.remove(&from)?, repair)));
+        let Some((entries, repair)) = repaired else {
+            return self.counters.note_unexpected(CoverageProbe::AckUnexpected);
+        };
+        for (key, _) in entries {
+            if let Some(missing) = repair.missing.get_mut(&key) {
+                *missing -= 1;
+                if *missing == 0 {
+                    repair.missing.remove(&key);
+                }
+            }
+        }
+        if repair.missing.is_empty() {
+            self.answer_scan::<P>(id);
+        }
+    }
+}

@@ -1,0 +1,416 @@
+//! Coordinating a write or a delete: make a value of it ([`Policy::write`]), send it to every replica that is not held for dead, count
+//! distinct acknowledgements.
+//!
+//! The coordinator's own copy counts at once when it is a replica: outputs are released in order behind their durable
+//! parts, so the client can't hear of it before it is durable.
+//!
+//! For a replica that is held for dead, with a sloppy quorum a fallback replica is sent the write, and counts. Where there is none,
+//! and for every replica that has not acknowledged when the time of the request is over, the coordinator keeps a hint, if it
+//! is configured to; a hint counts for level `any` alone, and is as durable as everything else before it is answered.
+//!
+//! During a change of the ring every write is also sent to those that will own the key; their acknowledgements count for nothing
+//! (see [`crate::ring::topology`]). When the members change meanwhile, the same value is sent again, to the replicas of the new view.
+//!
+//! Left out: sending again; hints, anti-entropy and read repair bring the silent up to date.
+
+mod forwarding;
+pub(crate) mod proxy_actors;
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::admission::{AdmittedWrite, Needed, Reach};
+use super::policy::{ClientWrite, Data, Policy};
+use super::{Begun, Conditions, Operation, Requester, Work};
+use crate::api::client::{ClientError, ClientErrorKind, ClientResponse, Level, WriteOptions};
+use crate::api::peer::OperationId;
+use crate::common::coverage::CoverageProbe;
+use crate::common::types::{Key, NodeId, NodeMap, Time, Value, Version};
+use crate::config::Hints;
+use crate::context::timers::Timer;
+use crate::planted;
+use crate::replica::Replica;
+use crate::storage::hints::queue::{Kind, Put};
+
+/// Writes that were answered and miss acknowledgements, as a multiple of `requests_max`; beyond it they are hinted at once.
+const UNACKNOWLEDGED_PER_REQUEST: usize = 4;
+
+/// A write in work.
+#[derive(Debug)]
+pub(crate) struct WriteWork<P: Policy> {
+    needed: Needed,
+    /// Who was sent it, and for which replica.
+    asked: NodeMap<NodeId>,
+    acknowledged: BTreeSet<NodeId>,
+    /// Will own the key, and were sent it, too.
+    pending: Vec<NodeId>,
+    pub(crate) update: P::Update,
+}
+
+/// A write that was answered, and the replicas that have not acknowledged it.
+#[derive(Debug)]
+pub(crate) struct Unacknowledged<P: Policy> {
+    pub(crate) key: Key,
+    pub(crate) update: P::Update,
+    /// Who was sent it, and for which replica.
+    pub(crate) waiting: NodeMap<NodeId>,
+    deadline: Time,
+}
+
+/// What an acknowledgement meant.
+#[derive(Debug, PartialEq, Eq)]
+enum Counted {
+    /// The level is reached.
+    Reached,
+    /// Not yet.
+    Waiting,
+    /// Its sender was not asked, or had acknowledged before.
+    Unexpected,
+}
+
+impl<P: Policy> WriteWork<P> {
+    fn on_acknowledged(&mut self, from: NodeId) -> Counted {
+        if !self.asked.contains_key(&from) || !self.acknowledged.insert(from) {
+            return if self.pending.contains(&from) { Counted::Waiting } else { Counted::Unexpected };
+        }
+        let own = self.acknowledged.iter().filter(|node| self.asked.get(node) == Some(node)).count();
+        let is_reached = self.acknowledged.len() >= self.needed.all && own >= self.needed.primaries;
+        if is_reached { Counted::Reached } else { Counted::Waiting }
+    }
+
+    /// Who has not acknowledged, and for which replica.
+    fn waiting(&self) -> NodeMap<NodeId> {
+        let mut silent = self.asked.clone();
+        silent.retain(|node, _| !self.acknowledged.contains(node));
+        silent
+    }
+
+    /// Whom `node` was sent it for, if it has not acknowledged it.
+    fn unacknowledged(&self, node: NodeId) -> Option<NodeId> {
+        self.waiting().get(&node).copied().or_else(|| self.pending.contains(&node).then_some(node))
+    }
+
+    pub(super) fn timeout_message(&self) -> String {
+        let of_primaries = if self.needed.primaries > 0 {
+            format!(", {} of them replicas of the key themselves,", self.needed.primaries)
+        } else {
+            String::new()
+        };
+        format!(
+            "{} of {} replicas{of_primaries} acknowledged the write (it may still take effect: read before you write again)",
+            self.acknowledged.len(),
+            self.needed.all
+        )
+    }
+}
+
+/// The replicas that these nodes were sent a write for.
+fn owners(waiting: &NodeMap<NodeId>) -> BTreeSet<NodeId> {
+    waiting.values().copied().collect()
+}
+
+impl Replica {
+    /// A client's write.
+    pub(crate) fn coordinate_write<P: Policy>(&mut self, requester: Requester, write: ClientWrite) {
+        self.counters.writes_coordinated += 1;
+        let key = write.key.clone();
+        if let Err(error) = self.begin_write::<P>(requester, write) {
+            self.answer(requester, key, ClientResponse::Failed(error));
+        }
+    }
+
+    fn begin_write<P: Policy>(&mut self, requester: Requester, write: ClientWrite) -> Begun {
+        let length = write.value.as_ref().map_or(0, |value| value.0.len());
+        if length > Value::LENGTH_MAX {
+            let message = format!("the value has {length} bytes: choose one of at most {} bytes", Value::LENGTH_MAX);
+            return Err(self.counters.refuse(CoverageProbe::SizeRefused, message));
+        }
+        let WriteOptions { level, primaries, durable } = write.options;
+        let admitted = self.admit(&write.key, Conditions { level, primaries, durable, is_write: true })?;
+        let any = level == Level::Any && primaries.is_none() && durable.is_none();
+        let mut needed = Needed { all: admitted.needed, primaries: admitted.primaries, any };
+        let reach = self.reach_among(&write.key, &admitted.replicas);
+        if planted!(self.planted, StandInCountsAsPrimary) {
+            needed.primaries = 0;
+        }
+        let are_hints_counted = planted!(self.planted, HintCounts) && self.config.hints != Hints::None;
+        if are_hints_counted || planted!(self.planted, DeadReplicaCounts) {
+            needed.all = needed.all.saturating_sub(reach.unserved().len()).max(1);
+        }
+        self.check_reach(&reach, write.options, needed)?;
+        P::write(self, AdmittedWrite { requester, key: write.key, needed, reach }, write.value, &write.context)
+    }
+
+    /// Who can be reached for a write.
+    pub(crate) fn reach(&self, key: &Key) -> Reach {
+        self.reach_among(key, self.ring.replicas(key))
+    }
+
+    fn reach_among(&self, key: &Key, replicas: &[NodeId]) -> Reach {
+        let (usable, dead) = replicas.iter().partition(|node| self.is_usable(**node));
+        Reach { usable, dead, fallbacks: self.fallbacks(key, replicas) }
+    }
+
+    /// Whether enough nodes can be reached for a write.
+    pub(crate) fn check_reach(&mut self, reach: &Reach, options: WriteOptions, needed: Needed) -> Begun {
+        let hints_do = needed.any && self.config.hints == Hints::Coordinator;
+        let error = if reach.usable.len() < needed.primaries {
+            let level = options.primaries.unwrap_or(options.level);
+            self.unavailable(level, "primary ", needed.primaries, reach.usable.len())
+        } else if reach.count() < needed.all && !hints_do {
+            self.unavailable(options.level, "", needed.all, reach.count())
+        } else {
+            return Ok(());
+        };
+        self.counters.mark(CoverageProbe::WriteUnavailable);
+        Err(error)
+    }
+
+    /// Sends an update to the replicas, or to their fallbacks, and waits for acknowledgements. `is_stored`: not to this node's own store,
+    /// which made it.
+    ///
+    /// # Errors
+    /// Nobody can be reached, and there was no room for a hint: nothing was stored or sent.
+    pub(crate) fn spread<P: Policy>(&mut self, write: AdmittedWrite, update: P::Update, is_stored: bool) -> Begun {
+        let AdmittedWrite { requester, key, needed, reach } = write;
+        // Hints lie in the same output as everything else of the write: durable before its answer.
+        let hinted = self.hint::<P>(reach.unserved(), &key, &update);
+        let is_hinted = hinted > 0 || planted!(self.planted, AnyWithoutHint);
+        if reach.count() == 0 && !is_hinted {
+            self.counters.mark(CoverageProbe::WriteUnavailable);
+            let level = if needed.any { Level::Any } else { Level::of(needed.all) };
+            return Err(self.unavailable(level, "", needed.all, 0));
+        }
+        // From here on nothing but `Written` or `Timeout` may be answered.
+        if !reach.dead.is_empty() {
+            self.counters.mark(CoverageProbe::WriteSkipsDead);
+        }
+        let is_replica = reach.usable.contains(&self.identity);
+        if !is_replica {
+            self.counters.mark(CoverageProbe::WriteFromOutside);
+        }
+        let (asked, acknowledged) = (reach.asked(), BTreeSet::new());
+        let mut pending = self.pending_for(&key);
+        if planted!(self.planted, PendingNotWritten) {
+            pending.clear();
+        }
+        self.counters.ring_pending_writes += pending.len() as u64;
+        let (to, also_to) = (asked.clone(), pending.clone());
+        let mut work = WriteWork::<P> { needed, asked, acknowledged, pending, update: update.clone() };
+        if planted!(self.planted, PendingCounts) {
+            work.asked.extend(work.pending.drain(..).map(|node| (node, node)));
+        }
+        if planted!(self.planted, ReplicaCountedTwice) && is_replica {
+            work.acknowledged.insert(NodeId(0));
+        }
+        let id = self.put_in_work(requester, key.clone(), Work::Write(work));
+        let mut is_own_copy_safe = is_replica && self.is_sure_of(&key);
+        for (node, owner) in to {
+            if node != self.identity {
+                self.send_update::<P>(id, node, owner, key.clone(), update.clone());
+            } else if owner != node {
+                is_own_copy_safe = self.keep(owner, &key, update.clone().into(), Kind::Fallback) == Put::Kept;
+            }
+        }
+        for node in also_to {
+            if node != self.identity {
+                self.send_update::<P>(id, node, node, key.clone(), update.clone());
+            } else {
+                P::apply(self, key.clone(), update.clone());
+            }
+        }
+        if is_replica && !is_stored {
+            P::apply(self, key, update);
+        }
+        if is_own_copy_safe {
+            self.on_write_ack::<P>(self.identity, id);
+        }
+        if needed.any && is_hinted && P::requests(&self.coordinator).work(id).is_some() {
+            self.counters.writes_hinted_only += 1;
+            self.answer_write::<P>(id);
+        }
+        Ok(())
+    }
+
+    /// Sends an update to a replica, or to the node that takes it in its place.
+    pub(super) fn send_update<P: Policy>(
+        &mut self,
+        id: OperationId,
+        to: NodeId,
+        owner: NodeId,
+        key: Key,
+        update: P::Update,
+    ) {
+        self.send_data::<P>(to, id, Data::Write(Some(owner).filter(|owner| *owner != to), key, update));
+    }
+
+    /// The members changed: the same value goes to other replicas. Some of the former ones may have it, so no refusal is definite.
+    pub(super) fn write_in_new_view<P: Policy>(&mut self, requester: Requester, key: Key, write: WriteWork<P>) {
+        let again = AdmittedWrite { requester, key: key.clone(), needed: write.needed, reach: self.reach(&key) };
+        if let Err(ClientError { message, .. }) = self.spread::<P>(again, write.update, false) {
+            let message =
+                format!("the members changed meanwhile (the write may still take effect), and then: {message}");
+            let error = self.counters.error(ClientErrorKind::Timeout, message);
+            self.answer(requester, key, ClientResponse::Failed(error));
+        }
+    }
+
+    /// A peer did not know the members that writes were sent to it with, and does now: it is sent again what it has not
+    /// acknowledged. (Reads ask again by themselves.)
+    pub(crate) fn send_writes_again<P: Policy>(&mut self, peer: NodeId) {
+        let waiting = |(id, operation): (&OperationId, &Operation<P>)| match &operation.work {
+            Work::Write(write) => {
+                write.unacknowledged(peer).map(|owner| (*id, owner, operation.key.clone(), write.update.clone()))
+            }
+            _ => None,
+        };
+        let operations = P::requests(&self.coordinator).operations.iter();
+        for (id, owner, key, update) in operations.filter_map(waiting).collect::<Vec<_>>() {
+            self.send_update::<P>(id, peer, owner, key, update);
+        }
+    }
+
+    /// Hints as configured for replicas that did not take a write; how many are kept.
+    pub(super) fn hint<P: Policy>(
+        &mut self,
+        owners: impl IntoIterator<Item = NodeId>,
+        key: &Key,
+        update: &P::Update,
+    ) -> usize {
+        if self.config.hints == Hints::None {
+            return 0;
+        }
+        let planted = self.planted;
+        let others = owners.into_iter().filter(|owner| *owner != self.identity).collect::<Vec<_>>();
+        let mut is_kept = |owner: &NodeId| {
+            P::hint(update, planted).is_some_and(|hint| self.keep(*owner, key, hint, Kind::Hint) == Put::Kept)
+        };
+        others.iter().filter(|owner| is_kept(owner)).count()
+    }
+
+    /// Answers a write. Those that have not acknowledged it yet are waited for still, where hints are kept.
+    fn answer_write<P: Policy>(&mut self, id: OperationId) {
+        let most = UNACKNOWLEDGED_PER_REQUEST * self.config.requests_max as usize;
+        let requests = P::requests_mut(&mut self.coordinator);
+        let Some(Operation { key, deadline, work: Work::Write(write), .. }) = requests.operations.get(&id) else {
+            unreachable!("only writes in flight are answered")
+        };
+        let written = P::written(&write.update);
+        let waiting = (self.config.hints != Hints::None).then(|| write.waiting());
+        if let Some(waiting) = waiting.filter(|waiting| !waiting.is_empty()) {
+            let (key, update, deadline) = (key.clone(), write.update.clone(), *deadline);
+            if requests.unacknowledged.len() < most {
+                requests.unacknowledged.insert(id, Unacknowledged { key, update, waiting, deadline });
+                self.timers.set(deadline, Timer::Unacknowledged(id));
+            } else {
+                self.hint::<P>(owners(&waiting), &key, &update);
+            }
+        }
+        self.finish::<P>(id, written);
+    }
+
+    /// An acknowledgement for a write that was answered, or for nothing that is known.
+    pub(super) fn on_late_acknowledgement<P: Policy>(&mut self, from: NodeId, id: OperationId) {
+        let requests = P::requests_mut(&mut self.coordinator);
+        let Some(missed) = requests.unacknowledged.get_mut(&id) else {
+            return self.counters.note_late(CoverageProbe::AckLate);
+        };
+        if missed.waiting.remove(&from).is_none() {
+            self.counters.note_late(CoverageProbe::AckLate);
+        }
+        if missed.waiting.is_empty() {
+            self.timers.clear(missed.deadline, Timer::Unacknowledged(id));
+            requests.unacknowledged.remove(&id);
+        }
+    }
+
+    /// The time of a write that was answered is over: hints for those that have not acknowledged it.
+    pub(crate) fn on_unacknowledged<P: Policy>(&mut self, id: OperationId) {
+        let Some(missed) = P::requests_mut(&mut self.coordinator).unacknowledged.remove(&id) else { return };
+        if !planted!(self.planted, LateNotHinted) {
+            self.hint::<P>(owners(&missed.waiting), &missed.key, &missed.update);
+        }
+    }
+
+    /// Takes out the writes that were answered and miss acknowledgements still.
+    pub(crate) fn take_unacknowledged<P: Policy>(&mut self) -> Vec<Unacknowledged<P>> {
+        let missed = core::mem::take(&mut P::requests_mut(&mut self.coordinator).unacknowledged);
+        missed.iter().for_each(|(id, missed)| self.timers.clear(missed.deadline, Timer::Unacknowledged(*id)));
+        missed.into_values().collect()
+    }
+
+    /// The time of a write that was not answered is over: hints, too. Whether level `any` was reached by them.
+    pub(super) fn hint_timed_out<P: Policy>(&mut self, id: OperationId) -> bool {
+        let operation = P::requests(&self.coordinator).operations.get(&id);
+        let Some(Operation { key, work: Work::Write(write), .. }) = operation else { return false };
+        let (key, update, needed) = (key.clone(), write.update.clone(), write.needed);
+        let hinted = self.hint::<P>(owners(&write.waiting()), &key, &update);
+        let is_reached = needed.any && (hinted > 0 || planted!(self.planted, AnyWithoutHint));
+        if is_reached {
+            self.counters.writes_hinted_only += 1;
+            self.finish::<P>(id, P::written(&update));
+        }
+        is_reached
+    }
+
+    /// Sends a write that timed out again, if it is still what is stored here: a planted bug.
+    pub(super) fn write_again(&mut self, id: OperationId) {
+        let operation = self.coordinator.registers.operations.get(&id);
+        let Some(Operation { key, work: Work::Write(write), .. }) = operation else { return };
+        let (key, Version { stamp, value }, asked) = (key.clone(), write.update.clone(), write.asked.clone());
+        if self.store.table.get(&key).is_some_and(|stored| stored.stamp == stamp) {
+            let version = Version { stamp: self.coordinator.next_stamp(self.now.wall), value };
+            self.apply(key.clone(), version.clone());
+            for (node, owner) in asked.into_iter().filter(|(node, _)| *node != self.identity).collect::<Vec<_>>() {
+                self.send_update::<crate::storage::joinable::Register>(id, node, owner, key.clone(), version.clone());
+            }
+        }
+    }
+
+    pub(super) fn on_write_acknowledged<P: Policy>(&mut self, from: NodeId, id: OperationId) {
+        let operation = P::requests_mut(&mut self.coordinator).operations.get_mut(&id);
+        let Some(Work::Write(write)) = operation.map(|operation| &mut operation.work) else { return };
+        match write.on_acknowledged(from) {
+            Counted::Reached => self.answer_write::<P>(id),
+            Counted::Waiting => {}
+            Counted::Unexpected => self.counters.note_unexpected(CoverageProbe::AckUnexpected),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::common::types::WallTime;
+    use crate::storage::joinable::Register;
+
+    fn work(all: usize, primaries: usize, asked: &[(u16, u16)]) -> WriteWork<Register> {
+        let asked = asked.iter().map(|&(node, owner)| (NodeId(node), NodeId(owner))).collect();
+        let (acknowledged, pending) = (BTreeSet::new(), Vec::new());
+        let update = Version { stamp: WallTime(1), value: None };
+        WriteWork { needed: Needed { all, primaries, any: false }, asked, acknowledged, pending, update }
+    }
+
+    #[test]
+    fn each_asked_replica_counts_once_and_others_never() {
+        let mut write = work(2, 0, &[(1, 1), (2, 2), (3, 3)]);
+        assert_eq!(write.on_acknowledged(NodeId(2)), Counted::Waiting);
+        assert_eq!(write.on_acknowledged(NodeId(2)), Counted::Unexpected);
+        assert_eq!(write.on_acknowledged(NodeId(9)), Counted::Unexpected);
+        assert_eq!(write.on_acknowledged(NodeId(1)), Counted::Reached);
+    }
+
+    #[test]
+    fn a_fallback_replica_counts_toward_w_and_not_toward_the_primaries() {
+        let mut write = work(2, 0, &[(1, 1), (4, 2)]);
+        assert_eq!(write.on_acknowledged(NodeId(4)), Counted::Waiting);
+        assert_eq!(write.on_acknowledged(NodeId(1)), Counted::Reached);
+        let mut write = work(2, 2, &[(1, 1), (4, 2), (3, 3)]);
+        assert_eq!(write.on_acknowledged(NodeId(4)), Counted::Waiting);
+        assert_eq!(write.on_acknowledged(NodeId(1)), Counted::Waiting);
+        assert_eq!(write.waiting(), NodeMap::from_iter([(NodeId(3), NodeId(3))]));
+        assert_eq!(write.on_acknowledged(NodeId(3)), Counted::Reached);
+    }
+}

@@ -1,0 +1,30 @@
+//! Notification: the origin sends to all members, nobody sends on.
+//!
+//! Simple; but its cost at the origin grows with the cluster, and when the origin dies half-way the rest hear nothing until the
+//! exchange informs them.
+
+use alloc::vec::Vec;
+
+use super::{Broadcast, Context};
+use crate::api::peer::dissemination::{DisseminationMessage, MessageId};
+use crate::common::types::NodeId;
+
+#[derive(Debug)]
+pub(in crate::gossip::dissemination) struct Direct;
+
+impl Broadcast for Direct {
+    fn publish(&mut self, context: &mut Context<'_>, id: MessageId) {
+        let all: Vec<NodeId> = context.peers.iter().collect();
+        for peer in all {
+            context.send_gossip(peer, id);
+        }
+    }
+
+    fn learned(&mut self, _context: &mut Context<'_>, _from: NodeId, _id: MessageId) {}
+
+    fn on_message(&mut self, context: &mut Context<'_>, from: NodeId, message: DisseminationMessage) -> bool {
+        let DisseminationMessage::Gossip { round, message } = message else { return false };
+        context.receive(from, round, message);
+        true
+    }
+}

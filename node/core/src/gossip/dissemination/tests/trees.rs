@@ -1,0 +1,93 @@
+//! Where all know all: the fixed tree, direct mail, and members that come and go.
+
+use super::*;
+use crate::api::peer::dissemination::{DisseminationMessage, ExchangeMessage, Message, MessageId, PlumtreeMessage};
+use crate::config::dissemination::{BroadcastKind, DisseminationConfig, ExchangeConfig};
+
+/// Node 7 of a hundred.
+fn seventh(config: &DisseminationConfig) -> Lone {
+    let members = (1..=100).map(NodeId).collect();
+    let (layer, _) = Dissemination::new(config, Planted::NONE, NodeId(7), 7, members, &[3; 32], Time(0));
+    Lone { layer, now: Time(0), sent: Vec::new(), delivered: 0 }
+}
+
+fn gossiped_to(node: &mut Lone) -> Vec<u16> {
+    let is_gossip = |message: &DisseminationMessage| matches!(message, DisseminationMessage::Gossip { .. });
+    node.take_sent().iter().filter(|(_, message)| is_gossip(message)).map(|(to, _)| to.0).collect()
+}
+
+#[test]
+fn news_goes_to_the_parent_and_the_children_but_not_back() {
+    let mut config = full(BroadcastKind::Tree);
+    config.tree.fan_out = 3;
+    let mut node = seventh(&config);
+    node.input(DisseminationInput::Publish(broadcast(0).payload));
+    assert_eq!(gossiped_to(&mut node), [2, 20, 21, 22]);
+    node.gossip(21, 0, 1);
+    assert_eq!(gossiped_to(&mut node), [2, 20, 22]);
+    node.hears(2, DisseminationMessage::Exchange(ExchangeMessage::Messages { messages: vec![(1, broadcast(1))] }));
+    assert_eq!(gossiped_to(&mut node), [20, 21, 22], "what an exchange brings, too");
+}
+
+#[test]
+fn messages_of_another_protocol_are_invalid() {
+    let exchange = ExchangeConfig::default();
+    for (protocol, delivered, invalid) in [(BroadcastKind::Direct, 1, 1), (BroadcastKind::Periodic, 0, 2)] {
+        let mut node = seventh(&DisseminationConfig { exchange: exchange.clone(), ..full(protocol) });
+        assert_eq!((node.layer.state_size(), node.layer.flaw()), (0, None));
+        node.gossip(2, 0, 1);
+        node.tree(2, PlumtreeMessage::Prune);
+        assert_eq!((node.delivered, node.layer.counters().messages_invalid), (delivered, invalid), "{protocol:?}");
+    }
+}
+
+#[test]
+fn the_links_of_plumtree_follow_the_members() {
+    let mut node = seventh(&full(BroadcastKind::Plumtree));
+    for (members, expected) in [(&[2, 3, 7][..], &[2, 3][..]), (&[3, 7, 200], &[3, 200]), (&[7], &[])] {
+        node.input(DisseminationInput::Members(members.iter().copied().map(NodeId).collect()));
+        let (eager, lazy) = links(&node);
+        let mut all = [eager, lazy].concat();
+        all.sort_unstable();
+        assert_eq!((&all[..], node.layer.peers().is_empty()), (expected, expected.is_empty()));
+    }
+}
+
+#[test]
+fn a_broadcast_is_held_for_a_minute_though_nothing_else_happens() {
+    let mut node = seventh(&full(BroadcastKind::Direct));
+    node.gossip(2, 0, 1);
+    for (ms, is_held) in [(59_999, true), (2, false)] {
+        node.wait_ms(ms);
+        assert_eq!(node.layer.log().held(id(0)).is_some(), is_held);
+    }
+}
+
+#[test]
+fn of_too_many_origins_the_one_that_was_silent_longest_is_forgotten() {
+    let mut node = seventh(&full(BroadcastKind::Direct));
+    let of = |incarnation| MessageId { incarnation, ..id(0) };
+    for incarnation in (0..=crate::gossip::dissemination::log::WINDOWS_MAX as u64).rev() {
+        let message = Message { id: of(incarnation), ..broadcast(0) };
+        node.hears(2, DisseminationMessage::Gossip { round: 1, message });
+    }
+    let is_known = |incarnation| node.layer.log().is_known(of(incarnation));
+    assert!(is_known(0) && is_known(1) && !is_known(crate::gossip::dissemination::log::WINDOWS_MAX as u64));
+}
+
+#[test]
+fn announcements_beyond_eight_of_one_broadcast_or_a_thousand_broadcasts_are_dropped() {
+    let mut node = seventh(&full(BroadcastKind::Plumtree));
+    (10..19).for_each(|peer| node.tree(peer, PlumtreeMessage::IHave { announced: vec![(id(0), 1)] }));
+    assert_eq!(node.layer.counters().announcements_dropped, 1);
+    (1..=1_024).for_each(|sequence| node.tree(2, PlumtreeMessage::IHave { announced: vec![(id(sequence), 1)] }));
+    assert_eq!((node.layer.counters().announcements_dropped, node.layer.flaw()), (2, None));
+}
+
+#[test]
+fn announcements_that_wait_for_their_time_are_no_flaw() {
+    let mut node = seventh(&full(BroadcastKind::Plumtree));
+    node.tree(3, PlumtreeMessage::Prune);
+    node.gossip(2, 0, 1);
+    assert_eq!(node.layer.flaw(), None);
+}

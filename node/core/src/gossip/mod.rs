@@ -1,0 +1,5 @@
+//! Gossip.
+
+pub(crate) mod broadcast;
+pub(crate) mod dissemination;
+pub(crate) mod metadata;

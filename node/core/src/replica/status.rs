@@ -1,0 +1,128 @@
+//! The status call: what a node says about itself. For people and for the harness; no protocol reads it.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::Replica;
+use crate::api::status::StatusReport;
+use crate::common::coverage::CoverageCounts;
+use crate::common::types::Now;
+use crate::ring::RangeId;
+
+impl Replica {
+    /// Which rare branches this process has taken, and how often.
+    pub fn marks(&self) -> CoverageCounts {
+        let mut marks = self.counters.marks.clone();
+        marks.add(&self.sync.counters().marks);
+        marks
+    }
+
+    /// Counters of what is stored, for drivers to add to a status: a pass over all of it.
+    ///
+    /// `balance_00` and so on tell somebody who asks all nodes how many keys differ between their replicas. They have a byte for each
+    /// group of keys, which adds up to 0 over all nodes while the replicas of these keys are equal, as the last replica of a range counts
+    /// against the others.
+    pub fn stored_counters(&self) -> Vec<(String, u64)> {
+        let weight = |range: RangeId| {
+            let replicas = self.ring.range_replicas(range).unwrap_or_default();
+            match replicas.iter().position(|replica| *replica == self.identity) {
+                None => 0,
+                Some(place) if place + 1 == replicas.len() => 0_u8.wrapping_sub(place as u8),
+                Some(_) => 1,
+            }
+        };
+        let mut counters = Vec::new();
+        let bytes = match &self.siblings {
+            None => self.store.table.weighted_digests(weight),
+            Some(siblings) => {
+                let table = siblings.store.table_ref();
+                let siblings = table.count(|container| container.values().len() > 1);
+                counters.push(("causal_keys_with_siblings".into(), siblings as u64));
+                table.weighted_digests(weight)
+            }
+        };
+        let (groups, _) = bytes.as_chunks::<8>();
+        let balance = |(number, bytes): (usize, &[u8; 8])| (format!("balance_{number:02}"), u64::from_be_bytes(*bytes));
+        counters.extend(groups.iter().enumerate().map(balance));
+        counters
+    }
+
+    /// The node as it is now. The digest of the state is taken from the data itself, so it costs a pass over all of it.
+    pub(crate) fn status(&mut self) -> StatusReport {
+        let of_siblings = self.siblings.as_mut().map(|siblings| siblings.store.table().merkle_roots());
+        let merkle_roots = of_siblings.unwrap_or_else(|| self.store.table.merkle_roots());
+        StatusReport { merkle_roots, ..self.sampled_status(self.now) }
+    }
+
+    /// The status without the roots of the Merkle trees, which are hashed only when somebody asks for them.
+    pub fn sampled_status(&mut self, now: Now) -> StatusReport {
+        self.now = now;
+        let named = self.counters.named().into_iter().chain(self.sync.counters().named());
+        let mut counters: BTreeMap<String, u64> = named.map(|(name, count)| (name.into(), count)).collect();
+        counters.extend(self.marks().hits().map(|(mark, count)| (format!("mark_{}", mark.name()), count)));
+        counters.insert("requests_in_work".into(), self.coordinator.in_work() as u64);
+        let (keys, state_digest) = match &self.siblings {
+            None => (self.store.table.len(), self.store.table.state_digest()),
+            Some(siblings) => {
+                counters.extend(siblings.store.counters().by_name().map(|(name, count)| (name.into(), count)));
+                counters.insert("causal_dots_logged".into(), siblings.store.log().len() as u64);
+                counters.insert("causal_bare_containers".into(), siblings.store.bare_len() as u64);
+                counters.insert("causal_clock_words".into(), siblings.store.clock().words() as u64);
+                counters.extend(siblings.store.keepers().iter().map(|member| (format!("causal_awaits_{member}"), 1)));
+                (siblings.store.table_ref().len(), siblings.store.table_ref().state_digest())
+            }
+        };
+        if let Some(host) = &self.broadcast {
+            let layer = host.layer();
+            counters.extend(layer.counters().named().map(|(name, count)| (format!("dissemination_{name}"), count)));
+            counters.insert("dissemination_neighbours".into(), layer.peers().len() as u64);
+            counters.insert("dissemination_passive".into(), layer.passive_view().len() as u64);
+            counters.insert("dissemination_entries".into(), layer.state_size() as u64);
+            counters.insert("dissemination_flaws".into(), u64::from(layer.flaw().is_some()));
+        }
+        if let Some(host) = &self.metadata {
+            let plane = host.plane();
+            counters.extend(plane.counters().by_name().map(|(name, count)| (format!("metadata_{name}"), count)));
+            counters.insert("metadata_members".into(), plane.map().members().count() as u64);
+            counters.insert("metadata_options".into(), plane.map().options_len() as u64);
+            counters.insert("metadata_root".into(), plane.map().root());
+        }
+        let (mut records, mut bytes) = (0, 0);
+        for (owner, queued, queued_bytes) in self.handoff.queues.pending() {
+            counters.insert(format!("hints_pending_{owner}"), queued);
+            records += queued;
+            bytes += queued_bytes;
+        }
+        counters.extend(self.awaited_members().map(|member| (format!("ring_awaits_{member}"), 1)));
+        for (replica, (records, bytes)) in &self.coordinator.repaired {
+            counters.insert(format!("read_repairs_to_{replica}"), *records);
+            counters.insert(format!("read_repair_bytes_to_{replica}"), *bytes);
+        }
+        counters.extend([("hints_pending".into(), records), ("hints_pending_bytes".into(), bytes)]);
+        let overlay = self.overlay_report(1).filter(|report| !report.is_full).map(Box::new);
+        StatusReport { keys: keys as u64, state_digest, counters, overlay, ..self.brief_status() }
+    }
+
+    /// The status without what is stored and counted, and without the overlay: those fields are empty.
+    pub fn brief_status(&self) -> StatusReport {
+        let (node, incarnation, wall, ready) = (self.identity, self.incarnation, self.now.wall, self.is_ready());
+        let (catching_up_from, peers) = (self.catching_up_from.iter().copied().collect(), self.detector.statuses());
+        let (keys, state_digest, merkle_roots, counters, overlay) = Default::default();
+        StatusReport {
+            node,
+            incarnation,
+            wall,
+            ready,
+            catching_up_from,
+            peers,
+            keys,
+            state_digest,
+            merkle_roots,
+            counters,
+            overlay,
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! What a test may see of a simulated cluster: what nodes store, keep for others, count and report.
+
+use alloc::vec::Vec;
+
+use super::{MS, TestCluster};
+use crate::storage::causal::{CausalContent, CausalStore, Container};
+use crate::storage::disk_format;
+use crate::storage::hints::content::Parcel;
+use crate::*;
+
+impl TestCluster {
+    pub(in crate::replica::tests) fn status(&mut self, node: NodeId) -> StatusReport {
+        self.nodes.get_mut(&node).and_then(|state| state.replica.as_mut()).expect("the node runs").status()
+    }
+
+    pub(in crate::replica::tests) fn stored_counters(&self, node: NodeId) -> Vec<(alloc::string::String, u64)> {
+        self.nodes[&node].replica.as_ref().expect("the node runs").stored_counters()
+    }
+
+    pub(in crate::replica::tests) fn counter(&mut self, node: NodeId, name: &str) -> u64 {
+        *self.status(node).counters.get(name).unwrap_or_else(|| panic!("no counter {name}"))
+    }
+
+    /// The same of one of the node's own counters, without making a status.
+    pub(in crate::replica::tests) fn counter_now(&self, node: NodeId, name: &str) -> u64 {
+        let replica = self.nodes[&node].replica.as_ref().expect("the node runs");
+        let found = replica.counters.named().into_iter().find(|(other, _)| *other == name);
+        found.unwrap_or_else(|| panic!("no counter {name}")).1
+    }
+
+    /// Whom the only read in work at a node has sent repairs to.
+    pub(in crate::replica::tests) fn repaired_by(&self, node: NodeId) -> Vec<NodeId> {
+        self.nodes[&node].replica.as_ref().expect("the node runs").coordinator.repairs_sent()
+    }
+
+    pub(in crate::replica::tests) fn now_ms(&self) -> u64 {
+        self.now / MS
+    }
+
+    pub(in crate::replica::tests) fn events(&self, node: NodeId) -> &[Event] {
+        &self.nodes[&node].events
+    }
+
+    /// What the running node knows of a key, under the policy `dcc`.
+    pub(in crate::replica::tests) fn container(&self, node: NodeId, key: &Key) -> Option<Container> {
+        Some(self.nodes[&node].replica.as_ref()?.siblings.as_ref()?.store.get(key))
+    }
+
+    /// The whole store of the policy `dcc`.
+    pub(in crate::replica::tests) fn causal_store(&self, node: NodeId) -> Option<&CausalStore> {
+        Some(&self.nodes[&node].replica.as_ref()?.siblings.as_ref()?.store)
+    }
+
+    /// Whether the node's disk has anything under this key.
+    pub(in crate::replica::tests) fn has_on_disk(&self, node: NodeId, key: &Key) -> bool {
+        self.nodes[&node].disk.entries.contains_key(&disk_format::data_key(key))
+    }
+
+    /// The clock on the node's disk.
+    pub(super) fn clock_on_disk(&self, node: NodeId) -> crate::storage::causal::NodeClock {
+        let mut content = CausalContent::default();
+        for (key, value) in self.nodes[&node].disk.entries.iter().filter(|(key, _)| matches!(key[0], b'c' | b'l')) {
+            content.take(key, value).expect("own entries");
+        }
+        content.whole_clock()
+    }
+
+    /// What the running node stores.
+    pub(in crate::replica::tests) fn stored(&self, node: NodeId, key: &Key) -> Option<Version> {
+        self.nodes[&node].replica.as_ref()?.store.table.get(key).cloned()
+    }
+
+    pub(in crate::replica::tests) fn on_disk(&self, node: NodeId, key: &Key) -> Option<Version> {
+        self.nodes[&node].disk.version(key)
+    }
+
+    /// Cluster metadata on a node's disk.
+    pub(in crate::replica::tests) fn metadata_on_disk(
+        &self,
+        node: NodeId,
+    ) -> Vec<(crate::storage::metadata::map::Name, crate::storage::metadata::map::Record)> {
+        let entries = self.nodes[&node].disk.entries.iter().filter(|(key, _)| key.first() == Some(&b'g'));
+        let entries = entries.map(|(key, value)| (key.clone(), value.clone())).collect();
+        crate::storage::recovery::decode(RecoveredState { entries }, Conflict::Lww).expect("own entries").metadata
+    }
+
+    /// What a node's disk keeps for another.
+    pub(in crate::replica::tests) fn kept_on_disk(&self, node: NodeId, owner: NodeId, key: &Key) -> Option<Version> {
+        let store_key = crate::storage::hints::codec::hint_key(owner, key);
+        let value = self.nodes[&node].disk.entries.get(&store_key)?;
+        let content = crate::storage::recovery::decode(
+            RecoveredState { entries: alloc::vec![(store_key, value.clone())] },
+            Conflict::Lww,
+        );
+        content.expect("own entry").hints.remove(0).2.content.version().cloned()
+    }
+
+    /// The same under the policy `dcc`.
+    pub(in crate::replica::tests) fn parcel_on_disk(&self, node: NodeId, owner: NodeId, key: &Key) -> Option<Parcel> {
+        let store_key = crate::storage::hints::codec::hint_key(owner, key);
+        let value = self.nodes[&node].disk.entries.get(&store_key)?;
+        let content = crate::storage::recovery::decode(
+            RecoveredState { entries: alloc::vec![(store_key, value.clone())] },
+            Conflict::Dcc,
+        );
+        content.expect("own entry").hints.remove(0).2.content.parcel().cloned()
+    }
+
+    pub(super) fn kept_by_anyone(&self, node: NodeId, key: &Key) -> Option<Version> {
+        self.all().into_iter().filter_map(|owner| self.kept_on_disk(node, owner, key)).max()
+    }
+
+    /// Records kept for others, in the memory of the running nodes.
+    pub(in crate::replica::tests) fn pending(&self) -> u64 {
+        let running = self.nodes.values().filter_map(|state| state.replica.as_ref());
+        running.flat_map(|replica| replica.handoff.queues.pending()).map(|(_, records, _)| records).sum()
+    }
+
+    pub(in crate::replica::tests) fn replicas(&self, key: &Key) -> Vec<NodeId> {
+        let config = &self.config;
+        ring::Ring::new(&config.members, config.vnodes, config.replication).replicas(key).to_vec()
+    }
+}

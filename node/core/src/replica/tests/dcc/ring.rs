@@ -1,0 +1,498 @@
+//! Changes of the ring under the policy `dcc`, under load, in rough weather, and with crashes behind every output.
+//!
+//! Judged as in [`super::nemesis`]: a read finds every value that was acknowledged before it began, unless some write that had seen
+//! it was begun. When the change is over all owners of a key hold the same, nobody else holds it, no value is there that an
+//! acknowledged write had seen, every log is empty, and of deletes nothing is left, though a member is out for good.
+//!
+//! With hints and sloppy quorums reads may find less for a while, so only the end is judged.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+
+use crate::common::rng::sub_stream;
+use crate::replica::tests::cluster::{TestCluster, config, key};
+use crate::replica::tests::lww::ring::Change;
+use crate::replica::tests::lww::ring::Change::*;
+use crate::replica::tests::soak;
+use crate::ring::topology::View;
+use crate::storage::table::record_digest;
+use crate::*;
+
+const KEYS: usize = 10;
+
+struct Write {
+    key: usize,
+    deletes: bool,
+    seen: BTreeSet<usize>,
+    acknowledged: bool,
+    refused: bool,
+}
+
+enum InFlight {
+    Write(usize),
+    /// The key, and what had to be found when the read began.
+    Read(usize, BTreeSet<usize>),
+}
+
+/// What others keep for a node that is out of reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kept {
+    Nothing,
+    /// Hints, and what sloppy quorums leave with fallback replicas.
+    Quorums,
+    /// And single writes at `any`, which one node alone may have: nobody may be lost.
+    Any,
+}
+
+struct Run {
+    cluster: TestCluster,
+    kept: Kept,
+    rng: ChaCha8Rng,
+    keys: Vec<Key>,
+    writes: Vec<Write>,
+    /// Per key, the last context read, and the values that it has seen.
+    contexts: Vec<(Vec<u8>, BTreeSet<usize>)>,
+    in_flight: BTreeMap<RequestId, InFlight>,
+    reads: usize,
+    /// Killed for good, or left.
+    gone: BTreeSet<NodeId>,
+    violations: Vec<String>,
+}
+
+fn index_of(value: &Value) -> usize {
+    core::str::from_utf8(&value.0).expect("a number").parse().expect("a number")
+}
+
+fn settings(members: u16, kept: Kept) -> ClusterConfig {
+    // No session by schedule: what a change does not hand over, nothing else brings.
+    let exchanges = ClusterConfig { conflict: Conflict::Dcc, exchange_interval_ms: 100, ..config(members, 3) };
+    let hints = if kept == Kept::Nothing { Hints::None } else { Hints::Coordinator };
+    ClusterConfig { merkle_interval_ms: 0, vnodes: 2, hints, sloppy: kept != Kept::Nothing, ..exchanges }
+}
+
+impl Run {
+    fn new(members: u16, kept: Kept, seed: u64, planted: Planted) -> Run {
+        let mut bytes = [3; 32];
+        bytes[..8].copy_from_slice(&seed.to_be_bytes());
+        Run {
+            cluster: TestCluster::ready_planted(settings(members, kept), seed, planted),
+            kept,
+            rng: sub_stream(&bytes, "dcc ring"),
+            keys: (0..KEYS).map(|number| key(&format!("k{number}"))).collect(),
+            writes: Vec::new(),
+            contexts: (0..KEYS).map(|_| Default::default()).collect(),
+            in_flight: BTreeMap::new(),
+            reads: 0,
+            gone: BTreeSet::new(),
+            violations: Vec::new(),
+        }
+    }
+
+    fn up(&self) -> Vec<NodeId> {
+        let up = |node: &NodeId| self.cluster.is_up(*node) && !self.cluster.is_paused(*node);
+        self.cluster.all().into_iter().filter(up).collect()
+    }
+
+    /// What some write that may have happened has seen.
+    fn overwritten(&self) -> BTreeSet<usize> {
+        let begun = self.writes.iter().filter(|write| !write.refused);
+        begun.flat_map(|write| write.seen.iter().copied()).collect()
+    }
+
+    fn must_be_there(&self, which: usize) -> BTreeSet<usize> {
+        let overwritten = self.overwritten();
+        let there = |(index, write): &(usize, &Write)| {
+            write.key == which && write.acknowledged && !write.deletes && !overwritten.contains(index)
+        };
+        self.writes.iter().enumerate().filter(there).map(|(index, _)| index).collect()
+    }
+
+    fn may_not_be_there(&self, which: usize) -> BTreeSet<usize> {
+        let acknowledged = self.writes.iter().filter(|write| write.key == which && write.acknowledged);
+        acknowledged.flat_map(|write| write.seen.iter().copied()).collect()
+    }
+
+    fn request(&mut self, node: NodeId) {
+        let which = self.rng.random_range(0..KEYS);
+        let key = self.keys[which].clone();
+        if self.rng.random_bool(0.4) {
+            let id = self.cluster.request(node, ClientRequest::Get { key, level: Level::Quorum });
+            let must = if self.kept == Kept::Nothing { self.must_be_there(which) } else { BTreeSet::new() };
+            self.in_flight.insert(id, InFlight::Read(which, must));
+            return;
+        }
+        let level = if self.kept == Kept::Any && self.rng.random_bool(0.4) { Level::Any } else { Level::Quorum };
+        let deletes = self.rng.random_bool(0.3);
+        let (context, seen) =
+            if deletes || self.rng.random_bool(0.7) { self.contexts[which].clone() } else { Default::default() };
+        // A delete that has seen nothing would remove whatever its coordinator knows.
+        let deletes = deletes && !context.is_empty();
+        let index = self.writes.len();
+        let value = (!deletes).then(|| Value(index.to_string().into_bytes()));
+        self.writes.push(Write { key: which, deletes, seen, acknowledged: false, refused: false });
+        let id = self.cluster.request(node, ClientRequest::Write { key, value, level, context });
+        self.in_flight.insert(id, InFlight::Write(index));
+    }
+
+    /// One request, and a moment.
+    fn step(&mut self) {
+        if let Some(&node) = self.up().choose(&mut self.rng) {
+            self.request(node);
+        }
+        let ms = self.rng.random_range(1..8);
+        self.cluster.run_ms(ms);
+        self.judge();
+        self.end_those_that_left();
+    }
+
+    fn steps(&mut self, count: usize) {
+        (0..count).for_each(|_| self.step());
+    }
+
+    fn end_those_that_left(&mut self) {
+        let over: Vec<NodeId> = self.up().into_iter().filter(|node| self.cluster.has_left(*node)).collect();
+        for node in over {
+            self.cluster.crash(node);
+            self.gone.insert(node);
+        }
+    }
+
+    fn judge(&mut self) {
+        let answered: Vec<RequestId> =
+            self.in_flight.keys().filter(|id| self.cluster.replies.contains_key(id)).copied().collect();
+        for id in answered {
+            let request = self.in_flight.remove(&id).expect("just seen");
+            match (request, &self.cluster.replies[&id]) {
+                (InFlight::Write(index), ClientResponse::Written { .. }) => self.writes[index].acknowledged = true,
+                (InFlight::Write(index), ClientResponse::Failed(error)) => {
+                    self.writes[index].refused = error.kind.is_definite();
+                }
+                (InFlight::Read(which, must), ClientResponse::Siblings { values, context }) => {
+                    self.reads += 1;
+                    let found: BTreeSet<usize> = values.iter().map(index_of).collect();
+                    let context = context.clone();
+                    let overwritten = self.overwritten();
+                    if let Some(lost) = must.iter().find(|it| !found.contains(it) && !overwritten.contains(it)) {
+                        self.violations.push(format!("a read of k{which} did not find write {lost}, found {found:?}"));
+                    }
+                    self.contexts[which] = (context, found);
+                }
+                (_, ClientResponse::Failed(_)) => {}
+                (_, other) => panic!("{other:?}"),
+            }
+        }
+    }
+
+    fn begin(&mut self, change: Change) {
+        match change {
+            Join(node) => {
+                self.cluster.add(NodeId(node), None);
+                self.cluster.start(NodeId(node));
+            }
+            Leave(node) => drop(self.cluster.request(NodeId(node), ClientRequest::Leave)),
+            Replace(dead, node) => {
+                self.cluster.crash(NodeId(dead));
+                self.gone.insert(NodeId(dead));
+                self.cluster.add(NodeId(node), Some(NodeId(dead)));
+                self.cluster.start(NodeId(node));
+            }
+            Remove(dead) => {
+                let node = NodeId(dead);
+                self.cluster.crash(node);
+                self.gone.insert(node);
+                self.steps(600);
+                let other = self.up()[0];
+                let answer = self.cluster.call(other, ClientRequest::Remove { node });
+                assert!(matches!(answer, Some(ClientResponse::Ring(_))), "{answer:?}");
+            }
+        }
+    }
+
+    fn is_over(&self) -> bool {
+        let up = self.up();
+        let views: BTreeSet<View> = up.iter().map(|node| self.cluster.topology(*node).view()).collect();
+        let good = |node: &NodeId| {
+            let topology = self.cluster.topology(*node);
+            !topology.is_changing()
+                && self.gone.iter().all(|gone| !topology.is_member(*gone))
+                && self.cluster.is_ready(*node)
+        };
+        views.len() == 1 && up.iter().all(good)
+    }
+
+    fn until_over(&mut self, steps: usize) -> bool {
+        for _ in 0..steps {
+            if self.is_over() {
+                return true;
+            }
+            self.step();
+        }
+        self.is_over()
+    }
+
+    /// What is not as it should be when all is over and quiet.
+    fn unfinished(&self) -> Option<String> {
+        let up = self.up();
+        if self.cluster.pending() > 0 {
+            return Some(format!("{} records are kept for others", self.cluster.pending()));
+        }
+        let topology = self.cluster.topology(up[0]);
+        let digest = |node: NodeId, key: &Key| record_digest(key, self.cluster.container(node, key).as_ref());
+        for (which, key) in self.keys.iter().enumerate() {
+            let owners = topology.natural().replicas(key);
+            if let Some(other) = owners.iter().find(|node| digest(**node, key) != digest(owners[0], key)) {
+                return Some(format!("k{which} differs at {} and {other}", owners[0]));
+            }
+        }
+        up.iter().find_map(|node| {
+            let store = self.cluster.causal_store(*node).expect("it runs");
+            let (dots, bare) = (store.log().len(), store.bare_len());
+            let done = store.is_settled() && dots == 0 && bare == 0;
+            let settled = store.is_settled();
+            (!done).then(|| format!("{node}: {dots} dots logged, {bare} containers without values, settled {settled}"))
+        })
+    }
+
+    /// Lets the load end, and judges what is stored.
+    fn finish(mut self) -> Run {
+        if !self.until_over(8_000) {
+            self.violations.push("the change is never over".into());
+            return self;
+        }
+        self.steps(100);
+        for _ in 0..600 {
+            self.cluster.run_ms(100);
+            if self.unfinished().is_none() {
+                break;
+            }
+        }
+        self.judge();
+        self.violations.extend(self.unfinished());
+        let up = self.up();
+        let topology = self.cluster.topology(up[0]).clone();
+        for (which, key) in self.keys.clone().iter().enumerate() {
+            let owners = topology.natural().replicas(key);
+            let container = self.cluster.container(owners[0], key).expect("it runs");
+            let found: BTreeSet<usize> = container.values().iter().map(|(_, value)| index_of(value)).collect();
+            if let Some(lost) = self.must_be_there(which).difference(&found).next() {
+                self.violations.push(format!("write {lost} of k{which} is gone"));
+            }
+            if let Some(back) = self.may_not_be_there(which).intersection(&found).next() {
+                self.violations.push(format!("write {back} of k{which} is there, and was overwritten"));
+            }
+            for node in up.iter().filter(|node| !owners.contains(node)) {
+                let held = self.cluster.container(*node, key).is_some_and(|container| !container.values().is_empty());
+                if held || self.cluster.has_on_disk(*node, key) {
+                    self.violations.push(format!("{node} keeps k{which}, which is not its own"));
+                }
+            }
+        }
+        self
+    }
+}
+
+fn run(changes: &[Change], kept: Kept, seed: u64, planted: Planted) -> Run {
+    let mut run = Run::new(5, kept, seed, planted);
+    run.steps(150);
+    for change in changes {
+        run.begin(*change);
+        // The next one begins somewhere in the middle of this one.
+        let steps = run.rng.random_range(0..120);
+        run.steps(steps);
+    }
+    run.finish()
+}
+
+/// The same with partitions, pauses, crashes and lost writes at random until the changes are begun and for some time after.
+fn rough(changes: &[Change], kept: Kept, seed: u64, planted: Planted) -> Run {
+    let mut run = Run::new(5, kept, seed, planted);
+    run.steps(60);
+    let mut waiting: Vec<Change> = changes.iter().rev().copied().collect();
+    let all_well = |run: &mut Run| {
+        run.cluster.heal();
+        for node in run.cluster.all() {
+            run.cluster.resume(node);
+            if !run.cluster.is_up(node) && !run.gone.contains(&node) {
+                run.cluster.start(node);
+            }
+        }
+    };
+    for step in 0..700 {
+        if step % 90 == 0
+            && let Some(change) = waiting.pop()
+        {
+            all_well(&mut run);
+            run.steps(8);
+            run.begin(change);
+        }
+        let all: Vec<NodeId> = run.cluster.all().into_iter().filter(|node| !run.gone.contains(node)).collect();
+        let node = *all.choose(&mut run.rng).expect("nodes");
+        match run.rng.random_range(0..100) {
+            0..3 => {
+                let rng = &mut run.rng;
+                let side: Vec<NodeId> = all.iter().copied().filter(|_| rng.random_bool(0.4)).collect();
+                for a in side.iter().copied() {
+                    for b in all.iter().copied().filter(|b| !side.contains(b)) {
+                        run.cluster.cut_both(a, b);
+                    }
+                }
+            }
+            3..7 => run.cluster.heal(),
+            7 => run.cluster.pause(node),
+            8..11 => all.iter().for_each(|node| run.cluster.resume(*node)),
+            11 => run.cluster.crash(node),
+            12..15 => {
+                if let Some(node) = all.iter().find(|node| !run.cluster.is_up(**node)) {
+                    run.cluster.start(*node);
+                }
+            }
+            15..20 => run.cluster.lost_writes = [node].into(),
+            20..24 => run.cluster.lost_writes.clear(),
+            _ => {}
+        }
+        run.step();
+    }
+    run.cluster.lost_writes.clear();
+    all_well(&mut run);
+    run.finish()
+}
+
+fn assert_good(what: &str, runs: impl Iterator<Item = Run>) {
+    let (mut reads, mut writes) = (0, 0);
+    for (seed, run) in runs.enumerate() {
+        let violations: Vec<&String> = run.violations.iter().take(8).collect();
+        assert!(violations.is_empty(), "{what}, seed {seed}: {violations:#?}");
+        reads += run.reads;
+        writes += run.writes.iter().filter(|write| write.acknowledged).count();
+    }
+    assert!(reads > 100 && writes > 100, "{what}: {reads} reads, {writes} writes");
+}
+
+const CHANGES: [&[Change]; 9] = [
+    &[Join(6)],
+    &[Leave(2)],
+    &[Replace(3, 7)],
+    &[Remove(4)],
+    &[Join(6), Join(7)],
+    &[Leave(1), Join(6)],
+    &[Join(6), Replace(2, 7)],
+    &[Replace(2, 7), Leave(4)],
+    &[Join(6), Leave(1), Join(7), Leave(2)],
+];
+
+#[test]
+fn changes_lose_nothing_and_bring_nothing_back() {
+    for changes in CHANGES {
+        assert_good(
+            &format!("{changes:?}"),
+            (0..soak::seeds(4)).map(|seed| run(changes, Kept::Nothing, seed, Planted::NONE)),
+        );
+    }
+}
+
+#[test]
+fn changes_in_rough_weather_lose_nothing_and_bring_nothing_back() {
+    for changes in CHANGES.into_iter().filter(|changes| !matches!(changes[0], Remove(_))) {
+        assert_good(
+            &format!("{changes:?}"),
+            (0..soak::seeds(5)).map(|seed| rough(changes, Kept::Nothing, seed, Planted::NONE)),
+        );
+    }
+}
+
+#[test]
+fn what_is_kept_for_others_survives_changes_in_rough_weather() {
+    let nobody_dies = |changes: &[Change]| changes.iter().all(|change| matches!(change, Join(_) | Leave(_)));
+    let (mut by_guests, mut by_stand_ins) = (0, 0);
+    for changes in CHANGES.into_iter().filter(|changes| !matches!(changes[0], Remove(_))) {
+        let kept = if nobody_dies(changes) { Kept::Any } else { Kept::Quorums };
+        let runs: Vec<Run> = (0..soak::seeds(5)).map(|seed| rough(changes, kept, seed, Planted::NONE)).collect();
+        for run in &runs {
+            let sum = |name| run.up().into_iter().map(|node| run.cluster.counter_now(node, name)).sum::<u64>();
+            by_guests += sum("writes_hinted_only");
+            by_stand_ins += sum("stand_in_writes");
+        }
+        assert_good(&format!("{changes:?}"), runs.into_iter());
+    }
+    assert!(
+        soak::is_quick() || by_guests > 3 && by_stand_ins > 200,
+        "{by_guests} writes by proxies, {by_stand_ins} by fallback replicas"
+    );
+}
+
+/// A change with a crash of `victim` behind its output of this number since it began, and how many it made until all was over.
+fn crash_behind(changes: &[Change], kept: Kept, victim: NodeId, output: u64, seed: u64) -> (Run, u64) {
+    let mut run = Run::new(4, kept, seed, Planted::NONE);
+    run.steps(60);
+    let before = if run.cluster.all().contains(&victim) { run.cluster.outputs(victim) } else { 0 };
+    run.cluster.crash_behind = Some((victim, before.saturating_add(output)));
+    changes.iter().for_each(|change| run.begin(*change));
+    let mut away_since = None;
+    for number in 0..3_000 {
+        let is_away = !run.cluster.is_up(victim) && !run.gone.contains(&victim);
+        match away_since {
+            None if is_away => away_since = Some(number),
+            Some(since) if is_away && number >= since + 30 => {
+                run.cluster.start(victim);
+                away_since = None;
+            }
+            _ => {}
+        }
+        if !is_away && run.is_over() {
+            break;
+        }
+        if number % 3 == 0 {
+            run.step();
+        } else {
+            run.cluster.run_ms(5);
+            run.end_those_that_left();
+        }
+    }
+    let made = run.cluster.outputs(victim) - before;
+    run.cluster.crash_behind = None;
+    (run.finish(), made)
+}
+
+/// Crashes of these nodes behind every output, or every so manieth, while this change is under way.
+fn enumerate(change: Change, kept: Kept, victims: &[u16]) {
+    for victim in victims.iter().copied().map(NodeId) {
+        let (whole, made) = crash_behind(&[change], kept, victim, u64::MAX, 1);
+        assert!(whole.violations.is_empty(), "{change:?}: {:#?}", whole.violations);
+        assert!(made > 10, "{change:?}: only {made} outputs of {victim} to crash behind");
+        // Odd, so that all kinds of outputs have their turn.
+        let stride = (made / soak::seeds(30)).max(1) | 1;
+        for output in (1..=made).step_by(stride as usize) {
+            let (run, _) = crash_behind(&[change], kept, victim, output, 1);
+            let violations = &run.violations;
+            assert!(violations.is_empty(), "{change:?}, {victim} behind output {output}: {violations:#?}");
+        }
+    }
+}
+
+#[test]
+fn a_crash_behind_an_output_of_a_join_loses_nothing() {
+    enumerate(Join(5), Kept::Nothing, &[5, 1, 2]);
+}
+
+#[test]
+fn a_crash_behind_an_output_of_a_leave_loses_nothing() {
+    enumerate(Leave(2), Kept::Nothing, &[2, 1, 3]);
+}
+
+#[test]
+fn a_crash_behind_an_output_of_a_replacement_loses_nothing() {
+    enumerate(Replace(3, 6), Kept::Nothing, &[6, 1, 2]);
+}
+
+#[test]
+fn a_crash_behind_an_output_of_a_change_loses_nothing_that_is_kept() {
+    enumerate(Join(5), Kept::Any, &[1, 5]);
+    enumerate(Leave(2), Kept::Any, &[2, 3]);
+    enumerate(Replace(3, 6), Kept::Quorums, &[1, 6]);
+}

@@ -1,0 +1,162 @@
+//! Sloppy quorums under the policy `dcc`: fallback replicas take containers, make no dots, serve reads, hand over, and only then forget.
+
+use alloc::vec::Vec;
+
+use crate::replica::tests::cluster::{TestCluster, config, key};
+use crate::*;
+
+fn sloppy() -> ClusterConfig {
+    ClusterConfig {
+        conflict: Conflict::Dcc,
+        sloppy: true,
+        merkle_interval_ms: 0,
+        exchange_interval_ms: 100,
+        ..config(6, 3)
+    }
+}
+
+fn write(
+    cluster: &mut TestCluster,
+    node: NodeId,
+    value: Option<&str>,
+    context: &[u8],
+    level: Level,
+) -> Option<ClientResponse> {
+    let value = value.map(|value| Value(value.as_bytes().to_vec()));
+    cluster.call(node, ClientRequest::Write { key: key("k"), value, level, context: context.to_vec() })
+}
+
+fn is_written(response: Option<ClientResponse>) -> bool {
+    matches!(response, Some(ClientResponse::Written { .. }))
+}
+
+fn is_unavailable(response: Option<ClientResponse>) -> bool {
+    matches!(response, Some(ClientResponse::Failed(error)) if error.kind == ClientErrorKind::Unavailable)
+}
+
+fn read(cluster: &mut TestCluster, node: NodeId) -> (Vec<Value>, Vec<u8>) {
+    match cluster.get(node, &key("k"), Level::Quorum) {
+        Some(ClientResponse::Siblings { mut values, context }) => {
+            values.sort();
+            (values, context)
+        }
+        other => panic!("{other:?}"),
+    }
+}
+
+fn values(names: &[&str]) -> Vec<Value> {
+    names.iter().map(|name| Value(name.as_bytes().to_vec())).collect()
+}
+
+/// The replicas of `k`, and the others in the order of the ring.
+fn sides(cluster: &TestCluster) -> (Vec<NodeId>, Vec<NodeId>) {
+    let ring = ring::Ring::new(&cluster.config.members, cluster.config.vnodes, cluster.config.replication);
+    let walk: Vec<NodeId> = ring.walk(&key("k")).collect();
+    (walk[..3].to_vec(), walk[3..].to_vec())
+}
+
+#[test]
+fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
+    let mut cluster = TestCluster::ready(sloppy(), 1);
+    let (replicas, others) = sides(&cluster);
+    assert!(is_written(write(&mut cluster, others[0], Some("old"), &[], Level::All)));
+    let (_, context) = read(&mut cluster, others[0]);
+    replicas.iter().for_each(|node| cluster.crash(*node));
+    cluster.run_ms(4_000);
+    assert!(is_written(write(&mut cluster, others[1], Some("new"), &context, Level::Quorum)));
+    assert!(is_written(write(&mut cluster, others[2], Some("beside"), &[], Level::All)));
+    for reader in &others {
+        assert_eq!(read(&mut cluster, *reader).0, values(&["beside", "new"]), "{reader}");
+    }
+    // What is read among fallback replicas can be replaced there, too.
+    let (_, seen) = read(&mut cluster, others[0]);
+    assert!(is_written(write(&mut cluster, others[0], Some("both"), &seen, Level::Quorum)));
+    assert_eq!(read(&mut cluster, others[2]).0, values(&["both"]));
+    for stand_in in &others {
+        let store = cluster.causal_store(*stand_in).expect("it runs");
+        assert!(store.table_ref().get(&key("k")).is_none(), "separate from the fallback replica's own data");
+    }
+    replicas.iter().for_each(|node| cluster.start(*node));
+    cluster.run_until("all is handed over", 30_000, |cluster| cluster.pending() == 0);
+    assert_eq!(read(&mut cluster, replicas[0]).0, values(&["both"]));
+    let (_, seen) = read(&mut cluster, others[0]);
+    assert!(is_written(write(&mut cluster, others[0], None, &seen, Level::All)));
+    cluster.run_until("a delete leaves nothing", 20_000, |cluster| {
+        replicas.iter().all(|node| {
+            let store = cluster.causal_store(*node).expect("it runs");
+            store.table_ref().is_empty() && store.bare_len() == 0 && store.log().is_empty()
+        })
+    });
+}
+
+#[test]
+fn a_stand_in_counts_toward_w_and_r_and_not_toward_the_primaries() {
+    let mut cluster = TestCluster::ready(sloppy(), 1);
+    let (replicas, others) = sides(&cluster);
+    replicas[1..].iter().for_each(|node| cluster.crash(*node));
+    cluster.run_ms(4_000);
+    let put = |level, primaries| ClientRequest::PutWith {
+        key: key("k"),
+        value: Some(Value(b"x".to_vec())),
+        options: WriteOptions { level, primaries, durable: None },
+    };
+    for node in [replicas[0], others[0]] {
+        assert!(is_written(cluster.call(node, put(Level::All, Some(Level::One)))));
+        assert!(is_unavailable(cluster.call(node, put(Level::Quorum, Some(Level::Two)))));
+        let get =
+            |level, primaries| ClientRequest::GetWith { key: key("k"), options: ReadOptions { level, primaries } };
+        let read = cluster.call(node, get(Level::All, Some(Level::One)));
+        assert!(matches!(read, Some(ClientResponse::Siblings { .. })), "{read:?}");
+        assert!(is_unavailable(cluster.call(node, get(Level::Two, Some(Level::Two)))));
+    }
+}
+
+#[test]
+fn a_stand_in_forgets_only_what_its_owner_has_durably() {
+    for outputs in 0.. {
+        let mut cluster = TestCluster::ready(ClusterConfig { exchange_interval_ms: 0, ..sloppy() }, 1);
+        let (replicas, _) = sides(&cluster);
+        let away = replicas[2];
+        cluster.crash(away);
+        cluster.run_ms(4_000);
+        assert!(is_written(write(&mut cluster, replicas[0], Some("x"), &[], Level::All)));
+        assert_eq!(cluster.pending(), 1, "one fallback replica stores it");
+        // Nobody else can help.
+        replicas[..2].iter().for_each(|node| cluster.crash(*node));
+        cluster.start(away);
+        let over = cluster.run_outputs(away, outputs, |cluster| cluster.pending() == 0);
+        cluster.crash(away);
+        cluster.start(away);
+        cluster.run_until("it is handed over", 60_000, |cluster| cluster.pending() == 0);
+        let held = cluster.container(away, &key("k")).expect("it runs");
+        assert_eq!(held.values().iter().map(|(_, value)| value.clone()).collect::<Vec<_>>(), values(&["x"]));
+        if over {
+            break;
+        }
+    }
+}
+
+#[test]
+fn an_old_copy_brings_nothing_back() {
+    let mut cluster = TestCluster::ready(sloppy(), 1);
+    let (replicas, _) = sides(&cluster);
+    let away = replicas[2];
+    cluster.crash(away);
+    cluster.run_ms(4_000);
+    assert!(is_written(write(&mut cluster, replicas[0], Some("x"), &[], Level::All)));
+    let keeper = cluster.members().into_iter().find(|node| cluster.parcel_on_disk(*node, away, &key("k")).is_some());
+    let keeper = keeper.expect("a fallback replica is used");
+    // The keeper is cut off while the owner comes back, hears of all, and the value is removed.
+    cluster.partition(&[keeper]);
+    cluster.start(away);
+    cluster.run_ms(5_000);
+    let (found, context) = read(&mut cluster, replicas[0]);
+    assert_eq!(found, values(&["x"]));
+    assert!(is_written(write(&mut cluster, replicas[1], None, &context, Level::Quorum)));
+    cluster.run_ms(60_000);
+    assert!(cluster.pending() > 0);
+    cluster.heal();
+    cluster.run_until("the copy is handed over", 70_000, |cluster| cluster.pending() == 0);
+    assert_eq!(read(&mut cluster, replicas[0]).0, [], "the value came back");
+    assert_eq!(cluster.container(away, &key("k")).map(|held| held.values().len()), Some(0));
+}

@@ -1,0 +1,10 @@
+//! Tests of simulated clusters under the last-write-wins policy.
+
+mod hints;
+mod levels;
+mod nemesis;
+mod protocol;
+mod read_repair;
+pub(crate) mod ring;
+pub(crate) mod scans;
+mod sloppy;

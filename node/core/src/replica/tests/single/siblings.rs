@@ -1,0 +1,161 @@
+//! One node under `dcc`: what it counts, whom it believes, and what it keeps of writes when the ring changes under them.
+
+use super::ring::{NEW, hear_of};
+use super::*;
+use crate::api::peer::RingMessage;
+use crate::ring::Ring;
+use crate::ring::topology::Phase;
+use crate::storage::causal::{ActorId, Dot, ExchangeMessage, Update, VersionVector};
+use crate::storage::disk_format;
+
+const ID: OperationId = OperationId(9);
+
+fn dcc(replication: u8, hints: Hints) -> ClusterConfig {
+    ClusterConfig { conflict: Conflict::Dcc, replication, hints, ..config() }
+}
+
+fn causal(output: &Output) -> impl Iterator<Item = (NodeId, &CausalMessage)> {
+    output.send.iter().filter_map(|send| match send.message.bare() {
+        PeerMessage::Causal(message) => Some((send.to, message)),
+        _ => None,
+    })
+}
+
+/// n1 writes `k`, and n2 writes over it or beside it.
+fn written_twice(node: &mut Single, overwrites: bool) -> PeerMessage {
+    let output = node.put(Level::One);
+    let Some((_, CausalMessage::Write { update, .. })) = causal(&output).next() else { panic!("{output:?}") };
+    let mut container = update.container.clone();
+    let seen = if overwrites { container.vector().clone() } else { VersionVector::default() };
+    container.write(&seen, Dot { actor: ActorId::of_store(A, 5), counter: 1 }, Some(Value(b"w".to_vec())));
+    let update = Update { key: key("k"), container, dots: Vec::new() };
+    let write = PeerMessage::Causal(CausalMessage::Write { operation: ID, update });
+    node.peer(A, write.clone());
+    write
+}
+
+#[test]
+fn writes_are_counted_as_news_or_as_stale_and_keys_by_whether_they_have_siblings() {
+    for (overwrites, with_siblings) in [(true, 0), (false, 1)] {
+        let mut node = Single::new(dcc(3, Hints::None), &[]);
+        let again = written_twice(&mut node, overwrites);
+        (0..3).for_each(|_| drop(node.peer(A, again.clone())));
+        assert_eq!(node.counters(["writes_applied", "writes_stale"]), [2, 3]);
+        assert_eq!(node.counters(["causal_dots_made", "causal_updates_applied", "causal_updates_stale"]), [1, 1, 3]);
+        assert!(node.replica.stored_counters().contains(&("causal_keys_with_siblings".into(), with_siblings)));
+    }
+}
+
+#[test]
+fn a_hint_goes_as_soon_as_its_owner_is_linked_and_brings_nothing_that_was_overwritten_since() {
+    let mut node = Single::new(dcc(3, Hints::Coordinator), &[]);
+    node.input(Input::Link { peer: B, state: Link::Down });
+    written_twice(&mut node, true);
+    node.input(Input::Link { peer: B, state: Link::Up });
+    let output = node.pass_ms(5);
+    let handed = causal(&output).find_map(|(to, message)| match message {
+        CausalMessage::HandOver { updates, .. } if to == B => Some(updates[0].container.values()),
+        _ => None,
+    });
+    assert!(matches!(handed, Some([(_, Value(value))]) if value == b"w"), "{handed:?}");
+}
+
+#[test]
+fn only_the_replica_that_a_write_was_forwarded_to_decides_it() {
+    let mut node = Single::new(dcc(1, Hints::None), &[]);
+    let key = node.key_of(&[A]);
+    let output = node.client(ClientRequest::Delete { key, level: Level::One });
+    let Some((A, &CausalMessage::Forward { operation, .. })) = causal(&output).next() else { panic!("{output:?}") };
+    let done = PeerMessage::Causal(CausalMessage::Forwarded { operation, error: None });
+    assert_eq!([B, A].map(|from| node.peer(from, done.clone()).reply.len()), [0, 1]);
+    assert!(!done.is_about_owners(), "it holds in any view");
+}
+
+#[test]
+fn impossible_messages_are_counted_and_do_nothing() {
+    let forward = |key, length| {
+        let value = Some(Value(vec![7; length]));
+        CausalMessage::Forward { operation: ID, key, value, seen: None, needed: 1, primaries: 0 }
+    };
+    let unasked = ExchangeMessage::CompareFirst { question: 1, actor: ActorId::of_store(A, 5), mark: 0 };
+    let mut node = Single::new(dcc(3, Hints::None), &[]);
+    for message in [forward(key(""), 1), forward(key("k"), Value::LENGTH_MAX + 1), CausalMessage::Exchange(unasked)] {
+        assert!(does_nothing(&node.peer(A, PeerMessage::Causal(message))));
+    }
+    assert_eq!(node.counter("messages_invalid"), 3);
+}
+
+#[test]
+fn writes_at_any_for_dead_replicas_go_on_with_one_proxy_actor() {
+    let mut node = Single::new(dcc(1, Hints::Coordinator), &[]);
+    let key = node.key_of(&[A]);
+    node.input(Input::Link { peer: A, state: Link::Down });
+    for _ in 0..2 {
+        let output = node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::Any });
+        assert_eq!((answer(&output), output.durable.puts[0].1[0]), (Some(Ok(0)), 0), "kept as a hint");
+    }
+    let dots: Vec<Dot> = node.replica.handoff.queues.joined(&key).expect("it is kept").container.dots().collect();
+    assert!(matches!(dots[..], [first, second] if first.actor == second.actor), "{dots:?}");
+
+    // Replicas take the dots of a former view for complete.
+    hear_of(&mut node, NEW, Phase::Left, b"");
+    node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::Any });
+    let (kept, view) = (node.replica.handoff.queues.joined(&key).expect("it is kept"), node.replica.topology.view());
+    assert_eq!(kept.container.dots().filter(|dot| !dot.actor.is_proxy_of_the_past(view)).count(), 1, "{kept:?}");
+}
+
+#[test]
+fn a_sloppy_write_at_one_is_not_done_by_a_hint_alone() {
+    let mut node = Single::new(ClusterConfig { sloppy: true, ..dcc(1, Hints::Coordinator) }, &[]);
+    let key = node.key_of(&[A]);
+    node.input(Input::Link { peer: A, state: Link::Down });
+    node.client(ClientRequest::Put { key, value: Value(vec![7]), level: Level::One });
+    assert_eq!(node.counters(["writes_hinted_only", "hints_stored"]), [0, 0]);
+}
+
+#[test]
+fn an_answered_write_is_kept_for_those_that_had_not_acknowledged_it_when_the_ring_changed() {
+    let mut node = Single::new(dcc(3, Hints::Coordinator), &[]);
+    node.put(Level::One);
+    assert_eq!(node.counter("hints_pending"), 0);
+    hear_of(&mut node, NEW, Phase::Left, b"");
+    assert_eq!(node.counters(["hints_pending_n2", "hints_pending_n3"]), [1, 1]);
+}
+
+#[test]
+fn a_write_in_work_is_kept_for_the_new_holders_when_its_key_goes_from_the_disk() {
+    let mut node = Single::new(dcc(2, Hints::None), &[]);
+    let later = Ring::new(&[NodeId(1), A, B, NEW], config().vnodes, 2);
+    let is_lost = |key: &Key| node.replica.ring.is_replica(NodeId(1), key) && !later.is_replica(NodeId(1), key);
+    let key = (0..).map(|number| key(&format!("k{number}"))).find(is_lost).expect("n4 takes some");
+    node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::All });
+    assert!(hear_of(&mut node, NEW, Phase::Normal, b"there").durable.deletes.contains(&disk_format::data_key(&key)));
+    assert_eq!(node.counter("hints_pending"), 2);
+}
+
+#[test]
+fn a_neighbour_that_comes_into_the_view_is_exchanged_with_at_once() {
+    let mut node = Single::new(dcc(3, Hints::None), &[]);
+    hear_of(&mut node, NEW, Phase::Left, b"");
+    let output = node.peer(B, PeerMessage::Ring(RingMessage::Members(node.replica.topology.members().clone())));
+    assert!(causal(&output).any(|(to, message)| to == B && matches!(message, CausalMessage::Exchange(_))));
+}
+
+#[test]
+fn a_comparison_that_began_before_the_last_keeper_had_handed_over_counts_for_nothing() {
+    let mut node = Single::new(dcc(3, Hints::None), &[]);
+    hear_of(&mut node, NEW, Phase::Left, b"");
+    let output = node.peer(B, PeerMessage::Ring(RingMessage::Members(node.replica.topology.members().clone())));
+    let question = causal(&output).find_map(|(_, message)| match message {
+        CausalMessage::Exchange(ExchangeMessage::Request { question, .. }) => Some(*question),
+        _ => None,
+    });
+    let (view, actor) = (node.replica.topology.view(), ActorId::of_store(B, 5));
+    let answer = ExchangeMessage::CompareFirst { question: question.expect("it asks at once"), actor, mark: 0 };
+    node.peer(B, PeerMessage::InView { view, message: PeerMessage::Causal(CausalMessage::Exchange(answer)).into() });
+    let counts = [A, B].map(|keeper| {
+        node.peer(keeper, PeerMessage::Ring(RingMessage::NothingKept { view }));
+        node.replica.siblings.as_ref().expect("dcc").exchanges.awaits_comparison(B)
+    });
+    assert_eq!(counts, [true, false]);
+}

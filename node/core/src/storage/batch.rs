@@ -1,0 +1,32 @@
+//! The interface to the disk: batches of changes, and the contents recovered at boot.
+
+use alloc::vec::Vec;
+
+/// Changes to the store, all or nothing. Keys and values are opaque to the driver.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WriteBatch {
+    /// Entries to insert or replace, in order.
+    pub puts: Vec<(Vec<u8>, Vec<u8>)>,
+    /// Entries to remove, after the puts.
+    pub deletes: Vec<Vec<u8>>,
+}
+
+impl WriteBatch {
+    /// Whether there is nothing to make durable.
+    pub fn is_empty(&self) -> bool {
+        self.puts.is_empty() && self.deletes.is_empty()
+    }
+
+    /// Adds a put, and takes back a delete of its key, which would be carried out behind it.
+    pub(crate) fn put(&mut self, key: Vec<u8>, value: Vec<u8>) {
+        self.deletes.retain(|deleted| *deleted != key);
+        self.puts.push((key, value));
+    }
+}
+
+/// The whole content of the store at boot, in any order. Empty: a new node, or one that lost its disk.
+#[derive(Clone, Debug, Default)]
+pub struct RecoveredState {
+    /// Entries as [`WriteBatch::puts`] wrote them.
+    pub entries: Vec<(Vec<u8>, Vec<u8>)>,
+}

@@ -1,0 +1,454 @@
+//! What a replica stores under the policy `dcc`: containers, the node clock, the dot log, and the rules that bind them.
+//!
+//! Durable layout: see `codec`. A dot enters the clock together with its log entry, or with its actor's clock entry; so the stored
+//! clock is the union of both, and a write costs no clock entry.
+//!
+//! Invariants:
+//! - The stored containers are stripped; whatever leaves this store is filled. A container is filled *before* the dots that it is
+//!   joined with enter the clock: else it would seem to have seen them already, and drop their values.
+//! - Containers without values are not in the table, so they leave no trace in its Merkle trees: one that has forgotten a
+//!   delete and one that has not yet are equal.
+//! - Everything that changes is in the write batch of the same call.
+//!
+//! Left out: forgetting the clock entries of actors that lost their disk; each such loss leaves an entry with every node.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use super::codec::CausalContent;
+use super::ring_changes::Changed;
+use super::{ActorId, Container, Dot, DotLog, NodeClock, RangeClocks, VersionVector, Watermarks, codec};
+use crate::common::counters::counters;
+use crate::common::types::{Key, NodeId, Value};
+use crate::planted;
+use crate::planted::Planted;
+use crate::ring::Ring;
+use crate::storage::batch::WriteBatch;
+use crate::storage::disk_format;
+use crate::storage::table::Table;
+
+/// Siblings beyond which a coordinator takes no further one.
+pub const SIBLINGS_MAX: usize = 32;
+/// Keys looked at in one step of stripping, and dots in one step of pruning.
+pub(super) const STEP: usize = 1_024;
+
+/// A container on its way to another replica, filled, and dots that it accounts for without holding their values.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Update {
+    /// The key.
+    pub key: Key,
+    /// What is known of it.
+    pub container: Container,
+    /// Dots of this key that are not among the values: of deletes, and of what was overwritten.
+    pub dots: Vec<Dot>,
+}
+
+/// What a causal store is to be told at its start.
+#[derive(Clone, Copy, Debug)]
+pub struct CausalConfig {
+    /// Depth of the Merkle trees.
+    pub merkle_depth: u8,
+    /// Most dots in the log.
+    pub log_max: usize,
+    /// A planted bug.
+    pub planted: Planted,
+}
+
+counters! {
+    /// Counters of a causal store and its exchanges.
+    pub struct CausalCounters as "causal_";
+    /// Writes and deletes that made a dot here.
+    dots_made,
+    /// Containers from other replicas that told something new.
+    updates_applied,
+    /// Containers from other replicas that told nothing new.
+    updates_stale,
+    /// Containers from other replicas that can't be, ignored.
+    updates_invalid,
+    /// Containers without values that were removed for good.
+    containers_removed,
+    /// Log entries removed because all replicas of the key know the dot.
+    dots_pruned,
+    /// Log entries removed because the log was full.
+    dots_dropped,
+    /// Exchanges carried to their end.
+    exchanges_finished,
+    /// Exchanges that ended in a full comparison, because the peer's log does not reach back far enough.
+    exchanges_compared,
+    /// Containers sent in answers to exchanges.
+    updates_sent,
+    /// Containers received in exchanges.
+    updates_received,
+}
+
+impl CausalCounters {
+    /// Every counter with its name.
+    pub fn by_name(&self) -> [(&'static str, u64); 11] {
+        self.named()
+    }
+}
+
+/// Why a write was not taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum WriteRefused {
+    /// Nobody merges the siblings.
+    #[error("the key has {0} siblings that this write has not seen: read it, and write with the context of that read")]
+    Siblings(usize),
+}
+
+/// The causal store of one replica.
+#[derive(Debug)]
+pub struct CausalStore {
+    pub(super) actor: ActorId,
+    /// Who holds what.
+    pub(super) ring: Arc<Ring>,
+    /// While the ring is not that of the configuration.
+    pub(super) changed: Option<Changed>,
+    pub(super) planted: Planted,
+    pub(super) clock: NodeClock,
+    pub(super) range_clocks: RangeClocks,
+    /// What deletes waited for when [`CausalStore::is_behind`] last looked.
+    pub(super) awaited: VersionVector,
+    pub(super) log: DotLog,
+    log_max: usize,
+    pub(super) watermarks: Watermarks,
+    /// Of each neighbour, in its present life, the mark of its log when everything was last compared with it.
+    pub(super) compared: BTreeMap<ActorId, u64>,
+    /// Containers with values.
+    pub(super) table: Table<Container>,
+    /// Containers without.
+    pub(super) bare: BTreeMap<Key, Container>,
+    /// Keys whose stored vector is not empty.
+    pub(super) unstripped: BTreeSet<Key>,
+    pub(super) strip_after: Option<Key>,
+    pub(super) prune_after: Option<Dot>,
+    pub(super) counters: CausalCounters,
+}
+
+impl CausalStore {
+    /// The store of `node` on a ring, as its disk has it. An empty disk begins the life `life`, which must be new.
+    pub fn open(
+        node: NodeId,
+        life: u64,
+        ring: Arc<Ring>,
+        config: CausalConfig,
+        content: CausalContent,
+        durable: &mut WriteBatch,
+    ) -> CausalStore {
+        let CausalConfig { merkle_depth, log_max, planted } = config;
+        let life = if planted!(planted, CounterReused) { 0 } else { life };
+        let actor = content.life.map_or_else(|| ActorId::of_store(node, life), |life| ActorId { node, life });
+        if content.life.is_none() {
+            durable.put(codec::LIFE.into(), actor.life.to_be_bytes().into());
+        }
+        let mut store = CausalStore {
+            actor,
+            planted,
+            clock: content.whole_clock(),
+            range_clocks: content.range_clocks,
+            awaited: VersionVector::default(),
+            log: DotLog::after_mark(content.log_mark),
+            log_max: log_max.max(1),
+            watermarks: Watermarks::default(),
+            compared: content.compared,
+            table: Table::new(&ring.owned_token_ranges(node), merkle_depth).with(planted),
+            bare: BTreeMap::new(),
+            unstripped: BTreeSet::new(),
+            strip_after: None,
+            prune_after: None,
+            counters: CausalCounters::default(),
+            changed: None,
+            ring,
+        };
+        for (dot, key) in content.log {
+            store.log.insert(dot, key);
+        }
+        for (key, container) in content.containers {
+            if store.owns(&key) {
+                store.place(key, container);
+            }
+        }
+        store
+    }
+
+    /// Who writes here.
+    pub fn actor(&self) -> ActorId {
+        self.actor
+    }
+
+    /// The node clock.
+    pub fn clock(&self) -> &NodeClock {
+        &self.clock
+    }
+
+    /// The dot log.
+    pub fn log(&self) -> &DotLog {
+        &self.log
+    }
+
+    /// The counters.
+    pub fn counters(&self) -> &CausalCounters {
+        &self.counters
+    }
+
+    /// The containers with values, with their Merkle trees. Vectors in it are stripped.
+    pub fn table(&mut self) -> &mut Table<Container> {
+        &mut self.table
+    }
+
+    /// The same to look at.
+    pub fn table_ref(&self) -> &Table<Container> {
+        &self.table
+    }
+
+    /// Containers without values that wait for the clock.
+    pub fn bare_len(&self) -> usize {
+        self.bare.len()
+    }
+
+    /// Whether this node is a replica of the key.
+    pub fn owns(&self, key: &Key) -> bool {
+        self.table.owns(key)
+    }
+
+    /// What is known of a key: its values, and all that was seen of it.
+    pub fn get(&self, key: &Key) -> Container {
+        let mut container = self.stored(key).cloned().unwrap_or_default();
+        if !planted!(self.planted, StripWithoutFill) && self.speaks_for(key) {
+            container.fill(&self.clock, self.authors(key));
+        }
+        if let Some(vector) = self.range_clocks.of(key) {
+            container.fill_by(vector.iter(), self.authors(key));
+        }
+        container
+    }
+
+    /// Whether a write that has seen `context` would be taken.
+    ///
+    /// # Errors
+    /// Too many siblings that it has not seen.
+    pub fn check_write(&self, key: &Key, context: &VersionVector, value: Option<&Value>) -> Result<(), WriteRefused> {
+        let Some(value) = value else { return Ok(()) };
+        let stored = self.stored(key).map_or(&[][..], Container::values);
+        let unseen = || stored.iter().filter(|(dot, _)| !context.contains(*dot));
+        let bytes: usize = unseen().map(|(_, value)| value.0.len()).sum();
+        let count = unseen().count();
+        let fits = count == 0 || (count < SIBLINGS_MAX && bytes + value.0.len() <= Value::LENGTH_MAX);
+        if fits { Ok(()) } else { Err(WriteRefused::Siblings(count)) }
+    }
+
+    /// A client's write, or delete without a value, by somebody who has seen `context`. The result goes to the other replicas.
+    ///
+    /// # Panics
+    /// This node is no replica of the key, or does not know which dots it has made for it.
+    pub fn write(
+        &mut self,
+        key: &Key,
+        value: Option<Value>,
+        context: &VersionVector,
+        durable: &mut WriteBatch,
+    ) -> Update {
+        assert!(self.owns(key) && self.speaks_for(key), "a dot for a key of a foreign range");
+        let mut container = self.get(key);
+        let dot = Dot { actor: self.actor, counter: self.clock.base(self.actor) + 1 };
+        let mut seen = if planted!(self.planted, ContextIgnored) { VersionVector::default() } else { context.clone() };
+        if planted!(self.planted, SiblingsDropped) {
+            seen.join(container.vector());
+        }
+        let has_value = value.is_some();
+        container.write(&seen, dot, value);
+        self.enter(dot, key, durable);
+        assert_eq!(self.clock.base(self.actor), dot.counter, "own dots are made in order");
+        self.counters.dots_made += 1;
+        let update = Update {
+            key: key.clone(),
+            container: container.clone(),
+            dots: if has_value { Vec::new() } else { [dot].into() },
+        };
+        self.put(key, container, durable);
+        self.bound_log(durable);
+        update
+    }
+
+    /// Takes over what another replica knows of a key; whether that was news. `None`: it can't be, and nothing was changed.
+    pub fn apply(&mut self, update: Update, durable: &mut WriteBatch) -> Option<bool> {
+        let Update { key, container, dots } = update;
+        if !self.is_possible(&key, &container, &dots) {
+            self.counters.updates_invalid += 1;
+            return None;
+        }
+        let news: BTreeSet<Dot> = container.dots().chain(dots).filter(|dot| !self.clock.contains(*dot)).collect();
+        if planted!(self.planted, ClockBeforeFill) {
+            news.iter().for_each(|dot| self.enter(*dot, &key, durable));
+        }
+        let before = self.get(&key);
+        let mut joined = before.clone();
+        joined.join(&container);
+        let changed = joined != before || !news.is_empty();
+        for dot in news {
+            self.enter(dot, &key, durable);
+        }
+        if changed {
+            self.counters.updates_applied += 1;
+            self.put(&key, joined, durable);
+            self.bound_log(durable);
+        } else {
+            self.counters.updates_stale += 1;
+        }
+        Some(changed)
+    }
+
+    /// Whether an update can come from a replica that works as this one does: it must not claim what nobody made.
+    fn is_possible(&self, key: &Key, container: &Container, dots: &[Dot]) -> bool {
+        if !(1..=Key::LENGTH_MAX).contains(&key.0.len()) || !self.owns(key) {
+            return false;
+        }
+        let authors = self.authors(key);
+        // A dot of this life that this node has not made: its disk is older than what it has told others.
+        let known_to_us = |dot: Dot| dot.actor != self.actor || dot.counter <= self.clock.base(self.actor);
+        container.is_whole(authors)
+            && container.values().iter().all(|(_, value)| value.0.len() <= Value::LENGTH_MAX)
+            && dots
+                .iter()
+                .all(|dot| dot.counter > 0 && container.accounts_for(*dot) && authors.contains(&dot.actor.node))
+            && container.dots().chain(dots.iter().copied()).all(known_to_us)
+    }
+
+    /// Strips again what could not be stripped whole before, and removes what is empty then. One bounded step.
+    pub fn strip_step(&mut self, durable: &mut WriteBatch) {
+        use core::ops::Bound;
+        let begin = self.strip_after.take().map_or(Bound::Unbounded, Bound::Excluded);
+        let keys: Vec<Key> = self.unstripped.range((begin, Bound::Unbounded)).take(STEP).cloned().collect();
+        self.strip_after = keys.last().filter(|_| keys.len() == STEP).cloned();
+        for key in keys {
+            let named = self.stored(&key).map(|container| container.vector().clone()).unwrap_or_default();
+            self.claim_of_strangers(&named, durable);
+            let container = self.get(&key);
+            self.put(&key, container, durable);
+        }
+    }
+
+    /// Forgets the log entries of dots that every other replica of their key is known to know. One bounded step.
+    pub fn prune_step(&mut self, durable: &mut WriteBatch) {
+        let dots: Vec<(Dot, bool)> = self
+            .log
+            .iter_after(self.prune_after)
+            .take(STEP)
+            .map(|(dot, key)| {
+                let mut others = self.ring.replicas(key).iter().filter(|node| **node != self.actor.node);
+                let knows = |node: &NodeId| self.watermarks.knows(*node, dot);
+                let all = if planted!(self.planted, DotLogPrunedEarly) { others.any(knows) } else { others.all(knows) };
+                (dot, all)
+            })
+            .collect();
+        self.prune_after = dots.last().map(|(dot, _)| *dot).filter(|_| dots.len() == STEP);
+        let pruned: Vec<Dot> = dots.into_iter().filter(|(_, all)| *all).map(|(dot, _)| dot).collect();
+        self.counters.dots_pruned += pruned.len() as u64;
+        self.forget(&pruned, durable);
+    }
+
+    /// Accounts for every dot of a neighbour's life up to `base`: it has told all it knew of them. Not while the ring changes.
+    pub(super) fn claim(&mut self, actor: ActorId, base: u64, durable: &mut WriteBatch) {
+        if self.is_settled() && base > self.clock.base(actor) && actor != self.actor {
+            self.clock.raise(actor, base);
+            codec::put_clock(durable, actor, &self.clock);
+        }
+    }
+
+    /// Notes that everything was compared with a neighbour since its log had this mark.
+    pub(super) fn note_compared(&mut self, actor: ActorId, mark: u64, durable: &mut WriteBatch) {
+        // Of one life per neighbour, the present one.
+        let former: Vec<ActorId> =
+            self.compared.keys().filter(|a| a.node == actor.node && **a != actor).copied().collect();
+        for former in former {
+            self.compared.remove(&former);
+            durable.deletes.push(codec::compared_key(former));
+        }
+        self.compared.insert(actor, mark);
+        durable.put(codec::compared_key(actor), mark.to_be_bytes().into());
+        self.check_settled(durable);
+    }
+
+    /// A dot enters the clock and the log.
+    fn enter(&mut self, dot: Dot, key: &Key, durable: &mut WriteBatch) {
+        if self.clock.add(dot) {
+            self.log.insert(dot, key.clone());
+            durable.put(codec::log_key(dot), key.0.clone());
+        }
+    }
+
+    /// Keeps the log within its bound.
+    fn bound_log(&mut self, durable: &mut WriteBatch) {
+        let mut dropped = Vec::new();
+        while self.log.len() > self.log_max {
+            dropped.extend(self.log.drop_first());
+        }
+        if !dropped.is_empty() {
+            self.counters.dots_dropped += dropped.len() as u64;
+            self.forget(&dropped, durable);
+            durable.put(codec::LOG_MARK.into(), self.log.mark().to_be_bytes().into());
+        }
+    }
+
+    /// Removes log entries; the clock entries keep what they stood for.
+    pub(super) fn forget(&mut self, dots: &[Dot], durable: &mut WriteBatch) {
+        let mut actors = BTreeSet::new();
+        for dot in dots {
+            self.log.remove(*dot);
+            durable.deletes.push(codec::log_key(*dot));
+            actors.insert(dot.actor);
+        }
+        for actor in actors {
+            codec::put_clock(durable, actor, &self.clock);
+        }
+    }
+
+    pub(super) fn stored(&self, key: &Key) -> Option<&Container> {
+        self.table.get(key).or_else(|| self.bare.get(key))
+    }
+
+    /// Stores a filled container, stripped; removes it if it says nothing that the clock does not.
+    fn put(&mut self, key: &Key, mut container: Container, durable: &mut WriteBatch) {
+        if self.speaks_for(key) {
+            container.strip(&self.clock);
+        }
+        if let Some(vector) = self.range_clocks.of(key) {
+            container.strip_by(|actor| vector.get(actor));
+        }
+        if planted!(self.planted, EmptyContainerRemovedEarly) && container.values().is_empty() {
+            container = Container::default();
+        }
+        match self.stored(key) {
+            Some(stored) if *stored == container => return,
+            None if container.is_empty() => return,
+            _ => {}
+        }
+        if container.is_empty() {
+            self.counters.containers_removed += 1;
+            durable.deletes.push(disk_format::data_key(key));
+        } else {
+            durable.put(disk_format::data_key(key), disk_format::encode_behind(codec::FORMAT, &container));
+        }
+        self.place(key.clone(), container);
+    }
+
+    fn place(&mut self, key: Key, container: Container) {
+        if container.vector().is_empty() {
+            self.unstripped.remove(&key);
+        } else {
+            self.unstripped.insert(key.clone());
+        }
+        if !container.values().is_empty() {
+            self.bare.remove(&key);
+            self.table.put(key, container);
+            return;
+        }
+        self.table.remove(&key);
+        if container.is_empty() {
+            self.bare.remove(&key);
+        } else {
+            self.bare.insert(key, container);
+        }
+    }
+}

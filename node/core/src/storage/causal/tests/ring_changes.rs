@@ -1,0 +1,165 @@
+//! What a store says of its keys before and after the ring changes, with a restart in between.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use crate::common::types::{Key, NodeId, Value};
+use crate::planted::Planted;
+use crate::ring::Ring;
+use crate::ring::topology::View;
+use crate::storage::batch::WriteBatch;
+use crate::storage::causal::*;
+
+const A: NodeId = NodeId(1);
+const B: NodeId = NodeId(2);
+const C: NodeId = NodeId(3);
+const CONFIG: CausalConfig = CausalConfig { merkle_depth: 4, log_max: 1_000, planted: Planted::NONE };
+
+type Disk = BTreeMap<Vec<u8>, Vec<u8>>;
+
+fn save(disk: &mut Disk, batch: WriteBatch) {
+    disk.extend(batch.puts);
+    batch.deletes.iter().for_each(|key| drop(disk.remove(key)));
+}
+
+fn ring(members: &[NodeId]) -> Arc<Ring> {
+    Arc::new(Ring::new(members, 4, 2))
+}
+
+fn content(disk: &Disk) -> CausalContent {
+    let mut content = CausalContent::default();
+    disk.iter().for_each(|(key, value)| content.take(key, value).expect("an own entry"));
+    content
+}
+
+fn open(node: NodeId, disk: &mut Disk) -> CausalStore {
+    let mut durable = WriteBatch::default();
+    let store = CausalStore::open(node, node.0.into(), ring(&[A, B, C]), CONFIG, content(disk), &mut durable);
+    save(disk, durable);
+    store
+}
+
+/// A key that these two hold while there are three nodes.
+fn key_of(holders: [NodeId; 2]) -> Key {
+    let ring = ring(&[A, B, C]);
+    let keys = (0..).map(|number| Key(format!("{number}").into_bytes()));
+    keys.into_iter().find(|key| holders.iter().all(|node| ring.is_replica(*node, key))).expect("some key")
+}
+
+/// C leaves for good. The store as it runs, and as it starts again behind the move.
+fn without_c(mut store: CausalStore, disk: &mut Disk) -> [CausalStore; 2] {
+    let mut durable = WriteBatch::default();
+    let members = Members { ever: [A, B, C].into(), keepers: BTreeSet::new(), view: View(1) };
+    store.move_to(ring(&[A, B]), members.clone(), false, &mut durable);
+    save(disk, durable);
+    let (node, content) = (store.actor().node, content(disk));
+    let spoken_for = content.spoken_for.clone();
+    let again = CausalStore::open(node, 99, ring(&[A, B]), CONFIG, content, &mut WriteBatch::default());
+    [store, again.in_changed_ring(members, spoken_for)]
+}
+
+#[test]
+fn a_node_that_gains_a_key_claims_to_have_seen_nothing_of_it() {
+    let (of_others, mut disk) = (key_of([B, C]), Disk::new());
+    let (mut a, mut b) = (open(A, &mut disk), open(B, &mut Disk::new()));
+    let written =
+        b.write(&of_others, Some(Value(b"v".to_vec())), &VersionVector::default(), &mut WriteBatch::default());
+    let mut durable = WriteBatch::default();
+    a.claim(b.actor(), 1, &mut durable);
+    save(&mut disk, durable);
+    for mut a in without_c(a, &mut disk) {
+        assert!(a.owns(&of_others) && !a.speaks_for(&of_others));
+        assert!(a.get(&of_others).is_empty(), "its clock has the dot, and it never had the value");
+        let mut joined = written.container.clone();
+        joined.join(&a.get(&of_others));
+        assert_eq!(joined.values().len(), 1);
+        assert_eq!(a.apply(written.clone(), &mut WriteBatch::default()), Some(true));
+        assert_eq!(a.get(&of_others).values().len(), 1);
+    }
+}
+
+#[test]
+fn what_was_deleted_before_the_change_is_known_after_it() {
+    let (own, mut disk) = (key_of([A, B]), Disk::new());
+    let mut a = open(A, &mut disk);
+    let mut durable = WriteBatch::default();
+    let written = a.write(&own, Some(Value(b"v".to_vec())), &VersionVector::default(), &mut durable);
+    a.write(&own, None, written.container.vector(), &mut durable);
+    save(&mut disk, durable);
+    assert_eq!((a.table_ref().len(), a.bare_len()), (0, 0), "of a delete nothing is left but the clock");
+    for mut a in without_c(a, &mut disk) {
+        assert!(a.speaks_for(&own));
+        a.apply(written.clone(), &mut WriteBatch::default());
+        assert!(a.get(&own).values().is_empty(), "who slept through the delete brings nothing back");
+    }
+}
+
+#[test]
+fn claims_wait_until_everybody_was_compared_and_then_cover_who_has_left() {
+    let (own, of_others, mut disk) = (key_of([A, C]), key_of([B, C]), Disk::new());
+    let (a, mut c) = (open(A, &mut disk), open(C, &mut Disk::new()));
+    c.write(&of_others, None, &VersionVector::default(), &mut WriteBatch::default());
+    let written = c.write(&own, None, &VersionVector::default(), &mut WriteBatch::default());
+    let b = ActorId { node: B, life: 2 };
+    for mut a in without_c(a, &mut disk) {
+        let durable = &mut WriteBatch::default();
+        a.apply(written.clone(), durable);
+        a.claim(b, 7, durable);
+        a.strip_step(durable);
+        assert!(!a.is_settled());
+        assert_eq!((a.clock().base(b), a.clock().base(c.actor()), a.bare_len()), (0, 0, 1));
+        a.note_compared(b, 0, durable);
+        a.claim(b, 7, durable);
+        a.strip_step(durable);
+        assert!(a.is_settled() && a.speaks_for(&of_others));
+        assert_eq!((a.clock().base(b), a.clock().base(c.actor()), a.bare_len()), (7, 2, 0));
+    }
+}
+
+#[test]
+fn a_proxy_actor_is_of_the_past_in_every_view_but_its_own() {
+    let [own, next] = [5, 6].map(|view| View(view << 48 | 7));
+    let proxy = ActorId::proxy(A, own, 9);
+    assert_eq!([own, next].map(|view| proxy.is_proxy_of_the_past(view)), [false, true]);
+    assert!(!ActorId::of_store(A, 9).is_proxy_of_the_past(next));
+}
+
+#[test]
+fn a_node_vouches_for_what_it_shares_and_its_clock_speaks_for() {
+    let (own, gained, mut disk) = (key_of([A, B]), key_of([B, C]), Disk::new());
+    let mut a = open(A, &mut disk);
+    let mut durable = WriteBatch::default();
+    a.write(&own, None, &VersionVector::default(), &mut durable);
+    save(&mut disk, durable);
+    let covers = |a: &CausalStore, peer, key| a.vouch(peer).of(key).is_some_and(|vector| vector.get(a.actor()) == 1);
+    assert_eq!([B, C].map(|peer| covers(&a, peer, &own)), [true, false]);
+    for a in without_c(a, &mut disk) {
+        assert_eq!([&own, &gained].map(|key| covers(&a, B, key)), [true, false]);
+    }
+}
+
+#[test]
+fn what_was_vouched_for_is_passed_on_and_goes_with_the_range() {
+    let (own, durable) = (key_of([A, B]), &mut WriteBatch::default());
+    let (mut a, mut b) = (open(A, &mut Disk::new()), open(B, &mut Disk::new()));
+    b.write(&own, None, &VersionVector::default(), durable);
+    a.adopt(&b.vouch(A), durable);
+    assert_eq!(a.vouch(B), b.vouch(A));
+    assert_eq!(a.get(&own).vector().get(b.actor()), 1);
+    let members = Members { ever: [A, B, C].into(), keepers: BTreeSet::new(), view: View(1) };
+    for holders in [[B, C], [A, B]] {
+        a.move_to(ring(&holders), members.clone(), false, durable);
+    }
+    assert!(a.get(&own).is_empty(), "it has dropped the values that this spoke of");
+}
+
+#[test]
+fn what_is_vouched_for_fits_into_a_frame_however_many_actors_there_are() {
+    let mut a = open(A, &mut Disk::new());
+    (0..16_000).for_each(|life| a.clock.raise(ActorId { node: B, life: u64::MAX - life }, u64::MAX));
+    let vouched = a.vouch(B);
+    let bytes = crate::common::codec::encode(&vouched).len();
+    assert!((16_000 * 20..16_384 * 23).contains(&bytes), "{bytes} bytes");
+}

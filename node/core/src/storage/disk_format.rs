@@ -1,0 +1,98 @@
+//! How the replica lays its state out in the store: opaque keys and values for the driver, read back at boot.
+//!
+//! | store key | store value |
+//! |---|---|
+//! | `m` `identity` | the node this store belongs to, 2 bytes big endian |
+//! | `m` `caught_up` | fingerprint of the ring (32 bytes) for which this node has compared itself with every other replica |
+//! | `g` name | a record of the cluster metadata; both in the encoding of messages |
+//! | `m` `ring` | format byte, then the members of the ring (postcard); absent while they are those of the configuration |
+//! | `d` key bytes | format byte, stamp (8 bytes big endian), tag (0 tombstone, 1 value), value bytes |
+//! | `h` node (2 bytes big endian) key bytes | kind (0 hint, 1 fallback's copy), born (8 bytes), time to live in ms (8 bytes), then as under `d`, or format byte 2 and a container with dots (postcard) |
+//!
+//! Invariant: an entry written by one release is either read alike or refused by another, never misread: every data
+//! value begins with its format.
+
+use alloc::vec::Vec;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::metadata::map::{Name, Record};
+use crate::common::codec::whole;
+use crate::common::types::{Key, NodeId, Value, Version, WallTime};
+use crate::ring::topology::MemberMap;
+
+/// Raised with every change of the layout of a value.
+pub(super) const FORMAT: u8 = 1;
+pub(super) const META: u8 = b'm';
+pub(super) const DATA: u8 = b'd';
+pub(super) const HINT: u8 = b'h';
+pub(super) const METADATA: u8 = b'g';
+pub(super) const IDENTITY: &[u8] = b"midentity";
+pub(super) const CAUGHT_UP: &[u8] = b"mcaught_up";
+pub(super) const RING: &[u8] = b"mring";
+
+pub(crate) fn identity_entry(identity: NodeId) -> (Vec<u8>, Vec<u8>) {
+    (IDENTITY.to_vec(), identity.0.to_be_bytes().to_vec())
+}
+
+pub(crate) fn caught_up_entry(ring_fingerprint: [u8; 32]) -> (Vec<u8>, Vec<u8>) {
+    (CAUGHT_UP.to_vec(), ring_fingerprint.to_vec())
+}
+
+pub(crate) fn ring_entry(members: &MemberMap) -> (Vec<u8>, Vec<u8>) {
+    (RING.to_vec(), encode_behind(FORMAT, members))
+}
+
+/// What a value holds behind its format byte.
+pub(super) fn decode_value<T: DeserializeOwned>(value: &[u8]) -> Option<T> {
+    whole(value.strip_prefix(&[FORMAT])?)
+}
+
+pub(crate) fn data_key(key: &Key) -> Vec<u8> {
+    [&[DATA], key.0.as_slice()].concat()
+}
+
+pub(crate) fn data_value(version: &Version) -> Vec<u8> {
+    let value: &[u8] = version.value.as_ref().map_or(&[], |value| &value.0);
+    let mut bytes = Vec::with_capacity(10 + value.len());
+    bytes.push(FORMAT);
+    bytes.extend_from_slice(&version.stamp.0.to_be_bytes());
+    bytes.push(u8::from(version.value.is_some()));
+    bytes.extend_from_slice(value);
+    bytes
+}
+
+pub(crate) fn metadata_entry(name: &Name, record: &Record) -> (Vec<u8>, Vec<u8>) {
+    (encode_behind(METADATA, name), encode_behind(FORMAT, record))
+}
+
+/// A byte that says what follows, and the value in postcard's encoding.
+pub(crate) fn encode_behind<T: Serialize>(first: u8, value: &T) -> Vec<u8> {
+    postcard::to_extend(value, alloc::vec![first]).expect("what this crate makes always serializes")
+}
+
+/// The key whose version an entry of the store holds; `None`: it holds something else, or nothing this build can read.
+/// For tools that look at what a node writes.
+pub fn stored_key(store_key: &[u8]) -> Option<Key> {
+    match store_key.split_first() {
+        Some((&DATA, key)) if (1..=Key::LENGTH_MAX).contains(&key.len()) => Some(Key(key.to_vec())),
+        _ => None,
+    }
+}
+
+/// The key and the version that an entry of the store holds; `None` as for [`stored_key`].
+pub fn stored_version(store_key: &[u8], store_value: &[u8]) -> Option<(Key, Version)> {
+    Some((stored_key(store_key)?, decode_version(store_value)?))
+}
+
+pub(super) fn decode_version(bytes: &[u8]) -> Option<Version> {
+    let (stamp, rest) = bytes.strip_prefix(&[FORMAT])?.split_first_chunk::<8>()?;
+    let (tag, value) = rest.split_first()?;
+    let value = match tag {
+        0 if value.is_empty() => None,
+        1 if value.len() <= Value::LENGTH_MAX => Some(Value(value.to_vec())),
+        _ => return None,
+    };
+    Some(Version { stamp: WallTime(u64::from_be_bytes(*stamp)), value })
+}

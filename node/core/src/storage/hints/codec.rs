@@ -1,0 +1,46 @@
+//! The disk encoding of hints. [`crate::storage::disk_format`] describes the layout.
+
+use alloc::vec::Vec;
+
+use super::content::Content;
+use super::queue::{Held, Kind};
+use crate::common::codec::whole;
+use crate::common::types::{Key, NodeId, WallTime};
+use crate::storage::causal::codec;
+use crate::storage::disk_format::{HINT, data_value, decode_version};
+
+pub(crate) fn hint_key(owner: NodeId, key: &Key) -> Vec<u8> {
+    [&[HINT][..], &owner.0.to_be_bytes(), &key.0].concat()
+}
+
+pub(crate) fn hint_value(held: &Held) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(27 + held.content.payload_bytes());
+    bytes.push(u8::from(held.kind == Kind::Fallback));
+    bytes.extend_from_slice(&held.born.0.to_be_bytes());
+    bytes.extend_from_slice(&held.ttl_ms.to_be_bytes());
+    match &held.content {
+        Content::Version(version) => bytes.extend_from_slice(&data_value(version)),
+        Content::Parcel(parcel) => {
+            bytes.push(codec::FORMAT);
+            bytes = postcard::to_extend(parcel, bytes).expect("a container always serializes");
+        }
+    }
+    bytes
+}
+
+pub(crate) fn decode_held(bytes: &[u8]) -> Option<Held> {
+    let (&kind, rest) = bytes.split_first()?;
+    let kind = match kind {
+        0 => Kind::Hint,
+        1 => Kind::Fallback,
+        _ => return None,
+    };
+    let (born, rest) = rest.split_first_chunk::<8>()?;
+    let (ttl_ms, rest) = rest.split_first_chunk::<8>()?;
+    let (born, ttl_ms) = (WallTime(u64::from_be_bytes(*born)), u64::from_be_bytes(*ttl_ms));
+    let content = match rest.split_first() {
+        Some((&codec::FORMAT, parcel)) => Content::Parcel(whole(parcel)?),
+        _ => Content::Version(decode_version(rest)?),
+    };
+    Some(Held { content, born, ttl_ms, kind })
+}

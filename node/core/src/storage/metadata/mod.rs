@@ -1,0 +1,7 @@
+//! The replicated map of cluster members and options, and the rules for merging its records.
+//!
+//! [`crate::gossip::metadata`] spreads the map through the cluster.
+
+pub mod map;
+pub mod members;
+pub mod options;

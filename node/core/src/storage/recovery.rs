@@ -1,0 +1,193 @@
+//! Decodes the contents of the disk at boot. [`super::disk_format`] describes the layout.
+
+use alloc::format;
+use alloc::vec::Vec;
+
+use super::batch::RecoveredState;
+use super::causal::CausalContent;
+use super::disk_format::{CAUGHT_UP, DATA, FORMAT, HINT, IDENTITY, META, METADATA, RING, decode_value, decode_version};
+use super::hints::codec::decode_held;
+use super::hints::content::Content;
+use super::hints::queue::Held;
+use super::metadata::map::{Name, Record};
+use crate::common::codec::whole;
+use crate::common::types::{Key, NodeId, Version};
+use crate::config::{ConfigError, Conflict};
+use crate::ring::topology::MemberMap;
+
+/// The content of a store, decoded.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct StoreContent {
+    /// Whose store it is; `None` when nothing was ever written.
+    pub(crate) identity: Option<NodeId>,
+    /// The ring for which the node had caught up.
+    pub(crate) caught_up: Option<[u8; 32]>,
+    /// The members of the ring, if they ever changed.
+    pub(crate) ring: Option<MemberMap>,
+    /// What is stored, in the order of the store.
+    pub(crate) data: Vec<(Key, Version)>,
+    /// What is stored under the policy `dcc`.
+    pub(crate) causal: CausalContent,
+    /// What is kept for other nodes, in the order of the store.
+    pub(crate) hints: Vec<(NodeId, Key, Held)>,
+    /// Cluster metadata, in the order of the store.
+    pub(crate) metadata: Vec<(Name, Record)>,
+}
+
+/// Reads a whole store.
+///
+/// # Errors
+/// An entry that this build did not write: refusing to start is better than serving without acknowledged writes.
+pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<StoreContent, ConfigError> {
+    let mut content = StoreContent::default();
+    for (store_key, store_value) in recovered.entries {
+        let unreadable = || {
+            ConfigError(format!(
+                "the store contains an entry that this build cannot read (key of {} bytes beginning with {:?}, \
+                 value of {} bytes)\n\
+                 help: start the release that wrote it, or move the data directory away so that the node starts \
+                 empty and catches up from the other replicas",
+                store_key.len(),
+                store_key.first().map(|byte| char::from(*byte)),
+                store_value.len()
+            ))
+        };
+        let of_policy = |policy: &str| {
+            ConfigError(format!(
+                "the store was written under the conflict policy {policy}\n\
+                 help: set conflict: {policy}, or move the data directory away so that the node starts empty and \
+                 catches up from the other replicas"
+            ))
+        };
+        match store_key.split_first() {
+            Some((&DATA, _)) if conflict == Conflict::Dcc && store_value.first() == Some(&FORMAT) => {
+                return Err(of_policy("lww"));
+            }
+            Some(_) if conflict == Conflict::Lww && content.causal.take(&store_key, &store_value).is_some() => {
+                return Err(of_policy("dcc"));
+            }
+            Some((&DATA, key)) if conflict == Conflict::Lww && (1..=Key::LENGTH_MAX).contains(&key.len()) => {
+                let version = decode_version(&store_value).ok_or_else(unreadable)?;
+                content.data.push((Key(key.to_vec()), version));
+            }
+            Some((&HINT, rest)) if (3..=2 + Key::LENGTH_MAX).contains(&rest.len()) => {
+                let (owner, key) = rest.split_first_chunk::<2>().ok_or_else(unreadable)?;
+                let held = decode_held(&store_value).ok_or_else(unreadable)?;
+                match (&held.content, conflict) {
+                    (Content::Version(_), Conflict::Dcc) => return Err(of_policy("lww")),
+                    (Content::Parcel(_), Conflict::Lww) => return Err(of_policy("dcc")),
+                    _ => {}
+                }
+                content.hints.push((NodeId(u16::from_be_bytes(*owner)), Key(key.to_vec()), held));
+            }
+            Some((&METADATA, name)) => {
+                content.metadata.push(whole(name).zip(decode_value(&store_value)).ok_or_else(unreadable)?);
+            }
+            Some((&META, _)) if store_key == IDENTITY => {
+                let bytes = <[u8; 2]>::try_from(store_value.as_slice()).map_err(|_| unreadable())?;
+                content.identity = Some(NodeId(u16::from_be_bytes(bytes)));
+            }
+            Some((&META, _)) if store_key == CAUGHT_UP => {
+                content.caught_up = Some(<[u8; 32]>::try_from(store_value.as_slice()).map_err(|_| unreadable())?);
+            }
+            Some((&META, _)) if store_key == RING => {
+                content.ring = Some(decode_value(&store_value).ok_or_else(unreadable)?);
+            }
+            _ if conflict == Conflict::Dcc => {
+                content.causal.take(&store_key, &store_value).ok_or_else(unreadable)?;
+            }
+            _ => return Err(unreadable()),
+        }
+    }
+    Ok(content)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::disk_format::{
+        caught_up_entry, data_key, data_value, identity_entry, metadata_entry, ring_entry, stored_version,
+    };
+    use super::super::hints::queue::Kind;
+    use crate::common::types::{Value, WallTime};
+    use alloc::vec;
+
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::storage::hints::codec::{hint_key, hint_value};
+    use crate::storage::metadata::members::MemberRecord;
+
+    fn version() -> impl Strategy<Value = Version> {
+        (any::<u64>(), proptest::option::of(proptest::collection::vec(any::<u8>(), 0..40)))
+            .prop_map(|(stamp, value)| Version { stamp: WallTime(stamp), value: value.map(Value) })
+    }
+
+    proptest! {
+        #[test]
+        fn what_was_written_is_read_back(
+            entries in proptest::collection::vec((proptest::collection::vec(any::<u8>(), 1..20), version()), 0..8),
+            node in any::<u16>(),
+            ring in any::<[u8; 32]>(),
+        ) {
+            let data: Vec<(Key, Version)> = entries.into_iter().map(|(key, version)| (Key(key), version)).collect();
+            let mut stored = vec![identity_entry(NodeId(node)), caught_up_entry(ring)];
+            stored.extend(data.iter().map(|(key, version)| (data_key(key), data_value(version))));
+            let content = decode(RecoveredState { entries: stored }, Conflict::Lww).expect("own entries");
+            let (identity, caught_up) = (Some(NodeId(node)), Some(ring));
+            prop_assert_eq!(content, StoreContent { identity, caught_up, data, ..StoreContent::default() });
+        }
+
+        #[test]
+        fn garbage_is_refused_or_read_without_a_panic(
+            key in proptest::collection::vec(any::<u8>(), 0..12),
+            prefix in prop_oneof![Just(&b""[..]), Just(&b"d"[..]), Just(&b"h\0\x01"[..]), Just(&b"m"[..]), Just(IDENTITY), Just(CAUGHT_UP)],
+            value in proptest::collection::vec(any::<u8>(), 0..40),
+        ) {
+            let store_key = [prefix, &key].concat();
+            if let Ok(content) = decode(RecoveredState { entries: vec![(store_key.clone(), value.clone())] }, Conflict::Lww) {
+                for (owner, key, held) in content.hints {
+                    prop_assert_eq!((hint_key(owner, &key), hint_value(&held)), (store_key.clone(), value.clone()));
+                }
+                for (key, version) in content.data {
+                    prop_assert_eq!(stored_version(&store_key, &value), Some((key.clone(), version.clone())));
+                    prop_assert_eq!((data_key(&key), data_value(&version)), (store_key.clone(), value.clone()));
+                }
+            }
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn what_is_kept_for_others_is_read_back(
+            version in version(),
+            key in proptest::collection::vec(any::<u8>(), 1..20),
+            owner in any::<u16>(),
+            born in any::<u64>(),
+            ttl_ms in any::<u64>(),
+            stand_in in any::<bool>(),
+        ) {
+            let kind = if stand_in { Kind::Fallback } else { Kind::Hint };
+            let held = Held { content: Content::Version(version), born: WallTime(born), ttl_ms, kind };
+            let (owner, key) = (NodeId(owner), Key(key));
+            let entries = vec![(hint_key(owner, &key), hint_value(&held))];
+            let content = decode(RecoveredState { entries }, Conflict::Lww).expect("own entries");
+            prop_assert_eq!(content.hints, vec![(owner, key, held)]);
+        }
+    }
+
+    #[test]
+    fn another_format_is_refused_with_the_mend() {
+        let key = Key(b"k".to_vec());
+        let data = (data_key(&key), data_value(&Version { stamp: WallTime(1), value: None }));
+        let member = metadata_entry(&Name::Member(NodeId(2)), &Record::Member(MemberRecord::Gone));
+        for (store_key, mut value) in [data, member, ring_entry(&MemberMap::new())] {
+            let read = |value: &[u8]| {
+                decode(RecoveredState { entries: vec![(store_key.clone(), value.to_vec())] }, Conflict::Lww)
+            };
+            read(&value).expect("its own format");
+            value[0] = FORMAT + 7;
+            let error = read(&value).expect_err("another format");
+            assert!(error.0.contains("start the release that wrote it"), "{error}");
+        }
+    }
+}
