@@ -1,5 +1,7 @@
-//! Rumor mongering in synchronous cycles, as Demers and others count in 1987: the same code as in a node, driven so that all
-//! nodes begin a round together and every message of a cycle arrives within it.
+//! Rumor mongering in synchronous cycles, the model of Demers et al. (1987).
+//!
+//! The protocol code is the same as in a node. All nodes start each round together, and every
+//! message arrives within the cycle in which it was sent.
 
 use std::sync::Arc;
 
@@ -9,44 +11,44 @@ use hearsay_core::dissemination::{
 };
 use hearsay_core::{NodeId, Planted, Time};
 
-/// A rumor among nodes that all know each other.
+/// The parameters of one trial, in which a rumor spreads among nodes that all know each other.
 #[derive(Clone, Debug)]
 pub struct Trial {
-    /// How many nodes.
+    /// The number of nodes.
     pub nodes: u16,
-    /// The variant.
+    /// The variant of rumor mongering.
     pub rumor: RumorConfig,
-    /// Feeds every draw.
+    /// The seed of all random choices.
     pub seed: u64,
 }
 
-/// What became of it.
+/// The result of a trial.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Outcome {
-    /// Share of the nodes that it never reached.
+    /// The share of the nodes that the rumor never reached.
     pub residue: f64,
-    /// Transmissions of the rumor for each node.
+    /// The number of transmissions of the rumor per node.
     pub traffic: f64,
     /// The cycle in which the last node was reached.
     pub last: f64,
-    /// Mean cycle of the nodes reached.
+    /// The mean cycle in which a node was reached.
     pub mean: f64,
-    /// Cycles until nobody was infective any more.
+    /// The number of cycles until no node was infective.
     pub quiet: f64,
-    /// Nodes reached by the end of each cycle, from the start on.
+    /// The number of nodes reached by the end of each cycle. The first entry is the origin alone.
     pub curve: Vec<u32>,
 }
 
-/// Most cycles of a trial: none comes near.
+/// A safety limit on the cycles of a trial, far above what any trial needs.
 const CYCLES_MAX: u64 = 10_000;
 
-/// Spreads one rumor from the first node until nobody is infective.
+/// Spreads one rumor from the first node until no node is infective.
 pub fn trial(trial: &Trial) -> Outcome {
     let config = DisseminationConfig {
         protocol: BroadcastKind::Rumor,
         membership: MembershipKind::Full,
         exchange: ExchangeConfig { interval_ms: 0, ..ExchangeConfig::default() },
-        // Within the time that a rumor is held, even if it takes hundreds of cycles.
+        // Short rounds keep even hundreds of cycles within the time for which a rumor is retained.
         rumor: RumorConfig { round_ms: 1, ..trial.rumor.clone() },
         ..DisseminationConfig::default()
     };
@@ -71,9 +73,9 @@ pub fn trial(trial: &Trial) -> Outcome {
         quiet = cycle;
         let now = Time(0).plus_ms(cycle);
         let mut wave: Vec<(NodeId, Effects)> = Vec::new();
-        for (place, node) in nodes.iter_mut().enumerate() {
+        for (index, node) in nodes.iter_mut().enumerate() {
             if node.next_deadline().is_some_and(|at| at <= now) {
-                wave.push((members[place], node.handle(now, DisseminationInput::Deadline)));
+                wave.push((members[index], node.handle(now, DisseminationInput::Deadline)));
             }
         }
         while !wave.is_empty() {

@@ -1,32 +1,32 @@
-//! The shape of an overlay: components, degrees, clustering, path lengths, symmetry.
+//! Graph metrics of an overlay: components, degrees, clustering, path lengths and symmetry.
 
 use hearsay_core::NodeId;
 use hearsay_core::dissemination::Peers;
 
 use crate::World;
 
-/// Figures of an overlay, over the nodes that run.
+/// The graph metrics of an overlay, computed over its running nodes.
 #[derive(Clone, Debug, Default)]
 pub struct Shape {
-    /// Nodes that run.
+    /// The number of running nodes.
     pub nodes: usize,
-    /// Sizes of the components, the largest first.
+    /// The sizes of the connected components, largest first.
     pub components: Vec<usize>,
-    /// Fewest neighbours of a node.
+    /// The smallest number of neighbors of a node.
     pub degree_min: usize,
-    /// Most.
+    /// The largest number of neighbors of a node.
     pub degree_max: usize,
-    /// Mean.
+    /// The mean number of neighbors.
     pub degree_mean: f64,
-    /// Links that only one side knows of, those to nodes that do not run included.
+    /// The number of links that only one side knows, including links to dead nodes.
     pub one_sided: usize,
-    /// Mean clustering coefficient.
+    /// The mean clustering coefficient.
     pub clustering: f64,
-    /// Mean length of the shortest paths from 32 of the nodes to all they reach.
+    /// The mean shortest path length from about 32 sampled nodes to all nodes that they reach.
     pub path_mean: f64,
 }
 
-/// Neighbours of each node that runs (by place), as their active views say.
+/// Returns the active view of each node by node index, or `None` if the node is not running.
 fn views(world: &World) -> Vec<Option<&[NodeId]>> {
     world
         .members()
@@ -40,17 +40,19 @@ fn views(world: &World) -> Vec<Option<&[NodeId]>> {
         .collect()
 }
 
-fn place(node: NodeId) -> usize {
+fn node_index(node: NodeId) -> usize {
     usize::from(node.0) - 1
 }
 
-/// The component of each node (by place), numbered by size from 0, the largest first; `None`: it does not run. A link counts if
-/// either side knows of it and both run.
+/// Returns the component number of each node by node index, or `None` if it is not running.
+///
+/// Components are numbered from 0, largest first. A link counts if both nodes are running and at
+/// least one of them knows it.
 pub fn components(world: &World) -> Vec<Option<usize>> {
     components_of(&views(world))
 }
 
-/// The same for the views of nodes 1, 2, ... by place.
+/// Computes [`components`] from the views of nodes 1, 2, and so on, using union-find.
 pub fn components_of(views: &[Option<&[NodeId]>]) -> Vec<Option<usize>> {
     let mut parent: Vec<usize> = (0..views.len()).collect();
     fn root(parent: &mut [usize], mut node: usize) -> usize {
@@ -62,8 +64,8 @@ pub fn components_of(views: &[Option<&[NodeId]>]) -> Vec<Option<usize>> {
     }
     for (node, view) in views.iter().enumerate() {
         for peer in view.iter().copied().flatten() {
-            if views.get(place(*peer)).is_some_and(Option::is_some) {
-                let (a, b) = (root(&mut parent, node), root(&mut parent, place(*peer)));
+            if views.get(node_index(*peer)).is_some_and(Option::is_some) {
+                let (a, b) = (root(&mut parent, node), root(&mut parent, node_index(*peer)));
                 parent[a.max(b)] = a.min(b);
             }
         }
@@ -79,7 +81,7 @@ pub fn components_of(views: &[Option<&[NodeId]>]) -> Vec<Option<usize>> {
     roots.into_iter().map(|root| root.map(|root| rank[root])).collect()
 }
 
-/// The shape of the overlay as it is now.
+/// Returns the current graph metrics of the overlay.
 pub fn shape(world: &World) -> Shape {
     let views = views(world);
     let numbers = components(world);
@@ -93,11 +95,12 @@ pub fn shape(world: &World) -> Shape {
     let mut clustering = 0.0;
     for &node in &running {
         let own = view(node);
-        let back = |peer: &NodeId| views[place(*peer)].is_some_and(|view| view.contains(&world.members()[node]));
-        one_sided += own.iter().filter(|peer| !back(peer)).count();
+        let links_back =
+            |peer: &NodeId| views[node_index(*peer)].is_some_and(|view| view.contains(&world.members()[node]));
+        one_sided += own.iter().filter(|peer| !links_back(peer)).count();
         let pairs = own.len() * own.len().saturating_sub(1);
         let linked: usize =
-            own.iter().map(|peer| own.iter().filter(|other| view(place(*peer)).contains(other)).count()).sum();
+            own.iter().map(|peer| own.iter().filter(|other| view(node_index(*peer)).contains(other)).count()).sum();
         if pairs > 0 {
             clustering += linked as f64 / pairs as f64;
         }
@@ -109,7 +112,7 @@ pub fn shape(world: &World) -> Shape {
         let mut queue = std::collections::VecDeque::from([*source]);
         while let Some(node) = queue.pop_front() {
             for peer in view(node) {
-                let peer = place(*peer);
+                let peer = node_index(*peer);
                 if views[peer].is_some() && distance[peer] == u32::MAX {
                     distance[peer] = distance[node] + 1;
                     length += u64::from(distance[peer]);

@@ -1,18 +1,25 @@
-//! Dissemination alone, simulated: the gossip layer of `hearsay_core`, ten thousand nodes of it in one process.
+//! A lightweight simulator of the gossip layer of `hearsay_core` alone, for up to 10,000 nodes.
 //!
-//! ```text
-//! tables, scenarios: what the papers and a peer measured
-//!    |
-//! cycles: synchronous cycles, as the 1987 paper counts      world: virtual time, latencies, kills, cuts
-//!    |                                                        |
-//!    +------------ hearsay_core::dissemination --------------+
-//! ```
+//! `hearsay_sim` runs complete nodes with disks, clients and a network. This simulator models only
+//! messages with latencies, and link failures that are detected after a delay. A run with 10,000
+//! nodes therefore takes about a second.
 //!
-//! The big simulator of the harness runs whole nodes with disks, clients and a network; this one has messages with latencies, links
-//! that break and are noticed late, and nothing else. It is what makes 10,000 nodes cost a second.
+//! There are two ways to drive the gossip layer:
 //!
-//! Invariants: no clock, no thread, no ambient chance: a seed gives the same run to the bit. Messages between two nodes
-//! arrive in order, as QUIC streams bring them: the latency of a pair is drawn once.
+//! - [`World`] runs it in virtual time, with crashes and partitions. [`shape`] measures the
+//!   overlay.
+//! - [`trial`] runs rumor mongering in synchronous cycles, as in Demers et al. (1987).
+//!
+//! The experiments build on these:
+//!
+//! - [`scenarios`] tests Plumtree and HyParView under load, failures and partitions.
+//! - [`ways`] compares the broadcast protocols.
+//! - [`tables`] reproduces the tables of Demers et al.
+//! - [`pictures`] renders plots and overlay diagrams as SVG.
+//!
+//! Invariants:
+//! - There are no clocks, threads or unseeded random numbers, so a seed reproduces a run exactly.
+//! - Each pair of nodes has a fixed latency, so its messages arrive in order, as on a QUIC stream.
 
 mod cycles;
 mod graph;

@@ -1,4 +1,4 @@
-//! Pictures (SVG): how a rumor spreads, and what an overlay looks like over time.
+//! SVG rendering of line plots, and of diagrams that show an overlay over time.
 
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
@@ -10,87 +10,88 @@ use maud::{Markup, html};
 
 use crate::{World, components_of};
 
-/// Colours that stay apart for most eyes (Okabe and Ito).
-const COLOURS: [&str; 7] = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#6b4e9e"];
+/// A palette that is distinguishable with common color blindness (Okabe and Ito).
+const COLORS: [&str; 7] = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#6b4e9e"];
 
-/// A line of a plot.
+/// One data series of a plot.
 #[derive(Clone, Debug)]
 pub struct Line {
-    /// What it is called.
+    /// The name in the legend.
     pub name: String,
-    /// Its points, x ascending.
+    /// The points, in ascending order of x.
     pub points: Vec<(f64, f64)>,
 }
 
-/// A plot of lines.
+/// A line plot.
 #[derive(Clone, Debug)]
 pub struct Plot {
-    /// Above it.
+    /// The title above the plot.
     pub title: String,
-    /// Under the x axis.
+    /// The label of the x axis.
     pub x: String,
-    /// Beside the y axis.
+    /// The label of the y axis.
     pub y: String,
-    /// Whether x is logarithmic.
+    /// Whether the x axis is logarithmic.
     pub log_x: bool,
-    /// The lines.
+    /// The data series.
     pub lines: Vec<Line>,
 }
 
 const PANEL: (f64, f64) = (480.0, 360.0);
-const INNER: (f64, f64, f64, f64) = (64.0, 44.0, 380.0, 250.0);
+const PLOT_AREA: (f64, f64, f64, f64) = (64.0, 44.0, 380.0, 250.0);
 
-/// Plots side by side.
+/// Renders plots side by side as one SVG document.
 pub fn plots(plots: &[Plot]) -> String {
     let panels = html! {
         @for (number, plot) in plots.iter().enumerate() {
-            g transform={ "translate(" (PANEL.0 * number as f64) " 0)" } { (draw_plot(plot)) }
+            g transform={ "translate(" (PANEL.0 * number as f64) " 0)" } { (render_plot(plot)) }
         }
     };
     let titles: Vec<&str> = plots.iter().map(|plot| plot.title.as_str()).collect();
-    picture(&titles.join("; "), PANEL.0 * plots.len() as f64, PANEL.1, &panels)
+    svg_document(&titles.join("; "), PANEL.0 * plots.len() as f64, PANEL.1, &panels)
 }
 
-fn picture(title: &str, width: f64, height: f64, body: &Markup) -> String {
+fn svg_document(title: &str, width: f64, height: f64, body: &Markup) -> String {
     svg::picture(title, &[Panel { width, height, body: html! { g font-size="12" { (body) } } }])
 }
 
-fn text(x: f64, y: f64, anchor: &str, words: &str) -> Markup {
-    html! { text x=(px(x)) y=(px(y)) text-anchor=(anchor) { (words) } }
+fn text(x: f64, y: f64, anchor: &str, label: &str) -> Markup {
+    html! { text x=(px(x)) y=(px(y)) text-anchor=(anchor) { (label) } }
 }
 
-/// A round step that divides `most` into about five.
-fn step(most: f64) -> f64 {
-    let rough = (most / 5.0).max(1e-9);
+/// Returns a round tick interval that divides `range` into about five steps.
+fn step(range: f64) -> f64 {
+    let rough = (range / 5.0).max(1e-9);
     let ten = 10_f64.powf(rough.log10().floor());
     [1.0, 2.0, 5.0, 10.0].into_iter().map(|factor| factor * ten).find(|step| *step >= rough).unwrap_or(rough)
 }
 
-fn draw_plot(plot: &Plot) -> Markup {
-    let (left, top, width, height) = INNER;
+fn render_plot(plot: &Plot) -> Markup {
+    let (left, top, width, height) = PLOT_AREA;
     let scale = |x: f64| if plot.log_x { x.max(1e-9).log10() } else { x };
     let all = || plot.lines.iter().flat_map(|line| line.points.iter());
-    let least_x = all().map(|(x, _)| scale(*x)).fold(f64::INFINITY, f64::min);
-    let most_x = all().map(|(x, _)| scale(*x)).fold(f64::NEG_INFINITY, f64::max);
-    let most_y = all().map(|(_, y)| *y).fold(0.0, f64::max).max(1e-9);
-    let y_step = step(most_y);
-    let y_steps = (most_y / y_step - 1e-9).ceil() as u32;
-    let most_y = f64::from(y_steps) * y_step;
-    let to_x = |x: f64| px(left + (scale(x) - least_x) / (most_x - least_x).max(1e-9) * width);
-    let to_y = |y: f64| px(top + height - y / most_y * height);
+    let min_x = all().map(|(x, _)| scale(*x)).fold(f64::INFINITY, f64::min);
+    let max_x = all().map(|(x, _)| scale(*x)).fold(f64::NEG_INFINITY, f64::max);
+    let max_y = all().map(|(_, y)| *y).fold(0.0, f64::max).max(1e-9);
+    let y_step = step(max_y);
+    let y_steps = (max_y / y_step - 1e-9).ceil() as u32;
+    let max_y = f64::from(y_steps) * y_step;
+    let to_x = |x: f64| px(left + (scale(x) - min_x) / (max_x - min_x).max(1e-9) * width);
+    let to_y = |y: f64| px(top + height - y / max_y * height);
     let ticks: Vec<f64> = if plot.log_x {
-        let (first, last) = (least_x.ceil() as i32, most_x.floor() as i32);
+        let (first, last) = (min_x.ceil() as i32, max_x.floor() as i32);
         (first..=last).map(|power| 10_f64.powi(power)).collect()
     } else {
-        let x_step = step(most_x - least_x);
-        (0..=20).map(|number| f64::from(number) * x_step).filter(|x| *x >= least_x && *x <= most_x).collect()
+        let x_step = step(max_x - min_x);
+        (0..=20).map(|number| f64::from(number) * x_step).filter(|x| *x >= min_x && *x <= max_x).collect()
     };
     let path = |line: &Line| {
         let points: Vec<String> = line.points.iter().map(|(x, y)| format!("{} {}", to_x(*x), to_y(*y))).collect();
         format!("M{}", points.join("L"))
     };
-    // What grows by steps ends high on the right; against the logarithm the lines part on the right, and the left has room.
-    let name_at = |number: usize| match plot.log_x {
+    // Place the legend where lines rarely go: bottom right for growth curves, and top left for
+    // logarithmic plots, whose lines diverge on the right.
+    let legend_position = |number: usize| match plot.log_x {
         true => (left + 14.0, top + 14.0 + 17.0 * number as f64),
         false => (left + width - 110.0, top + height - 14.0 - 17.0 * (plot.lines.len() - 1 - number) as f64),
     };
@@ -108,31 +109,31 @@ fn draw_plot(plot: &Plot) -> Markup {
         }
         path d={ "M" (left) " " (top) "v" (height) "h" (width) } stroke="#222" fill="none" {}
         @for (number, line) in plot.lines.iter().enumerate() {
-            @let (colour, (x, y)) = (COLOURS[number % COLOURS.len()], name_at(number));
-            path d=(path(line)) stroke=(colour) stroke-width="2" fill="none" {}
-            path d={ "M" (x) " " (y - 4.0) "h22" } stroke=(colour) stroke-width="3" {}
+            @let (color, (x, y)) = (COLORS[number % COLORS.len()], legend_position(number));
+            path d=(path(line)) stroke=(color) stroke-width="2" fill="none" {}
+            path d={ "M" (x) " " (y - 4.0) "h22" } stroke=(color) stroke-width="3" {}
             (text(x + 28.0, y, "start", &line.name))
         }
     }
 }
 
-/// Up to so many nodes stand on a circle, with their names.
-const FEW: usize = 30;
+/// The largest number of nodes that are drawn on a single circle with labels.
+const LABELED_NODES_MAX: usize = 30;
 
-/// One moment of an overlay.
+/// A snapshot of an overlay.
 #[derive(Clone, Debug)]
 pub struct Moment {
-    /// Above it.
+    /// The title above the diagram.
     pub title: String,
-    /// Below it.
+    /// The caption below the diagram.
     pub note: String,
-    /// The component of each node that runs.
+    /// The component number of each running node.
     component: BTreeMap<NodeId, usize>,
-    /// Links: (smaller, larger, whether the broadcast tree runs over it, whether both ends run).
+    /// The links, as (smaller ID, larger ID, is in the broadcast tree, both nodes are running).
     links: Vec<(NodeId, NodeId, bool, bool)>,
 }
 
-/// What the overlay looks like now.
+/// Takes a snapshot of the overlay of `world`.
 pub fn moment(world: &World, title: &str) -> Moment {
     let view = |node: &NodeId| {
         let layer = world.layer(*node)?;
@@ -142,10 +143,10 @@ pub fn moment(world: &World, title: &str) -> Moment {
     moment_of(&world.members().iter().filter_map(view).collect(), title)
 }
 
-/// Neighbours of each node that runs, and whether the broadcast tree runs over the link.
+/// The neighbors of each running node, each with whether the link is in the broadcast tree.
 pub type Views = BTreeMap<NodeId, Vec<(NodeId, bool)>>;
 
-/// The moment that these views show; nodes are numbered from 1.
+/// Builds a snapshot from the views of the nodes, which are numbered from 1.
 pub fn moment_of(views: &Views, title: &str) -> Moment {
     let last = views.keys().next_back().map_or(0, |node| usize::from(node.0));
     let mut peers = vec![None; last];
@@ -175,25 +176,28 @@ pub fn moment_of(views: &Views, title: &str) -> Moment {
     Moment { title: title.to_owned(), note, component, links }
 }
 
-/// Places for a picture: rings by the hops of a broadcast, angles so that every subtree has a sector of its own. Whom the broadcast
-/// did not reach stands outside.
+/// Computes node positions from the tree along which broadcast `id` spread.
+///
+/// A node's distance from the center is its hop count, and each subtree has its own sector. Nodes
+/// that the broadcast did not reach are placed on the outside.
 pub fn places(world: &World, id: MessageId) -> BTreeMap<NodeId, (f64, f64)> {
-    let way = |node: &NodeId| (*node, world.layer(*node).and_then(|layer| Some(layer.log().held(id)?.from)));
-    places_of(&world.members().iter().map(way).collect(), id.origin)
+    let source = |node: &NodeId| (*node, world.layer(*node).and_then(|layer| Some(layer.log().held(id)?.from)));
+    places_of(&world.members().iter().map(source).collect(), id.origin)
 }
 
-/// The same for a broadcast that came to each node from another: `None`: not at all; `Some(None)`: it is the origin.
+/// Computes node positions like [`places`], from the parent of each node in a broadcast tree. In
+/// `parents`, `None` is a node that was not reached, and `Some(None)` is the origin.
 ///
-/// Few nodes stand on one circle, in the order of the tree: on rings three of them would often lie on a line, and their links on
-/// each other.
-pub fn places_of(ways: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: NodeId) -> BTreeMap<NodeId, (f64, f64)> {
-    if ways.len() <= FEW {
-        return on_a_circle(ways, origin);
+/// A small cluster is placed on one circle, in tree order. On concentric rings, three nodes would
+/// often be collinear and their links would overlap.
+pub fn places_of(parents: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: NodeId) -> BTreeMap<NodeId, (f64, f64)> {
+    if parents.len() <= LABELED_NODES_MAX {
+        return on_a_circle(parents, origin);
     }
     let mut children: BTreeMap<NodeId, Vec<NodeId>> = BTreeMap::new();
     let mut outside = Vec::new();
-    for (node, way) in ways {
-        match way {
+    for (node, source) in parents {
+        match source {
             Some(Some(parent)) => children.entry(*parent).or_default().push(*node),
             Some(None) => {}
             None => outside.push(*node),
@@ -219,8 +223,8 @@ pub fn places_of(ways: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: NodeId
             angle += share;
         }
     }
-    // Who heard of it from one that was not reached any more, or went since, stands nowhere else.
-    outside.extend(ways.keys().filter(|node| !polar.contains_key(node) && ways[node].is_some()));
+    // A node whose path to the origin is no longer known also goes on the outside.
+    outside.extend(parents.keys().filter(|node| !polar.contains_key(node) && parents[node].is_some()));
     let rings = polar.values().map(|(ring, ..)| *ring).fold(1.0, f64::max);
     let count = outside.len().max(1) as f64;
     let far = outside.into_iter().enumerate().map(|(number, node)| {
@@ -234,18 +238,18 @@ pub fn places_of(ways: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: NodeId
     near.chain(far).collect()
 }
 
-/// Nodes on a circle, each beside those that heard of the broadcast from it.
-fn on_a_circle(ways: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: NodeId) -> BTreeMap<NodeId, (f64, f64)> {
+/// Places the nodes on a circle in depth-first order of the broadcast tree.
+fn on_a_circle(parents: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: NodeId) -> BTreeMap<NodeId, (f64, f64)> {
     let mut order = Vec::new();
     let mut open = vec![origin];
     while let Some(node) = open.pop() {
-        if !ways.contains_key(&node) || order.contains(&node) {
+        if !parents.contains_key(&node) || order.contains(&node) {
             continue;
         }
         order.push(node);
-        open.extend(ways.iter().rev().filter(|(_, way)| **way == Some(Some(node))).map(|(child, _)| *child));
+        open.extend(parents.iter().rev().filter(|(_, source)| **source == Some(Some(node))).map(|(child, _)| *child));
     }
-    let rest: Vec<NodeId> = ways.keys().copied().filter(|node| !order.contains(node)).collect();
+    let rest: Vec<NodeId> = parents.keys().copied().filter(|node| !order.contains(node)).collect();
     order.extend(rest);
     let count = order.len().max(1) as f64;
     let place = |(number, node): (usize, NodeId)| {
@@ -255,8 +259,10 @@ fn on_a_circle(ways: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: NodeId) 
     order.into_iter().enumerate().map(place).collect()
 }
 
-/// Moments side by side: nodes coloured by component, dead ones as crosses; links of the broadcast tree strong, the others thin,
-/// dead ones dashed in red.
+/// Renders snapshots side by side as one SVG document.
+///
+/// Nodes are colored by component, and dead nodes are crosses. Links in the broadcast tree are
+/// thick, other links are thin, and links to dead nodes are dashed and red.
 pub fn strip(moments: &[Moment], places: &BTreeMap<NodeId, (f64, f64)>) -> String {
     const SIDE: f64 = 460.0;
     let panels = html! {
@@ -264,41 +270,41 @@ pub fn strip(moments: &[Moment], places: &BTreeMap<NodeId, (f64, f64)>) -> Strin
             g transform={ "translate(" (SIDE * (number as f64 + 0.5)) " 0)" } {
                 (text(0.0, 22.0, "middle", &moment.title))
                 (text(0.0, SIDE + 56.0, "middle", &moment.note))
-                g transform={ "translate(0 " (34.0 + SIDE / 2.0) ")" } { (draw_moment(moment, places, SIDE / 2.0 - 14.0)) }
+                g transform={ "translate(0 " (34.0 + SIDE / 2.0) ")" } { (render_snapshot(moment, places, SIDE / 2.0 - 14.0)) }
             }
         }
     };
-    picture("The overlay over time", SIDE * moments.len() as f64, SIDE + 70.0, &panels)
+    svg_document("The overlay over time", SIDE * moments.len() as f64, SIDE + 70.0, &panels)
 }
 
-/// Around (0, 0).
-fn draw_moment(moment: &Moment, places: &BTreeMap<NodeId, (f64, f64)>, radius: f64) -> Markup {
-    let is_few = places.len() <= FEW;
+/// Renders one snapshot, centered on the origin.
+fn render_snapshot(moment: &Moment, places: &BTreeMap<NodeId, (f64, f64)>, radius: f64) -> Markup {
+    let is_labeled = places.len() <= LABELED_NODES_MAX;
     let at = |node: &NodeId| {
         let (x, y) = places.get(node).copied().unwrap_or((1.0, 1.0));
         (px(x * radius), px(y * radius))
     };
-    // The strong ones last, on top.
+    // Draw the tree links last, so that they are on top.
     let mut links = moment.links.clone();
     links.sort_by_key(|(a, b, eager, alive)| (*alive && *eager, !*alive, *a, *b));
     let style = |eager, alive| match (alive, eager) {
         (false, _) => ("#d00000", "1"),
         (true, true) => ("#333", "1.6"),
-        (true, false) if is_few => ("#999", "1"),
+        (true, false) if is_labeled => ("#999", "1"),
         (true, false) => ("#ccc", "0.6"),
     };
     html! {
         @for (a, b, eager, alive) in &links {
-            @let ((x1, y1), (x2, y2), (colour, width)) = (at(a), at(b), style(*eager, *alive));
-            path d={ "M" (x1) " " (y1) "L" (x2) " " (y2) } stroke=(colour) stroke-width=(width)
+            @let ((x1, y1), (x2, y2), (color, width)) = (at(a), at(b), style(*eager, *alive));
+            path d={ "M" (x1) " " (y1) "L" (x2) " " (y2) } stroke=(color) stroke-width=(width)
                 stroke-dasharray=[(!alive).then_some("3 3")] {}
         }
         @for node in places.keys() {
             @let (x, y) = at(node);
-            // Outside of the circle, where no link runs.
-            @if is_few { (text(x * 1.06, y * 1.06 + 4.0, "middle", &node.to_string())) }
+            // The label goes outside the circle, where there are no links.
+            @if is_labeled { (text(x * 1.06, y * 1.06 + 4.0, "middle", &node.to_string())) }
             @if let Some(component) = moment.component.get(node) {
-                circle cx=(x) cy=(y) r="4" fill=(COLOURS[component % COLOURS.len()]) { title { (node) } }
+                circle cx=(x) cy=(y) r="4" fill=(COLORS[component % COLORS.len()]) { title { (node) } }
             } @else {
                 path d={ "M" (x - 3.0) " " (y - 3.0) "l6 6m0 -6l-6 6" } stroke="#999" stroke-width="1.5" { title { (node) ", dead" } }
             }
@@ -321,33 +327,33 @@ mod tests {
         let before = moment(&world, "before");
         kill_share(&mut world, 0.2);
         let after = moment(&world, "after");
-        let picture = strip(&[before, after], &places);
-        assert_eq!(picture.matches("<circle").count(), 30 + 24);
-        assert_eq!(picture.matches(", dead</title>").count(), 6);
-        assert!(picture.contains("stroke-dasharray") && picture.ends_with("</svg>\n"));
+        let diagram = strip(&[before, after], &places);
+        assert_eq!(diagram.matches("<circle").count(), 30 + 24);
+        assert_eq!(diagram.matches(", dead</title>").count(), 6);
+        assert!(diagram.contains("stroke-dasharray") && diagram.ends_with("</svg>\n"));
     }
 
     #[test]
-    fn few_nodes_stand_apart_on_a_circle_with_their_names() {
+    fn a_small_cluster_is_spread_on_a_circle_with_labels() {
         let node = NodeId;
-        // A line of five, and two that heard of nothing.
-        let mut ways: BTreeMap<NodeId, Option<Option<NodeId>>> =
+        // A chain of five nodes, and two nodes that were not reached.
+        let mut parents: BTreeMap<NodeId, Option<Option<NodeId>>> =
             (2..=5).map(|n| (node(n), Some(Some(node(n - 1))))).collect();
-        ways.extend([(node(1), Some(None)), (node(6), None), (node(7), None)]);
-        let places = places_of(&ways, node(1));
+        parents.extend([(node(1), Some(None)), (node(6), None), (node(7), None)]);
+        let places = places_of(&parents, node(1));
         assert_eq!(places.len(), 7);
         let all: Vec<(f64, f64)> = places.values().copied().collect();
         for (one, (x1, y1)) in all.iter().enumerate() {
             assert!((x1.hypot(*y1) - 0.92).abs() < 1e-9, "on the circle");
             assert!(all[..one].iter().all(|(x, y)| (x - x1).hypot(y - y1) > 0.3), "apart");
         }
-        let views = ways.keys().map(|node| (*node, Vec::new())).collect();
-        let picture = strip(&[moment_of(&views, "now")], &places);
-        assert!((1..=7).all(|n| picture.contains(&format!(">n{n}</text>"))), "{picture}");
+        let views = parents.keys().map(|node| (*node, Vec::new())).collect();
+        let diagram = strip(&[moment_of(&views, "now")], &places);
+        assert!((1..=7).all(|n| diagram.contains(&format!(">n{n}</text>"))), "{diagram}");
     }
 
     #[test]
-    fn a_plot_has_a_line_and_a_name_for_each() {
+    fn a_plot_has_a_line_and_a_legend_entry_for_each_series() {
         let line = |name: &str| Line { name: name.to_owned(), points: vec![(1.0, 0.5), (10.0, 2.0), (100.0, 3.0)] };
         let plot = Plot {
             title: "t".into(),
@@ -356,8 +362,8 @@ mod tests {
             log_x: true,
             lines: vec![line("a < b"), line("c")],
         };
-        let picture = plots(&[plot]);
-        assert_eq!(picture.matches("stroke-width=\"2\"").count(), 2);
-        assert!(picture.contains("a &lt; b") && picture.contains(">100<"));
+        let diagram = plots(&[plot]);
+        assert_eq!(diagram.matches("stroke-width=\"2\"").count(), 2);
+        assert!(diagram.contains("a &lt; b") && diagram.contains(">100<"));
     }
 }

@@ -1,7 +1,9 @@
-//! Plumtree and HyParView under the loads and failures that their papers and a peer's simulator measured.
+//! Experiments with Plumtree and HyParView, under the loads and failures that were measured in
+//! their papers and in another implementation's simulator.
 //!
-//! Every scenario begins alike: nodes join through the first one, one each millisecond, and the overlay then has time to
-//! settle. The exchange of digests is switched off: what arrives, the broadcast itself brought.
+//! In every scenario, one node per millisecond joins through the first node, and the overlay then
+//! settles. Except in [`idle`], the digest exchange is off, so every delivery is due to the
+//! broadcast.
 
 use std::sync::Arc;
 
@@ -13,10 +15,11 @@ use rand::RngExt;
 
 use crate::{Shape, World, WorldConfig, components, shape};
 
-/// Bytes of each broadcast.
+/// The size of each broadcast in bytes.
 const PAYLOAD: usize = 64;
 
-/// Plumtree over HyParView with one contact, as a world of `nodes` that joined it one each millisecond.
+/// Returns a world of Plumtree over HyParView whose nodes have joined through n1, one per
+/// millisecond, and then settled for `settle_ms`.
 pub fn grown(nodes: u16, seed: u64, settle_ms: u64) -> World {
     let dissemination = DisseminationConfig {
         exchange: ExchangeConfig { interval_ms: 0, ..ExchangeConfig::default() },
@@ -37,36 +40,37 @@ fn grown_with(dissemination: DisseminationConfig, nodes: u16, seed: u64, settle_
     world
 }
 
-/// What a series of broadcasts cost and brought; means over the broadcasts.
+/// The cost and reach of a series of broadcasts. Values are means unless stated otherwise.
 #[derive(Clone, Debug, Default)]
 pub struct Series {
-    /// Nodes.
+    /// The number of nodes.
     pub nodes: u16,
-    /// Payloads received for each node that had to get one, less one.
+    /// The relative message redundancy: payloads received per recipient, minus one.
     pub redundancy: f64,
-    /// The same for the very first broadcast, which makes the tree.
+    /// The redundancy of the first broadcast, which builds the tree.
     pub redundancy_first: f64,
-    /// Hops of the last delivery.
+    /// The largest hop count of a delivery.
     pub last_hop: f64,
-    /// Until the last delivery, milliseconds.
+    /// The time until the last delivery, in milliseconds.
     pub duration_ms: f64,
-    /// Deliveries that never were, sum.
+    /// The total number of missed deliveries.
     pub missed: usize,
-    /// Messages without payload for each node and broadcast.
+    /// The number of control messages per node and broadcast.
     pub control: f64,
-    /// Bytes of these for each node and broadcast.
+    /// The bytes of control messages per node and broadcast.
     pub control_bytes: f64,
     /// The overlay before the first broadcast.
     pub shape: Shape,
 }
 
-/// Deliveries that are missing, among the nodes that run.
+/// Returns the number of running nodes that have not delivered broadcast `id`.
 pub fn missed(world: &World, id: MessageId) -> usize {
     let spread = world.spread(id);
     world.running().filter(|node| !spread.has_reached(*node)).count()
 }
 
-/// Ten broadcasts that are not counted, then thirty, one a second, from the first node or from random ones.
+/// Measures 30 broadcasts after 10 warm-up broadcasts, one per second. The sender is a random node
+/// if `many_senders` is true, and the first node otherwise.
 pub fn series(nodes: u16, seed: u64, many_senders: bool) -> Series {
     let mut world = grown(nodes, seed, 600_000);
     let mut result = Series { nodes, shape: shape(&world), ..Series::default() };
@@ -93,36 +97,37 @@ pub fn series(nodes: u16, seed: u64, many_senders: bool) -> Series {
         }
     }
     let ended = world.counters();
-    let each = f64::from(nodes) * f64::from(counted);
-    result.control = (ended.control_sent - begun.control_sent) as f64 / each;
-    result.control_bytes = (ended.control_bytes_sent - begun.control_bytes_sent) as f64 / each;
+    let divisor = f64::from(nodes) * f64::from(counted);
+    result.control = (ended.control_sent - begun.control_sent) as f64 / divisor;
+    result.control_bytes = (ended.control_bytes_sent - begun.control_bytes_sent) as f64 / divisor;
     result
 }
 
-/// What is left after a part of the nodes failed at once.
+/// The state of an overlay after many nodes failed at once.
 #[derive(Clone, Debug, Default)]
 pub struct Aftermath {
-    /// Survivors.
+    /// The number of surviving nodes.
     pub survivors: usize,
-    /// Of them, in the component of the sender at the end.
+    /// The number of survivors in the sender's component at the end.
     pub in_component: usize,
-    /// For each broadcast, one a second from the moment of the failure on: the share of the survivors that it reached by
-    /// the time of the next.
+    /// For each broadcast after the failure, the share of survivors that it reached within a
+    /// second.
     pub reached: Vec<f64>,
-    /// The same at the end, ten seconds after the last.
+    /// For each broadcast, the share of survivors reached ten seconds after the last broadcast.
     pub reached_finally: Vec<f64>,
-    /// Survivors in the sender's component that the first broadcast never reached.
+    /// The number of survivors in the sender's component that never got the first broadcast.
     pub first_missed: usize,
-    /// Until the last delivery of the first broadcast, milliseconds.
+    /// The time until the last delivery of the first broadcast, in milliseconds.
     pub first_ms: f64,
-    /// How long the recovery took, milliseconds: until no view names a dead node any more and the survivors form as few
-    /// components as they ever do, looked at ten times a second. `None`: it did not end.
+    /// The milliseconds until the number of components plus links to dead nodes stopped changing.
+    /// It is sampled every 100 ms, and `None` if there was no sample.
     pub recovered_ms: Option<u64>,
     /// The overlay at the end.
     pub shape: Shape,
 }
 
-/// Kills `share` of the nodes at once, never the first, which then broadcasts twenty times, once a second.
+/// Kills `share` of the nodes at once. The first node survives and sends 20 broadcasts, one per
+/// second.
 pub fn massive_failure(nodes: u16, seed: u64, share: f64) -> Aftermath {
     let mut world = grown(nodes, seed, 120_000);
     for _ in 0..10 {
@@ -132,21 +137,21 @@ pub fn massive_failure(nodes: u16, seed: u64, share: f64) -> Aftermath {
     kill_share(&mut world, share);
     let survivors = world.running().count();
     let mut result = Aftermath { survivors, ..Aftermath::default() };
-    let of_all = |missed: usize| (survivors - missed) as f64 / survivors as f64;
+    let share_reached = |missed: usize| (survivors - missed) as f64 / survivors as f64;
     let mut ids = Vec::new();
-    let mut repair = Repair::default();
+    let mut recovery = RecoveryMonitor::default();
     for _ in 0..20 {
         let id = world.publish(NodeId(1), PAYLOAD);
-        repair.watch(&mut world, 1_000);
-        result.reached.push(of_all(missed(&world, id)));
+        recovery.watch(&mut world, 1_000);
+        result.reached.push(share_reached(missed(&world, id)));
         ids.push(id);
     }
-    repair.watch(&mut world, 10_000);
-    result.recovered_ms = repair.ended_ms();
-    result.reached_finally = ids.iter().map(|id| of_all(missed(&world, *id))).collect();
+    recovery.watch(&mut world, 10_000);
+    result.recovered_ms = recovery.ended_ms();
+    result.reached_finally = ids.iter().map(|id| share_reached(missed(&world, *id))).collect();
     let component = components(&world);
-    let place = |node: NodeId| usize::from(node.0) - 1;
-    let inside: Vec<NodeId> = world.running().filter(|node| component[place(*node)] == component[0]).collect();
+    let node_index = |node: NodeId| usize::from(node.0) - 1;
+    let inside: Vec<NodeId> = world.running().filter(|node| component[node_index(*node)] == component[0]).collect();
     let first = world.spread(ids[0]);
     result.in_component = inside.len();
     result.first_missed = inside.iter().filter(|node| !first.has_reached(**node)).count();
@@ -155,71 +160,72 @@ pub fn massive_failure(nodes: u16, seed: u64, share: f64) -> Aftermath {
     result
 }
 
-/// How the survivors of a failure find together, looked at ten times a second until nothing is left to be mended.
+/// Samples the damage to an overlay every 100 ms until it has fully recovered.
 #[derive(Debug, Default)]
-struct Repair {
+struct RecoveryMonitor {
     passed_ms: u64,
-    /// After so many milliseconds: the number of components; links to dead nodes count as one more each.
-    wounds: Vec<(u64, usize)>,
+    /// Pairs of the elapsed milliseconds and the number of components plus links to dead nodes.
+    damage: Vec<(u64, usize)>,
 }
 
-impl Repair {
+impl RecoveryMonitor {
     fn watch(&mut self, world: &mut World, milliseconds: u64) {
         for _ in 0..milliseconds / 100 {
             world.run_ms(100);
             self.passed_ms += 100;
-            // One component without a dead link: there is nothing better.
-            if self.wounds.last().is_none_or(|(_, wounds)| *wounds > 1) {
-                self.wounds.push((self.passed_ms, parts(world) + dead_links(world)));
+            // A value of 1 is one component without dead links, which cannot improve.
+            if self.damage.last().is_none_or(|(_, damage)| *damage > 1) {
+                self.damage.push((self.passed_ms, component_count(world) + dead_links(world)));
             }
         }
     }
 
     fn ended_ms(&self) -> Option<u64> {
-        let (_, last) = self.wounds.last()?;
-        let ended = self.wounds.iter().rev().take_while(|(_, wounds)| wounds == last).last()?;
+        let (_, last) = self.damage.last()?;
+        let ended = self.damage.iter().rev().take_while(|(_, damage)| damage == last).last()?;
         Some(ended.0)
     }
 }
 
-fn parts(world: &World) -> usize {
+fn component_count(world: &World) -> usize {
     components(world).into_iter().flatten().max().map_or(0, |last| last + 1)
 }
 
-/// Links in active views to nodes that do not run.
+/// Counts the links in active views that lead to dead nodes.
 fn dead_links(world: &World) -> usize {
     let views = world.running().filter_map(|node| Some(world.layer(node)?.peers()));
     views.flat_map(|peers| peers.iter()).filter(|peer| world.layer(*peer).is_none()).count()
 }
 
-/// Kills a share of the nodes, never the first.
+/// Kills a random share of the running nodes, except the first node.
 pub fn kill_share(world: &mut World, share: f64) {
     let mut victims: Vec<NodeId> = world.running().filter(|node| node.0 != 1).collect();
     let count = ((victims.len() + 1) as f64 * share) as usize;
-    for place in 0..count {
-        let other = world.rng().random_range(place..victims.len());
-        victims.swap(place, other);
+    for index in 0..count {
+        let other = world.rng().random_range(index..victims.len());
+        victims.swap(index, other);
     }
     victims.truncate(count);
     world.kill_all(&victims);
 }
 
-/// Two halves that were parted.
+/// The result of partitioning an overlay into halves and healing the partition.
 #[derive(Clone, Debug, Default)]
 pub struct Merge {
-    /// Components shortly before the cut was healed.
+    /// The number of components just before the partition healed.
     pub parted: usize,
-    /// Links from one half to the other at that time, as the views say.
+    /// The number of links between the halves that were still in a view at that time.
     pub crossing: usize,
-    /// From the healing until the overlay was one component, milliseconds; `None`: it was not within five minutes.
+    /// The milliseconds from healing until the overlay was connected, or `None` if that took more
+    /// than five minutes.
     pub merged_ms: Option<u64>,
-    /// Neighbours put out for others since the healing.
+    /// The number of neighbors evicted from active views after healing.
     pub evictions: u64,
-    /// Survivors that a broadcast five minutes after the healing did not reach.
+    /// The number of nodes that missed a broadcast sent five minutes after healing.
     pub missed: usize,
 }
 
-/// Parts the nodes into halves for ten minutes.
+/// Partitions the nodes into halves for ten minutes and measures how they merge.
 pub fn partition_and_merge(nodes: u16, seed: u64) -> Merge {
     let mut world = grown(nodes, seed, 120_000);
     world.cut(|node| (node.0 % 2) as u8);
@@ -247,16 +253,16 @@ pub fn partition_and_merge(nodes: u16, seed: u64) -> Merge {
     result
 }
 
-/// What a settled overlay says while nothing is published, the exchange of digests every 2 s included.
+/// The traffic of a settled overlay without broadcasts, including a digest exchange every 2 s.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Idle {
-    /// Messages for each node and second.
+    /// The messages per node and second.
     pub messages: f64,
-    /// Their bytes, without frame and transport.
+    /// The bytes per node and second, without framing and transport overhead.
     pub bytes: f64,
 }
 
-/// Ten minutes after it was grown, over one minute.
+/// Measures idle traffic for one minute, after the overlay has settled for ten minutes.
 pub fn idle(nodes: u16, seed: u64) -> Idle {
     let hyparview = HyParViewConfig { contacts: vec![NodeId(1)], ..HyParViewConfig::default() };
     let dissemination = DisseminationConfig { hyparview, ..DisseminationConfig::default() };
@@ -264,14 +270,15 @@ pub fn idle(nodes: u16, seed: u64) -> Idle {
     let before = world.counters();
     world.run_ms(60_000);
     let after = world.counters();
-    let each = f64::from(nodes) * 60.0;
+    let divisor = f64::from(nodes) * 60.0;
     Idle {
-        messages: (after.control_sent - before.control_sent) as f64 / each,
-        bytes: (after.control_bytes_sent - before.control_bytes_sent) as f64 / each,
+        messages: (after.control_sent - before.control_sent) as f64 / divisor,
+        bytes: (after.control_bytes_sent - before.control_bytes_sent) as f64 / divisor,
     }
 }
 
-/// Ten broadcasts, one a second: what a benchmark measures. Returns the deliveries and the events.
+/// Sends ten broadcasts, one per second, for benchmarks. Returns the numbers of deliveries and
+/// events.
 pub fn ten_rounds(world: &mut World) -> (usize, u64) {
     let begun = world.events();
     let mut delivered = 0;

@@ -1,10 +1,10 @@
-//! Events by time, and of one time in the order in which they were planned.
+//! The event queue, ordered by time and then by the order of scheduling.
 //!
-//! Time has steps of 0.1 ms, so many events share one, and a step is a list that is filled at its end.
+//! Time advances in steps of 0.1 ms. Many events share a step, so each step is a FIFO queue.
 
 use std::collections::{BTreeMap, VecDeque};
 
-/// Nanoseconds in a step.
+/// The length of a step in nanoseconds.
 pub(crate) const STEP_NS: u64 = 100_000;
 
 #[derive(Debug)]
@@ -19,24 +19,25 @@ impl<E> Schedule<E> {
         Schedule { steps: BTreeMap::new(), now: 0, waiting: 0 }
     }
 
-    /// Nanoseconds since the start.
+    /// Returns the virtual time in nanoseconds.
     pub(crate) fn now(&self) -> u64 {
         self.now * STEP_NS
     }
 
-    /// Events that wait.
+    /// Returns the number of pending events.
     pub(crate) fn waiting(&self) -> usize {
         self.waiting
     }
 
-    /// Plans an event for that time, or for the step behind it.
+    /// Schedules an event for the first step at or after `at_ns`.
     pub(crate) fn push(&mut self, at_ns: u64, event: E) {
         self.waiting += 1;
         let step = at_ns.div_ceil(STEP_NS).max(self.now);
         self.steps.entry(step).or_default().push_back(event);
     }
 
-    /// Takes the next event that is due by `until_ns`; without one it is `until_ns` now.
+    /// Removes the next event that is due by `until_ns`. If there is none, advances the clock to
+    /// that time.
     pub(crate) fn pop(&mut self, until_ns: u64) -> Option<E> {
         let until = until_ns / STEP_NS;
         let mut first = match self.steps.first_entry() {
@@ -61,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn by_time_then_by_order_of_planning_and_never_early() {
+    fn events_pop_by_time_then_scheduling_order_and_never_early() {
         let mut schedule = Schedule::new();
         for (at, name) in [(5 * STEP_NS, "c"), (3 * STEP_NS, "a"), (5 * STEP_NS - 1, "d"), (3 * STEP_NS, "b")] {
             schedule.push(at, name);

@@ -1,41 +1,54 @@
-//! The tables of Demers and others, "Epidemic algorithms for replicated database maintenance" (1987), beside what the
-//! node's own rumor code brings in synchronous cycles with 1,000 nodes.
+//! Compares the node's rumor mongering, in synchronous cycles with 1,000 nodes, with the tables of
+//! Demers et al., "Epidemic algorithms for replicated database maintenance" (1987).
 //!
-//! Cycles are counted from 1, the one in which the origin makes its first contact.
-//! The table of pulls was not checked against the paper itself.
+//! The origin makes its first contact in cycle 1. The figures of the pull table were not checked
+//! against the paper itself.
 //!
-//! *What the paper's figures can carry.* They are printed with one to three digits, so 0.008 is anything from 0.0075 to 0.0085; and
-//! they are means of trials of its own. How many is not said where the tables stand; a residue of 4.0e-6 of 1,000 nodes is one
-//! node missed in 250 trials, and no fewer trials can bring that figure ([`PAPER_TRIALS`]). A figure agrees if it is within 5 % of
-//! the paper's, or closer than the paper's rounding and the sampling errors of both let expect. There are 39 figures at once, so
-//! these errors are taken so wide ([`DEVIATIONS`]) that all 39 hold together with 95 %.
+//! # Tolerance
 //!
-//! *The readings.* Of the readings that the text allows (the recipient judged as of the start of the cycle or at once; counters
-//! reset by a useful contact or not; contacts drawn among all nodes or all others) one fits every row of tables 1 and 3: judged as
-//! of the start, reset; whom contacts are drawn among shows nowhere. For blind coins only that last choice is left, so the residue
-//! is the solution of s = exp(-k (1 - s)) ([`blind_coin_limit`]): 0.0198 and 0.0070 for k = 4 and 5, where the paper has 0.021 and
-//! 0.008. No other reading comes closer to those; they are what 250 trials may bring.
+//! The paper's figures have one to three digits, so 0.008 means 0.0075 to 0.0085. They are also
+//! means over an unstated number of trials. A residue of 4.0e-6 with 1,000 nodes is one missed node
+//! in 250 trials, so there were at least that many ([`PAPER_TRIALS`]).
+//!
+//! A measurement agrees if it is within 5% of the paper's figure, or within the paper's rounding
+//! plus both sampling errors. The sampling errors are scaled by [`DEVIATIONS`], so that all 39
+//! figures agree together with a probability of 95%.
+//!
+//! # Interpretation of the paper
+//!
+//! The paper leaves three choices open:
+//!
+//! 1. Whether feedback reflects the recipient's state at the start of the cycle or at the contact.
+//! 2. Whether a useful contact resets the counter.
+//! 3. Whether a node picks its contact among all nodes or among the other nodes.
+//!
+//! Only start-of-cycle feedback with a reset fits every row of tables 1 and 3. The third choice has
+//! no visible effect, and it is the only one that applies to blind coins. Their residue is
+//! therefore the solution of s = exp(-k (1 - s)) ([`blind_coin_limit`]). That gives 0.0198 and
+//! 0.0070 for k = 4 and 5, where the paper has 0.021 and 0.008. No interpretation comes closer, and
+//! the difference is within the sampling error of 250 trials.
 
 use hearsay_core::dissemination::{Direction, Interest, LossBy, RumorConfig};
 
 use crate::cycles::{Outcome, Trial};
 
-/// Trials behind each figure of the paper, as far as its figures tell.
+/// The number of trials per figure in the paper, as inferred from its smallest figure.
 pub const PAPER_TRIALS: f64 = 250.0;
-/// Standard errors that a difference may have: each of 39 figures is within them with 99.87 %, all of them with 95 %.
+/// The allowed difference in standard errors. One figure is within it with a probability of 99.87%,
+/// and all 39 with 95%.
 pub const DEVIATIONS: f64 = 3.2;
 
-/// A figure as the paper prints it.
+/// A figure exactly as the paper prints it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Printed(pub &'static str);
 
 impl Printed {
-    /// The figure.
+    /// Returns the numeric value.
     pub fn value(self) -> f64 {
         self.0.parse().expect("the paper's figures are numbers")
     }
 
-    /// Half a unit of its last digit: how far off rounding may have put it.
+    /// Returns the maximum rounding error, which is half a unit of the last digit.
     pub fn rounding(self) -> f64 {
         let (digits, power) = self.0.split_once('e').unwrap_or((self.0, "0"));
         let decimals = digits.split_once('.').map_or(0, |(_, decimals)| decimals.len() as i32);
@@ -44,14 +57,14 @@ impl Printed {
     }
 }
 
-/// A row of the paper.
+/// A row of a table in the paper.
 #[derive(Clone, Copy, Debug)]
 pub struct PaperRow {
-    /// The k of coin or counter.
+    /// The parameter k of the coin or counter.
     pub k: u32,
-    /// Share of the nodes never reached.
+    /// The share of the nodes that were never reached.
     pub residue: Printed,
-    /// Transmissions for each node.
+    /// The number of transmissions per node.
     pub traffic: Printed,
     /// The cycle of the last delivery.
     pub last: Printed,
@@ -60,13 +73,13 @@ pub struct PaperRow {
 /// A table of the paper.
 #[derive(Clone, Copy, Debug)]
 pub struct PaperTable {
-    /// What it is about.
+    /// The table's number and protocol variant.
     pub name: &'static str,
-    /// Which way rumors go.
+    /// Whether rumors are pushed or pulled.
     pub direction: Direction,
-    /// Which contacts cost interest.
+    /// Whether all contacts or only redundant ones reduce a node's interest in a rumor.
     pub interest: Interest,
-    /// How it is lost.
+    /// Whether a node loses interest by a coin flip or by a counter.
     pub loss_by: LossBy,
     /// Whether the figures were checked against the paper.
     pub verified: bool,
@@ -78,7 +91,7 @@ const fn row(k: u32, residue: &'static str, traffic: &'static str, last: &'stati
     PaperRow { k, residue: Printed(residue), traffic: Printed(traffic), last: Printed(last) }
 }
 
-/// The tables.
+/// The three tables of the paper.
 pub const TABLES: [PaperTable; 3] = [
     PaperTable {
         name: "table 1: push, feedback, counter",
@@ -118,21 +131,21 @@ pub const TABLES: [PaperTable; 3] = [
     },
 ];
 
-/// A mean with its 95 % confidence interval.
+/// A mean with its 95% confidence interval.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Estimate {
     /// The mean.
     pub mean: f64,
-    /// Half of the interval's width.
+    /// Half the width of the interval.
     pub half: f64,
-    /// Standard deviation of a sample.
+    /// The sample standard deviation.
     pub deviation: f64,
-    /// Samples.
+    /// The number of samples.
     pub count: f64,
 }
 
 impl Estimate {
-    /// Of independent samples, two at least.
+    /// Computes the estimate from at least two independent samples.
     pub fn of(samples: impl Iterator<Item = f64> + Clone) -> Estimate {
         let count = samples.clone().count() as f64;
         let mean = samples.clone().sum::<f64>() / count;
@@ -140,31 +153,32 @@ impl Estimate {
         Estimate { mean, half: 1.96 * (variance / count).sqrt(), deviation: variance.sqrt(), count }
     }
 
-    /// How far the paper's figure may be from the mean: 5 % of it, or its rounding and the sampling errors of both.
+    /// Returns the allowed difference from the paper's figure: the larger of 5% of that figure, and
+    /// its rounding error plus both sampling errors.
     pub fn tolerance(self, paper: Printed) -> f64 {
         let error = self.deviation * (1.0 / self.count + 1.0 / PAPER_TRIALS).sqrt();
         (0.05 * paper.value()).max(paper.rounding() + DEVIATIONS * error)
     }
 
-    /// Whether it is no farther.
+    /// Returns whether the mean is within [`Estimate::tolerance`] of the paper's figure.
     pub fn agrees_with(self, paper: Printed) -> bool {
         (self.mean - paper.value()).abs() <= self.tolerance(paper)
     }
 }
 
-/// A row as measured.
+/// The measurements that correspond to a row of the paper.
 #[derive(Clone, Copy, Debug)]
 pub struct MeasuredRow {
-    /// Share of the nodes never reached.
+    /// The share of the nodes that were never reached.
     pub residue: Estimate,
-    /// Transmissions for each node.
+    /// The number of transmissions per node.
     pub traffic: Estimate,
-    /// The cycle of the last delivery, from 1.
+    /// The cycle of the last delivery, counted from 1.
     pub last: Estimate,
 }
 
 impl MeasuredRow {
-    /// Of the outcomes of the trials of a row.
+    /// Summarizes the outcomes of a row's trials.
     pub fn of(outcomes: &[Outcome]) -> MeasuredRow {
         MeasuredRow {
             residue: Estimate::of(outcomes.iter().map(|outcome| outcome.residue)),
@@ -173,7 +187,7 @@ impl MeasuredRow {
         }
     }
 
-    /// Whether every figure agrees with the paper's.
+    /// Returns whether every figure agrees with the paper's.
     pub fn agrees_with(&self, paper: &PaperRow) -> bool {
         self.residue.agrees_with(paper.residue)
             && self.traffic.agrees_with(paper.traffic)
@@ -181,7 +195,7 @@ impl MeasuredRow {
     }
 }
 
-/// The trials of a row: 1,000 nodes, seeds from 1.
+/// Returns `count` trials for a row, with 1,000 nodes and seeds from 1.
 pub fn trials(table: &PaperTable, k: u32, count: u64) -> Vec<Trial> {
     let rumor = RumorConfig {
         direction: table.direction,
@@ -193,9 +207,10 @@ pub fn trials(table: &PaperTable, k: u32, count: u64) -> Vec<Trial> {
     (1..=count).map(|seed| Trial { nodes: 1_000, rumor: rumor.clone(), seed }).collect()
 }
 
-/// The residue of blind coins among infinitely many nodes: the solution of s = exp(-k (1 - s)) below 1, for k above 1.
+/// Returns the residue of blind coins for infinitely many nodes. For k > 1, this is the solution of
+/// s = exp(-k (1 - s)) that is below 1.
 pub fn blind_coin_limit(k: u32) -> f64 {
-    // Halving: the difference of the two sides changes its sign once below 1 - 1/k.
+    // Bisection works because the difference of the two sides changes sign once below 1 - 1/k.
     let (mut low, mut high) = (0.0, 1.0 - 0.5 / f64::from(k));
     for _ in 0..60 {
         let middle: f64 = (low + high) / 2.0;
@@ -209,7 +224,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn printed_figures_say_how_exact_they_are() {
+    fn the_rounding_error_follows_from_the_printed_digits() {
         for (text, value, rounding) in [("0.0012", 0.0012, 5e-5), ("38", 38.0, 0.5), ("4.0e-6", 4e-6, 5e-8)] {
             let printed = Printed(text);
             assert!((printed.value() - value).abs() < 1e-12 && (printed.rounding() / rounding - 1.0).abs() < 1e-9);
@@ -217,18 +232,19 @@ mod tests {
     }
 
     #[test]
-    fn blind_coins_leave_what_the_equation_says() {
+    fn the_blind_coin_residue_solves_the_equation() {
         for (k, residue) in [(2, 0.2032), (3, 0.0595), (4, 0.0198), (5, 0.0070)] {
             assert!((blind_coin_limit(k) - residue).abs() < 5e-5, "k = {k}: {}", blind_coin_limit(k));
         }
     }
 
     #[test]
-    fn what_is_too_far_off_differs() {
-        let of = |mean: f64| Estimate { mean, half: 0.0, deviation: 0.0029, count: 200.0 };
-        assert!(of(0.0070).agrees_with(Printed("0.008")));
-        // The counter that is never reset has 0.0020 where the paper has 0.0012, and 0.048 where it has 0.037.
-        assert!(!Estimate { deviation: 0.0014, ..of(0.0020) }.agrees_with(Printed("0.0012")));
-        assert!(!Estimate { deviation: 0.0074, ..of(0.048) }.agrees_with(Printed("0.037")));
+    fn an_estimate_outside_the_tolerance_disagrees() {
+        let estimate = |mean: f64| Estimate { mean, half: 0.0, deviation: 0.0029, count: 200.0 };
+        assert!(estimate(0.0070).agrees_with(Printed("0.008")));
+        // Without a counter reset, the residues are 0.0020 and 0.048. The paper has 0.0012 and
+        // 0.037.
+        assert!(!Estimate { deviation: 0.0014, ..estimate(0.0020) }.agrees_with(Printed("0.0012")));
+        assert!(!Estimate { deviation: 0.0074, ..estimate(0.048) }.agrees_with(Printed("0.037")));
     }
 }

@@ -1,8 +1,9 @@
-//! The ways to spread news, side by side: notification by the origin, periodic exchange, and cooperative broadcast by all who
-//! receive (rumors, a spanning tree, Plumtree). The same nodes, latencies and faults for each.
+//! Compares broadcast protocols under the same nodes, latencies and faults: direct notification by
+//! the origin, periodic exchange, rumor mongering, a spanning tree, and Plumtree.
 //!
-//! What a node sends leaves it one message after the other, 0.1 ms each: so a node that has thousands to inform is busy for a
-//! while, and may die meanwhile. The exchange behind every way is off unless it is said to be on; it is all of `periodic`.
+//! A node sends one message every 0.1 ms, so notifying thousands of nodes takes a while, and the
+//! node can die partway through. The background digest exchange is off unless it is requested,
+//! except for `periodic`, which consists of nothing else.
 
 use std::sync::Arc;
 
@@ -14,23 +15,23 @@ use hearsay_core::dissemination::{
 use crate::scenarios::{kill_share, missed};
 use crate::{World, WorldConfig};
 
-/// Bytes of each broadcast.
+/// The size of each broadcast in bytes.
 const PAYLOAD: usize = 64;
-/// A message leaves a node after so long.
+/// The time that a node takes to send one message.
 const SENDING_US: u64 = 100;
-/// Longest that a broadcast is watched.
+/// The longest time for which a broadcast is observed.
 const WATCHED_MS: u64 = 120_000;
 
-/// A way to spread news.
+/// A broadcast protocol under comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Way {
-    /// What it is called.
+    /// The name in reports.
     pub name: &'static str,
-    /// The protocol; Plumtree with HyParView, the others know all members.
+    /// The protocol. Plumtree runs over HyParView, and the others use full membership.
     pub protocol: BroadcastKind,
 }
 
-/// All of them.
+/// All protocols under comparison.
 pub const WAYS: [Way; 5] = [
     Way { name: "direct", protocol: BroadcastKind::Direct },
     Way { name: "periodic", protocol: BroadcastKind::Periodic },
@@ -39,43 +40,44 @@ pub const WAYS: [Way; 5] = [
     Way { name: "plumtree", protocol: BroadcastKind::Plumtree },
 ];
 
-/// What goes wrong while a broadcast spreads.
+/// A fault that happens while a broadcast spreads.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Trouble {
-    /// Nothing.
+    /// No fault.
     None,
-    /// The origin dies when it has had the time to send to half of the others.
+    /// The origin dies after the time that it needs to send to half of the other nodes.
     OriginDies,
-    /// That share of the nodes dies at the moment of the publication, never the origin.
+    /// This share of the nodes dies when the broadcast is published. The origin survives.
     NodesDie(f64),
-    /// The link dies over which the broadcast before went to the largest subtree.
+    /// A link breaks that carried the previous broadcast to the largest subtree of at most half of
+    /// the nodes.
     LinkBreaks,
 }
 
-/// How one broadcast went.
+/// The measurements of one broadcast.
 #[derive(Clone, Debug, Default)]
 pub struct Spreading {
-    /// Nodes that were to hear of it: those that lived to the end.
+    /// The number of nodes that survived to the end and should have received the broadcast.
     pub nodes: usize,
-    /// Payloads that the origin sent.
+    /// The number of payloads that the origin sent.
     pub origin_sent: u64,
-    /// Payloads that all sent.
+    /// The number of payloads that all nodes sent.
     pub sent: u64,
-    /// Nodes that never heard of it while it was watched.
+    /// The number of surviving nodes that did not receive the broadcast while it was observed.
     pub missed: usize,
-    /// Deliveries to those that did, after milliseconds: half of them.
+    /// The median delivery latency in milliseconds.
     pub half_ms: f64,
-    /// 99 % of them.
+    /// The 99th percentile of the delivery latency in milliseconds.
     pub p99_ms: f64,
-    /// The last.
+    /// The maximum delivery latency in milliseconds.
     pub last_ms: f64,
-    /// The last payload was sent, to whomever: from then on it is quiet.
+    /// The milliseconds until the last payload was sent by any node.
     pub quiet_ms: f64,
-    /// Nodes cut off by the link that broke, where one did.
+    /// The size of the subtree below the broken link, or 0 if no link broke.
     pub behind_link: usize,
 }
 
-/// A world in which all nodes run and broadcasts spread in that way, settled.
+/// Returns a settled world that uses the protocol `way`. `exchange` enables the digest exchange.
 pub fn settled(way: Way, nodes: u16, seed: u64, exchange: bool) -> World {
     let plumtree = way.protocol == BroadcastKind::Plumtree;
     let exchange = exchange || way.protocol == BroadcastKind::Periodic;
@@ -103,7 +105,7 @@ pub fn settled(way: Way, nodes: u16, seed: u64, exchange: bool) -> World {
     world
 }
 
-/// One broadcast of the first node among `nodes`, in that way, with that trouble.
+/// Measures one broadcast from the first node with the protocol `way` and the fault `trouble`.
 pub fn spread(way: Way, nodes: u16, seed: u64, trouble: Trouble, exchange: bool) -> Spreading {
     let origin = NodeId(1);
     let mut world = settled(way, nodes, seed, exchange);
@@ -111,7 +113,7 @@ pub fn spread(way: Way, nodes: u16, seed: u64, trouble: Trouble, exchange: bool)
     if trouble == Trouble::LinkBreaks {
         let id = world.publish(origin, PAYLOAD);
         world.run_ms(20_000);
-        let (parent, child, below) = widest_link(&world, id);
+        let (parent, child, below) = largest_subtree_link(&world, id);
         world.break_link(parent, child);
         behind_link = below;
     }
@@ -128,7 +130,7 @@ pub fn spread(way: Way, nodes: u16, seed: u64, trouble: Trouble, exchange: bool)
     let mut all_ns = None;
     let dies_ns = begun_ns + u64::from(nodes - 1) * SENDING_US * 1_000 / 2;
     while next_ns < begun_ns + WATCHED_MS * 1_000_000 {
-        // Finely at first, then more and more coarsely: a hundredth of what has passed.
+        // Sample at intervals of 1% of the elapsed time, but at least 1 ms.
         next_ns += ((next_ns - begun_ns) / 100).max(1_000_000);
         if trouble == Trouble::OriginDies && (world.now_ns() < dies_ns && dies_ns <= next_ns) {
             world.run_until_ns(dies_ns);
@@ -147,7 +149,7 @@ pub fn spread(way: Way, nodes: u16, seed: u64, trouble: Trouble, exchange: bool)
         if missed(&world, id) == 0 {
             all_ns = all_ns.or(Some(next_ns));
         }
-        // Long after all heard of it nothing more will be sent.
+        // Stop five seconds after both the last delivery and the last transmission.
         if all_ns.is_some_and(|all| next_ns - all > 5_000_000_000) && idle_ns > 5_000_000_000 {
             break;
         }
@@ -173,13 +175,14 @@ fn sent_by(world: &World, node: NodeId) -> u64 {
     world.layer(node).map_or(0, |layer| layer.counters().payloads_sent)
 }
 
-/// The link of a broadcast's tree with the most nodes behind it, but not nearly all: (parent, child, nodes from the child on).
-fn widest_link(world: &World, id: MessageId) -> (NodeId, NodeId, usize) {
+/// Returns the parent, child and subtree size of the broadcast tree's link with the largest subtree
+/// of at most half of the nodes.
+fn largest_subtree_link(world: &World, id: MessageId) -> (NodeId, NodeId, usize) {
     let parent = |node: NodeId| world.layer(node)?.log().held(id)?.from;
     let mut below = vec![0_usize; world.members().len()];
     for &member in world.members() {
         let mut at = member;
-        // A way is no longer than there are nodes.
+        // A path to the origin is no longer than the number of nodes.
         for _ in 0..world.members().len() {
             below[usize::from(at.0) - 1] += 1;
             match parent(at) {
@@ -203,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn every_way_informs_all_when_nothing_goes_wrong() {
+    fn every_protocol_reaches_all_nodes_without_faults() {
         for way in WAYS {
             let spreading = spread(way, 60, 1, Trouble::None, way.name == "rumor");
             assert_eq!((spreading.nodes, spreading.missed), (60, 0), "{}: {spreading:?}", way.name);
@@ -212,13 +215,13 @@ mod tests {
     }
 
     #[test]
-    fn the_origin_pays_for_notification_and_a_tree_has_the_fewest_messages() {
+    fn direct_notification_loads_the_origin_and_a_tree_sends_the_fewest_messages() {
         for nodes in [50, 100] {
-            let of = |name| spread(way(name), nodes, 1, Trouble::None, false);
-            assert_eq!(of("direct").origin_sent, u64::from(nodes) - 1);
-            let tree = of("tree");
+            let measure = |name| spread(way(name), nodes, 1, Trouble::None, false);
+            assert_eq!(measure("direct").origin_sent, u64::from(nodes) - 1);
+            let tree = measure("tree");
             assert_eq!((tree.sent, tree.origin_sent), (u64::from(nodes) - 1, 4));
-            assert!(of("plumtree").origin_sent <= 5);
+            assert!(measure("plumtree").origin_sent <= 5);
         }
     }
 

@@ -1,8 +1,9 @@
-//! The world of the dissemination layer: nodes, latencies, links that break, processes that die and come back, cuts.
+//! A virtual-time network of gossip layers, with latencies, crashes, restarts and partitions.
 //!
-//! *Links.* What is sent to a node that can be reached arrives after the latency of the pair; the link is not modelled further.
-//! A node that dies, or a cut, breaks links: each side hears of it up to `noticed_ms` later. Who sends to a node that can't be
-//! reached and that it is not linked with dials in vain, and hears so after `dial_failed_ms`.
+//! A message to a reachable node arrives after the pair's latency. Links are not modeled in more
+//! detail. A crash or partition breaks links, and each side detects that within `noticed_ms`. A
+//! message to an unreachable node that is not a neighbor causes a dial, which fails after
+//! `dial_failed_ms`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,30 +19,30 @@ use rand_chacha::ChaCha8Rng;
 use crate::schedule::{STEP_NS, Schedule};
 
 const MS: u64 = 1_000_000;
-/// Most events that wait: a protocol that answers each message with several would otherwise take all memory there is.
-const WAITING_MAX: usize = 4_000_000;
+/// The maximum number of pending events. It stops a broadcast storm from exhausting memory.
+const PENDING_EVENTS_MAX: usize = 4_000_000;
 
-/// What a world is made of.
+/// The parameters of a [`World`].
 #[derive(Clone, Debug)]
 pub struct WorldConfig {
-    /// How many nodes, numbered from 1.
+    /// The number of nodes. They are numbered from 1.
     pub nodes: u16,
-    /// Feeds every draw.
+    /// The seed of all random choices.
     pub seed: u64,
-    /// The layer's knobs.
+    /// The configuration of the gossip layer.
     pub dissemination: Arc<DisseminationConfig>,
-    /// Shortest latency of a pair, one way.
+    /// The minimum one-way latency of a pair.
     pub latency_min_ms: u64,
-    /// Longest.
+    /// The maximum one-way latency of a pair.
     pub latency_max_ms: u64,
-    /// A broken link is noticed so much later at most; half of it at least.
+    /// The maximum delay until a broken link is detected. The minimum is half of this.
     pub noticed_ms: u64,
-    /// A dial in vain is noticed so much later.
+    /// The delay until a dial to an unreachable node fails.
     pub dial_failed_ms: u64,
-    /// What a node sends leaves it one message after the other, each after so many microseconds; 0: at once. What has not left a
-    /// node when it dies is lost.
+    /// The microseconds that a node takes to send each message, or 0 for no delay. Messages are
+    /// sent one at a time, and those not yet sent are lost if the node dies.
     pub sending_us: u64,
-    /// The mistake that is planted, where the build has any.
+    /// The planted bug, if the build supports them.
     pub planted: Planted,
 }
 
@@ -61,30 +62,30 @@ impl Default for WorldConfig {
     }
 }
 
-/// How far a broadcast got.
+/// The deliveries of one broadcast.
 #[derive(Clone, Debug)]
 pub struct Spread {
-    /// When it was published, nanoseconds.
+    /// The time of publication in nanoseconds.
     pub published_ns: u64,
-    /// When and where it was delivered, its origin included, in order.
+    /// The time and node of each delivery in order, including the origin.
     pub delivered: Vec<(u64, NodeId)>,
-    /// Most hops of a delivery.
+    /// The largest hop count of a delivery.
     pub last_hop: u16,
-    /// Sum of the hops of all deliveries.
+    /// The sum of the hop counts of all deliveries.
     pub hops: u64,
-    /// Deliveries to a process that had it already.
+    /// The number of duplicate deliveries to the same process.
     pub twice: u64,
-    /// By node: the start that had it delivered.
+    /// For each node, the start number of the last process that delivered the broadcast, or 0.
     seen: Vec<u32>,
 }
 
 impl Spread {
-    /// Whether the process that runs at `node` now, or ran last, had it delivered.
+    /// Returns whether any process of `node` has delivered the broadcast.
     pub fn has_reached(&self, node: NodeId) -> bool {
         self.seen[usize::from(node.0) - 1] > 0
     }
 
-    /// Time from its publication to its last delivery, nanoseconds.
+    /// Returns the time from publication to the last delivery, in nanoseconds.
     pub fn duration_ns(&self) -> u64 {
         self.delivered.last().map_or(0, |(at, _)| at - self.published_ns)
     }
@@ -95,14 +96,14 @@ enum Event {
     Arrive {
         from: NodeId,
         to: NodeId,
-        /// The process that sent it.
+        /// The start number of the sending process.
         start: u32,
         message: DisseminationMessage,
     },
     Deadline {
         node: NodeId,
     },
-    /// A link broke; void if the peer is the same process and can be reached again.
+    /// `node` detects a broken link, unless the same peer process has become reachable again.
     Broken {
         node: NodeId,
         peer: NodeId,
@@ -117,39 +118,40 @@ enum Event {
 #[derive(Debug)]
 struct Node {
     layer: Option<Dissemination>,
-    /// Counts the processes of this node.
+    /// The number of times that the node was started.
     start: u32,
-    /// The side of the cut that it is on.
+    /// The node's side of the current partition.
     side: u8,
+    /// The time of the scheduled deadline event, or `u64::MAX` if there is none.
     armed_ns: u64,
-    /// Until then its earlier messages leave.
+    /// The time until which the node is busy sending earlier messages.
     sending_until_ns: u64,
-    /// When its last process died.
+    /// The time at which the node's last process died.
     died_ns: u64,
 }
 
-/// A world of nodes.
+/// A simulated network of nodes that run only the gossip layer.
 #[derive(Debug)]
 pub struct World {
     config: WorldConfig,
     members: Arc<[NodeId]>,
     nodes: Vec<Node>,
-    /// Pairs, the smaller first, that nothing passes between.
+    /// The permanently broken links, each with the smaller ID first.
     broken: BTreeSet<(NodeId, NodeId)>,
     schedule: Schedule<Event>,
     rng: ChaCha8Rng,
     spreads: BTreeMap<MessageId, Spread>,
-    /// Counters of processes that are gone.
-    gone: DisseminationCounters,
+    /// The counters of processes that have died.
+    dead_counters: DisseminationCounters,
     events: u64,
 }
 
-fn place(node: NodeId) -> usize {
+fn node_index(node: NodeId) -> usize {
     usize::from(node.0) - 1
 }
 
 impl World {
-    /// A world without a running node.
+    /// Creates a world in which no node is running.
     pub fn new(config: WorldConfig) -> World {
         let members: Arc<[NodeId]> = (1..=config.nodes).map(NodeId).collect();
         let nodes = (0..config.nodes)
@@ -164,64 +166,64 @@ impl World {
             schedule: Schedule::new(),
             rng,
             spreads: BTreeMap::new(),
-            gone: DisseminationCounters::default(),
+            dead_counters: DisseminationCounters::default(),
             events: 0,
         }
     }
 
-    /// Every node of the world, running or not.
+    /// Returns all nodes, whether or not they are running.
     pub fn members(&self) -> &[NodeId] {
         &self.members
     }
 
-    /// Those that run.
+    /// Returns the running nodes.
     pub fn running(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.members.iter().copied().filter(|node| self.layer(*node).is_some())
     }
 
-    /// The layer of a node; `None`: it does not run.
+    /// Returns the gossip layer of a node, or `None` if the node is not running.
     pub fn layer(&self, node: NodeId) -> Option<&Dissemination> {
-        self.nodes[place(node)].layer.as_ref()
+        self.nodes[node_index(node)].layer.as_ref()
     }
 
-    /// Nanoseconds since the start.
+    /// Returns the virtual time in nanoseconds.
     pub fn now_ns(&self) -> u64 {
         self.schedule.now()
     }
 
-    /// Events so far.
+    /// Returns the number of events processed so far.
     pub fn events(&self) -> u64 {
         self.events
     }
 
-    /// How far a broadcast got.
+    /// Returns the deliveries of broadcast `id`.
     pub fn spread(&self, id: MessageId) -> &Spread {
         &self.spreads[&id]
     }
 
-    /// All broadcasts.
+    /// Returns the deliveries of all broadcasts.
     pub fn spreads(&self) -> impl Iterator<Item = (&MessageId, &Spread)> {
         self.spreads.iter()
     }
 
-    /// What all nodes did so far, those included that run no more.
+    /// Returns the summed counters of all past and current processes.
     pub fn counters(&self) -> DisseminationCounters {
-        let mut sum = self.gone.clone();
+        let mut sum = self.dead_counters.clone();
         for layer in self.nodes.iter().filter_map(|node| node.layer.as_ref()) {
             sum.add(&layer.counters());
         }
         sum
     }
 
-    /// Chance for whoever steers this world.
+    /// Returns the world's seeded random number generator, for use by scenarios.
     pub fn rng(&mut self) -> &mut ChaCha8Rng {
         &mut self.rng
     }
 
-    /// Starts a node that does not run, without memory.
+    /// Starts a node with empty state. The node must not be running.
     pub fn start(&mut self, node: NodeId) {
         let now = Time(self.now_ns());
-        let state = &mut self.nodes[place(node)];
+        let state = &mut self.nodes[node_index(node)];
         assert!(state.layer.is_none(), "{node} is already running");
         state.start += 1;
         let mut seed = [0; 32];
@@ -239,10 +241,10 @@ impl World {
         );
         state.layer = Some(layer);
         state.armed_ns = u64::MAX;
-        self.take(node, effects);
+        self.apply_effects(node, effects);
     }
 
-    /// Kills a node; its neighbours notice it later.
+    /// Kills a node. Its neighbors detect that after a delay.
     pub fn kill(&mut self, node: NodeId) {
         self.end(node);
         self.break_links(|a, b| a == node || b == node);
@@ -254,37 +256,39 @@ impl World {
             self.end(*node);
         }
         let running: Vec<bool> = self.nodes.iter().map(|node| node.layer.is_some()).collect();
-        self.break_links(|_, b| !running[place(b)]);
+        self.break_links(|_, b| !running[node_index(b)]);
     }
 
     fn end(&mut self, node: NodeId) {
         let now = self.now_ns();
-        let state = &mut self.nodes[place(node)];
+        let state = &mut self.nodes[node_index(node)];
         if let Some(layer) = state.layer.take() {
-            self.gone.add(&layer.counters());
+            self.dead_counters.add(&layer.counters());
             (state.died_ns, state.sending_until_ns) = (now, now);
         }
     }
 
-    /// Breaks the link between two nodes for good; both live on.
+    /// Permanently breaks the link between two nodes, which both keep running.
     pub fn break_link(&mut self, one: NodeId, other: NodeId) {
         let pair = (one.min(other), one.max(other));
         self.broken.insert(pair);
         self.break_links(|a, b| (a.min(b), a.max(b)) == pair);
     }
 
-    /// Puts every node on a side; nothing passes between sides. All on one side: no cut.
+    /// Partitions the network by assigning each node a side. Assigning the same side to all nodes
+    /// heals the partition.
     pub fn cut(&mut self, side: impl Fn(NodeId) -> u8) {
         let old: Vec<u8> = self.nodes.iter().map(|node| node.side).collect();
         for node in Arc::clone(&self.members).iter() {
-            self.nodes[place(*node)].side = side(*node);
+            self.nodes[node_index(*node)].side = side(*node);
         }
         let new: Vec<u8> = self.nodes.iter().map(|node| node.side).collect();
-        let parted = |sides: &[u8], a: NodeId, b: NodeId| sides[place(a)] != sides[place(b)];
-        self.break_links(|a, b| parted(&new, a, b) && !parted(&old, a, b));
+        let is_partitioned = |sides: &[u8], a: NodeId, b: NodeId| sides[node_index(a)] != sides[node_index(b)];
+        self.break_links(|a, b| is_partitioned(&new, a, b) && !is_partitioned(&old, a, b));
     }
 
-    /// Links (from the view of their owner) that are broken are noticed by the owners that run.
+    /// Schedules a failure notification for each running node's links for which `broken(node,
+    /// peer)`.
     fn break_links(&mut self, broken: impl Fn(NodeId, NodeId) -> bool) {
         let mut noticed = Vec::new();
         for node in self.running() {
@@ -294,14 +298,14 @@ impl World {
             noticed.extend(view.iter().chain(&asked).filter(|peer| broken(node, **peer)).map(|peer| (node, *peer)));
         }
         for (node, peer) in noticed {
-            self.notice(node, peer);
+            self.schedule_link_failure(node, peer);
         }
     }
 
-    fn notice(&mut self, node: NodeId, peer: NodeId) {
-        let most = self.config.noticed_ms * MS;
-        let at = self.now_ns() + self.rng.random_range(most / 2..=most);
-        let start = self.nodes[place(peer)].start;
+    fn schedule_link_failure(&mut self, node: NodeId, peer: NodeId) {
+        let max = self.config.noticed_ms * MS;
+        let at = self.now_ns() + self.rng.random_range(max / 2..=max);
+        let start = self.nodes[node_index(peer)].start;
         self.schedule.push(at, Event::Broken { node, peer, start });
     }
 
@@ -309,13 +313,13 @@ impl World {
         if !self.broken.is_empty() && self.broken.contains(&(from.min(to), from.max(to))) {
             return false;
         }
-        let (from, to) = (&self.nodes[place(from)], &self.nodes[place(to)]);
+        let (from, to) = (&self.nodes[node_index(from)], &self.nodes[node_index(to)]);
         to.layer.is_some() && from.side == to.side
     }
 
-    /// Publishes `length` bytes at a node that runs.
+    /// Publishes a broadcast of `length` bytes at a running node.
     pub fn publish(&mut self, node: NodeId, length: usize) -> MessageId {
-        let id = self.nodes[place(node)].layer.as_ref().expect("it runs").next_id();
+        let id = self.nodes[node_index(node)].layer.as_ref().expect("it runs").next_id();
         let spread = Spread {
             published_ns: self.now_ns(),
             delivered: Vec::new(),
@@ -329,12 +333,12 @@ impl World {
         id
     }
 
-    /// Lets time pass.
+    /// Advances virtual time by `milliseconds`.
     pub fn run_ms(&mut self, milliseconds: u64) {
         self.run_until_ns(self.now_ns() + milliseconds * MS);
     }
 
-    /// Lets time pass until then.
+    /// Advances virtual time to `until_ns`.
     pub fn run_until_ns(&mut self, until_ns: u64) {
         while let Some(event) = self.schedule.pop(until_ns) {
             self.events += 1;
@@ -342,7 +346,7 @@ impl World {
                 Event::Arrive { from, to, start, message } => self.arrive(from, to, start, message),
                 Event::Deadline { node } => self.deadline(node),
                 Event::Broken { node, peer, start } => {
-                    if !self.reaches(node, peer) || self.nodes[place(peer)].start != start {
+                    if !self.reaches(node, peer) || self.nodes[node_index(peer)].start != start {
                         self.handle(node, DisseminationInput::Link { peer, state: Link::Down });
                     }
                 }
@@ -354,15 +358,17 @@ impl World {
     }
 
     fn arrive(&mut self, from: NodeId, to: NodeId, start: u32, message: DisseminationMessage) {
-        let sender = &self.nodes[place(from)];
-        let gone = sender.layer.is_none() || sender.start != start;
-        if !self.reaches(from, to) || (gone && self.now_ns() > sender.died_ns + self.latency_ns(from, to) + STEP_NS) {
+        let sender = &self.nodes[node_index(from)];
+        let sender_died = sender.layer.is_none() || sender.start != start;
+        if !self.reaches(from, to)
+            || (sender_died && self.now_ns() > sender.died_ns + self.latency_ns(from, to) + STEP_NS)
+        {
             return;
         }
         self.handle(to, DisseminationInput::Peer { from, message });
-        // The sender died meanwhile, and may just have become a neighbour.
+        // The sender died after sending, and its message may have just made it a neighbor.
         if self.layer(from).is_none() && self.is_linked(to, from) {
-            self.notice(to, from);
+            self.schedule_link_failure(to, from);
         }
     }
 
@@ -375,7 +381,7 @@ impl World {
 
     fn deadline(&mut self, node: NodeId) {
         let now = self.now_ns();
-        let state = &mut self.nodes[place(node)];
+        let state = &mut self.nodes[node_index(node)];
         if state.armed_ns.div_ceil(STEP_NS) != now / STEP_NS {
             return;
         }
@@ -385,41 +391,41 @@ impl World {
 
     fn handle(&mut self, node: NodeId, input: DisseminationInput) {
         let now = Time(self.now_ns());
-        let Some(layer) = self.nodes[place(node)].layer.as_mut() else { return };
+        let Some(layer) = self.nodes[node_index(node)].layer.as_mut() else { return };
         let effects = layer.handle(now, input);
-        self.take(node, effects);
+        self.apply_effects(node, effects);
     }
 
-    fn take(&mut self, node: NodeId, effects: Effects) {
+    fn apply_effects(&mut self, node: NodeId, effects: Effects) {
         let now = self.now_ns();
         for delivery in effects.delivered {
             let spread = self.spreads.get_mut(&delivery.message.id).expect("only what was published is delivered");
-            let start = self.nodes[place(node)].start;
-            if spread.seen[place(node)] == start {
+            let start = self.nodes[node_index(node)].start;
+            if spread.seen[node_index(node)] == start {
                 spread.twice += 1;
             } else {
-                spread.seen[place(node)] = start;
+                spread.seen[node_index(node)] = start;
                 spread.delivered.push((now, node));
                 spread.last_hop = spread.last_hop.max(delivery.round);
                 spread.hops += u64::from(delivery.round);
             }
         }
         let waiting = self.schedule.waiting();
-        assert!(waiting <= WAITING_MAX, "broadcast storm: {waiting} messages are in flight at once");
+        assert!(waiting <= PENDING_EVENTS_MAX, "broadcast storm: {waiting} messages are in flight at once");
         for (to, message) in effects.send {
             if self.reaches(node, to) {
                 let latency = self.latency_ns(node, to);
-                let sender = &mut self.nodes[place(node)];
-                let leaves = sender.sending_until_ns.max(now) + self.config.sending_us * 1_000;
-                sender.sending_until_ns = leaves;
+                let sender = &mut self.nodes[node_index(node)];
+                let departure = sender.sending_until_ns.max(now) + self.config.sending_us * 1_000;
+                sender.sending_until_ns = departure;
                 let start = sender.start;
-                self.schedule.push(leaves + latency, Event::Arrive { from: node, to, start, message });
+                self.schedule.push(departure + latency, Event::Arrive { from: node, to, start, message });
             } else if !self.is_linked(node, to) {
                 let at = now + self.config.dial_failed_ms * MS;
                 self.schedule.push(at, Event::DialFailed { node, peer: to });
             }
         }
-        let state = &mut self.nodes[place(node)];
+        let state = &mut self.nodes[node_index(node)];
         let next = state.layer.as_ref().and_then(Dissemination::next_deadline);
         if let Some(next) = next
             && next.0 < state.armed_ns
@@ -429,16 +435,16 @@ impl World {
         }
     }
 
-    /// One way, equal both ways, drawn once for each pair.
+    /// Returns the one-way latency of a pair, which is constant and equal in both directions.
     fn latency_ns(&self, a: NodeId, b: NodeId) -> u64 {
         let (low, high) = (u64::from(a.0.min(b.0)), u64::from(a.0.max(b.0)));
         let mut state = self.config.seed ^ (low << 32 | high).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        // SplitMix64: one draw for a pair, without memory.
+        // Hashing the pair with SplitMix64 avoids storing a table of latencies.
         state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         state = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         state = (state ^ (state >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         state ^= state >> 31;
-        let (least, most) = (self.config.latency_min_ms * MS, self.config.latency_max_ms * MS);
-        least + state % (most - least + 1)
+        let (min, max) = (self.config.latency_min_ms * MS, self.config.latency_max_ms * MS);
+        min + state % (max - min + 1)
     }
 }

@@ -1,7 +1,8 @@
-//! The troubles that overlays had elsewhere, each as a check that holds, and that a planted bug breaks.
+//! Checks for known pitfalls of gossip overlays. Each check passes on the correct code, and each
+//! planted bug fails one of them.
 //!
-//! Bugs that an overlay survives at the price of time or messages are caught by the state machine's own tests in `node/core`. The
-//! planted half runs only with the feature: `cargo test -p hearsay-overlay --features planted-bugs`.
+//! Bugs that only cost time or messages are caught by the tests in `node/core`. The planted bugs
+//! run only with `cargo test -p hearsay-overlay --features planted-bugs`.
 
 use std::sync::Arc;
 
@@ -12,11 +13,11 @@ use hearsay_core::{NodeId, Planted};
 use hearsay_overlay::{Shape, World, WorldConfig, scenarios, shape};
 use rand::RngExt;
 
-fn ensure(good: bool, sentence: impl FnOnce() -> String) -> Result<(), String> {
-    if good { Ok(()) } else { Err(sentence()) }
+fn ensure(good: bool, message: impl FnOnce() -> String) -> Result<(), String> {
+    if good { Ok(()) } else { Err(message()) }
 }
 
-/// Plumtree over HyParView with one contact and without exchange: the broadcast has to bring everything itself.
+/// Returns a world of Plumtree over HyParView with one contact node and no digest exchange.
 fn overlay(nodes: u16, planted: Planted) -> World {
     let dissemination = DisseminationConfig {
         exchange: ExchangeConfig { interval_ms: 0, ..ExchangeConfig::default() },
@@ -45,8 +46,8 @@ fn grow(world: &mut World, settle_ms: u64) {
     world.run_ms(settle_ms);
 }
 
-/// Views within their bounds, links eager or lazy, nothing delivered twice, tables bounded.
-fn sound(world: &World) -> Result<(), String> {
+/// Checks that views and tables are bounded and consistent, and that nothing was delivered twice.
+fn check_invariants(world: &World) -> Result<(), String> {
     for node in world.running() {
         let layer = world.layer(node).expect("it runs");
         let (active, passive) = (layer.peers(), layer.passive_view());
@@ -60,13 +61,13 @@ fn sound(world: &World) -> Result<(), String> {
     ensure(twice == 0, || format!("{twice} broadcasts were delivered twice"))
 }
 
-fn whole(world: &World) -> Result<Shape, String> {
+fn check_connected(world: &World) -> Result<Shape, String> {
     let shape = shape(world);
     ensure(shape.components.len() == 1, || format!("components of {:?}", shape.components))?;
     Ok(shape)
 }
 
-/// Publishes at a node; all who run must have it soon.
+/// Publishes at `from` and checks that all running nodes deliver within `within_ms`.
 fn reaches_all(world: &mut World, from: NodeId, within_ms: u64) -> Result<(), String> {
     let id = world.publish(from, 32);
     world.run_ms(within_ms);
@@ -74,7 +75,7 @@ fn reaches_all(world: &mut World, from: NodeId, within_ms: u64) -> Result<(), St
     ensure(missed == 0, || format!("{missed} nodes miss a broadcast of {from} after {within_ms} ms"))
 }
 
-/// The tree forms: after a few broadcasts payloads go to who lacks them and to nobody else.
+/// After a few broadcasts, a tree has formed and almost no payload is redundant.
 fn a_tree_forms(planted: Planted) -> Result<(), String> {
     let mut world = overlay(100, planted);
     grow(&mut world, 100_000);
@@ -87,28 +88,29 @@ fn a_tree_forms(planted: Planted) -> Result<(), String> {
     }
     let duplicates = world.counters().payloads_duplicate - before.payloads_duplicate;
     ensure(duplicates <= 100, || format!("{duplicates} of 990 payloads were superfluous"))?;
-    sound(&world)
+    check_invariants(&world)
 }
 
-/// Fifty nodes join through one contact in the same moment: no island, and the view of each is symmetric once quiet.
+/// All nodes join through one contact at once. The overlay stays connected, and views become
+/// symmetric.
 fn all_at_once_through_one_contact(planted: Planted) -> Result<(), String> {
     let mut world = overlay(200, planted);
     for node in world.members().to_vec() {
         world.start(node);
     }
     world.run_ms(5_000);
-    whole(&world)?;
+    check_connected(&world)?;
     let storm = world.counters().evictions;
     ensure(storm < 1_500, || format!("{storm} evictions for 199 joins"))?;
     world.run_ms(115_000);
-    let shape = whole(&world)?;
+    let shape = check_connected(&world)?;
     ensure(shape.one_sided == 0, || format!("{} links are one-sided", shape.one_sided))?;
     ensure(shape.degree_min >= 3, || format!("somebody has {} neighbours", shape.degree_min))?;
     reaches_all(&mut world, NodeId(100), 2_000)?;
-    sound(&world)
+    check_invariants(&world)
 }
 
-/// A walk ends after as many hops as it may have: joins cost a bounded number of messages.
+/// Random walks respect their hop limit, so joins cost a bounded number of messages.
 fn walks_end(planted: Planted) -> Result<(), String> {
     let mut world = overlay(60, planted);
     grow(&mut world, 200_000);
@@ -118,8 +120,8 @@ fn walks_end(planted: Planted) -> Result<(), String> {
     ensure(idle < 60 * 40, || format!("60 idle nodes sent {idle} messages in 10 s"))
 }
 
-/// The sender has lost all its neighbours when it publishes: the broadcast gets out once it has new ones.
-fn a_lonely_sender_is_heard_later(planted: Planted) -> Result<(), String> {
+/// A node publishes while it has no neighbors. The broadcast spreads once it has new ones.
+fn an_isolated_sender_is_heard_later(planted: Planted) -> Result<(), String> {
     let mut world = overlay(60, planted);
     grow(&mut world, 100_000);
     world.cut(|node| u8::from(node.0 == 9));
@@ -132,28 +134,28 @@ fn a_lonely_sender_is_heard_later(planted: Planted) -> Result<(), String> {
     world.run_ms(20_000);
     let missed = scenarios::missed(&world, id);
     ensure(missed == 0, || format!("{missed} nodes miss what was published alone"))?;
-    sound(&world)
+    check_invariants(&world)
 }
 
-/// Overlays that a partition of ten minutes parted merge again, without a storm.
-fn parted_overlays_merge(planted: Planted) -> Result<(), String> {
+/// The halves of a ten-minute partition merge again without excessive evictions.
+fn partitioned_overlays_merge(planted: Planted) -> Result<(), String> {
     let mut world = overlay(100, planted);
     grow(&mut world, 60_000);
     world.cut(|node| (node.0 % 2) as u8);
     world.run_ms(600_000);
     ensure(shape(&world).components == [50, 50], || format!("parted into {:?}", shape(&world).components))?;
-    // Passive views forget the other side in the course of time; what is left is who was lost.
+    // Passive views gradually forget the other side, so only the record of lost neighbors remains.
     let evictions = world.counters().evictions;
     world.cut(|_| 0);
     world.run_ms(180_000);
-    whole(&world)?;
+    check_connected(&world)?;
     let storm = world.counters().evictions - evictions;
     ensure(storm < 100 * 8, || format!("{storm} evictions for the merge of 100 nodes"))?;
     reaches_all(&mut world, NodeId(1), 2_000)?;
-    sound(&world)
+    check_invariants(&world)
 }
 
-/// A tenth of the nodes dies at once: the next broadcast is complete, and nobody alive is put out for it.
+/// After 10% of the nodes die, the next broadcast reaches all survivors with few evictions.
 fn the_tree_heals(planted: Planted) -> Result<(), String> {
     let mut world = overlay(200, planted);
     grow(&mut world, 100_000);
@@ -163,13 +165,13 @@ fn the_tree_heals(planted: Planted) -> Result<(), String> {
     let evictions = world.counters().evictions;
     scenarios::kill_share(&mut world, 0.1);
     reaches_all(&mut world, NodeId(1), 10_000)?;
-    whole(&world)?;
+    check_connected(&world)?;
     let storm = world.counters().evictions - evictions;
     ensure(storm <= 10, || format!("{storm} neighbours were put out for the 20 that died"))?;
-    sound(&world)
+    check_invariants(&world)
 }
 
-/// Nodes die, leave and come back all the time, while everybody publishes.
+/// Nodes continually die and restart while random nodes publish.
 fn churn(planted: Planted) -> Result<(), String> {
     let mut world = overlay(60, planted);
     grow(&mut world, 30_000);
@@ -184,7 +186,7 @@ fn churn(planted: Planted) -> Result<(), String> {
         let origin = origins[world.rng().random_range(0..origins.len())];
         world.publish(origin, 32);
         world.run_ms(1_000);
-        sound(&world)?;
+        check_invariants(&world)?;
     }
     for node in world.members().to_vec() {
         if world.layer(node).is_none() {
@@ -192,13 +194,13 @@ fn churn(planted: Planted) -> Result<(), String> {
         }
     }
     world.run_ms(100_000);
-    whole(&world)?;
+    check_connected(&world)?;
     reaches_all(&mut world, NodeId(60), 2_000)?;
-    sound(&world)
+    check_invariants(&world)
 }
 
-/// Nobody sends on what `direct` brings: who was away hears of it by the exchange alone.
-fn the_exchange_brings_what_was_missed(planted: Planted) -> Result<(), String> {
+/// With `direct`, no node relays, so a node that was unreachable depends on the digest exchange.
+fn the_exchange_delivers_missed_broadcasts(planted: Planted) -> Result<(), String> {
     let dissemination = DisseminationConfig {
         protocol: BroadcastKind::Direct,
         membership: MembershipKind::Full,
@@ -218,7 +220,7 @@ fn the_exchange_brings_what_was_missed(planted: Planted) -> Result<(), String> {
     ensure(missed == 0, || format!("{missed} nodes never heard of it"))
 }
 
-/// A rumor dies out, having told nearly all; the exchange tells the rest.
+/// A rumor dies out after reaching most nodes, and the digest exchange reaches the rest.
 fn rumors_die_out(planted: Planted) -> Result<(), String> {
     for direction in [Direction::Push, Direction::Pull, Direction::PushPull] {
         let dissemination = DisseminationConfig {
@@ -250,7 +252,7 @@ macro_rules! holds {
         mod holds {
             $(#[test]
             fn $check() {
-                super::$check(super::Planted::NONE).unwrap_or_else(|sentence| panic!("{sentence}"));
+                super::$check(super::Planted::NONE).unwrap_or_else(|message| panic!("{message}"));
             })+
         }
     };
@@ -260,11 +262,11 @@ holds! {
     a_tree_forms,
     all_at_once_through_one_contact,
     walks_end,
-    a_lonely_sender_is_heard_later,
-    parted_overlays_merge,
+    an_isolated_sender_is_heard_later,
+    partitioned_overlays_merge,
     the_tree_heals,
     churn,
-    the_exchange_brings_what_was_missed,
+    the_exchange_delivers_missed_broadcasts,
     rumors_die_out,
 }
 
@@ -277,19 +279,19 @@ mod planted {
             $(#[test]
             fn $name() {
                 let found = super::$check(Planted(Some(Bug::$bug)));
-                let sentence = found.expect_err("the check is blind for it");
-                std::println!("{}: {sentence}", Bug::$bug.name());
+                let message = found.expect_err("the check is blind for it");
+                std::println!("{}: {message}", Bug::$bug.name());
             })+
         };
     }
 
     found! {
         broadcast_delivered_twice: BroadcastDeliveredTwice by a_tree_forms,
-        exchange_never_started: ExchangeNeverStarted by the_exchange_brings_what_was_missed,
+        exchange_never_started: ExchangeNeverStarted by the_exchange_delivers_missed_broadcasts,
         rumor_never_removed: RumorNeverRemoved by rumors_die_out,
         removed_rumor_returns: RemovedRumorReturns by rumors_die_out,
         missing_without_timer: MissingWithoutTimer by churn,
-        new_neighbour_hears_nothing: NewNeighbourHearsNothing by a_lonely_sender_is_heard_later,
+        new_neighbour_hears_nothing: NewNeighbourHearsNothing by an_isolated_sender_is_heard_later,
         lost_neighbour_stays_eager: LostNeighbourStaysEager by the_tree_heals,
         rejoin_on_each_loss: RejoinOnEachLoss by the_tree_heals,
         walk_never_ends: WalkNeverEnds by walks_end,
