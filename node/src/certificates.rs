@@ -1,10 +1,11 @@
-//! The certificates of a cluster: one authority, one identity per node, identities for clients.
+//! The certificates of a cluster: one certificate authority (CA), and identities for nodes and
+//! clients.
 //!
-//! Who somebody is stands in the one DNS name of the certificate: `n<ID>.<cluster>.node.hearsay` or
-//! `<name>.<cluster>.client.hearsay`. Keys are ECDSA P-256. Certificates hardly expire: a node under test may live with a
-//! skewed wall clock, and revoking is done by making a new authority.
+//! A certificate's single DNS name identifies its holder: `n<ID>.<cluster>.node.hearsay` or
+//! `<name>.<cluster>.client.hearsay`. Keys are ECDSA P-256. Certificates effectively never expire,
+//! because a node under test may have a skewed clock. To revoke them, create a new CA.
 //!
-//! Left out: revocation lists, intermediate authorities, encrypted keys.
+//! Not implemented: revocation lists, intermediate CAs and encrypted keys.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -19,16 +20,16 @@ use rcgen::{
 
 use crate::names::{self, NameError};
 
-/// Why certificates could not be made, written or read.
+/// An error in generating, writing or reading certificates.
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
-    /// A cluster or client name that does not fit into a DNS name.
+    /// A cluster or client name is not a valid DNS label.
     #[error(transparent)]
     Name(#[from] NameError),
-    /// The cryptography refused.
+    /// A key or certificate could not be generated or parsed.
     #[error("could not generate the certificate: {0}")]
     Make(#[from] rcgen::Error),
-    /// A file that exists already; keys are never overwritten.
+    /// A file already exists. Keys are never overwritten.
     #[error("{0} already exists\nhelp: choose another directory, or remove the old certificates first")]
     Exists(PathBuf),
     /// A file could not be written or read.
@@ -52,10 +53,10 @@ impl std::fmt::Debug for Identity {
 }
 
 impl Identity {
-    /// Writes `<name>.pem` and `<name>.key` (readable by the owner alone) into `directory`.
+    /// Writes `<name>.pem` and `<name>.key` into `directory`. Only the owner can read the key.
     ///
     /// # Errors
-    /// A file that exists, or can't be written.
+    /// Returns an error if a file already exists or cannot be written.
     pub fn write(&self, directory: &Path, name: &str) -> Result<(), CertificateError> {
         write_new(&directory.join(format!("{name}.pem")), &self.certificate_pem, 0o644)?;
         write_new(&directory.join(format!("{name}.key")), &self.key_pem, 0o600)
@@ -64,13 +65,13 @@ impl Identity {
     /// Reads a certificate and its key.
     ///
     /// # Errors
-    /// A file that can't be read; what is in it is checked when it is used.
+    /// Returns an error if a file cannot be read. The contents are validated when they are used.
     pub fn read(certificate: &Path, key: &Path) -> Result<Identity, CertificateError> {
         Ok(Identity { certificate_pem: read(certificate)?, key_pem: read(key)? })
     }
 }
 
-/// The authority of one cluster: whoever holds its key decides who is a member.
+/// The certificate authority of one cluster. Its key controls who can connect to the cluster.
 pub struct Authority {
     cluster: String,
     certificate_pem: String,
@@ -84,10 +85,10 @@ impl std::fmt::Debug for Authority {
 }
 
 impl Authority {
-    /// A new authority with a fresh key.
+    /// Generates a CA with a new key.
     ///
     /// # Errors
-    /// A cluster name that is not a DNS label.
+    /// Returns an error if `cluster` is not a DNS label.
     pub fn generate(cluster: &str) -> Result<Authority, CertificateError> {
         names::check_label("cluster", cluster)?;
         let key = KeyPair::generate()?;
@@ -96,10 +97,10 @@ impl Authority {
         Ok(Authority { cluster: cluster.to_owned(), certificate_pem, issuer: Issuer::new(params, key) })
     }
 
-    /// The authority that [`Authority::write`] left in `directory`, to add members later.
+    /// Reads the CA that [`Authority::write`] stored in `directory`, for example to add members.
     ///
     /// # Errors
-    /// Files that can't be read, or a key that is none.
+    /// Returns an error if the files cannot be read, or the key or the cluster name is invalid.
     pub fn read(directory: &Path, cluster: &str) -> Result<Authority, CertificateError> {
         names::check_label("cluster", cluster)?;
         let certificate_pem = read(&directory.join("ca.pem"))?;
@@ -108,30 +109,30 @@ impl Authority {
         Ok(Authority { cluster: cluster.to_owned(), certificate_pem, issuer })
     }
 
-    /// The certificate that all members trust, as PEM.
+    /// Returns the CA certificate, which all members trust, as PEM.
     pub fn certificate_pem(&self) -> &str {
         &self.certificate_pem
     }
 
-    /// The cluster it was made for.
+    /// Returns the name of the cluster.
     pub fn cluster(&self) -> &str {
         &self.cluster
     }
 
-    /// A fresh identity for a node.
+    /// Issues a new identity for a node.
     ///
     /// # Errors
-    /// The cryptography refuses.
+    /// Returns an error if key generation or signing fails.
     pub fn node(&self, node: NodeId) -> Result<Identity, CertificateError> {
-        // A node dials and is dialled.
+        // A node acts as both a TLS client and a TLS server.
         let usages = [ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         self.sign(names::node_name(&self.cluster, node), &usages)
     }
 
-    /// A fresh identity for a client.
+    /// Issues a new identity for a client.
     ///
     /// # Errors
-    /// A name that is not a DNS label.
+    /// Returns an error if `name` is not a DNS label.
     pub fn client(&self, name: &str) -> Result<Identity, CertificateError> {
         names::check_label("client", name)?;
         self.sign(names::client_name(&self.cluster, name), &[ExtendedKeyUsagePurpose::ClientAuth])
@@ -148,17 +149,18 @@ impl Authority {
         Ok(Identity { certificate_pem: certificate.pem(), key_pem: key.serialize_pem() })
     }
 
-    /// Writes `ca.pem` and `ca.key` (readable by the owner alone) into `directory`.
+    /// Writes `ca.pem` and `ca.key` into `directory`. Only the owner can read the key.
     ///
     /// # Errors
-    /// A file that exists, or can't be written.
+    /// Returns an error if a file already exists or cannot be written.
     pub fn write(&self, directory: &Path) -> Result<(), CertificateError> {
         write_new(&directory.join("ca.pem"), &self.certificate_pem, 0o644)?;
         write_new(&directory.join("ca.key"), &self.issuer.key().serialize_pem(), 0o600)
     }
 }
 
-/// Equal for all authorities: which one it is, its key says; for which cluster a certificate is, its own name.
+/// Returns the parameters that all CAs share. A CA is identified by its key, and the cluster is
+/// named in each issued certificate.
 fn authority_params() -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = common_name("hearsay authority");

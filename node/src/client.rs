@@ -1,7 +1,8 @@
-//! The client's side: connections to nodes, and requests with an honest account of what became of them.
+//! The client library: connections to nodes, and requests whose failures are classified.
 //!
-//! A request is one stream; a node acts on it only after the stream has ended properly. So everything that goes wrong before
-//! the end was sent is *not sent*: it certainly has no effect. Everything after is *unknown* until an answer came.
+//! Each request uses one stream, and a node acts on it only after the stream has finished. A
+//! failure before the stream is finished is therefore *not sent*: the request definitely has no
+//! effect. After that point, the outcome is *unknown* until a response arrives.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -19,32 +20,32 @@ use crate::names::{self, Subject};
 use crate::tls::{self, TlsError};
 use crate::transport::settings::{self, code};
 
-/// Why a client closes when the node has said that it ends.
-const NODE_STOPS: &[u8] = b"the node is shutting down";
+/// The close reason that a client sends after the node has announced its shutdown.
+const NODE_SHUTDOWN_REASON: &[u8] = b"the node is shutting down";
 
-/// Why a request has no answer.
+/// The reason why a request received no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
-    /// The node certainly did not and will not act on it.
+    /// The node definitely did not execute the request and never will.
     #[error("not sent: {0}")]
     NotSent(String),
-    /// It was sent, or may have been: it may have happened, and may still.
+    /// The request may have been sent. It may have taken effect, or may still do so.
     #[error("outcome unknown: {0}")]
     Unknown(String),
 }
 
-/// Why a client endpoint could not be made.
+/// An error in creating a [`ClientEndpoint`].
 #[derive(Debug, thiserror::Error)]
 pub enum ClientSetupError {
-    /// Certificates that can't be used.
+    /// The certificates or the key are invalid.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The socket can't be used.
+    /// The socket cannot be used.
     #[error("cannot use the socket: {0}")]
     Socket(#[from] std::io::Error),
 }
 
-/// One UDP socket for connections to any number of nodes of one cluster. Closing it closes them all.
+/// A UDP socket for connections to any number of nodes of one cluster.
 #[derive(Debug)]
 pub struct ClientEndpoint {
     endpoint: quinn::Endpoint,
@@ -54,11 +55,11 @@ pub struct ClientEndpoint {
 }
 
 impl ClientEndpoint {
-    /// For a bound socket; must be called within a tokio runtime. `identity` is a client's; `authority_pem` the certificate
-    /// of the cluster's authority.
+    /// Creates an endpoint on a bound socket. `identity` is a client identity, and `authority_pem`
+    /// is the cluster's CA certificate. This must be called within a Tokio runtime.
     ///
     /// # Errors
-    /// See [`ClientSetupError`].
+    /// Returns an error if the certificates are invalid or the socket cannot be used.
     pub fn new(
         socket: UdpSocket,
         identity: &Identity,
@@ -77,11 +78,11 @@ impl ClientEndpoint {
         Ok(ClientEndpoint { endpoint, by_name, any_node, cluster: cluster.to_owned() })
     }
 
-    /// Connects to `node`, which must prove that it is that node. A node that refuses this client's certificate may do so
-    /// after this has succeeded; the first request then says so.
+    /// Connects to `node` and verifies its identity. A node may reject this client's certificate
+    /// after this call has succeeded, in which case the first request fails.
     ///
     /// # Errors
-    /// Always [`RequestError::NotSent`].
+    /// Returns [`RequestError::NotSent`] if the connection fails or times out.
     pub async fn connect(
         &self,
         node: NodeId,
@@ -95,7 +96,7 @@ impl ClientEndpoint {
     /// Connects to whichever node of the cluster listens at `address`.
     ///
     /// # Errors
-    /// Always [`RequestError::NotSent`].
+    /// Returns [`RequestError::NotSent`] if the connection fails or times out.
     pub async fn connect_any(&self, address: SocketAddr, timeout: Duration) -> Result<ClientConnection, RequestError> {
         self.dial(self.any_node.clone(), "any.node.hearsay", address, timeout).await
     }
@@ -114,7 +115,7 @@ impl ClientEndpoint {
             Ok(connected) => connected.map_err(|error| not_sent(&error))?,
             Err(_) => return Err(not_sent(&format_args!("no response within {timeout:?}"))),
         };
-        let subject = tls::other_side(&connection)
+        let subject = tls::remote_identity(&connection)
             .ok_or_else(|| "the peer presented no certificate".to_owned())
             .and_then(|(certificate, _)| names::subject(&certificate, &self.cluster));
         match subject {
@@ -124,27 +125,27 @@ impl ClientEndpoint {
         }
     }
 
-    /// Closes every connection; requests without an answer end as unknown.
+    /// Closes every connection. Unanswered requests fail with [`RequestError::Unknown`].
     pub async fn close(&self) {
         self.endpoint.close(code::STOPPING, b"the client is shutting down");
         self.endpoint.wait_idle().await;
     }
 }
 
-/// A connection to one node; clones share it, and the last one closes it.
+/// A connection to one node. Clones share the connection, which closes when the last is dropped.
 #[derive(Clone, Debug)]
 pub struct ClientConnection {
     node: NodeId,
     connection: Arc<Shared>,
 }
 
-/// Closed when nobody holds it any more.
+/// The state that clones of a connection share. Dropping it closes the connection.
 #[derive(Debug)]
 struct Shared {
     connection: quinn::Connection,
     go_away: Arc<GoAway>,
-    /// Room for requests in flight.
-    room: Semaphore,
+    /// Limits the number of requests in flight.
+    request_slots: Semaphore,
 }
 
 impl Drop for Shared {
@@ -153,8 +154,10 @@ impl Drop for Shared {
     }
 }
 
-/// A node that is about to end says so. From then on nothing is sent, and when nothing is in flight the connection is closed:
-/// no request meets the node in the moment of its end.
+/// Tracks a node's announcement that it is shutting down, like GOAWAY in HTTP/2.
+///
+/// After the announcement, the client sends no requests and closes the connection once none is in
+/// flight. No request then races with the node's exit.
 #[derive(Debug, Default)]
 struct GoAway {
     received: AtomicBool,
@@ -162,22 +165,22 @@ struct GoAway {
 }
 
 impl GoAway {
-    /// Closes the connection when the node says so and nothing is in flight.
+    /// Waits for the announcement, and closes the connection if no request is in flight.
     async fn receive(self: Arc<GoAway>, connection: quinn::Connection) {
         if connection.accept_uni().await.is_ok() {
             self.received.store(true, Ordering::SeqCst);
             if self.in_flight.load(Ordering::SeqCst) == 0 {
-                connection.close(code::STOPPING, NODE_STOPS);
+                connection.close(code::STOPPING, NODE_SHUTDOWN_REASON);
             }
         }
     }
 }
 
-/// A request in flight.
+/// A guard that counts a request as in flight.
 struct InFlight<'c>(&'c Shared);
 
 impl InFlight<'_> {
-    /// `None`: the node is about to end.
+    /// Registers a request. Returns `None` if the node is shutting down.
     fn begin(shared: &Shared) -> Option<InFlight<'_>> {
         shared.go_away.in_flight.fetch_add(1, Ordering::SeqCst);
         let in_flight = InFlight(shared);
@@ -189,7 +192,7 @@ impl Drop for InFlight<'_> {
     fn drop(&mut self) {
         let go_away = &self.0.go_away;
         if go_away.in_flight.fetch_sub(1, Ordering::SeqCst) == 1 && go_away.received.load(Ordering::SeqCst) {
-            self.0.connection.close(code::STOPPING, NODE_STOPS);
+            self.0.connection.close(code::STOPPING, NODE_SHUTDOWN_REASON);
         }
     }
 }
@@ -198,39 +201,43 @@ impl ClientConnection {
     fn new(node: NodeId, connection: quinn::Connection) -> ClientConnection {
         let go_away = Arc::default();
         tokio::spawn(GoAway::receive(Arc::clone(&go_away), connection.clone()));
-        let room = Semaphore::new(settings::CLIENT_REQUESTS_MAX as usize);
-        ClientConnection { node, connection: Arc::new(Shared { connection, go_away, room }) }
+        let request_slots = Semaphore::new(settings::CLIENT_REQUESTS_MAX as usize);
+        ClientConnection { node, connection: Arc::new(Shared { connection, go_away, request_slots }) }
     }
 
-    /// The node, proven by its certificate.
+    /// Returns the node's ID, as verified by its certificate.
     pub fn node(&self) -> NodeId {
         self.node
     }
 
-    /// Whether it has ended; every further request would be [`RequestError::NotSent`].
+    /// Returns whether the connection is closed or closing. Further requests then fail with
+    /// [`RequestError::NotSent`].
     pub fn is_closed(&self) -> bool {
         self.connection.go_away.received.load(Ordering::SeqCst) || self.connection.connection.close_reason().is_some()
     }
 
-    /// Ends it for all clones.
+    /// Closes the connection for all clones.
     pub fn close(&self) {
         self.connection.connection.close(code::STOPPING, b"the client is shutting down");
     }
 
-    /// Streams only say that their connection is lost; the connection says why.
+    /// Returns the connection's close reason if there is one, because stream errors do not include
+    /// it.
     fn reason(&self, error: &dyn std::fmt::Display) -> String {
         self.connection.connection.close_reason().map_or_else(|| error.to_string(), |reason| reason.to_string())
     }
 
-    /// Asks, and waits for the answer for at most `timeout` in all. With 256 requests in flight on the connection, it waits
-    /// for one of them to end before it is sent.
+    /// Sends a request and waits at most `timeout` in total for the response. If 256 requests are
+    /// in flight on the connection, the request first waits for one of them to finish.
     ///
     /// # Errors
-    /// See [`RequestError`]. An answer that says [`ClientResponse::Failed`] is no error here.
+    /// Returns an error if no valid response arrives. A [`ClientResponse::Failed`] response is
+    /// returned as `Ok`.
     pub async fn request(&self, request: &ClientRequest, timeout: Duration) -> Result<ClientResponse, RequestError> {
         check_lengths(request)?;
         let frame = codec::encode(request);
-        // Whether the node may have all of the request: decides what a failure means. One timer for all the steps.
+        // `sent` records whether the node may have the complete request, which decides how a
+        // timeout is classified. One timer covers all steps.
         let sent = AtomicBool::new(false);
         match tokio::time::timeout(timeout, self.exchange(&frame, &sent)).await {
             Ok(answer) => codec::decode(&answer?).map_err(|error| {
@@ -246,37 +253,38 @@ impl ClientConnection {
     }
 
     async fn exchange(&self, frame: &[u8], sent: &AtomicBool) -> Result<Vec<u8>, RequestError> {
-        let _room = self.connection.room.acquire().await.expect("the semaphore is never closed");
+        let _slot = self.connection.request_slots.acquire().await.expect("the semaphore is never closed");
         let Some(_in_flight) = InFlight::begin(&self.connection) else {
             return Err(RequestError::NotSent(format!("{}: the node is shutting down", self.node)));
         };
         let opened = self.connection.connection.open_bi().await;
         let (send, mut receive) = opened.map_err(|error| RequestError::NotSent(error.to_string()))?;
-        // Until the end is sent, whatever happens resets the stream, also when the caller drops this future.
+        // Until the stream is finished, any failure resets it, including cancellation of this
+        // future.
         let mut send = Unfinished(Some(send));
         match send.stream().write_all(frame).await {
             Ok(()) => send.finish(),
-            Err(WriteError::Stopped(code)) => return Err(RequestError::NotSent(stopped(code))),
+            Err(WriteError::Stopped(code)) => return Err(RequestError::NotSent(rejection_reason(code))),
             Err(error) => return Err(RequestError::NotSent(self.reason(&error))),
         }
         sent.store(true, Ordering::Relaxed);
-        // Whoever drops this future tells the node: quinn stops an unread stream.
+        // If this future is dropped, quinn stops the unread stream, which notifies the node.
         match receive.read_to_end(FRAME_LENGTH_MAX).await {
             Ok(answer) => Ok(answer),
             Err(ReadToEndError::Read(ReadError::Reset(code))) if is_definite(code) => {
-                Err(RequestError::NotSent(stopped(code)))
+                Err(RequestError::NotSent(rejection_reason(code)))
             }
             Err(error) => Err(RequestError::Unknown(self.reason(&error))),
         }
     }
 }
 
-/// The codes a node uses before it has handed a request on.
+/// Returns whether `code` shows that the node did not pass the request to its replica.
 fn is_definite(code: quinn::VarInt) -> bool {
     code == code::BUSY || code == code::PROTOCOL || code == code::NOT_TAKEN
 }
 
-fn stopped(code: quinn::VarInt) -> String {
+fn rejection_reason(code: quinn::VarInt) -> String {
     match code {
         code::BUSY => "the node has too many requests in flight".to_owned(),
         code::PROTOCOL => {
@@ -298,7 +306,7 @@ fn check_lengths(request: &ClientRequest) -> Result<(), RequestError> {
         | ClientRequest::Locate { key } => (Some(key), None),
         ClientRequest::LocalScan { after, .. } => (after.as_ref(), None),
         ClientRequest::Write { key, value, .. } => (Some(key), value.as_ref()),
-        // Too long a bound of a scan the node refuses itself.
+        // The node itself rejects scan bounds that are too long.
         ClientRequest::Status
         | ClientRequest::Ring
         | ClientRequest::Leave
@@ -312,8 +320,8 @@ fn check_lengths(request: &ClientRequest) -> Result<(), RequestError> {
         | ClientRequest::Overlay => (None, None),
         ClientRequest::Publish { payload } => (None, Some(payload)),
     };
-    let too_long = |what, length, limit| {
-        Err(RequestError::NotSent(format!("the {what} has {length} bytes, but the limit is {limit}")))
+    let too_long = |part, length, limit| {
+        Err(RequestError::NotSent(format!("the {part} has {length} bytes, but the limit is {limit}")))
     };
     match (key, value) {
         (Some(key), _) if key.0.len() > Key::LENGTH_MAX => too_long("key", key.0.len(), Key::LENGTH_MAX),
@@ -322,7 +330,7 @@ fn check_lengths(request: &ClientRequest) -> Result<(), RequestError> {
     }
 }
 
-/// A stream whose end was not sent: dropping it resets it, where quinn would end it properly.
+/// A stream that is reset when dropped. By default, quinn would finish it instead.
 struct Unfinished(Option<SendStream>);
 
 impl Unfinished {
@@ -332,7 +340,8 @@ impl Unfinished {
 
     fn finish(mut self) {
         if let Some(mut stream) = self.0.take() {
-            // Fails only when the node has stopped the stream or the connection is gone: reading the answer says which.
+            // This fails only if the node stopped the stream or the connection is lost. Reading the
+            // response reports which.
             let _ = stream.finish();
         }
     }

@@ -1,17 +1,21 @@
-//! An operator's correction of the wall clock: for a machine whose clock is known to be off and can't be set. A small file
-//! of its own, as a drift file is, read again whenever it changes:
+//! An operator's correction of the wall clock, for a machine whose clock is wrong and cannot be
+//! set.
+//!
+//! The correction is a small file, similar to an NTP drift file, that is reread whenever it
+//! changes:
 //!
 //! ```yaml
-//! offset_ns: -2000000000   # what to add to the machine's wall clock at the reference
-//! drift_ppb: 500000        # and so many nanoseconds for every second since then
-//! reference_ns: 1767225600000000000   # the reference: nanoseconds since 1970 on the machine's wall clock
+//! offset_ns: -2000000000              # added to the wall clock at the reference time
+//! drift_ppb: 500000                   # nanoseconds added for each second since then
+//! reference_ns: 1767225600000000000   # the reference time, in nanoseconds since 1970
 //! ```
 //!
-//! A missing file means no correction. Only the stamps of writes and the age of tombstones follow the wall clock; timers
-//! take the monotonic one, which is never corrected. Stamps of a coordinator grow whatever the wall clock does.
+//! A missing file means no correction. The wall clock affects only write timestamps and the age of
+//! tombstones. Timers use the monotonic clock, which is never corrected. A coordinator's timestamps
+//! increase regardless of the wall clock.
 //!
-//! Whoever writes the file replaces it as a whole (write another, rename it): a file that can't be understood is warned of,
-//! and the correction stays what it was.
+//! Replace the file atomically, by writing another file and renaming it. If the file is invalid,
+//! the node logs a warning and keeps the previous correction.
 
 use std::fs::{File, Metadata};
 use std::io::{self, Read};
@@ -22,12 +26,12 @@ use std::time::Duration;
 
 pub use hearsay_node_config::Correction;
 
-/// How often the file is looked at.
+/// The interval at which the file is polled for changes.
 pub const LOOK_INTERVAL: Duration = Duration::from_millis(100);
-/// Longest file, in bytes.
+/// The maximum number of bytes that are read from the file.
 const FILE_SIZE_MAX: u64 = 4_096;
 
-/// A file that holds no correction.
+/// A correction file that cannot be read or parsed.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "cannot use the clock correction file {}: {reason}\n\
@@ -35,17 +39,17 @@ const FILE_SIZE_MAX: u64 = 4_096;
     path.display()
 )]
 pub struct CorrectionError {
-    /// The file.
+    /// The path of the file.
     pub path: PathBuf,
-    /// What is wrong with it.
+    /// The reason why the file is unusable.
     pub reason: String,
 }
 
-/// The correction that a file holds, kept up to date.
+/// Watches a correction file and holds its current correction.
 #[derive(Debug)]
 pub(crate) struct CorrectionFile {
     path: PathBuf,
-    /// What tells one file from the next in its place.
+    /// The inode, length and modification time of the file at the last poll, to detect changes.
     seen: Option<(u64, u64, i64, i64)>,
     current: Arc<Mutex<Correction>>,
 }
@@ -54,25 +58,25 @@ impl CorrectionFile {
     /// Reads the file for the first time.
     ///
     /// # Errors
-    /// It is there and holds no correction: a node that starts is told at once.
+    /// Returns an error if the file exists and is invalid, so that the node fails at startup.
     pub(crate) fn open(path: &Path) -> Result<CorrectionFile, CorrectionError> {
         let mut file = CorrectionFile { path: path.to_owned(), seen: None, current: Arc::default() };
-        file.look()?;
+        file.poll()?;
         Ok(file)
     }
 
-    /// The correction, for the clock.
+    /// Returns the shared correction, for use by the clock.
     pub(crate) fn shared(&self) -> Arc<Mutex<Correction>> {
         Arc::clone(&self.current)
     }
 
-    /// Follows the file for as long as the process runs.
+    /// Polls the file for as long as the process runs.
     pub(crate) async fn follow(mut self) {
         let mut ticks = tokio::time::interval(LOOK_INTERVAL);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            match self.look() {
+            match self.poll() {
                 Ok(None) => {}
                 Ok(Some(Correction { offset_ns, drift_ppb, .. })) => {
                     tracing::info!("applying a wall clock correction of {offset_ns} ns and {drift_ppb} ppb");
@@ -82,8 +86,9 @@ impl CorrectionFile {
         }
     }
 
-    /// The new correction, when there is one. A file that can't be used is told of once.
-    fn look(&mut self) -> Result<Option<Correction>, CorrectionError> {
+    /// Rereads the file if it changed and returns the new correction. Invalid contents are reported
+    /// once.
+    fn poll(&mut self) -> Result<Option<Correction>, CorrectionError> {
         let metadata = std::fs::metadata(&self.path);
         let identity = |found: Metadata| (found.ino(), found.len(), found.mtime(), found.mtime_nsec());
         let seen = match metadata {
@@ -117,24 +122,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_followed_and_a_bad_one_changes_nothing() {
+    fn changes_are_applied_and_an_invalid_file_keeps_the_previous_correction() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("n1.clock");
         let mut file = CorrectionFile::open(&path).unwrap();
         let shared = file.shared();
         let current = || *shared.lock().unwrap();
-        assert_eq!((file.look().unwrap(), current()), (None, Correction::default()), "a missing file is none");
+        assert_eq!((file.poll().unwrap(), current()), (None, Correction::default()), "a missing file is none");
         let correction = Correction { offset_ns: -2_000_000_000, drift_ppb: 500_000, reference_ns: 17 };
         correction.write(&path).unwrap();
-        assert_eq!(file.look().unwrap(), Some(correction));
+        assert_eq!(file.poll().unwrap(), Some(correction));
         assert_eq!(current(), correction);
-        assert_eq!(file.look().unwrap(), None, "it has not changed since");
+        assert_eq!(file.poll().unwrap(), None, "it has not changed since");
         std::fs::write(&path, "offset_ns: soon").unwrap();
-        let error = file.look().unwrap_err().to_string();
+        let error = file.poll().unwrap_err().to_string();
         assert!(error.contains("n1.clock") && error.contains("offset_ns"), "{error}");
-        assert_eq!((file.look().unwrap(), current()), (None, correction), "told once, and nothing changed");
+        assert_eq!((file.poll().unwrap(), current()), (None, correction), "told once, and nothing changed");
         assert!(CorrectionFile::open(&path).is_err(), "a node that starts with it is told");
         std::fs::remove_file(&path).unwrap();
-        assert_eq!(file.look().unwrap(), Some(Correction::default()));
+        assert_eq!(file.poll().unwrap(), Some(Correction::default()));
     }
 }

@@ -1,14 +1,19 @@
-//! Group commit: threads that make write batches durable while the driver goes on.
+//! Group commit: threads that make write batches durable while the driver continues.
 //!
-//! The driver gathers batches and gets a ticket for each; while commits are under way the next group gathers. Groups are
-//! numbered, and two threads take them in turns, so that one group is written and synced while the one before still is. What
-//! is told the driver keeps the order: a group whose sync is done waits for the one before. So nothing is seen of a group
-//! before all groups that it may rest on are durable. A thread takes no group before its own last one and the one before that
-//! are durable: at most two groups are under way. After a failed commit nothing becomes durable any more: the driver must stop
-//! without releasing what waits.
+//! The driver appends batches and gets a ticket for each. While commits are in flight, new batches
+//! accumulate in the next group. Groups are numbered, and two threads take them in turn, so one
+//! group can be written and synced while the previous one is still in flight.
 //!
-//! A group is what one turn of the driver has made, or more while both threads are busy. Waiting for more to join it was
-//! measured, and gains nothing.
+//! Invariants:
+//! - Groups are reported as durable in order. A group whose sync finishes early waits for its
+//!   predecessor, on which it may depend.
+//! - At most two groups are in flight. A thread takes a new group only after its previous group and
+//!   that group's predecessor are durable.
+//! - After a failed commit, no later group becomes durable. The driver must stop without releasing
+//!   the outputs that wait.
+//!
+//! A group contains the batches of one driver turn, or of several while both threads are busy.
+//! Measurements showed no gain from waiting for more batches.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -21,40 +26,44 @@ use crate::counters::Counters;
 use crate::group::Group;
 use crate::store::{IN_FLIGHT_MAX, Store, StoreError};
 
-/// Processor time that a commit thread asks for at a time, in nanoseconds: the kernel's least.
+/// The CPU time slice that a commit thread requests, in nanoseconds. This is the kernel's minimum.
 const SLICE_NS: u64 = 100_000;
 
-/// Where a group goes.
+/// The destination of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Place {
-    /// Into a journal, behind the others of this segment, while the one before may still be under way.
+    /// The group is appended to a journal of this segment, possibly concurrently with its
+    /// predecessor.
     Segment(u64),
-    /// Past the journals into the table: when all before it are durable, and no other group meanwhile.
+    /// The group is written directly to the table, after all earlier groups are durable and with no
+    /// other group in flight.
     WriteThrough,
 }
 
-/// What makes groups durable.
+/// The storage to which groups are committed.
 pub(crate) trait Disk: Send + Sync + 'static {
-    /// The number of the first group.
+    /// Returns the number of the first group to commit.
     fn next(&self) -> u64;
 
-    /// Finds the place of a group; called in the order of the numbers, each when all but the two before are durable.
+    /// Chooses the destination of a group. Calls are in group order, and at most the two preceding
+    /// groups are not yet durable.
     ///
     /// # Errors
-    /// No further group can be written.
+    /// Returns an error if no further group can be written.
     fn place(&self, number: u64, group: &Group, counters: &Counters) -> Result<Place, StoreError>;
 
-    /// Makes a group durable as a whole; all before `durable_end` are. Two at a time may be under way, unless one is written through.
+    /// Atomically makes a group durable. All groups before `durable_end` are already durable. Two
+    /// calls may run concurrently, unless one is a write-through.
     ///
     /// # Errors
-    /// The disk refused; nothing of the group may be taken for durable.
+    /// Returns an error if the write fails. No part of the group may then be treated as durable.
     fn write(&self, number: u64, durable_end: u64, place: Place, group: &Group) -> Result<(), StoreError>;
 
-    /// Hears that all groups before this one are durable.
+    /// Records that all groups before `durable_end` are durable.
     fn note_durable(&self, durable_end: u64);
 }
 
-/// Orders the batches: a ticket is durable when all lower ones are.
+/// The sequence number of a batch. Batches become durable in ticket order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Ticket(u64);
 
@@ -67,13 +76,13 @@ impl Ticket {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Gathers. Bounded by the outputs that the driver lets wait for the disk.
+    /// The group that is accumulating. The driver's limit on waiting outputs bounds its size.
     group: Group,
-    /// The group whose turn it is: its thread takes it and finds its place.
+    /// The number of the next group to be taken and placed by its thread.
     turn: u64,
-    /// The first group that is not durable.
+    /// The number of the first group that is not durable.
     durable_end: u64,
-    /// Batches of the group behind that one, if it is durable.
+    /// The batch count of group `durable_end + 1`, if its sync finished first.
     ahead: Option<usize>,
     closing: bool,
     failed: bool,
@@ -82,18 +91,18 @@ struct State {
 #[derive(Debug)]
 struct Shared {
     state: Mutex<State>,
-    /// For each thread: it is its turn and there is a group to take.
+    /// Signals, for each thread, that it is that thread's turn and a group is ready.
     turns: [Condvar; IN_FLIGHT_MAX],
-    /// For the thread whose group is written through: more groups are durable.
+    /// Signals to a thread that waits to write through that more groups are durable.
     durable_before: Condvar,
-    /// Batches of all groups before the first that is not durable.
+    /// The highest durable ticket.
     durable: AtomicU64,
     failure: Mutex<Option<StoreError>>,
     progress: Notify,
     counters: Arc<Counters>,
 }
 
-/// The thread that takes a group.
+/// Returns the index of the thread that commits group `number`.
 fn slot_of(number: u64) -> usize {
     (number % IN_FLIGHT_MAX as u64) as usize
 }
@@ -102,11 +111,12 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The driver's end of the commit threads.
+/// The driver's handle to the commit threads.
 #[derive(Debug)]
 pub(crate) struct Committer {
     shared: Arc<Shared>,
-    /// Batches of the driver's current turn, not yet handed over: one lock and at most one wake-up a turn.
+    /// The batches of the driver's current turn. Submitting them together takes one lock and at
+    /// most one wake-up per turn.
     turn: Group,
     last: Ticket,
     threads: Vec<JoinHandle<()>>,
@@ -118,7 +128,7 @@ impl Committer {
         Committer::start_with(counters, store)
     }
 
-    /// As [`Committer::start`], with any disk.
+    /// Starts the threads on any [`Disk`], which tests use to control commits.
     pub(crate) fn start_with(counters: Arc<Counters>, disk: impl Disk) -> std::io::Result<Committer> {
         let next = disk.next();
         let shared = Arc::new(Shared {
@@ -141,19 +151,19 @@ impl Committer {
         Ok(committer)
     }
 
-    /// Takes a batch into the group that gathers.
-    pub(crate) fn gather(&mut self, batch: &WriteBatch) -> Ticket {
+    /// Adds a batch to the current turn and returns its ticket.
+    pub(crate) fn append(&mut self, batch: &WriteBatch) -> Ticket {
         self.turn.push(batch);
         self.last = Ticket(self.last.0 + 1);
         self.last
     }
 
-    /// The ticket of the last batch gathered: what an output without a batch has to wait for.
+    /// Returns the ticket of the latest batch. An output without its own batch must wait for it.
     pub(crate) fn last(&self) -> Ticket {
         self.last
     }
 
-    /// Hands the turn's batches to the threads.
+    /// Passes the batches of the current turn to the commit threads.
     pub(crate) fn submit(&mut self) {
         if self.turn.len() == 0 {
             return;
@@ -168,22 +178,22 @@ impl Committer {
         }
     }
 
-    /// Whether the batch of `ticket`, and all before, are durable.
+    /// Returns whether the batch with `ticket` and all earlier batches are durable.
     pub(crate) fn is_durable(&self, ticket: Ticket) -> bool {
         ticket.0 <= self.shared.durable.load(Ordering::Acquire)
     }
 
-    /// Returns after the threads have made progress since the last call.
+    /// Waits until a commit has finished or failed since the last call.
     pub(crate) async fn progress(&self) {
         self.shared.progress.notified().await;
     }
 
-    /// Why no further batch becomes durable, once; `None` while all is well.
+    /// Takes the error of a failed commit, if there is one.
     pub(crate) fn failure(&self) -> Option<StoreError> {
         lock(&self.shared.failure).take()
     }
 
-    /// Commits what was gathered and closes the store.
+    /// Commits all appended batches and closes the store.
     pub(crate) fn finish(&mut self) -> Result<(), StoreError> {
         self.submit();
         self.shared.close();
@@ -213,8 +223,8 @@ impl Shared {
         self.durable_before.notify_one();
     }
 
-    /// Waits until it is this thread's turn, and takes the group that has gathered by then; `None` when there is none and never
-    /// will be. The turn is not passed on.
+    /// Waits for this thread's turn, moves the accumulated batches into `group` and returns its
+    /// number. Returns `None` after a close or failure. This does not pass the turn on.
     fn next_group(&self, slot: usize, group: &mut Group) -> Option<u64> {
         let waits = |state: &mut State| {
             let is_empty = state.group.len() == 0;
@@ -239,14 +249,16 @@ impl Shared {
         }
     }
 
-    /// The first group that is not durable; with `write_through`, after waiting until it is that one.
+    /// Returns the first group that is not durable, or `None` after a failure. With
+    /// `write_through`, first waits until all groups before that number are durable.
     fn durable_end(&self, write_through: Option<u64>) -> Option<u64> {
         let waits = |state: &mut State| !state.failed && write_through.is_some_and(|number| state.durable_end < number);
         let state = self.durable_before.wait_while(lock(&self.state), waits).unwrap_or_else(PoisonError::into_inner);
         (!state.failed).then_some(state.durable_end)
     }
 
-    /// Takes note of a durable group, and tells the driver what is durable with all before it; the first group that is not.
+    /// Records that a group is durable, and notifies the driver if all earlier groups are too.
+    /// Returns the first group that is not durable.
     fn done(&self, number: u64, batches: usize) -> u64 {
         let mut state = lock(&self.state);
         if number != state.durable_end {
@@ -273,10 +285,12 @@ impl Shared {
     }
 }
 
-/// Lets this thread run as soon as the disk has answered: it needs the processor for moments, and others can have it for
-/// milliseconds before a thread of ordinary slices gets a turn. Threads that it starts have ordinary ones. Needs no privilege;
-/// kernels before 6.12 take no notice.
-fn ask_for_short_slices() -> uapi::Result<()> {
+/// Requests short time slices, so that this thread runs as soon as the disk responds.
+///
+/// The thread needs the CPU only briefly, but with normal slices it could wait for milliseconds.
+/// Threads that it spawns get normal slices. This needs no privileges, and kernels before 6.12
+/// ignore it.
+fn request_short_slices() -> uapi::Result<()> {
     let mut wanted = uapi::sched_getattr(0, 0)?;
     wanted.sched_runtime = SLICE_NS;
     wanted.sched_flags |= uapi::c::SCHED_FLAG_RESET_ON_FORK;
@@ -284,7 +298,7 @@ fn ask_for_short_slices() -> uapi::Result<()> {
 }
 
 fn commit_loop(slot: usize, shared: &Shared, disk: &impl Disk) {
-    if let Err(error) = ask_for_short_slices() {
+    if let Err(error) = request_short_slices() {
         tracing::debug!("could not change the CPU scheduling of the commit thread; it uses the default: {error}");
     }
     let mut group = Group::default();
@@ -302,7 +316,7 @@ fn commit_loop(slot: usize, shared: &Shared, disk: &impl Disk) {
     }
 }
 
-/// Makes a group durable and passes the turn on; `false`: the other thread has failed.
+/// Makes a group durable and passes the turn on. Returns false if the other thread has failed.
 fn commit(shared: &Shared, disk: &impl Disk, number: u64, group: &Group) -> Result<bool, StoreError> {
     let place = disk.place(number, group, &shared.counters)?;
     let write_through = place == Place::WriteThrough;
@@ -317,7 +331,7 @@ fn commit(shared: &Shared, disk: &impl Disk, number: u64, group: &Group) -> Resu
     Ok(true)
 }
 
-/// For tests: a disk that is a function, and takes one group at a time.
+/// A test disk that passes one group at a time to a closure.
 #[cfg(test)]
 pub(crate) struct SerialDisk<F>(Mutex<F>);
 

@@ -1,4 +1,4 @@
-//! Tests of group commit: order, failure, and two groups at a time.
+//! Tests of group commit: ordering, failures, and two groups in flight.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc;
@@ -10,7 +10,7 @@ fn batch(key: u8) -> WriteBatch {
     WriteBatch { puts: vec![(vec![key], vec![])], deletes: vec![] }
 }
 
-/// A disk that takes each group only when told to.
+/// A committer whose disk finishes each group only when the test allows it.
 struct Gated {
     committer: Committer,
     begun: mpsc::Receiver<usize>,
@@ -36,8 +36,8 @@ impl Gated {
         Gated { committer: committer.unwrap(), begun, allow, counters }
     }
 
-    fn gather(&mut self, batches: u8) -> Vec<Ticket> {
-        let tickets = (0..batches).map(|key| self.committer.gather(&batch(key))).collect();
+    fn append(&mut self, batches: u8) -> Vec<Ticket> {
+        let tickets = (0..batches).map(|key| self.committer.append(&batch(key))).collect();
         self.committer.submit();
         tickets
     }
@@ -48,11 +48,11 @@ fn runtime() -> tokio::runtime::Runtime {
 }
 
 #[test]
-fn the_next_group_gathers_while_one_commits() {
+fn the_next_group_accumulates_during_a_commit() {
     let mut gated = Gated::new();
-    let first = gated.gather(1)[0];
+    let first = gated.append(1)[0];
     assert_eq!(gated.begun.recv(), Ok(1));
-    let later = gated.gather(4);
+    let later = gated.append(4);
     assert!(!gated.committer.is_durable(first));
     gated.allow.send(true).unwrap();
     assert_eq!(gated.begun.recv(), Ok(4), "all that gathered during the first commit goes into the second");
@@ -68,9 +68,9 @@ fn the_next_group_gathers_while_one_commits() {
 #[test]
 fn after_a_failure_nothing_becomes_durable() {
     let mut gated = Gated::new();
-    let first = gated.gather(1)[0];
+    let first = gated.append(1)[0];
     assert_eq!(gated.begun.recv(), Ok(1));
-    let second = gated.gather(1)[0];
+    let second = gated.append(1)[0];
     gated.allow.send(false).unwrap();
     drop(gated.allow);
     runtime().block_on(gated.committer.progress());
@@ -78,13 +78,13 @@ fn after_a_failure_nothing_becomes_durable() {
     assert!(!gated.committer.is_durable(first) && !gated.committer.is_durable(second));
 }
 
-/// A disk that takes two groups at a time and finishes each when told to, by its number.
+/// A disk that accepts two groups at a time and finishes each when the test allows its number.
 #[derive(Clone, Default)]
 struct Paired(Arc<(Mutex<PairedState>, Condvar)>);
 
 #[derive(Default)]
 struct PairedState {
-    /// Number, how many before it are durable, batches.
+    /// The number, `durable_end` and batch count of each write that has started.
     begun: Vec<(u64, u64, usize)>,
     allowed: BTreeMap<u64, bool>,
     durable_end: Vec<u64>,
@@ -121,12 +121,12 @@ impl Paired {
         (disk.clone(), Committer::start_with(Arc::default(), disk).unwrap())
     }
 
-    fn finish(&self, number: u64, well: bool) {
-        lock(&self.0.0).allowed.insert(number, well);
+    fn finish(&self, number: u64, succeeds: bool) {
+        lock(&self.0.0).allowed.insert(number, succeeds);
         self.0.1.notify_all();
     }
 
-    /// Waits until the disk has been told so often what is durable, and so many groups were begun.
+    /// Waits until `wanted` returns a value for the disk's state.
     fn until<T>(&self, wanted: impl Fn(&PairedState) -> Option<T>) -> T {
         let state = lock(&self.0.0);
         let within = Duration::from_secs(60);
@@ -134,26 +134,26 @@ impl Paired {
         wanted(&state).expect("it never came")
     }
 
-    /// What the `index`th group to begin was.
+    /// Waits for the write with this index to start, and returns its entry in `begun`.
     fn begun(&self, index: usize) -> (u64, u64, usize) {
         self.until(|state| state.begun.get(index).copied())
     }
 }
 
-fn gather(committer: &mut Committer, batches: u8) -> Ticket {
-    let last = (0..batches).map(|key| committer.gather(&batch(key))).last().unwrap();
+fn append(committer: &mut Committer, batches: u8) -> Ticket {
+    let last = (0..batches).map(|key| committer.append(&batch(key))).last().unwrap();
     committer.submit();
     last
 }
 
 #[test]
-fn two_groups_are_under_way_and_the_second_is_released_behind_the_first() {
+fn two_groups_in_flight_become_durable_in_order() {
     let (disk, mut committer) = Paired::start();
-    let first = gather(&mut committer, 3);
+    let first = append(&mut committer, 3);
     assert_eq!(disk.begun(0), (5, 5, 3));
-    let second = gather(&mut committer, 2);
+    let second = append(&mut committer, 2);
     assert_eq!(disk.begun(1), (6, 5, 2), "it knows that the one before is not durable yet");
-    let third = gather(&mut committer, 1);
+    let third = append(&mut committer, 1);
     disk.finish(6, true);
     assert_eq!(disk.until(|state| state.durable_end.first().copied()), 5, "nothing is durable with all before it");
     assert!(!committer.is_durable(first) && !committer.is_durable(second));
@@ -168,10 +168,10 @@ fn two_groups_are_under_way_and_the_second_is_released_behind_the_first() {
 }
 
 #[test]
-fn a_group_knows_when_the_one_before_is_durable() {
+fn a_group_records_that_its_predecessor_is_durable() {
     let (disk, mut committer) = Paired::start();
     for number in 5..9 {
-        let ticket = gather(&mut committer, 1);
+        let ticket = append(&mut committer, 1);
         assert_eq!(disk.begun(number - 5), (number as u64, number as u64, 1));
         disk.finish(number as u64, true);
         while !committer.is_durable(ticket) {
@@ -182,13 +182,13 @@ fn a_group_knows_when_the_one_before_is_durable() {
 }
 
 #[test]
-fn what_is_behind_a_failed_group_never_becomes_durable() {
+fn groups_after_a_failed_group_never_become_durable() {
     let (disk, mut committer) = Paired::start();
-    let first = gather(&mut committer, 1);
+    let first = append(&mut committer, 1);
     disk.begun(0);
-    let second = gather(&mut committer, 1);
+    let second = append(&mut committer, 1);
     disk.begun(1);
-    let third = gather(&mut committer, 1);
+    let third = append(&mut committer, 1);
     disk.finish(6, true);
     disk.until(|state| state.durable_end.first().copied());
     disk.finish(5, false);
@@ -198,11 +198,11 @@ fn what_is_behind_a_failed_group_never_becomes_durable() {
 }
 
 #[test]
-fn what_is_before_a_failed_group_still_becomes_durable() {
+fn a_group_before_a_failed_group_still_becomes_durable() {
     let (disk, mut committer) = Paired::start();
-    let first = gather(&mut committer, 1);
+    let first = append(&mut committer, 1);
     disk.begun(0);
-    let second = gather(&mut committer, 1);
+    let second = append(&mut committer, 1);
     disk.begun(1);
     disk.finish(6, false);
     while !lock(&committer.shared.state).failed {
@@ -214,28 +214,28 @@ fn what_is_before_a_failed_group_still_becomes_durable() {
 }
 
 #[test]
-fn both_threads_end_when_the_last_batch_comes_with_the_order_to() {
+fn both_threads_exit_when_the_last_batch_races_with_finish() {
     for _ in 0..500 {
         let mut committer = Committer::start_with(Arc::default(), SerialDisk::new(|_: &Group| Ok(()))).unwrap();
-        let ticket = gather(&mut committer, 1);
+        let ticket = append(&mut committer, 1);
         committer.finish().unwrap();
         assert!(committer.is_durable(ticket));
     }
 }
 
 #[test]
-fn a_commit_thread_has_short_slices_and_those_it_starts_have_not() {
+fn a_commit_thread_has_short_slices_that_its_children_do_not_inherit() {
     let slice = || uapi::sched_getattr(0, 0).unwrap().sched_runtime;
-    let (say, said) = mpsc::channel();
+    let (sender, receiver) = mpsc::channel();
     let disk = SerialDisk::new(move |_: &Group| {
-        say.send((slice(), std::thread::spawn(slice).join().unwrap())).unwrap();
+        sender.send((slice(), std::thread::spawn(slice).join().unwrap())).unwrap();
         Ok(())
     });
     let mut committer = Committer::start_with(Arc::default(), disk).unwrap();
-    gather(&mut committer, 1);
+    append(&mut committer, 1);
     committer.finish().unwrap();
-    let (ours, started) = said.recv().unwrap();
-    // Kernels before 6.12 know no slices of a thread's own, and say 0.
+    let (ours, started) = receiver.recv().unwrap();
+    // Kernels before 6.12 have no per-thread slices and report 0.
     assert!(ours == SLICE_NS || ours == 0, "{ours} ns");
     assert_eq!(started, slice());
 }

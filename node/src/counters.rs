@@ -1,22 +1,22 @@
-//! What the driver counts. The counters join the replica's own in every status report, so a refusal that nobody saw in a
-//! log is still seen.
+//! The driver's counters. Every status report includes them with the replica's counters, so a
+//! rejection is visible even if its log line was missed or suppressed.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// A number that only grows.
+/// A counter that only increases.
 #[derive(Debug, Default)]
 pub struct Counter(AtomicU64);
 
 impl Counter {
-    /// Counts one.
+    /// Adds one.
     pub fn one(&self) {
         self.many(1);
     }
-    /// Counts `n`.
+    /// Adds `n`.
     pub fn many(&self, n: u64) {
         self.0.fetch_add(n, Relaxed);
     }
-    /// The count so far.
+    /// Returns the current count.
     pub fn count(&self) -> u64 {
         self.0.load(Relaxed)
     }
@@ -29,7 +29,7 @@ macro_rules! counters {
         pub struct Counters { $($(#[doc = $doc])* pub $name: Counter,)* }
 
         impl Counters {
-            /// Every counter by name.
+            /// Returns the name and value of every counter.
             pub fn report(&self) -> impl Iterator<Item = (&'static str, u64)> + '_ {
                 [$((stringify!($name), self.$name.count()),)*].into_iter()
             }
@@ -42,51 +42,55 @@ counters! {
     store_commits,
     /// Write batches made durable.
     store_batches,
-    /// Times the driver stopped taking inputs because too many outputs waited for the disk.
+    /// Times that the driver stopped taking input because too many outputs waited for the disk.
     store_backpressure,
-    /// Times a group waited because two segments of the journals were full and the checkpoint of the first was not done.
+    /// Times that a group waited for a checkpoint because both journal segments were full.
     store_fold_waits,
-    /// Connections accepted whose handshake failed: no certificate, one of another authority, no common protocol, silence.
+    /// Incoming handshakes that failed: no certificate, an unknown CA, no common protocol, or a
+    /// timeout.
     transport_handshakes_failed,
-    /// Connections refused because of the name in their certificate: another cluster, another role, not a member.
+    /// Connections rejected because their certificate names another cluster, the wrong role or this
+    /// node.
     transport_refused_identity,
-    /// Peer connections refused because of their hello: another id than the certificate's, cluster, configuration or version.
+    /// Peer connections rejected because their hello was missing or malformed, or had the wrong
+    /// node ID, cluster, configuration or version.
     transport_refused_hello,
     /// Connections refused or ignored because a limit was reached.
     transport_refused_limit,
-    /// Frames that were no message.
+    /// Frames that could not be decoded.
     transport_frames_malformed,
-    /// Frames that ended before their length, or empty.
+    /// Frames that were truncated or empty.
     transport_frames_truncated,
     /// Frames above the length limit.
     transport_frames_oversized,
-    /// Frames of another version.
+    /// Frames with an unsupported version.
     transport_frames_version,
-    /// Streams that should not have been opened.
+    /// Streams with an invalid or duplicate lane.
     transport_streams_unexpected,
-    /// Datagrams sent: messages that may be lost.
+    /// Datagrams sent. They carry messages that may be lost.
     transport_datagrams_sent,
     /// Datagrams received.
     transport_datagrams_received,
-    /// Messages that were to go as datagrams and were dropped because too many waited.
+    /// Datagrams dropped because the send buffer was full.
     transport_datagrams_dropped,
-    /// Messages that were to go as datagrams and went on the stream: the peer takes none, or none so long.
+    /// Messages sent on a stream because the peer accepts no datagrams of that size.
     transport_datagrams_on_stream,
-    /// Datagrams that held a message which may not be lost.
+    /// Datagrams that contained a message that requires reliable delivery.
     transport_datagrams_unexpected,
     /// Messages to peers dropped because their queue was full.
     transport_dropped_full,
-    /// Messages to peers dropped because there was no link and none could be made yet.
+    /// Messages to peers dropped because there was no link and none could be established.
     transport_dropped_unlinked,
     /// Messages to peers that were still queued when their link was lost.
     transport_dropped_lost,
-    /// Connections to peers begun.
+    /// Dials to peers that were started.
     transport_dials,
-    /// Connections to peers that could not be made.
+    /// Dials to peers that failed.
     transport_dials_failed,
-    /// Connections given up because the same pair already had one.
+    /// Connections closed because the same pair of nodes already had one.
     transport_duplicates,
-    /// Connections refused because another process of the same identity is linked and answers: two processes say they are one.
+    /// Connections rejected because another process with the same identity is connected and
+    /// responds.
     transport_identity_contested,
     /// Links that came up.
     transport_links_up,
@@ -96,8 +100,9 @@ counters! {
     transport_clients_accepted,
     /// Client requests handed to the replica.
     transport_requests,
-    /// Client requests whose client stopped waiting, or was too slow to ask or to listen.
+    /// Client requests that the client canceled, or was too slow to send or to read the response
+    /// of.
     transport_requests_abandoned,
-    /// Client requests refused because too many were in work.
+    /// Client requests rejected because too many were in flight.
     transport_requests_refused,
 }

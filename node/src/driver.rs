@@ -1,4 +1,4 @@
-//! The driver: feeds the replica with what happens and carries out what it answers.
+//! The driver: the event loop that passes inputs to the replica and executes its outputs.
 //!
 //! ```text
 //! streams, links, timers -> inbox -> Replica::handle -> Output -> durable? -> sends, replies
@@ -6,13 +6,15 @@
 //! ```
 //!
 //! Invariants:
-//! - *Durable first*: an output's sends and replies are released after its batch, and those of all outputs before, are
-//!   durable; in order. After a failed commit nothing is released and the node stops.
-//! - The driver never waits for a peer or a client; it waits for the disk only by taking no further input.
-//! - All changes of links happen here, in order with the messages that come over them.
-//! - A process that its peers refuse, because another one of its identity answers, ends: what it would acknowledge, the cluster
-//!   would never see.
-//! - A driver that is asked to stop takes no further request and answers those it has taken, within a bound, before it ends.
+//! - *Durable first*: an output's messages and responses are released in order, after its batch and
+//!   all earlier batches are durable. After a failed commit, nothing is released and the node
+//!   stops.
+//! - The driver never waits for a peer or a client. If the disk is slow, it stops taking input.
+//! - All link changes happen here, in order with the messages that arrive on those links.
+//! - A process exits if its peers reject it because another process with its identity responds. The
+//!   cluster would never see the writes that it acknowledged.
+//! - When asked to stop, the driver rejects new requests and answers the accepted ones, subject to
+//!   a timeout.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,28 +37,30 @@ use crate::transport::contest::Contest;
 use crate::transport::frames::LENGTH_BYTES;
 use crate::transport::links::{Links, Offer, Verdict};
 use crate::transport::requests::Responder;
-use crate::transport::{Arrival, Context, DialEnd, LinkChange, link};
+use crate::transport::{Arrival, Context, DialFailure, LinkChange, link};
 
-/// Arrivals waiting for the driver; the tasks that bring more wait.
+/// The capacity of the driver's inbox. Senders wait while it is full.
 pub(crate) const INBOX_MAX: usize = 1_024;
-/// Arrivals taken in one turn, whose batches go to the disk together. Between turns the network is served, so that the other
-/// side works on the first answers while this one makes the next. Measured with 8 to 64 and 64 requests in flight: 32 costs a
-/// third less processor time a read than 8, and 64 answers the first too late.
+/// The maximum number of arrivals in one driver turn, whose batches are committed together.
+///
+/// The network is served between turns, so the other side can process the first responses while
+/// this node produces the next. With 64 requests in flight, 32 uses 33% less CPU time per read than
+/// 8, and 64 delays the first responses too much.
 pub(crate) const TURN_MAX: usize = 32;
-/// Outputs that may wait for the disk before the driver stops taking inputs.
+/// The number of outputs waiting for the disk at which the driver stops taking input.
 const UNRELEASED_MAX: usize = 8_192;
 
-/// How long requests in work may take to be answered after the order to stop, unless the node says otherwise.
+/// The default time allowed for answering the requests in flight during a shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What of an output waits for the disk.
+/// The messages and responses of an output, which must wait until its batch is durable.
 #[derive(Debug)]
 struct Effects {
     send: Vec<Send>,
     reply: Vec<(RequestId, ClientResponse)>,
 }
 
-/// Everything the driver owns.
+/// The state of the event loop.
 pub(crate) struct Driver {
     replica: Replica,
     clock: Clock,
@@ -71,22 +75,22 @@ pub(crate) struct Driver {
     sent: SentTraffic,
     drain_timeout: Duration,
     contest: Contest,
-    /// Another process of this identity serves the cluster.
+    /// A peer's explanation, once it is established that another process has this node's identity.
     contested: Option<String>,
 }
 
-/// Why a driver had to end.
+/// A fatal error of the driver.
 #[derive(Debug)]
-pub(crate) enum Ended {
-    /// The disk refused a commit. What waited for it was not released.
+pub(crate) enum DriverError {
+    /// A commit failed. The outputs that waited for it were not released.
     Disk(StoreError),
-    /// Another process of this identity is linked and answers, says a peer in a sentence.
+    /// A peer reports, with this message, that another process with this identity is connected.
     Contested(String),
 }
 
-impl From<StoreError> for Ended {
-    fn from(error: StoreError) -> Ended {
-        Ended::Disk(error)
+impl From<StoreError> for DriverError {
+    fn from(error: StoreError) -> DriverError {
+        DriverError::Disk(error)
     }
 }
 
@@ -116,21 +120,22 @@ impl Driver {
         }
     }
 
-    /// Sets how long requests in work may take to be answered after the order to stop.
+    /// Sets the time allowed for answering the requests in flight during a shutdown.
     pub(crate) fn drain_timeout(self, drain_timeout: Duration) -> Driver {
         Driver { drain_timeout, ..self }
     }
 
-    /// Runs until `stop` is done and the requests in work are answered; how many were not, within the time for it.
+    /// Runs until `stop` completes or the node leaves the ring, and then drains the requests in
+    /// flight. Returns the number of requests that were still unanswered at the drain timeout.
     ///
     /// # Errors
-    /// See [`Ended`].
+    /// Returns an error if a commit fails or another process has this node's identity.
     pub(crate) async fn run(
         mut self,
         booted: Output,
         mut inbox: mpsc::Receiver<Arrival>,
         stop: impl Future<Output = ()>,
-    ) -> Result<usize, Ended> {
+    ) -> Result<usize, DriverError> {
         let mut stop = std::pin::pin!(stop);
         let mut drained = std::pin::pin!(sleep_until(Instant::now().into()));
         let mut stopping = false;
@@ -138,7 +143,7 @@ impl Driver {
         let mut timer_at = None;
         let mut turn = Vec::with_capacity(TURN_MAX);
         let mut full_turn = false;
-        self.take(booted);
+        self.apply_output(booted);
         loop {
             self.committer.submit();
             self.release();
@@ -149,15 +154,15 @@ impl Driver {
                 tracing::info!("{} has left the cluster permanently", self.context.hello.node);
             }
             if let Some(reason) = self.contested.take() {
-                // Clients hear of nothing more from a node that is not part of the cluster.
+                // A node that is not part of the cluster must not send clients any more responses.
                 self.committer.finish()?;
-                return Err(Ended::Contested(reason));
+                return Err(DriverError::Contested(reason));
             }
             if stopping && self.pending.is_empty() && self.unreleased.len() == 0 {
                 break;
             }
-            let has_room = self.unreleased.len() < UNRELEASED_MAX;
-            if !has_room {
+            let has_capacity = self.unreleased.len() < UNRELEASED_MAX;
+            if !has_capacity {
                 self.counters.store_backpressure.one();
             }
             let deadline = self.replica.next_deadline();
@@ -184,20 +189,20 @@ impl Driver {
                         return Err(error.into());
                     }
                 }
-                taken = inbox.recv_many(&mut turn, TURN_MAX), if has_room => {
+                taken = inbox.recv_many(&mut turn, TURN_MAX), if has_capacity => {
                     if taken == 0 {
                         break;
                     }
                     full_turn = taken == TURN_MAX;
                     for arrival in turn.drain(..) {
-                        self.arrive(arrival);
+                        self.handle_arrival(arrival);
                     }
-                    self.meet_deadline(deadline);
+                    self.handle_due_deadline(deadline);
                 }
-                () = &mut timer, if has_room && deadline.is_some() => self.meet_deadline(deadline),
+                () = &mut timer, if has_capacity && deadline.is_some() => self.handle_due_deadline(deadline),
             }
         }
-        // Whoever still waits for room in the inbox hears that its request was not taken.
+        // Closing the inbox tells blocked senders that their requests were not accepted.
         inbox.close();
         while let Ok(arrival) = inbox.try_recv() {
             if let Arrival::Request { responder, .. } = arrival {
@@ -209,14 +214,15 @@ impl Driver {
         Ok(self.pending.len())
     }
 
-    /// A busy inbox must not starve the timers.
-    fn meet_deadline(&mut self, deadline: Option<Time>) {
+    /// Handles the replica's deadline if it is due. This also runs after each turn, so that a busy
+    /// inbox cannot starve the timers.
+    fn handle_due_deadline(&mut self, deadline: Option<Time>) {
         if deadline.is_some_and(|time| time <= self.clock.now().time) {
             self.handle(Input::Deadline);
         }
     }
 
-    fn arrive(&mut self, arrival: Arrival) {
+    fn handle_arrival(&mut self, arrival: Arrival) {
         match arrival {
             Arrival::Request { responder, .. } if self.context.stopping.load(Ordering::Relaxed) => {
                 self.refuse(responder)
@@ -237,11 +243,11 @@ impl Driver {
                 self.dial_next();
             }
             Arrival::DialFailed { peer, dial, why } => {
-                let duplicate = matches!(why, DialEnd::Duplicate);
+                let duplicate = matches!(why, DialFailure::Duplicate);
                 let change = self.links.dial_failed(Instant::now(), peer, dial, duplicate);
-                self.change(change);
+                self.report_link_changes(change);
                 self.dial_next();
-                if let DialEnd::Contested(reason) = why
+                if let DialFailure::Contested(reason) = why
                     && self.contest.said_by(peer)
                 {
                     self.contested = Some(reason);
@@ -249,37 +255,38 @@ impl Driver {
             }
             Arrival::Lost { peer, link } => {
                 let change = self.links.lost(peer, link);
-                self.change(change);
+                self.report_link_changes(change);
             }
         }
     }
 
-    /// A dial came to an end: others may have waited for that.
+    /// Starts the dials that were waiting for another dial to finish.
     fn dial_next(&mut self) {
         while let Some(order) = self.links.next_dial() {
             tokio::spawn(link::dial(Arc::clone(&self.context), order));
         }
     }
 
-    /// Nothing of it has happened, and the client hears so.
+    /// Responds that the node is shutting down and did not execute the request.
     fn refuse(&self, responder: Responder) {
         let node = self.context.hello.node;
         let message = format!("{node} is shutting down and accepts no new requests; use another node");
         responder.answer(ClientResponse::Failed(ClientError { kind: ClientErrorKind::Unavailable, message }));
     }
 
+    /// Decides whether a connection becomes a link, and sends the decision to its task.
     fn decide(&mut self, offer: Offer<quinn::Connection>, verdict: oneshot::Sender<Verdict<quinn::Connection>>) {
         let peer = offer.peer;
         let (decision, changes) = self.links.offer(offer);
-        self.change(changes);
-        // Whoever asked has ended meanwhile and will not report the loss.
+        self.report_link_changes(changes);
+        // The connection's task has already ended and will not report the loss.
         if let Err(Verdict::Link(link, _)) = verdict.send(decision) {
             let change = self.links.lost(peer, link);
-            self.change(change);
+            self.report_link_changes(change);
         }
     }
 
-    fn change(&mut self, changes: impl IntoIterator<Item = LinkChange>) {
+    fn report_link_changes(&mut self, changes: impl IntoIterator<Item = LinkChange>) {
         for (peer, state) in changes {
             if state == Link::Up {
                 self.contest.linked(peer);
@@ -290,10 +297,12 @@ impl Driver {
 
     fn handle(&mut self, input: Input) {
         let output = self.replica.handle(self.clock.now(), input);
-        self.take(output);
+        self.apply_output(output);
     }
 
-    fn take(&mut self, output: Output) {
+    /// Applies a replica's output. Messages and responses wait until all earlier writes are
+    /// durable.
+    fn apply_output(&mut self, output: Output) {
         let Output { durable, send, reply, hang_up, addresses, events } = output;
         for (node, address) in addresses {
             match str::from_utf8(&address).ok().and_then(|text| text.parse().ok()) {
@@ -304,10 +313,10 @@ impl Driver {
             }
         }
         events.into_iter().for_each(log);
-        // Nothing has been sent on these for long, so nothing that waits for the disk is for them.
+        // These links have long been idle, so no output that waits for the disk needs them.
         hang_up.into_iter().for_each(|peer| self.links.hang_up(peer));
         if !durable.is_empty() {
-            self.committer.gather(&durable);
+            self.committer.append(&durable);
         }
         if send.is_empty() && reply.is_empty() {
             return;
@@ -316,19 +325,20 @@ impl Driver {
         let effects = Effects { send, reply };
         let durable = self.unreleased.len() == 0 && self.committer.is_durable(ticket);
         if durable || planted!(self.replica.planted(), AcknowledgeBeforeDurable) {
-            self.carry_out(effects);
+            self.release_effects(effects);
         } else {
             self.unreleased.push(ticket, effects);
         }
     }
 
+    /// Releases the waiting outputs whose batches have become durable.
     fn release(&mut self) {
         while let Some(effects) = self.unreleased.pop(|ticket| self.committer.is_durable(ticket)) {
-            self.carry_out(effects);
+            self.release_effects(effects);
         }
     }
 
-    fn carry_out(&mut self, effects: Effects) {
+    fn release_effects(&mut self, effects: Effects) {
         let now = Instant::now();
         for Send { to, lane, message } in effects.send {
             let frame = codec::encode(&message);
@@ -362,8 +372,8 @@ fn log(event: Event) {
             "catching up: this node serves no replica reads until it has synchronized with the other replicas"
         ),
         Event::CaughtUp => tracing::info!("caught up"),
-        Event::Ring(sentence) => tracing::info!("{sentence}"),
-        Event::Warning(sentence) => tracing::warn!("{sentence}"),
+        Event::Ring(message) => tracing::info!("{message}"),
+        Event::Warning(message) => tracing::warn!("{message}"),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Durable first, with a disk that takes a commit only when told to.
+//! Tests of the *durable first* invariant, with a disk that commits only when the test allows it.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::mpsc as std_mpsc;
@@ -17,14 +17,15 @@ use crate::tls;
 use crate::transport::hello::{Hello, config_digest};
 use crate::transport::settings;
 
-/// A driver of a cluster of one, whose disk waits for `disk` before each commit: `true` it succeeds, `false` it fails.
+/// The driver of a one-node cluster. Each commit waits for a value on `disk`, and succeeds if it is
+/// true.
 struct Rig {
     inbox: mpsc::Sender<Arrival>,
     disk: std_mpsc::Sender<bool>,
     groups: std_mpsc::Receiver<usize>,
     counters: Arc<Counters>,
     stop: oneshot::Sender<()>,
-    driver: JoinHandle<Result<usize, Ended>>,
+    driver: JoinHandle<Result<usize, DriverError>>,
 }
 
 impl Rig {
@@ -73,7 +74,7 @@ impl Rig {
         Rig { inbox, disk, groups, counters, stop, driver }
     }
 
-    /// A rig whose writes at boot are on the disk.
+    /// Returns a rig whose boot-time writes are durable.
     async fn booted() -> Rig {
         let rig = Rig::new();
         rig.until_group().await;
@@ -88,7 +89,7 @@ impl Rig {
         answered
     }
 
-    /// Waits for the disk to be asked for a commit; how many batches it holds.
+    /// Waits for a commit to start and returns its number of batches.
     async fn until_group(&self) -> usize {
         for _ in 0..5_000 {
             if let Ok(size) = self.groups.try_recv() {
@@ -109,7 +110,7 @@ impl Rig {
         panic!("never: {:?}", self.counters);
     }
 
-    /// Lets everything run that can.
+    /// Yields until the driver has processed its inbox.
     async fn settle(&self) {
         while self.inbox.capacity() < INBOX_MAX {
             tokio::task::yield_now().await;
@@ -129,7 +130,7 @@ fn get(key: &str) -> ClientRequest {
 }
 
 #[tokio::test]
-async fn nothing_is_answered_before_the_disk_has_it_and_nothing_overtakes() {
+async fn responses_wait_for_the_disk_and_keep_their_order() {
     let rig = Rig::booted().await;
     let mut read_before = rig.ask(get("a")).await;
     rig.settle().await;
@@ -151,7 +152,7 @@ async fn nothing_is_answered_before_the_disk_has_it_and_nothing_overtakes() {
     assert!(matches!(later[1].try_recv(), Ok(ClientResponse::Read { value: None, .. })));
     assert!(second.iter_mut().all(|write| write.try_recv().is_err()));
 
-    // A clean stop finishes what has begun.
+    // A graceful shutdown finishes the commit in flight.
     rig.disk.send(true).unwrap();
     rig.stop.send(()).unwrap();
     rig.driver.await.unwrap().unwrap();
@@ -159,7 +160,7 @@ async fn nothing_is_answered_before_the_disk_has_it_and_nothing_overtakes() {
 }
 
 #[tokio::test]
-async fn after_a_failed_commit_nobody_is_answered() {
+async fn no_request_is_answered_after_a_failed_commit() {
     let rig = Rig::booted().await;
     let write = rig.ask(put("a")).await;
     rig.until_group().await;
@@ -167,16 +168,16 @@ async fn after_a_failed_commit_nobody_is_answered() {
     rig.settle().await;
     rig.disk.send(false).unwrap();
     let error = rig.driver.await.unwrap().unwrap_err();
-    assert!(matches!(error, Ended::Disk(StoreError::Directory(..))), "{error:?}");
+    assert!(matches!(error, DriverError::Disk(StoreError::Directory(..))), "{error:?}");
     assert!(write.await.is_err() && read.await.is_err(), "dropped without an answer");
 }
 
 #[tokio::test]
-async fn a_slow_disk_stops_the_intake_and_not_the_node() {
+async fn a_slow_disk_causes_backpressure_but_no_failures() {
     let rig = Rig::booted().await;
     let mut answers = vec![rig.ask(put("a")).await];
     rig.until_group().await;
-    // More than may wait for the disk and in the inbox together: the inbox fills, and nothing else happens.
+    // Send more requests than the release queue and the inbox hold, until the inbox blocks.
     while let Ok(permit) = tokio::time::timeout(Duration::from_millis(200), rig.inbox.reserve()).await {
         let (answer, answered) = oneshot::channel();
         permit.unwrap().send(Arrival::Request { request: get("a"), responder: Responder::Test(answer) });

@@ -1,21 +1,23 @@
-//! A group of write batches on its way to the disk, as bytes.
+//! The encoding of a commit group: write batches that are made durable together.
 //!
-//! Each change is the length of its key, the length of its value or [`DELETION`] (4 bytes each, small end first), key, value.
+//! Each change consists of the key length, the value length or [`DELETION`], the key and the value.
+//! Lengths are 4 bytes, little-endian.
 //!
-//! The driver's thread writes the bytes and the commit thread reads them: one piece of memory a group, used again. Keys and
-//! values that one thread allocates and the other frees would make both wait for the allocator's lock.
+//! The driver's thread writes a group into one reusable buffer, and a commit thread reads it. If
+//! one thread allocated keys and values and the other freed them, both would contend for the
+//! allocator's lock.
 
 use hearsay_core::WriteBatch;
 
 /// A change of one key: its new value, or `None` for a deletion.
 pub(crate) type Change<'a> = (&'a [u8], Option<&'a [u8]>);
 
-/// Says that a change is a deletion, where the length of a value would stand.
+/// The value length that marks a deletion.
 const DELETION: u32 = u32::MAX;
-/// An empty group keeps at most this much memory for the next.
+/// The maximum capacity that a cleared group retains.
 const IDLE_BYTES_MAX: usize = 64 << 10;
 
-/// Batches one behind the other.
+/// A sequence of encoded write batches.
 #[derive(Debug, Default)]
 pub(crate) struct Group {
     encoded: Vec<u8>,
@@ -23,7 +25,7 @@ pub(crate) struct Group {
 }
 
 impl Group {
-    /// Adds a batch at the end.
+    /// Appends a batch.
     pub(crate) fn push(&mut self, batch: &WriteBatch) {
         for (key, value) in &batch.puts {
             encode((key, Some(value)), &mut self.encoded);
@@ -34,7 +36,7 @@ impl Group {
         self.batches += 1;
     }
 
-    /// Adds all of `other`, and empties it.
+    /// Moves all batches of `other` to the end of this group.
     pub(crate) fn append(&mut self, other: &mut Group) {
         if self.batches == 0 {
             std::mem::swap(self, other);
@@ -51,18 +53,18 @@ impl Group {
         self.batches = 0;
     }
 
-    /// How many batches it holds.
+    /// Returns the number of batches.
     pub(crate) fn len(&self) -> usize {
         self.batches
     }
 
-    /// What they change, in order; see [`decode`].
+    /// Returns the encoded changes in order. [`decode`] reads them.
     pub(crate) fn encoded(&self) -> &[u8] {
         &self.encoded
     }
 }
 
-/// Adds a change at the end of `to`.
+/// Appends the encoding of a change to `to`.
 pub(crate) fn encode((key, value): Change<'_>, to: &mut Vec<u8>) {
     let length =
         |bytes: &[u8]| u32::try_from(bytes.len()).ok().filter(|length| *length < DELETION).expect("below 4 GiB");
@@ -74,7 +76,7 @@ pub(crate) fn encode((key, value): Change<'_>, to: &mut Vec<u8>) {
     to.extend_from_slice(value_bytes);
 }
 
-/// The first change in what [`encode`] has made, and the rest.
+/// Decodes the first change and returns it with the remaining bytes, or `None` if it is incomplete.
 pub(crate) fn decode(encoded: &[u8]) -> Option<(Change<'_>, &[u8])> {
     let (key_length, rest) = encoded.split_first_chunk()?;
     let (value_length, rest) = rest.split_first_chunk()?;
@@ -98,9 +100,9 @@ mod tests {
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
         let (mut seen, mut rest) = (Vec::new(), group.encoded());
         while !rest.is_empty() {
-            let ((key, value), behind) = decode(rest).unwrap();
+            let ((key, value), remaining) = decode(rest).unwrap();
             seen.push((text(key), value.map(text)));
-            rest = behind;
+            rest = remaining;
         }
         seen
     }
@@ -122,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_cut_anywhere_is_never_read_as_a_whole() {
+    fn a_truncated_change_is_never_decoded() {
         let mut group = Group::default();
         group.push(&batch(&[("key", "value")], &[]));
         for length in 0..group.encoded().len() {

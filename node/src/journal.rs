@@ -1,22 +1,25 @@
-//! One of the store's journals: groups of changes, one behind the other in a file, each durable before the next is written.
+//! A write-ahead journal of commit groups. Each group is durable before the next is appended.
 //!
-//! The file is a header and behind it a log of the crate `wal-db`: every record carries a checksum, and is the number of a
-//! group, the number before which all groups were durable when it was written (8 bytes each, small end first), and the
-//! group's bytes; see [`crate::group`]. A group costs one write and one sync, where a commit of redb writes seven pages or
-//! more and frees as many.
+//! The file is a header followed by a `wal-db` log with a checksum on every record. A record
+//! contains the group's number, the number of the first group that was not durable when it was
+//! written (8 bytes each, little-endian), and the [encoded group](crate::group). A group costs one
+//! write and one sync, whereas a redb commit writes and frees at least seven pages.
 //!
-//! The file is never cut: a journal whose groups are in the table begins a new *segment* and overwrites the one before. A sync
-//! of bytes that were there already changes no metadata, so the file system has nothing of its own to commit (measured: two
-//! thirds of the time of a sync behind an append). What tells a segment's records from those of the segments before is its
-//! mask: all bytes of the log are on the disk combined with bytes made of the segment's number, so what another segment has
-//! left is as noise to the log's checksums, whole records included. Nothing has to be erased, and so nothing can be half
-//! erased. The number of the segment is in the table, and changes there in the very commit that has the groups.
+//! The file is never truncated. Once its groups are in the table, the journal starts a new
+//! *segment* that overwrites the previous one. Overwriting changes no file system metadata, and the
+//! sync was measured to be 33% faster than after an append.
 //!
-//! A record that is not whole and has only noise behind it is a group whose sync a power cut has met: nobody was told that it
-//! is durable, and it is cut off. One that is not whole before another that is, is damage: the log is refused.
+//! Every byte of the log is XORed with a mask derived from the segment number, so records left by
+//! earlier segments fail their checksums. Nothing needs to be erased, so nothing can be partly
+//! erased. The segment number is stored in the table and changes in the commit that adds the
+//! groups.
 //!
-//! Left out: a bit that rots in the very last group can't be told from a power cut. So the store brings its journals into the
-//! table when it is closed, and only a node that was killed leaves any.
+//! An invalid record with no valid record after it is a group whose sync was interrupted by a power
+//! cut. It was never acknowledged and is discarded. An invalid record followed by a valid one is
+//! corruption, and the journal is rejected.
+//!
+//! Limitation: corruption in the last group is indistinguishable from a power cut. The store
+//! therefore checkpoints its journals when it closes, and only a killed node leaves groups in them.
 
 use std::fs::File;
 use std::io::{Error, ErrorKind, Result};
@@ -27,68 +30,69 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use wal_db::{OpenPolicy, Wal, WalConfig, WalError, WalStore};
 
-/// What the file begins with. Without it no group was ever written.
+/// The file header. It is synced before any group is written.
 const HEADER: &[u8; 32] = b"hearsay journal 2: groups behind";
-/// Where the log begins.
-pub(crate) const LOG_AT: usize = HEADER.len();
-/// Bytes of the two numbers before a group.
+/// The file offset at which the log starts.
+pub(crate) const LOG_OFFSET: usize = HEADER.len();
+/// The size of the two numbers that precede a group.
 const NUMBERS_BYTES: usize = 16;
-/// What the log adds to each record: a checksum and its length.
+/// The size of the checksum and length that the log adds to each record.
 const RECORD_HEAD_BYTES: usize = 8;
 
-/// The open journal.
+/// An open journal file.
 #[derive(Debug)]
 pub(crate) struct Journal {
     file: Arc<File>,
-    has_begun: bool,
+    has_header: bool,
     config: WalConfig,
     wal: Wal<Segment>,
 }
 
 impl Journal {
-    /// Opens, or makes, the file; cuts off a group that is half there. `bytes_max`: no record of [`record_bytes`] is longer.
+    /// Opens or creates the file and discards a partly written last group. `bytes_max` is the limit
+    /// on [`record_bytes`] for any group.
     ///
     /// # Errors
-    /// The disk refuses, or the file is damaged.
+    /// Returns an error if I/O fails or the file is corrupted.
     pub(crate) fn open(path: &Path, segment: u64, bytes_max: usize) -> Result<Journal> {
         let bytes_max = u32::try_from(bytes_max).expect("far below 4 GiB");
         let config = WalConfig::new().with_max_record_size(bytes_max).with_open_policy(OpenPolicy::Strict);
         let file = Arc::new(File::options().read(true).write(true).create(true).truncate(false).open(path)?);
-        let mut header = [0; LOG_AT];
+        let mut header = [0; LOG_OFFSET];
         let bytes = file.metadata()?.len();
-        let has_begun = bytes >= LOG_AT as u64 && {
+        let has_header = bytes >= LOG_OFFSET as u64 && {
             file.read_exact_at(&mut header, 0)?;
             header == *HEADER
         };
-        let behind = if has_begun { bytes - LOG_AT as u64 } else { 0 };
-        let wal = Wal::with_store_and_config(Segment::new(&file, segment, behind), config).map_err(io_error)?;
-        Ok(Journal { file, has_begun, config, wal })
+        let log_bytes = if has_header { bytes - LOG_OFFSET as u64 } else { 0 };
+        let wal = Wal::with_store_and_config(Segment::new(&file, segment, log_bytes), config).map_err(io_error)?;
+        Ok(Journal { file, has_header, config, wal })
     }
 
-    /// Whether it has its header.
-    pub(crate) fn has_begun(&self) -> bool {
-        self.has_begun
+    /// Returns whether the file has a valid header.
+    pub(crate) fn has_header(&self) -> bool {
+        self.has_header
     }
 
-    /// Writes the header, if it is not there, and has it on the disk.
+    /// Writes and syncs the header if it is missing.
     ///
     /// # Errors
-    /// The disk refuses.
+    /// Returns an error if I/O fails.
     pub(crate) fn begin(&mut self) -> Result<()> {
-        if !self.has_begun {
+        if !self.has_header {
             self.file.write_all_at(HEADER, 0)?;
             self.file.sync_data()?;
-            self.has_begun = true;
+            self.has_header = true;
         }
         Ok(())
     }
 
-    /// Makes a group durable. All groups before `durable_end` are.
+    /// Appends and syncs a group. All groups before `durable_end` are already durable.
     ///
     /// # Errors
-    /// The disk refuses; the group may be there or not.
+    /// Returns an error if I/O fails. The group may or may not have been stored.
     pub(crate) fn append(&mut self, number: u64, durable_end: u64, group: &[u8]) -> Result<()> {
-        assert!(self.has_begun, "the header goes before any group");
+        assert!(self.has_header, "the header goes before any group");
         let mut record = Vec::with_capacity(NUMBERS_BYTES + group.len());
         record.extend_from_slice(&number.to_le_bytes());
         record.extend_from_slice(&durable_end.to_le_bytes());
@@ -96,13 +100,13 @@ impl Journal {
         self.wal.append_and_sync(&record).map(|_at| ()).map_err(io_error)
     }
 
-    /// Hands on every group with its two numbers, in order.
+    /// Calls `visit` with the number, `durable_end` and bytes of each group, in order.
     ///
     /// # Errors
-    /// The disk refuses, a record is not what was written, or what `take` says.
+    /// Returns an error if I/O fails, a record is corrupted or `visit` fails.
     pub(crate) fn read<E: From<Error>>(
         &self,
-        mut take: impl FnMut(u64, u64, &[u8]) -> std::result::Result<(), E>,
+        mut visit: impl FnMut(u64, u64, &[u8]) -> std::result::Result<(), E>,
     ) -> std::result::Result<(), E> {
         for record in self.wal.iter().map_err(io_error)? {
             let record = record.map_err(io_error)?;
@@ -113,38 +117,39 @@ impl Journal {
             let (number, durable_end, group) = numbers.ok_or_else(|| {
                 Error::new(ErrorKind::InvalidData, "a journal record is too short to contain its group numbers")
             })?;
-            take(number, durable_end, group)?;
+            visit(number, durable_end, group)?;
         }
         Ok(())
     }
 
-    /// Begins a new segment without a group. The table has those of the segment before, and the number of the new one, durably.
+    /// Starts an empty segment. The table must already durably contain the previous segment's
+    /// groups and the new segment number.
     ///
     /// # Errors
-    /// None that an empty log is known to give.
+    /// Passes on errors of `wal-db`, although none is known for an empty log.
     pub(crate) fn begin_segment(&mut self, segment: u64) -> Result<()> {
         self.wal = Wal::with_store_and_config(Segment::new(&self.file, segment, 0), self.config).map_err(io_error)?;
         Ok(())
     }
 
-    /// Bytes of the segment.
+    /// Returns the size of the current segment in bytes.
     #[cfg(test)]
     pub(crate) fn bytes(&self) -> usize {
         usize::try_from(self.wal.len()).expect("the store keeps it small")
     }
 }
 
-/// Bytes that a group adds to a segment.
+/// Returns the number of bytes that `group` adds to a segment.
 pub(crate) fn record_bytes(group: &[u8]) -> usize {
     RECORD_HEAD_BYTES + NUMBERS_BYTES + group.len()
 }
 
-/// The file behind its header, as the log of one segment sees it.
+/// The masked view of the file after its header, which stores the log of one segment.
 #[derive(Debug)]
 struct Segment {
     file: Arc<File>,
     mask: [u8; Segment::MASK_BYTES],
-    /// Where what the segment may have written ends.
+    /// The end of the bytes that this segment may have written.
     end: AtomicU64,
 }
 
@@ -170,21 +175,22 @@ impl WalStore for Segment {
     fn write_at(&self, offset: u64, bytes: &[u8]) -> wal_db::Result<()> {
         let mut masked = bytes.to_vec();
         self.mask(offset, &mut masked);
-        self.file.write_all_at(&masked, LOG_AT as u64 + offset)?;
+        self.file.write_all_at(&masked, LOG_OFFSET as u64 + offset)?;
         self.end.fetch_max(offset + bytes.len() as u64, Ordering::AcqRel);
         Ok(())
     }
 
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> wal_db::Result<usize> {
-        let there = self.end.load(Ordering::Acquire).saturating_sub(offset);
-        let wanted = buffer.len().min(usize::try_from(there).unwrap_or(usize::MAX));
+        let available = self.end.load(Ordering::Acquire).saturating_sub(offset);
+        let wanted = buffer.len().min(usize::try_from(available).unwrap_or(usize::MAX));
         let read = &mut buffer[..wanted];
-        self.file.read_exact_at(read, LOG_AT as u64 + offset)?;
+        self.file.read_exact_at(read, LOG_OFFSET as u64 + offset)?;
         self.mask(offset, read);
         Ok(wanted)
     }
 
-    /// What is behind stays there: it is overwritten, or noise to the next segment.
+    /// Leaves the bytes in the file. They are overwritten later or fail the next segment's
+    /// checksums.
     fn truncate(&self, bytes: u64) -> wal_db::Result<()> {
         self.end.fetch_min(bytes, Ordering::AcqRel);
         Ok(())
@@ -199,7 +205,7 @@ impl WalStore for Segment {
     }
 }
 
-/// What the log says, as an error of its file.
+/// Converts a log error to an I/O error. Corruption becomes `InvalidData`.
 fn io_error(error: WalError) -> Error {
     match error {
         WalError::Io { source, .. } => source,

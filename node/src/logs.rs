@@ -1,4 +1,4 @@
-//! Logs: lines on stderr, and a rate limit for those that a stranger could cause without end.
+//! Logging to stderr, and a rate limit for messages that a remote party could trigger repeatedly.
 
 use std::io::IsTerminal;
 use std::sync::Mutex;
@@ -8,10 +8,10 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-/// Sends logs to stderr. `RUST_LOG` wins over `filter`.
+/// Starts logging to stderr. `RUST_LOG` overrides `filter`.
 ///
 /// # Errors
-/// A filter that can't be read, as a sentence.
+/// Returns an error if the filter is invalid.
 pub fn start(filter: &str) -> Result<(), String> {
     let (source, text) = match std::env::var("RUST_LOG") {
         Ok(text) if !text.is_empty() => ("RUST_LOG", text),
@@ -24,13 +24,14 @@ pub fn start(filter: &str) -> Result<(), String> {
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal())
         .with_target(false);
-    // A second start in one process keeps the first: tests and embedding programs set up their own.
+    // An existing subscriber is kept, because tests and embedding programs install their own.
     let _ = tracing_subscriber::registry().with(lines).with(filter).try_init();
     Ok(())
 }
 
-/// A panic anywhere ends the process: a node without one of its tasks is neither alive nor dead.
-pub(crate) fn panic_ends_the_process() {
+/// Makes a panic in any task exit the process, since a node without one of its tasks is only partly
+/// alive.
+pub(crate) fn exit_on_panic() {
     let default = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
         default(info);
@@ -38,7 +39,7 @@ pub(crate) fn panic_ends_the_process() {
     }));
 }
 
-/// Lets a few lines pass each second and counts the rest.
+/// Allows a limited number of log lines per second and counts the rest.
 #[derive(Debug)]
 pub(crate) struct LogRateLimiter {
     per_second: u32,
@@ -60,7 +61,7 @@ impl LogRateLimiter {
         }
     }
 
-    /// Whether a line may be written now; if so, how many were held back since the last.
+    /// If a line may be logged at `now`, returns the number of lines suppressed since the last one.
     pub(crate) fn pass(&self, now: Instant) -> Option<u64> {
         let mut state = self.state.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         let fresh = state.second_began.is_none_or(|began| now.duration_since(began) >= Duration::from_secs(1));
@@ -76,7 +77,7 @@ impl LogRateLimiter {
         Some(std::mem::take(&mut state.suppressed))
     }
 
-    /// Logs a warning, or only counts it.
+    /// Logs a warning unless the rate limit is exceeded.
     pub(crate) fn warn(&self, line: std::fmt::Arguments<'_>) {
         match self.pass(Instant::now()) {
             Some(0) => tracing::warn!("{line}"),
@@ -91,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limiter_passes_a_few_and_tells_of_the_rest() {
+    fn the_limiter_suppresses_excess_lines_and_reports_their_number() {
         let limiter = LogRateLimiter::new(2);
         let start = Instant::now();
         let passed: Vec<_> = (0..5).map(|_| limiter.pass(start)).collect();

@@ -1,4 +1,4 @@
-//! The program `hearsay-node`: a node, and what belongs to running one by hand.
+//! The `hearsay-node` binary, which runs a node or administers a cluster.
 
 use std::process::ExitCode;
 
@@ -27,7 +27,7 @@ fn main() -> ExitCode {
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
         Err(error) => {
-            // Nothing can be done about a closed terminal.
+            // A failure to print cannot be reported anywhere.
             let _ = error.print();
             return if error.use_stderr() { ExitCode::from(EXIT_USAGE) } else { ExitCode::SUCCESS };
         }

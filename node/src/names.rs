@@ -1,4 +1,4 @@
-//! Names in certificates: who is a node, who a client, of which cluster.
+//! The DNS names in certificates, which identify a node or client and its cluster.
 
 use hearsay_core::NodeId;
 use rustls_pki_types::{CertificateDer, ServerName};
@@ -6,29 +6,29 @@ use webpki::EndEntityCert;
 
 pub use hearsay_node_config::{NameError, check_label};
 
-/// Whose certificate it is.
+/// The holder of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// A node of the cluster asked about.
+    /// A node of the cluster.
     Node(NodeId),
-    /// A client of that cluster, by name.
+    /// A client of the cluster, with its name.
     Client(String),
 }
 
-/// The DNS name of a node.
+/// Returns the DNS name of a node.
 pub fn node_name(cluster: &str, node: NodeId) -> String {
     format!("{node}.{cluster}.node.hearsay")
 }
 
-/// The DNS name of a client.
+/// Returns the DNS name of a client.
 pub fn client_name(cluster: &str, client: &str) -> String {
     format!("{client}.{cluster}.client.hearsay")
 }
 
-/// Whose certificate this is, for `cluster`. The chain must have been verified before.
+/// Returns the holder of a certificate of `cluster`. The caller must have verified the chain.
 ///
 /// # Errors
-/// A sentence: no member of this cluster, or a certificate with no or several names.
+/// Returns an error unless the certificate has exactly one DNS name, and it belongs to `cluster`.
 pub fn subject(certificate: &CertificateDer<'_>, cluster: &str) -> Result<Subject, String> {
     let parsed = EndEntityCert::try_from(certificate).map_err(|error| format!("unreadable certificate: {error}"))?;
     let names: Vec<&str> = parsed.valid_dns_names().collect();
@@ -37,7 +37,7 @@ pub fn subject(certificate: &CertificateDer<'_>, cluster: &str) -> Result<Subjec
     };
     let subject =
         parse(name, cluster).ok_or_else(|| format!("{name:?} is not a node or client of cluster {cluster:?}"))?;
-    // The name was taken from the certificate by its text; the library that verifies chains must agree with the reading.
+    // The name was parsed as text, so confirm that webpki accepts the certificate for it.
     let expected = match &subject {
         Subject::Node(node) => node_name(cluster, *node),
         Subject::Client(client) => client_name(cluster, client),
@@ -49,14 +49,14 @@ pub fn subject(certificate: &CertificateDer<'_>, cluster: &str) -> Result<Subjec
 
 fn parse(name: &str, cluster: &str) -> Option<Subject> {
     let labels: Vec<&str> = name.split('.').collect();
-    let [first, of, kind, "hearsay"] = labels[..] else { return None };
-    if of != cluster {
+    let [first, cluster_label, kind, "hearsay"] = labels[..] else { return None };
+    if cluster_label != cluster {
         return None;
     }
     match kind {
         "node" => {
             let id = first.strip_prefix('n')?.parse::<u16>().ok()?;
-            // "n01" and "n+1" parse as numbers too, and are other names.
+            // "n01" and "n+1" also parse as numbers, but are different names.
             (NodeId(id).to_string() == first).then_some(Subject::Node(NodeId(id)))
         }
         "client" => check_label("client", first).ok().map(|()| Subject::Client(first.to_owned())),

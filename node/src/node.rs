@@ -1,4 +1,4 @@
-//! A node from its configuration to its end.
+//! Starts a node from its configuration, runs it and shuts it down.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ use crate::clock_correction::{CorrectionError, CorrectionFile};
 use crate::commit::Committer;
 use crate::config::NodeConfig;
 use crate::counters::Counters;
-use crate::driver::{Driver, Ended, INBOX_MAX};
+use crate::driver::{Driver, DriverError, INBOX_MAX};
 use crate::logs::LogRateLimiter;
 use crate::names::{self, Subject};
 use crate::store::{Store, StoreError};
@@ -25,79 +25,81 @@ use crate::transport::links::Links;
 use crate::transport::settings::{self, code};
 use crate::transport::{Context, accept};
 
-/// How long connections may take to say goodbye.
+/// The time allowed for connections to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(200);
-/// How much longer than a request can take at the coordinator it is waited for after the order to stop.
+/// The time allowed for draining requests during a shutdown, beyond the request timeout.
 const DRAIN_MARGIN: Duration = Duration::from_secs(1);
-/// How long answers may take to arrive after the order to stop.
+/// The time allowed for the last responses to arrive during a shutdown.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long clients may take to close their connections once told that the node ends: a round trip and some more.
+/// The time allowed for clients to disconnect after the shutdown announcement. This is one round
+/// trip plus a margin.
 const CLIENTS_CLOSE_TIMEOUT: Duration = Duration::from_millis(300);
-/// Other sides acknowledge within 25 ms, QUIC's longest delay.
+/// Slightly more than QUIC's maximum acknowledgment delay of 25 ms.
 const ACK_DELAY_MAX: Duration = Duration::from_millis(30);
-/// Lines a second about what others do wrong.
+/// The rate limit for log lines about the misbehavior of peers and clients.
 const LOGS_PER_SECOND_MAX: u32 = 5;
 
-/// Why a node could not start, or had to stop.
+/// The reason why a node could not start or had to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// A certificate that can't be read.
+    /// A certificate or key cannot be read.
     #[error(transparent)]
     Certificate(#[from] CertificateError),
-    /// A certificate that can't be used.
+    /// A certificate or key is invalid.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The certificate is somebody else's.
+    /// The certificate was not issued to this node.
     #[error("the certificate in {path} does not match this node: {reason}")]
     NotOurs {
-        /// The file.
+        /// The path of the certificate.
         path: std::path::PathBuf,
-        /// What it is instead.
+        /// A description of the mismatch.
         reason: String,
     },
-    /// The correction of the wall clock can't be used.
+    /// The clock correction file is invalid.
     #[error(transparent)]
     Clock(#[from] CorrectionError),
-    /// A cluster configuration that can't work.
+    /// The cluster configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The store can't be opened.
+    /// The store cannot be opened.
     #[error(transparent)]
     Store(StoreError),
-    /// Asked to stop, it could not answer all requests that it had taken.
+    /// The node shut down without answering all requests that it had accepted.
     #[error("{requests} in-flight requests did not finish within {within:?} of the shutdown request")]
     Unanswered {
-        /// How many.
+        /// The number of unanswered requests.
         requests: usize,
-        /// Within this time.
+        /// The drain timeout that expired.
         within: Duration,
     },
     /// A commit failed.
     #[error("the node cannot make writes durable, so it must not acknowledge them: {0}")]
     Commit(StoreError),
-    /// Another process of its identity serves the cluster.
+    /// Another process with this node's identity is serving the cluster.
     #[error("peers reject this node, so no other node would see the writes that it acknowledges: {0}")]
     Contested(String),
-    /// The address can't be listened on.
+    /// The node cannot listen on its address.
     #[error("cannot listen on {0}: {1}")]
     Listen(SocketAddr, std::io::Error),
-    /// The operating system refuses a thread.
+    /// A thread cannot be spawned.
     #[error("cannot start: {0}")]
     System(std::io::Error),
 }
 
-/// Runs a node until `stop` is done, and then until the requests in work are answered. Must be called within a current-thread tokio runtime.
+/// Runs a node until `stop` completes and the requests in flight are answered. This must be called
+/// within a current-thread Tokio runtime.
 ///
 /// # Errors
-/// See [`NodeError`].
+/// Returns an error if the node cannot start or does not shut down gracefully.
 pub async fn run(config: NodeConfig, stop: impl Future<Output = ()>) -> Result<(), NodeError> {
     run_planted(Planted::NONE, config, stop).await
 }
 
-/// [`run`] with a planted bug, where the build has any.
+/// Runs a node like [`run`], with a planted bug if the build supports them.
 ///
 /// # Errors
-/// See [`NodeError`].
+/// Returns an error if the node cannot start or does not shut down gracefully.
 pub async fn run_planted(
     planted: Planted,
     config: NodeConfig,
@@ -118,7 +120,7 @@ pub async fn run_planted(
     let authority_pem = std::fs::read_to_string(&paths.authority)
         .map_err(|error| CertificateError::File(paths.authority.clone(), error))?;
     let identity = Identity::read(&paths.certificate, &paths.key)?;
-    check_own(&config, &identity)?;
+    check_own_certificate(&config, &identity)?;
 
     let peer_crypto = tls::dialling(&identity, &authority_pem, tls::ALPN_PEER, None)?;
     let mut dialling = quinn::ClientConfig::new(peer_crypto);
@@ -170,44 +172,47 @@ pub async fn run_planted(
     tracing::info!("serving {node} on {address}, cluster {cluster}, {recovered_entries} entries recovered");
     let drain_timeout = Duration::from_millis(config.settings.request_timeout_ms) + DRAIN_MARGIN;
     let driver = Driver::new(replica, clock, Arc::clone(&context), links, committer).drain_timeout(drain_timeout);
-    let ran = driver.run(booted, arrivals, stop).await;
-    let reason: &[u8] = match &ran {
+    let result = driver.run(booted, arrivals, stop).await;
+    let reason: &[u8] = match &result {
         Ok(_) => b"the node is shutting down",
-        Err(Ended::Disk(_)) => b"the node's disk failed",
-        Err(Ended::Contested(_)) => b"another process has this node's identity",
+        Err(DriverError::Disk(_)) => b"the node's disk failed",
+        Err(DriverError::Contested(_)) => b"another process has this node's identity",
     };
-    if ran.is_ok() {
+    if result.is_ok() {
         announce_shutdown(&context).await;
     }
     endpoint.close(code::STOPPING, reason);
     let _ = timeout(CLOSE_TIMEOUT, endpoint.wait_idle()).await;
-    match ran {
+    match result {
         Ok(0) => Ok(()),
         Ok(requests) => Err(NodeError::Unanswered { requests, within: drain_timeout }),
-        Err(Ended::Disk(error)) => Err(NodeError::Commit(error)),
-        Err(Ended::Contested(reason)) => Err(NodeError::Contested(reason)),
+        Err(DriverError::Disk(error)) => Err(NodeError::Commit(error)),
+        Err(DriverError::Contested(reason)) => Err(NodeError::Contested(reason)),
     }
 }
 
-/// Tells clients that the node ends, and waits, within bounds, until they have closed their connections, which they do when
-/// all their requests are answered. What comes meanwhile is refused, and its client knows that nothing of it has happened.
+/// Announces the shutdown to clients and waits, with a timeout, for them to disconnect.
+///
+/// Clients disconnect once all of their requests are answered. Requests that arrive meanwhile are
+/// rejected, so their clients know that they had no effect.
 async fn announce_shutdown(context: &Context) {
     context.go_away.send_replace(true);
     let all = u32::try_from(settings::CLIENTS_MAX).expect("the limit of clients is small");
     if timeout(CLIENTS_CLOSE_TIMEOUT, context.clients.acquire_many(all)).await.is_ok() {
         return;
     }
-    // Some client is slow, or does not know that stream: closing its connection drops what that still holds.
+    // A client is slow or ignores the announcement. Closing its connection would discard unsent
+    // responses, so wait for them.
     let all = u32::try_from(settings::REQUESTS_MAX).expect("the limit of requests is small");
     if timeout(DELIVERY_TIMEOUT, context.requests.acquire_many(all)).await.is_err() {
         tracing::warn!("some responses may not have reached their clients");
     }
-    // Answers of just before the order to stop are not waited for one by one.
+    // Responses from just before the shutdown are not tracked, so allow them a fixed time.
     tokio::time::sleep(ACK_DELAY_MAX).await;
 }
 
-/// A node with another's certificate would be refused by all; it is told at once instead.
-fn check_own(config: &NodeConfig, identity: &Identity) -> Result<(), NodeError> {
+/// Fails early if the certificate belongs to another node, since every peer would reject it.
+fn check_own_certificate(config: &NodeConfig, identity: &Identity) -> Result<(), NodeError> {
     let not_ours = |reason| NodeError::NotOurs { path: config.certificates.certificate.clone(), reason };
     let chain = tls::chain("certificate", &identity.certificate_pem)?;
     match names::subject(&chain[0], &config.cluster) {

@@ -1,5 +1,5 @@
-//! Outputs that wait for the disk. They are released in the order they were made, so one without anything to make durable
-//! still waits for those before it.
+//! The queue of outputs that wait for the disk. Outputs are released in order, so an output without
+//! writes still waits for earlier outputs.
 
 use std::collections::VecDeque;
 
@@ -16,14 +16,14 @@ impl<T> ReleaseQueue<T> {
         ReleaseQueue { waiting: VecDeque::new() }
     }
 
-    /// Takes an output that may go when `ticket` is durable. Tickets never fall.
+    /// Queues an output to be released when `ticket` is durable. Tickets must not decrease.
     pub(crate) fn push(&mut self, ticket: Ticket, output: T) {
         let in_order = self.waiting.back().is_none_or(|(last, _)| *last <= ticket);
         assert!(in_order, "outputs are queued in the order of their tickets");
         self.waiting.push_back((ticket, output));
     }
 
-    /// The next output that may go.
+    /// Removes the first output if its ticket is durable.
     pub(crate) fn pop(&mut self, is_durable: impl FnOnce(Ticket) -> bool) -> Option<T> {
         let (ticket, _) = self.waiting.front()?;
         if is_durable(*ticket) { self.waiting.pop_front().map(|(_, output)| output) } else { None }

@@ -1,33 +1,43 @@
-//! The store on disk: a table, and four journals in front of it.
+//! The on-disk store: a table with four write-ahead journals in front of it.
 //!
-//! A group of changes (`store.journal-0` to `-3`, see [`crate::journal`] and [`crate::group`]) costs one write and one sync,
-//! where a commit of the table (`store.redb`, see [`crate::table`]) costs three to four times the processor time (measured
-//! with groups of 8 and 32 writes) and one page per key.
+//! Appending a group to a [journal](crate::journal) (`store.journal-0` to `-3`) costs one write and
+//! one sync. A commit of the [table](crate::table) (`store.redb`) writes one page per key and takes
+//! three to four times the CPU time, measured with groups of 8 and 32 writes.
 //!
-//! *Two groups at a time*: groups have numbers; even ones go into one journal, odd ones into another, so that one is written
-//! and synced while the one before still is. A group is placed only after the last but one before it is durable, and says
-//! whether the one before it was, too. So after a power cut at most the last two groups can be half there or behind a hole,
-//! and neither was acknowledged: groups are acknowledged in their order. More than one group behind a hole, or one that
-//! knew the missing one durable, is damage.
+//! # Two groups in flight
 //!
-//! *Segments*: when a journal is full, its segment is sealed, and the groups go on in the other two journals. A *checkpoint*, made
-//! by a thread of its own, brings the sealed segment into the table with one commit, the last change of each key only. That very
-//! commit counts up the segment, so the pair's journals begin anew: what is in them counts for nothing under another segment.
-//! Segment `s` is in pair `s % 2`; the table says which segment its next group is in, and the other pair holds the segment behind
-//! it, or nothing. A segment begins only when the last but one before it is in the table: writers wait for that, and a counter says
-//! so.
+//! Even and odd groups go to different journals, so one can be synced while its predecessor is
+//! still in flight. Group `n` is placed only after group `n - 2` is durable, and it records whether
+//! group `n - 1` was durable too. After a power cut, only the last two groups can be incomplete or
+//! follow a gap. Neither was acknowledged, because groups are acknowledged in order. The store is
+//! corrupted if more than one group follows a gap, or if that group recorded the missing group as
+//! durable.
 //!
-//! What is stored is the table, and over it the groups of its segment and the next, in the order of their numbers. A store that
-//! was not closed is brought into its table when it is opened.
+//! # Segments and checkpoints
 //!
-//! What has changed on the disk since it was written is noticed at boot: a damaged store is refused, never served. Left out:
-//! a bit that rots in the last group of all, or in the last two where they were under way together, can't be told from a power
-//! cut.
+//! Segment `s` uses journal pair `s % 2`. When a journal is full, its segment is sealed and later
+//! groups go to the other pair. A *checkpoint* thread then writes the last change of each key in
+//! the sealed segment to the table, in one commit. That commit also increments the table's segment
+//! number, which invalidates the pair's contents. The table names the segment of its next group,
+//! and the other pair holds the following segment or nothing. Segment `s` can start only after
+//! segment `s - 2` is checkpointed. Writers wait for that, and `store_fold_waits` counts the waits.
 //!
-//! Invariants: one process at a time has it open; a group of batches is applied as a whole or not at all and is durable when
-//! [`Store::write`] returns; a file's first byte is written after its name is durable; the journals have their headers before
-//! the table is made, so one without the other tells of damage; a segment is overwritten only after a durable commit of the
-//! table that has its groups. All of it is read at boot; afterwards the replica's memory is what reads are answered from.
+//! # Recovery
+//!
+//! The stored state is the table plus the groups of its segment and the next, in group order. A
+//! store that was not closed is checkpointed when it is opened. The entire store is read at boot,
+//! and later reads are served from the replica's memory. A corrupted store is rejected, never
+//! served. However, corruption in the last group, or in the last two if they were in flight
+//! together, is indistinguishable from a power cut.
+//!
+//! # Invariants
+//!
+//! - Only one process has the store open.
+//! - A group is applied atomically and is durable when [`Store::write`] returns.
+//! - A file's directory entry is durable before its first byte is written.
+//! - Journal headers are written before the table is initialized, so a table without them is
+//!   corruption.
+//! - A segment is overwritten only after its groups are durable in the table.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
@@ -43,68 +53,68 @@ use crate::commit::{Disk, Place};
 use crate::counters::Counters;
 use crate::group::{Change, Group, decode};
 use crate::journal::{Journal, record_bytes};
-use crate::table::{Entries, Latest, Table, damaged, yield_processor};
+use crate::table::{Entries, Latest, Table, damaged, yield_cpu};
 
-/// Groups that may be under way at once, each in a journal of its own.
+/// The maximum number of groups in flight. Each uses its own journal.
 pub(crate) const IN_FLIGHT_MAX: usize = 2;
-/// Two segments: one takes groups while the other is brought into the table.
+/// The journals of two segments. One segment receives groups while the other is checkpointed.
 const JOURNALS: usize = 2 * IN_FLIGHT_MAX;
-/// Bytes of a journal above which its segment ends: bounds what a boot and a checkpoint hold in memory.
+/// The journal size at which a segment is sealed. It bounds the memory of a boot or checkpoint.
 const JOURNAL_BYTES_MAX: usize = 1 << 20;
 
-/// A store that can't be opened, read or written.
+/// An error in opening, reading or writing the store.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The data directory can't be made.
+    /// The data directory cannot be created.
     #[error("cannot create the data directory {0}: {1}")]
     Directory(PathBuf, std::io::Error),
-    /// Another process has it.
+    /// Another process has the store open.
     #[error("another process has {0} open\nhelp: stop that process, or give this node its own data directory")]
     InUse(PathBuf),
-    /// What is on the disk is not what this release has written.
+    /// The store is corrupted or has the format of another release.
     #[error(
         "the store {0} is damaged or was written by another release ({1})\n\
          help: start the release that wrote it, or move the data directory away so that the node starts empty and \
          catches up from the other replicas"
     )]
     Damaged(PathBuf, String),
-    /// Anything else.
+    /// Any other failure, with the action that failed.
     #[error("the store {0} could not be {1}: {2}")]
     Failed(PathBuf, &'static str, Box<redb::Error>),
 }
 
-/// Makes the directory and empty files in it, and has their names on the disk before anything that is acknowledged goes into
-/// a file: files are synced alone, and a power cut may take a name that was never synced, with all that is behind it.
-fn make(directory: &Path, files: impl IntoIterator<Item = PathBuf>) -> std::io::Result<()> {
-    let there = directory.ancestors().find(|ancestor| ancestor.exists()).unwrap_or(Path::new(""));
+/// Creates the directory and empty files, and syncs their directory entries. Syncing a file does
+/// not sync its entry, and a power cut that loses the entry loses the file's contents.
+fn create_files(directory: &Path, files: impl IntoIterator<Item = PathBuf>) -> std::io::Result<()> {
+    let first_existing = directory.ancestors().find(|ancestor| ancestor.exists()).unwrap_or(Path::new(""));
     std::fs::create_dir_all(directory)?;
     for file in files {
         File::options().write(true).create(true).truncate(false).open(file)?;
     }
-    for made in directory.ancestors() {
-        // The empty path is the working directory of a relative one.
-        File::open(if made.as_os_str().is_empty() { Path::new(".") } else { made })?.sync_all()?;
-        if made == there {
+    for ancestor_path in directory.ancestors() {
+        // The last ancestor of a relative path is empty and stands for the working directory.
+        File::open(if ancestor_path.as_os_str().is_empty() { Path::new(".") } else { ancestor_path })?.sync_all()?;
+        if ancestor_path == first_existing {
             break;
         }
     }
     Ok(())
 }
 
-/// Hands on every change of a group in the journal.
-fn replay<'a>(number: u64, group: &'a [u8], mut take: impl FnMut(Change<'a>)) -> Result<(), redb::Error> {
+/// Calls `visit` with each change of an encoded group.
+fn replay<'a>(number: u64, group: &'a [u8], mut visit: impl FnMut(Change<'a>)) -> Result<(), redb::Error> {
     let mut rest = group;
     while !rest.is_empty() {
-        let Some((change, behind)) = decode(rest) else {
+        let Some((change, remaining)) = decode(rest) else {
             return Err(damaged(format_args!("cannot read commit group {number}")));
         };
-        take(change);
-        rest = behind;
+        visit(change);
+        rest = remaining;
     }
     Ok(())
 }
 
-/// The journal of a group.
+/// Returns the index of the journal for group `number` in `segment`.
 fn journal_of(segment: u64, number: u64) -> usize {
     (segment % 2) as usize * IN_FLIGHT_MAX + (number % IN_FLIGHT_MAX as u64) as usize
 }
@@ -113,17 +123,17 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The open store.
+/// An open store.
 #[derive(Debug)]
 pub(crate) struct Store {
     files: Arc<Files>,
     segments: Mutex<Segments>,
-    /// No write has failed.
-    is_well: AtomicBool,
+    /// Whether all writes have succeeded.
+    is_healthy: AtomicBool,
     journal_bytes_max: usize,
 }
 
-/// What the threads share that write groups and that bring them into the table.
+/// The files, which the commit threads and the checkpoint thread share.
 #[derive(Debug)]
 struct Files {
     path: PathBuf,
@@ -131,29 +141,30 @@ struct Files {
     journals: [Mutex<Journal>; JOURNALS],
 }
 
+/// The progress of the journals and checkpoints.
 #[derive(Debug)]
 struct Segments {
-    /// Something was written, ever.
+    /// Whether the table has been initialized by a first commit.
     has_table: bool,
-    /// The segment that takes groups.
+    /// The segment that receives new groups.
     current: u64,
-    /// Bytes in its journals, those of groups under way included.
+    /// The bytes used in each journal of the current segment, including groups in flight.
     used: [usize; IN_FLIGHT_MAX],
-    /// The next group.
+    /// The number of the next group.
     next: u64,
-    /// All groups before it are durable.
+    /// The number of the first group that is not durable.
     durable_end: u64,
-    /// The first group of this segment, until the segment before is durable and is being brought into the table.
+    /// The first group of the current segment, while the previous segment awaits its checkpoint.
     sealed: Option<u64>,
-    /// Brings the segment before into the table.
+    /// The thread that checkpoints the previous segment.
     checkpoint: Option<JoinHandle<Result<(), redb::Error>>>,
 }
 
 impl Store {
-    /// Opens, or makes, the files in `directory` and reads all of them.
+    /// Opens or creates the store in `directory` and returns its entire contents.
     ///
     /// # Errors
-    /// See [`StoreError`].
+    /// Returns an error if the store is in use or corrupted, or if I/O fails.
     pub(crate) fn open(directory: &Path) -> Result<(Store, RecoveredState), StoreError> {
         Store::open_with(directory, JOURNAL_BYTES_MAX)
     }
@@ -162,22 +173,22 @@ impl Store {
         let path = directory.join("store.redb");
         let journal_path = |index| directory.join(format!("store.journal-{index}"));
         if !path.exists() {
-            make(directory, (0..JOURNALS).map(journal_path).chain([path.clone()]))
+            create_files(directory, (0..JOURNALS).map(journal_path).chain([path.clone()]))
                 .map_err(|error| StoreError::Directory(directory.to_owned(), error))?;
         }
         let table = match Table::open(&path) {
             Ok(table) => table,
             Err(DatabaseError::DatabaseAlreadyOpen) => return Err(StoreError::InUse(path)),
-            Err(error) => return Err(refusal(path, "opened", error.into())),
+            Err(error) => return Err(store_error(path, "opened", error.into())),
         };
-        let contents = table.read().map_err(|error| refusal(path.clone(), "read", error))?;
+        let contents = table.read().map_err(|error| store_error(path.clone(), "read", error))?;
         let has_table = contents.is_some();
         let mut contents = contents.unwrap_or_default();
-        // Behind the lock that the table has: another process's journals are not touched.
+        // The table's file lock is held by now, so another process's journals are never touched.
         let open = |pair: u64, slot: u64| {
             let segment = contents.segment + (contents.segment + pair) % 2;
             let journal = Journal::open(&journal_path(journal_of(segment, slot)), segment, journal_bytes_max);
-            journal.map(Mutex::new).map_err(|error| refusal(path.clone(), "opened", redb::Error::Io(error)))
+            journal.map(Mutex::new).map_err(|error| store_error(path.clone(), "opened", redb::Error::Io(error)))
         };
         let journals = [open(0, 0)?, open(0, 1)?, open(1, 0)?, open(1, 1)?];
         let files = Files { path, table, journals };
@@ -187,15 +198,16 @@ impl Store {
             files.expect_no_group().map(|()| Recovered::default())
         };
         let Recovered { latest, next, has_groups } =
-            recovered.map_err(|error| refusal(files.path.clone(), "read", error))?;
+            recovered.map_err(|error| store_error(files.path.clone(), "read", error))?;
         let (mut segment, next) = (contents.segment, if has_table { next } else { 0 });
         if has_groups {
-            // What was left behind a hole must never be read as what will be written under its number.
+            // Skip both segments, so that a group after a gap is never mistaken for a later group
+            // with the same number.
             segment += 2;
             let changes = latest.iter().map(|(key, value)| (key.as_slice(), value.as_deref()));
             let begun =
                 files.table.commit(changes, next, segment).and_then(|()| files.begin_segments([segment, segment + 1]));
-            begun.map_err(|error| refusal(files.path.clone(), "written", error))?;
+            begun.map_err(|error| store_error(files.path.clone(), "written", error))?;
         }
         let segments = Segments {
             has_table,
@@ -209,16 +221,16 @@ impl Store {
         let store = Store {
             files: Arc::new(files),
             segments: Mutex::new(segments),
-            is_well: AtomicBool::new(true),
+            is_healthy: AtomicBool::new(true),
             journal_bytes_max,
         };
         Ok((store, RecoveredState { entries: contents.entries.into_iter().collect() }))
     }
 
-    /// Waits until the segment before is in the table. All its groups are durable.
+    /// Waits for or performs the previous segment's checkpoint. All of its groups must be durable.
     fn wait_for_checkpoint(&self, segments: &mut Segments) -> Result<(), StoreError> {
         if let Some(checkpoint) = segments.checkpoint.take() {
-            self.written(checkpoint.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))?;
+            self.check_write(checkpoint.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))?;
         }
         match segments.sealed.take() {
             Some(first) => {
@@ -226,27 +238,27 @@ impl Store {
                     first <= segments.durable_end,
                     "the segment before group {first} is checkpointed before it is durable"
                 );
-                self.written(self.files.checkpoint(segments.current - 1, first, None))
+                self.check_write(self.files.checkpoint(segments.current - 1, first, None))
             }
             None => Ok(()),
         }
     }
 
-    /// Takes note of a write that has failed.
-    fn written(&self, result: Result<(), redb::Error>) -> Result<(), StoreError> {
-        self.is_well.fetch_and(result.is_ok(), Ordering::AcqRel);
-        result.map_err(|error| refusal(self.files.path.clone(), "written", error))
+    /// Records whether a write failed and converts its error.
+    fn check_write(&self, result: Result<(), redb::Error>) -> Result<(), StoreError> {
+        self.is_healthy.fetch_and(result.is_ok(), Ordering::AcqRel);
+        result.map_err(|error| store_error(self.files.path.clone(), "written", error))
     }
 
-    /// Brings a group into the table, and with it all before, which are durable.
+    /// Writes a group and all earlier groups to the table. The earlier groups must be durable.
     fn write_through(&self, number: u64, group: &[u8]) -> Result<(), StoreError> {
         self.note_durable(number);
         let mut segments = lock(&self.segments);
         self.wait_for_checkpoint(&mut segments)?;
         if !segments.has_table {
-            self.written(self.files.begin())?;
+            self.check_write(self.files.begin())?;
         }
-        self.written(self.files.checkpoint(segments.current, number + 1, Some((number, group))))?;
+        self.check_write(self.files.checkpoint(segments.current, number + 1, Some((number, group))))?;
         segments.has_table = true;
         segments.current += 1;
         segments.used = [0; IN_FLIGHT_MAX];
@@ -265,7 +277,7 @@ impl Disk for Store {
         segments.next += 1;
         let is_checkpointed = segments.checkpoint.as_ref().is_none_or(JoinHandle::is_finished);
         if is_checkpointed && segments.sealed.is_none() {
-            // A checkpoint that failed is heard of now, not when the segment is full.
+            // This reports a failed checkpoint early instead of when the segment is full.
             self.wait_for_checkpoint(&mut segments)?;
         }
         let bytes = record_bytes(group.encoded());
@@ -290,7 +302,7 @@ impl Disk for Store {
         match place {
             Place::Segment(segment) => {
                 let mut journal = lock(&self.files.journals[journal_of(segment, number)]);
-                self.written(journal.append(number, durable_end, group.encoded()).map_err(redb::Error::Io))
+                self.check_write(journal.append(number, durable_end, group.encoded()).map_err(redb::Error::Io))
             }
             Place::WriteThrough => {
                 assert!(
@@ -308,7 +320,8 @@ impl Disk for Store {
         if let Some(first) = segments.sealed.filter(|first| *first <= segments.durable_end) {
             let (files, segment) = (Arc::clone(&self.files), segments.current - 1);
             let thread = std::thread::Builder::new().name("checkpoint".into()).stack_size(512 << 10);
-            // Without a thread the next group tries again, or whoever has to wait does it.
+            // If spawning fails, the next group retries, or a waiting writer performs the
+            // checkpoint.
             if let Ok(checkpoint) = thread.spawn(move || files.checkpoint(segment, first, None)) {
                 segments.sealed = None;
                 segments.checkpoint = Some(checkpoint);
@@ -318,9 +331,9 @@ impl Disk for Store {
 }
 
 impl Drop for Store {
-    /// The table notices more damage than a journal can; see there.
+    /// Checkpoints the journals, because the table detects corruption that a journal cannot.
     fn drop(&mut self) {
-        if !self.is_well.load(Ordering::Acquire) {
+        if !self.is_healthy.load(Ordering::Acquire) {
             return;
         }
         if let Err(error) = self.close() {
@@ -330,7 +343,7 @@ impl Drop for Store {
 }
 
 impl Store {
-    /// Brings all groups into the table. All are durable.
+    /// Checkpoints all groups, which must be durable.
     fn close(&self) -> Result<(), StoreError> {
         let next = lock(&self.segments).next;
         self.note_durable(next);
@@ -339,23 +352,24 @@ impl Store {
         if segments.used == [0; IN_FLIGHT_MAX] {
             return Ok(());
         }
-        self.written(self.files.checkpoint(segments.current, next, None))
+        self.check_write(self.files.checkpoint(segments.current, next, None))
     }
 }
 
-/// What the journals say.
+/// The result of replaying the journals.
 #[derive(Default)]
 struct Recovered {
     latest: Latest,
-    /// The group behind the last one that counts.
+    /// The number after the last valid group.
     next: u64,
-    /// There are groups, be it such that do not count.
+    /// Whether the journals contain any group, including a discarded one.
     has_groups: bool,
 }
 
 impl Files {
-    /// Brings the groups of a segment, and one behind them, into the table; the next is `next`, in the segment behind. Begins the
-    /// segment after that one.
+    /// Writes the groups of `segment`, and optionally a `last` group, to the table. The table
+    /// records that group `next` starts segment `segment + 1`. The freed journals then start
+    /// `segment + 2`.
     fn checkpoint(&self, segment: u64, next: u64, last: Option<(u64, &[u8])>) -> Result<(), redb::Error> {
         let mut groups = BTreeMap::new();
         for slot in 0..IN_FLIGHT_MAX as u64 {
@@ -371,7 +385,7 @@ impl Files {
             replay(*number, group, |(key, value)| {
                 latest.insert(key, value);
             })?;
-            yield_processor();
+            yield_cpu();
         }
         let mut latest: Vec<Change<'_>> = latest.into_iter().collect();
         latest.sort_unstable();
@@ -400,17 +414,17 @@ impl Files {
         self.journals.iter().try_for_each(|journal| lock(journal).read(group_alone))
     }
 
-    /// Reads the journals of a table whose next group is `next`, and brings their changes into `entries`.
+    /// Replays the journals onto `entries`. `next` is the first group that is not in the table.
     fn recover(&self, entries: &mut Entries, mut next: u64) -> Result<Recovered, redb::Error> {
         let mut groups = BTreeMap::new();
         for (index, journal) in self.journals.iter().enumerate() {
             let journal = lock(journal);
-            if !journal.has_begun() {
+            if !journal.has_header() {
                 return Err(damaged(format_args!("journal {index} is missing or has no valid header")));
             }
             journal.read(|number, durable_end, group| {
-                let is_here = number % IN_FLIGHT_MAX as u64 == (index % IN_FLIGHT_MAX) as u64;
-                if !is_here || groups.insert(number, (durable_end, group.to_vec())).is_some() {
+                let is_in_right_journal = number % IN_FLIGHT_MAX as u64 == (index % IN_FLIGHT_MAX) as u64;
+                if !is_in_right_journal || groups.insert(number, (durable_end, group.to_vec())).is_some() {
                     return Err(damaged(format_args!("commit group {number} is out of place")));
                 }
                 Ok(())
@@ -419,11 +433,11 @@ impl Files {
         let mut recovered = Recovered { has_groups: !groups.is_empty(), ..Recovered::default() };
         for (number, (durable_end, group)) in &groups {
             if *number != next {
-                // The power went while the two were under way: neither was acknowledged.
-                let is_hole = *number == next + 1
+                // Power was lost with both groups in flight, so neither was acknowledged.
+                let follows_gap = *number == next + 1
                     && *durable_end == next
                     && groups.last_key_value().is_some_and(|(last, _)| last == number);
-                if is_hole {
+                if follows_gap {
                     break;
                 }
                 return Err(damaged(format_args!("commit group {number} is out of place; expected group {next}")));
@@ -442,18 +456,18 @@ impl Files {
     }
 }
 
-/// What redb says, with the mend where it is known.
-fn refusal(path: PathBuf, doing: &'static str, error: redb::Error) -> StoreError {
+/// Converts a redb error, distinguishing corruption from other failures.
+fn store_error(path: PathBuf, action: &'static str, error: redb::Error) -> StoreError {
     use std::io::ErrorKind::{InvalidData, UnexpectedEof};
     match error {
-        redb::Error::Corrupted(what) => StoreError::Damaged(path, what),
+        redb::Error::Corrupted(reason) => StoreError::Damaged(path, reason),
         redb::Error::Io(error) if matches!(error.kind(), InvalidData | UnexpectedEof) => {
             StoreError::Damaged(path, error.to_string())
         }
         error @ (redb::Error::TableTypeMismatch { .. } | redb::Error::UpgradeRequired(_)) => {
             StoreError::Damaged(path, error.to_string())
         }
-        error => StoreError::Failed(path, doing, Box::new(error)),
+        error => StoreError::Failed(path, action, Box::new(error)),
     }
 }
 

@@ -1,10 +1,10 @@
-//! Tests of the store: what is on the disk after crashes, torn writes, damage and full disks.
+//! Tests of the store's contents after crashes, torn writes, corruption and full disks.
 
 use hearsay_core::WriteBatch;
 use proptest::prelude::*;
 
 use super::*;
-use crate::journal::LOG_AT;
+use crate::journal::LOG_OFFSET;
 use crate::table::Table;
 
 fn put(key: &str, value: &str) -> WriteBatch {
@@ -17,7 +17,8 @@ fn group(batches: &[WriteBatch]) -> Group {
     group
 }
 
-/// Writes a group, and no other at the time; without `settles`, nobody hears that it is durable.
+/// Writes a group with no other in flight. The store is notified of its durability only if
+/// `settles`.
 fn apply_with(store: &Store, group: &Group, settles: bool) -> Result<(), StoreError> {
     let number = store.next();
     let place = store.place(number, group, &Counters::default())?;
@@ -33,27 +34,27 @@ fn apply(store: &Store, batches: &[WriteBatch]) {
 }
 
 impl Store {
-    /// Whether all is in the table.
+    /// Returns whether all groups are in the table.
     fn is_checkpointed(&self) -> bool {
         let segments = lock(&self.segments);
         segments.checkpoint.is_none() && segments.sealed.is_none() && segments.used == [0; IN_FLIGHT_MAX]
     }
 
-    /// Returns when no segment is on its way into the table.
-    fn rest(&self) {
+    /// Waits for a running checkpoint, without starting one.
+    fn wait_until_idle(&self) {
         let mut segments = lock(&self.segments);
         let sealed = segments.sealed.take();
         self.wait_for_checkpoint(&mut segments).unwrap();
         segments.sealed = sealed;
     }
 
-    /// Where the next group goes in each journal's file.
+    /// Returns the file offset at which each journal appends its next group.
     fn ends(&self) -> [usize; JOURNALS] {
-        std::array::from_fn(|index| LOG_AT + lock(&self.files.journals[index]).bytes())
+        std::array::from_fn(|index| LOG_OFFSET + lock(&self.files.journals[index]).bytes())
     }
 }
 
-/// The files of a store.
+/// A copy of a store's files.
 #[derive(Clone)]
 struct Stored {
     table: Vec<u8>,
@@ -65,14 +66,14 @@ fn journal_name(index: usize) -> String {
 }
 
 impl Stored {
-    /// As a kill would leave them, while the store is open and at rest.
-    fn of(directory: &Path) -> Stored {
+    /// Copies the files of a store. For an open and idle store, this is the state after a kill.
+    fn read_from(directory: &Path) -> Stored {
         let read = |name: &str| std::fs::read(directory.join(name)).unwrap();
         let journals = std::array::from_fn(|index| read(&journal_name(index)));
         Stored { table: read("store.redb"), journals }
     }
 
-    fn lay_into(&self, directory: &Path) {
+    fn write_to(&self, directory: &Path) {
         std::fs::write(directory.join("store.redb"), &self.table).unwrap();
         for (index, journal) in self.journals.iter().enumerate() {
             std::fs::write(directory.join(journal_name(index)), journal).unwrap();
@@ -89,11 +90,11 @@ impl Stored {
         Stored { table: bytes.to_vec(), ..self.clone() }
     }
 
-    /// Opens a store of these files and closes it again.
+    /// Opens a store on these files, returns its contents and closes it.
     fn open(&self) -> Result<RecoveredState, StoreError> {
-        // Thousands are opened, and in memory none of them waits for a sync.
+        // The tests open thousands of stores, and a memory file system makes their syncs free.
         let directory = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap();
-        self.lay_into(directory.path());
+        self.write_to(directory.path());
         Store::open(directory.path()).map(|(_, recovered)| recovered)
     }
 
@@ -107,7 +108,7 @@ impl Stored {
 }
 
 #[test]
-fn what_was_applied_is_read_back_in_the_order_of_the_batches() {
+fn batches_are_recovered_in_order() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("new").join("deep");
     let (store, recovered) = Store::open(&data).unwrap();
@@ -115,20 +116,20 @@ fn what_was_applied_is_read_back_in_the_order_of_the_batches() {
     let deletion = WriteBatch { puts: vec![("c".into(), "3".into())], deletes: vec!["b".into(), "absent".into()] };
     let batches = [put("a", "old"), put("b", "2"), put("a", "new"), deletion];
     let expected = [("a".into(), "new".into()), ("c".into(), "3".into())];
-    // The first group makes the table, the others go into two journals.
+    // The first group initializes the table, and the others go to two journals.
     for _ in 0..3 {
         apply(&store, &batches);
-        assert_eq!(Stored::of(&data).open().unwrap().entries, expected);
+        assert_eq!(Stored::read_from(&data).open().unwrap().entries, expected);
     }
     apply(&store, &[put("d", "last")]);
     assert!(!store.is_checkpointed());
     drop(store);
-    let closed = Stored::of(&data);
+    let closed = Stored::read_from(&data);
     let expected = [&expected[..], &[("d".into(), "last".into())]].concat();
     let (store, recovered) = Store::open(&data).unwrap();
     assert_eq!(recovered.entries, expected);
     drop(store);
-    let without_journals = closed.journals.clone().map(|journal| journal[..LOG_AT].to_vec());
+    let without_journals = closed.journals.clone().map(|journal| journal[..LOG_OFFSET].to_vec());
     let table_alone = Stored { journals: without_journals, ..closed };
     assert_eq!(table_alone.open().unwrap().entries, expected, "a store that was closed has all in its table");
 }
@@ -143,10 +144,11 @@ proptest! {
     // Each case syncs a file some dozens of times.
     #![proptest_config(ProptestConfig::with_cases(24))]
 
-    /// Groups that go alone, segments that end with every few groups, and segments that never end; a boot after every few groups, of
-    /// a store that was closed or killed, with the segment before in the table or not.
+    /// Compares the store with a map. The journal size varies from always writing through to never
+    /// sealing a segment. The store is reopened every few groups, after a close or a kill, with or
+    /// without a pending checkpoint.
     #[test]
-    fn what_is_read_back_is_what_a_map_would_hold(
+    fn the_recovered_state_matches_a_map(
         boots in proptest::collection::vec(
             (any::<bool>(), proptest::collection::vec(proptest::collection::vec(batch(), 1..4), 0..12)), 1..4),
         journal_bytes_max in prop_oneof![Just(0_usize), 1_usize..400, Just(JOURNAL_BYTES_MAX)],
@@ -162,13 +164,13 @@ proptest! {
                     model.extend(batch.puts);
                     batch.deletes.iter().for_each(|key| drop(model.remove(key)));
                 }
-                prop_assert!(store.ends().iter().all(|end| *end <= LOG_AT + journal_bytes_max));
+                prop_assert!(store.ends().iter().all(|end| *end <= LOG_OFFSET + journal_bytes_max));
             }
-            store.rest();
-            let files = Stored::of(directory.path());
+            store.wait_until_idle();
+            let files = Stored::read_from(directory.path());
             drop(store);
             if is_killed {
-                files.lay_into(directory.path());
+                files.write_to(directory.path());
             }
         }
         let (_, recovered) = Store::open_with(directory.path(), journal_bytes_max).unwrap();
@@ -177,7 +179,7 @@ proptest! {
 }
 
 #[test]
-fn a_store_in_use_is_refused_with_the_mend() {
+fn a_store_in_use_is_rejected_and_left_untouched() {
     let directory = tempfile::tempdir().unwrap();
     let (store, _) = Store::open(directory.path()).unwrap();
     for number in 0..3 {
@@ -187,21 +189,22 @@ fn a_store_in_use_is_refused_with_the_mend() {
     assert!(matches!(error, StoreError::InUse(_)), "{error}");
     assert!(error.to_string().contains("another process"), "{error}");
     assert!(!store.is_checkpointed());
-    let recovered = Stored::of(directory.path()).open().unwrap();
+    let recovered = Stored::read_from(directory.path()).open().unwrap();
     assert_eq!(recovered.entries, [("key".into(), "2".into())], "the journals of the one that has it are not touched");
 }
 
-/// A store of 50 keys, of which the table and two segments of the journals hold some each: closed, and as a kill leaves it.
+/// A store with 50 keys spread over the table and two segments, after a close and after a kill.
 struct Specimen {
     closed: Stored,
     killed: Stored,
-    whole: RecoveredState,
-    /// The killed one without its last group, which is in journal 3, and that journal then.
+    complete: RecoveredState,
+    /// The contents of the killed store without its last group, which is in journal 3.
     but_last: RecoveredState,
+    /// Journal 3 before the last group was written.
     before: Vec<u8>,
-    /// Where the last group is in the file.
+    /// The byte range of the last group in journal 3.
     last: std::ops::Range<usize>,
-    /// Where each journal's last group ends.
+    /// The end offset of each journal's last group.
     ends: [usize; JOURNALS],
 }
 
@@ -212,27 +215,27 @@ fn specimen() -> Specimen {
     let mut before = None;
     for number in 0..72_u32 {
         let value = "v".repeat(200 + number as usize % 40);
-        // The last segment but one stays where it is.
+        // Leave the second-to-last segment without a checkpoint.
         apply_with(&store, &group(&[put(&format!("key-{:03}", number * 7 % 50), &value)]), number < 50).unwrap();
-        store.rest();
-        before = killed.replace((Stored::of(directory.path()), store.ends()[3]));
+        store.wait_until_idle();
+        before = killed.replace((Stored::read_from(directory.path()), store.ends()[3]));
     }
     let ((killed, end), (before, begin), ends) = (killed.unwrap(), before.unwrap(), store.ends());
     assert!(lock(&store.segments).sealed.is_some(), "two segments are in the journals");
     drop(store);
-    let closed = Stored::of(directory.path());
-    let whole = killed.open().unwrap();
-    assert_eq!(whole.entries.len(), 50);
-    assert_eq!(closed.open().unwrap().entries, whole.entries);
+    let closed = Stored::read_from(directory.path());
+    let complete = killed.open().unwrap();
+    assert_eq!(complete.entries.len(), 50);
+    assert_eq!(closed.open().unwrap().entries, complete.entries);
     let but_last = before.open().unwrap();
-    assert_ne!(but_last.entries, whole.entries);
+    assert_ne!(but_last.entries, complete.entries);
     assert!(ends.iter().all(|end| 1_000 < *end) && begin < end);
     assert!(end + 500 < killed.journals[3].len(), "there is something of an earlier segment behind it");
     let [.., before] = before.journals;
-    Specimen { closed, killed, whole, but_last, before, last: begin..end, ends }
+    Specimen { closed, killed, complete, but_last, before, last: begin..end, ends }
 }
 
-/// Opens what a flipped byte leaves. redb itself panics over some damage, which ends the node as loudly.
+/// Opens the store with one byte corrupted. Returns `None` if redb panics, which also stops a node.
 fn flipped(files: &Stored, journal: Option<usize>, at: usize) -> Option<Result<RecoveredState, StoreError>> {
     let mut files = files.clone();
     journal.map_or(&mut files.table, |index| &mut files.journals[index])[at] ^= 0x55;
@@ -246,7 +249,7 @@ fn a_flipped_byte_is_never_served() {
         let mut refused = 0;
         for at in (0..files.table.len()).step_by(997) {
             match flipped(files, None, at) {
-                Some(Ok(recovered)) => assert_eq!(recovered.entries, specimen.whole.entries, "byte {at}"),
+                Some(Ok(recovered)) => assert_eq!(recovered.entries, specimen.complete.entries, "byte {at}"),
                 Some(Err(error)) => refused += usize::from(matches!(error, StoreError::Damaged(..))),
                 None => {}
             }
@@ -263,19 +266,20 @@ fn a_flipped_byte_of_a_journal_is_refused_but_for_the_last_group() {
             for at in (0..journal.len()).step_by(31) {
                 let case = format!("byte {at} of journal {index}, killed: {is_killed}");
                 let opened = flipped(files, Some(index), at).expect("only redb panics");
-                // What is behind, the segments before have written. A store that was closed has all in its table.
-                let end = if is_killed { specimen.ends[index] } else { LOG_AT };
+                // Bytes after `end` are left from earlier segments. A closed store has no live
+                // groups.
+                let end = if is_killed { specimen.ends[index] } else { LOG_OFFSET };
                 match opened {
                     Err(error) => {
                         assert!(at < end, "{case}: {error}");
                         assert!(matches!(error, StoreError::Damaged(..)), "{case}: {error}");
                     }
-                    // It can't be told from one that a power cut has met.
+                    // A corrupted last group is indistinguishable from a power cut.
                     Ok(recovered) if at < end => {
                         assert!(index == 3 && specimen.last.contains(&at), "{case}");
                         assert_eq!(recovered.entries, specimen.but_last.entries, "{case}");
                     }
-                    Ok(recovered) => assert_eq!(recovered.entries, specimen.whole.entries, "{case}"),
+                    Ok(recovered) => assert_eq!(recovered.entries, specimen.complete.entries, "{case}"),
                 }
             }
         }
@@ -283,20 +287,20 @@ fn a_flipped_byte_of_a_journal_is_refused_but_for_the_last_group() {
 }
 
 #[test]
-fn a_damaged_store_is_refused_with_the_mend() {
+fn a_corrupted_store_is_rejected_with_advice() {
     let Specimen { closed, killed, .. } = specimen();
-    for whole in [closed, killed] {
-        let table = &whole.table;
+    for complete in [closed, killed] {
+        let table = &complete.table;
         let value = table.windows(100).position(|window| window == [b'v'; 100]).unwrap();
         let mut flipped = table.clone();
-        // Every copy of the pages, so that it does not matter which of them are in use.
+        // Corrupt every copy of the pages, so that it does not matter which are in use.
         flipped[value..].iter_mut().filter(|byte| **byte == b'v').for_each(|byte| *byte = b'w');
         for damaged in [&flipped[..], &table[..table.len() / 2], b"another file"] {
-            whole.with_table(damaged).refused();
+            complete.with_table(damaged).refused();
         }
         for index in 0..JOURNALS {
             for damaged in ["", "another file", "another file that is longer than a title"] {
-                let reason = whole.with_journal(index, damaged).refused();
+                let reason = complete.with_journal(index, damaged).refused();
                 assert!(reason.contains(&format!("journal {index} is missing or has no valid header")), "{reason}");
             }
         }
@@ -304,33 +308,34 @@ fn a_damaged_store_is_refused_with_the_mend() {
 }
 
 #[test]
-fn a_group_that_is_half_on_the_disk_is_cut_off_and_the_store_goes_on() {
+fn a_torn_group_is_discarded_and_the_store_remains_usable() {
     let Specimen { killed, but_last, before, last, .. } = specimen();
     let directory = tempfile::tempdir().unwrap();
     for length in last.step_by(23) {
         let half = &killed.journals[3][..length];
         let rest = killed.journals[3].len() - length;
-        for behind in [vec![0; rest], vec![0xa5; rest], vec![], before[length..].to_vec()] {
-            killed.with_journal(3, [half, &behind].concat()).lay_into(directory.path());
+        for tail in [vec![0; rest], vec![0xa5; rest], vec![], before[length..].to_vec()] {
+            killed.with_journal(3, [half, &tail].concat()).write_to(directory.path());
             let (store, recovered) = Store::open(directory.path()).unwrap();
             assert_eq!(recovered.entries, but_last.entries, "after {length} bytes");
             apply(&store, &[put("zz", "later")]);
-            let entries = Stored::of(directory.path()).open().unwrap().entries;
+            let entries = Stored::read_from(directory.path()).open().unwrap().entries;
             assert_eq!(entries.last(), Some(&("zz".into(), "later".into())), "after {length} bytes");
             assert_eq!(entries.len(), but_last.entries.len() + 1);
         }
     }
 }
 
-/// Writes the last of so many groups that are placed, as if the others were still under way.
-fn under_way(store: &Store, written: &[(u64, u64)], groups: u64) {
+/// Places `groups` groups but writes only those in `written`, as if the others were in flight. Each
+/// entry has a group's index and its `durable_end`, both relative to the first group.
+fn write_with_gaps(store: &Store, written: &[(u64, u64)], groups: u64) {
     let first = store.next();
-    let of = |number: u64| group(&[put("key", &format!("group {number}")), put(&format!("key {number}"), "")]);
+    let make_group = |number: u64| group(&[put("key", &format!("group {number}")), put(&format!("key {number}"), "")]);
     let places: Vec<_> =
-        (0..groups).map(|index| store.place(first + index, &of(index), &Counters::default())).collect();
+        (0..groups).map(|index| store.place(first + index, &make_group(index), &Counters::default())).collect();
     for (index, durable_end) in written {
         let place = *places[*index as usize].as_ref().unwrap();
-        store.write(first + index, first + durable_end, place, &of(*index)).unwrap();
+        store.write(first + index, first + durable_end, place, &make_group(*index)).unwrap();
     }
 }
 
@@ -344,67 +349,67 @@ fn begun() -> (tempfile::TempDir, Store) {
 }
 
 #[test]
-fn of_two_groups_under_way_the_second_alone_is_cut_off_and_never_read_again() {
+fn a_group_after_a_gap_is_discarded_permanently() {
     let (directory, store) = begun();
-    under_way(&store, &[(1, 0)], 2);
-    let files = Stored::of(directory.path());
+    write_with_gaps(&store, &[(1, 0)], 2);
+    let files = Stored::read_from(directory.path());
     let again = tempfile::tempdir().unwrap();
-    files.lay_into(again.path());
+    files.write_to(again.path());
     let (store, recovered) = Store::open(again.path()).unwrap();
     assert_eq!(recovered.entries, [("key".into(), "before".into())]);
-    // Its number, and that of the one that was missing, are given again.
+    // The numbers of the discarded group and the missing group are reused.
     apply(&store, &[put("other", "1")]);
-    let recovered = Stored::of(again.path()).open().unwrap();
+    let recovered = Stored::read_from(again.path()).open().unwrap();
     assert_eq!(recovered.entries, [("key".into(), "before".into()), ("other".into(), "1".into())]);
     apply(&store, &[put("other", "2")]);
-    assert_eq!(Stored::of(again.path()).open().unwrap().entries[1], ("other".into(), "2".into()));
+    assert_eq!(Stored::read_from(again.path()).open().unwrap().entries[1], ("other".into(), "2".into()));
 }
 
 #[test]
-fn two_groups_under_way_count_in_their_order_whichever_was_written_first() {
+fn groups_written_out_of_order_are_recovered_in_order() {
     let (directory, store) = begun();
-    under_way(&store, &[(1, 0), (0, 0)], 2);
-    let entries = Stored::of(directory.path()).open().unwrap().entries;
+    write_with_gaps(&store, &[(1, 0), (0, 0)], 2);
+    let entries = Stored::read_from(directory.path()).open().unwrap().entries;
     assert_eq!(entries.len(), 3);
     assert_eq!(entries[0], ("key".into(), "group 1".into()));
 }
 
 #[test]
-fn a_hole_that_no_power_cut_leaves_is_refused() {
-    // The one behind knew the missing one durable; there are two behind.
+fn a_gap_that_no_power_cut_can_cause_is_rejected() {
+    // Either a later group recorded the missing group as durable, or the gap is too far back.
     for written in [&[(1, 1)][..], &[(1, 0), (2, 0)], &[(1, 0), (3, 2)], &[(2, 2)], &[(0, 0), (3, 2)]] {
         let (directory, store) = begun();
-        under_way(&store, written, 4);
-        let reason = Stored::of(directory.path()).refused();
+        write_with_gaps(&store, written, 4);
+        let reason = Stored::read_from(directory.path()).refused();
         assert!(reason.contains("is out of place"), "{written:?}: {reason}");
     }
 }
 
-/// The power may go right after the table has the groups, with the journals as they were.
+/// Power can fail right after a checkpoint, while the journals still contain the old groups.
 #[test]
-fn groups_of_a_segment_that_the_table_has_are_noise_to_the_next() {
+fn checkpointed_groups_are_invisible_to_later_segments() {
     let directory = tempfile::tempdir().unwrap();
     let (store, _) = Store::open_with(directory.path(), 1_000).unwrap();
     apply(&store, &[put("made", "first")]);
     for (key, value) in [("a", "old"), ("b", "old"), ("c", "old"), ("d", "old")] {
         apply(&store, &[put(key, value)]);
     }
-    let journals = Stored::of(directory.path()).journals;
-    // Two groups that are too long for a journal end a segment each.
+    let journals = Stored::read_from(directory.path()).journals;
+    // Each of these groups is too large for a journal and therefore ends a segment.
     for key in ["a", "b"] {
         apply(&store, &[put(key, &"n".repeat(1_000))]);
     }
     assert!(store.is_checkpointed());
-    let files = Stored::of(directory.path());
+    let files = Stored::read_from(directory.path());
     assert!(files.journals == journals, "nothing is erased");
     let expected = files.open().unwrap().entries;
     assert_eq!(expected.len(), 5);
     assert_eq!(expected[0], ("a".into(), vec![b'n'; 1_000]));
 
-    // As long as the first groups of that segment: the second ones of it stand right behind.
+    // These groups are as long as the old first groups, so intact old records follow them.
     for key in ["x", "y"] {
         apply(&store, &[put(key, "new")]);
-        let after = Stored::of(directory.path());
+        let after = Stored::read_from(directory.path());
         for (index, end) in store.ends().into_iter().enumerate() {
             assert_eq!(after.journals[index].len(), journals[index].len());
             assert_eq!(after.journals[index][end..], journals[index][end..]);
@@ -413,13 +418,13 @@ fn groups_of_a_segment_that_the_table_has_are_noise_to_the_next() {
         assert_eq!(entries.last(), Some(&(key.into(), "new".into())));
         assert_eq!(entries[..expected.len()], expected);
     }
-    let [.., second, third] = Stored::of(directory.path()).journals;
+    let [.., second, third] = Stored::read_from(directory.path()).journals;
     assert!(second != journals[2] && third != journals[3], "it is the same pair");
 }
 
-/// A segment is not overwritten before the table has it, durably.
+/// A segment must not be overwritten before it is durable in the table.
 #[test]
-fn writers_wait_for_the_segment_before_to_be_in_the_table() {
+fn writers_wait_for_the_checkpoint_of_the_previous_segment() {
     let directory = tempfile::tempdir().unwrap();
     let (store, _) = Store::open_with(directory.path(), 300).unwrap();
     let value = |number: u64| format!("{number:0100}");
@@ -427,7 +432,7 @@ fn writers_wait_for_the_segment_before_to_be_in_the_table() {
     let mut written = 1;
     apply(&store, &[put("key 0", &value(0))]);
     let files = Arc::clone(&store.files);
-    // The checkpoint of the first segment can't begin.
+    // Block the checkpoint of the first segment.
     let held = files.table.hold();
     while lock(&store.segments).current < 2 || lock(&store.segments).used.iter().any(|used| used + 150 <= 300) {
         apply(&store, &[put(&format!("key {written}"), &value(written))]);
@@ -449,14 +454,14 @@ fn writers_wait_for_the_segment_before_to_be_in_the_table() {
             std::thread::yield_now();
         }
         let waits = is_placed.recv_timeout(std::time::Duration::from_millis(100)).is_err();
-        let entries = Stored::of(directory.path()).open().unwrap().entries;
+        let entries = Stored::read_from(directory.path()).open().unwrap().entries;
         drop(held);
         assert!(waits, "it was placed over groups that the table does not have");
         assert_eq!(entries.len() as u64, written, "all are in the journals");
     });
     store.note_durable(written + 1);
-    store.rest();
-    assert_eq!(Stored::of(directory.path()).open().unwrap().entries.len() as u64, written + 1);
+    store.wait_until_idle();
+    assert_eq!(Stored::read_from(directory.path()).open().unwrap().entries.len() as u64, written + 1);
 }
 
 #[test]
@@ -464,15 +469,15 @@ fn a_journal_with_a_group_missing_or_without_its_table_is_refused() {
     let directory = tempfile::tempdir().unwrap();
     let (store, _) = Store::open(directory.path()).unwrap();
     for number in 0..7 {
-        // Records of 64 bytes, as long as the mask: what is behind a missing one is not noise.
+        // Each record is 64 bytes, like the mask, so records stay valid when one is removed.
         apply(&store, &[put("key", &format!("{number:029}"))]);
     }
-    assert_eq!(store.ends(), [0, 0, 3, 3].map(|records| LOG_AT + 64 * records), "the first makes the table");
-    let files = Stored::of(directory.path());
+    assert_eq!(store.ends(), [0, 0, 3, 3].map(|records| LOG_OFFSET + 64 * records), "the first makes the table");
+    let files = Stored::read_from(directory.path());
     for index in [2, 3] {
         let journal = &files.journals[index];
         for record in [0, 1] {
-            let (begin, end) = (LOG_AT + 64 * record, LOG_AT + 64 * (record + 1));
+            let (begin, end) = (LOG_OFFSET + 64 * record, LOG_OFFSET + 64 * (record + 1));
             let reason = files.with_journal(index, [&journal[..begin], &journal[end..]].concat()).refused();
             assert!(reason.contains("is out of place"), "{reason}");
         }
@@ -482,9 +487,9 @@ fn a_journal_with_a_group_missing_or_without_its_table_is_refused() {
     assert!(swapped.contains("is out of place"), "{swapped}");
     let new = tempfile::tempdir().unwrap();
     drop(Store::open(new.path()).unwrap());
-    let empty = Stored::of(new.path());
-    // Only its header, or less, was written when the power went.
-    for bytes in [0, LOG_AT / 2, LOG_AT] {
+    let empty = Stored::read_from(new.path());
+    // Power failed when at most the header had been written.
+    for bytes in [0, LOG_OFFSET / 2, LOG_OFFSET] {
         let begun = empty.with_journal(2, &files.journals[2][..bytes]);
         assert!(begun.open().unwrap().entries.is_empty());
     }
@@ -497,7 +502,7 @@ fn a_journal_with_a_group_missing_or_without_its_table_is_refused() {
 }
 
 #[test]
-fn another_log_and_a_number_that_was_not_written_are_refused() {
+fn an_unrelated_log_and_a_corrupted_group_number_are_rejected() {
     let directory = tempfile::tempdir().unwrap();
     let (store, _) = Store::open(directory.path()).unwrap();
     apply(&store, &[put("key", "value")]);
@@ -505,25 +510,25 @@ fn another_log_and_a_number_that_was_not_written_are_refused() {
     let path = directory.path().join("another");
     let another = wal_db::Wal::open(&path).unwrap();
     let _at = another.append_and_sync(b"another's log, and longer than a title").unwrap();
-    let reason = Stored::of(directory.path()).with_journal(1, std::fs::read(&path).unwrap()).refused();
+    let reason = Stored::read_from(directory.path()).with_journal(1, std::fs::read(&path).unwrap()).refused();
     assert!(reason.contains("has no valid header"), "{reason}");
 
     Table::open(&directory.path().join("store.redb")).unwrap().forge_next();
-    let reason = Stored::of(directory.path()).refused();
+    let reason = Stored::read_from(directory.path()).refused();
     assert!(reason.contains("checksum mismatch in the next group number"), "{reason}");
 }
 
 #[test]
-fn a_store_that_failed_is_not_tidied_up() {
+fn a_failed_store_is_not_checkpointed_on_drop() {
     let directory = tempfile::tempdir().unwrap();
     let (store, _) = Store::open(directory.path()).unwrap();
     for number in 0..3 {
         apply(&store, &[put("key", &number.to_string())]);
     }
-    let before = Stored::of(directory.path());
-    let failed = store.written(Err(redb::Error::Io(std::io::ErrorKind::StorageFull.into())));
+    let before = Stored::read_from(directory.path());
+    let failed = store.check_write(Err(redb::Error::Io(std::io::ErrorKind::StorageFull.into())));
     assert!(failed.is_err());
     drop(store);
-    assert!(Stored::of(directory.path()).journals == before.journals);
-    assert_eq!(Stored::of(directory.path()).open().unwrap().entries, [("key".into(), "2".into())]);
+    assert!(Stored::read_from(directory.path()).journals == before.journals);
+    assert_eq!(Stored::read_from(directory.path()).open().unwrap().entries, [("key".into(), "2".into())]);
 }

@@ -1,13 +1,13 @@
-//! The store's table: a redb file with every key's value, and which groups and segments of the journals are in it.
+//! The store's table: a redb file with the value of every key, and the checkpoint position.
 //!
 //! | table | key | value |
 //! |---|---|---|
-//! | `replica` | the replica's key | checksum; its value |
-//! | `meta` | `next` | checksum; number of the first group that is not in the table |
-//! | `meta` | `lap` | checksum; number of the segment that begins with that group (see [`crate::store`]) |
+//! | `replica` | the replica's key | checksum, value |
+//! | `meta` | `next` | checksum, number of the first group that is not in the table |
+//! | `meta` | `lap` | checksum, number of the [segment](crate::store) that starts with that group |
 //!
-//! redb notices a commit that is half on the disk, and goes back to the one before. What has changed on the disk since is
-//! noticed when all of it is read, by the checksums and by counting.
+//! redb detects a partly written commit and falls back to the previous one. Later corruption is
+//! detected when the table is read, by checksums and by counting the entries.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,50 +20,50 @@ use redb::{
 
 use crate::group::{Change, encode};
 
-/// The first 8 bytes of [`checksum`].
+/// The first 8 bytes of a BLAKE3 hash.
 type Checksum = u64;
 const ENTRIES: TableDefinition<'static, &[u8], (Checksum, &[u8])> = TableDefinition::new("replica");
 const META: TableDefinition<'static, &str, (Checksum, u64)> = TableDefinition::new("meta");
-/// Keys in [`META`]. A segment goes by its older name there, which stores have.
+/// The keys in [`META`]. Existing stores use the name `lap` for the segment.
 const NEXT: &str = "next";
 const SEGMENT: &str = "lap";
-/// Bytes of redb's page cache. Written pages stay in it until the commit, so it also carries a group of writes.
+/// The size of redb's page cache. It also holds the dirty pages of a commit.
 const CACHE_BYTES: usize = 2 << 20;
-/// Changes that a commit makes before it yields: some ten microseconds.
+/// The number of changes between two yields of the CPU, which is tens of microseconds of work.
 const CHANGES_PER_YIELD: usize = 16;
 
 pub(crate) type Entries = BTreeMap<Vec<u8>, Vec<u8>>;
 /// The last change of each key: its value, or `None` for a deletion.
 pub(crate) type Latest = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 
-/// The open table.
+/// An open table.
 #[derive(Debug)]
 pub(crate) struct Table(Database);
 
-/// All that is in it.
+/// The entire contents of a table.
 #[derive(Debug, Default)]
 pub(crate) struct Contents {
     pub(crate) entries: Entries,
-    /// The first group that is not in it.
+    /// The first group that is not in the table.
     pub(crate) next: u64,
     /// The segment that begins with that group.
     pub(crate) segment: u64,
 }
 
 impl Table {
-    /// Opens, or makes, the file.
+    /// Opens or creates the file.
     pub(crate) fn open(path: &Path) -> Result<Table, DatabaseError> {
         Database::builder().set_cache_size(CACHE_BYTES).create(path).map(Table)
     }
 
-    /// Reads all of it; `None`: nothing was ever written.
+    /// Reads and verifies the entire table. Returns `None` if nothing was ever committed.
     pub(crate) fn read(&self) -> Result<Option<Contents>, redb::Error> {
         let reading = self.0.begin_read()?;
         if reading.list_tables()?.next().is_none() {
             return Ok(None);
         }
         let mut entries = BTreeMap::new();
-        let table = reading.open_table(ENTRIES).map_err(not_there)?;
+        let table = reading.open_table(ENTRIES).map_err(missing_table_error)?;
         for entry in table.iter()? {
             let (key, value) = entry?;
             let (key, (sum, value)) = (key.value(), value.value());
@@ -75,17 +75,17 @@ impl Table {
         if entries.len() as u64 != table.len()? {
             return Err(damaged(format_args!("found {} of {} entries", entries.len(), table.len()?)));
         }
-        let meta = reading.open_table(META).map_err(not_there)?;
-        let number = |name, what| match meta.get(name)?.map(|entry| entry.value()) {
+        let meta = reading.open_table(META).map_err(missing_table_error)?;
+        let number = |name, label| match meta.get(name)?.map(|entry| entry.value()) {
             Some((sum, number)) if sum == checksum(&number.to_le_bytes()) => Ok(number),
-            Some(_) => Err(damaged(format_args!("checksum mismatch in the {what} number"))),
-            None => Err(damaged(format_args!("the {what} number is missing"))),
+            Some(_) => Err(damaged(format_args!("checksum mismatch in the {label} number"))),
+            None => Err(damaged(format_args!("the {label} number is missing"))),
         };
         Ok(Some(Contents { entries, next: number(NEXT, "next group")?, segment: number(SEGMENT, "segment")? }))
     }
 
-    /// Brings changes into it, durably, all or nothing; says with them that all groups before `next` are in it, and in which
-    /// segment that one is.
+    /// Atomically and durably applies `changes`. The same commit records that all groups before
+    /// `next` are in the table, and that group `next` belongs to `segment`.
     pub(crate) fn commit<'a>(
         &self,
         changes: impl IntoIterator<Item = Change<'a>>,
@@ -101,7 +101,7 @@ impl Table {
                 None => drop(table.remove(key)?),
             }
             if done % CHANGES_PER_YIELD == 0 {
-                yield_processor();
+                yield_cpu();
             }
         }
         drop(table);
@@ -114,9 +114,9 @@ impl Table {
     }
 }
 
-/// Lets another thread have the processor. Nobody waits for what is brought into the table, and a scheduler would let it run for
-/// milliseconds (measured: 4 ms, eleven times a second under full load) while the driver and the commits stand behind.
-pub(crate) fn yield_processor() {
+/// Yields the CPU during a checkpoint, which is not urgent. Otherwise the scheduler lets it delay
+/// the driver and the commit threads, measured at 4 ms eleven times per second under full load.
+pub(crate) fn yield_cpu() {
     std::thread::yield_now();
 }
 
@@ -126,19 +126,20 @@ fn checksum(encoded: &[u8]) -> Checksum {
     Checksum::from_le_bytes(*first)
 }
 
-/// Of an entry of the table.
+/// Returns the checksum of a key and its value.
 fn entry_checksum(key: &[u8], value: &[u8]) -> Checksum {
     let mut encoded = Vec::new();
     encode((key, Some(value)), &mut encoded);
     checksum(&encoded)
 }
 
-pub(crate) fn damaged(what: fmt::Arguments<'_>) -> redb::Error {
-    redb::Error::Corrupted(what.to_string())
+/// Returns a corruption error with the given reason.
+pub(crate) fn damaged(reason: fmt::Arguments<'_>) -> redb::Error {
+    redb::Error::Corrupted(reason.to_string())
 }
 
-/// The tables are made together: one alone tells of damage.
-fn not_there(error: TableError) -> redb::Error {
+/// Treats a missing table as corruption, because both tables are created in one commit.
+fn missing_table_error(error: TableError) -> redb::Error {
     match error {
         TableError::TableDoesNotExist(table) => damaged(format_args!("table {table} is missing")),
         error => error.into(),
@@ -147,12 +148,12 @@ fn not_there(error: TableError) -> redb::Error {
 
 #[cfg(test)]
 impl Table {
-    /// Lets no commit begin until what it returns is dropped.
+    /// Blocks commits until the returned transaction is dropped.
     pub(crate) fn hold(&self) -> redb::WriteTransaction {
         self.0.begin_write().unwrap()
     }
 
-    /// Makes the number of the next group one whose checksum is another's.
+    /// Stores a next group number that does not match its checksum.
     pub(crate) fn forge_next(&self) {
         let writing = self.0.begin_write().unwrap();
         writing.open_table(META).unwrap().insert(NEXT, (checksum(b"of something else"), 7)).unwrap();

@@ -1,7 +1,10 @@
-//! TLS: who may talk to whom, as configurations of rustls for QUIC.
+//! The rustls configurations for QUIC, which decide who may connect.
 //!
-//! Invariants: both sides show a certificate of the cluster's authority; TLS 1.3 only; no session resumption and no 0-RTT,
-//! so every connection proves its identity anew; the two protocols are told apart by ALPN.
+//! Invariants:
+//! - Both sides present a certificate issued by the cluster's CA.
+//! - Only TLS 1.3 is used, without session resumption or 0-RTT, so every connection is
+//!   authenticated.
+//! - ALPN distinguishes the peer protocol from the client protocol.
 
 use std::sync::Arc;
 
@@ -17,23 +20,23 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use crate::certificates::Identity;
 use crate::names::{self, Subject};
 
-/// ALPN of the protocol between nodes.
+/// The ALPN identifier of the protocol between nodes.
 pub const ALPN_PEER: &[u8] = b"hearsay-peer/1";
-/// ALPN of the protocol between client and node.
+/// The ALPN identifier of the protocol between a client and a node.
 pub const ALPN_CLIENT: &[u8] = b"hearsay-client/1";
 
-/// Certificates or keys that can't be used.
+/// An invalid certificate or key.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// PEM text without what it should hold.
+    /// A PEM input is malformed or lacks the expected item.
     #[error("the {what} is not valid PEM: {reason}")]
     Pem {
-        /// Which of the inputs.
+        /// The input that is invalid.
         what: &'static str,
-        /// What is wrong.
+        /// The reason why it is invalid.
         reason: String,
     },
-    /// Certificate, key and authority do not fit together.
+    /// The certificate, the key and the CA certificate do not match.
     #[error("the certificate, its private key and the CA certificate do not match: {0}")]
     Unfit(String),
 }
@@ -42,15 +45,15 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// Random bytes of the operating system.
+/// Returns random bytes from the operating system.
 pub(crate) fn random<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
-    // The node can't run without: there is no weaker source to fall back to.
+    // There is no acceptable fallback, so a failure is fatal.
     provider().secure_random.fill(&mut bytes).expect("the operating system gives random bytes");
     bytes
 }
 
-/// The certificates in `pem`.
+/// Parses the certificates in `pem`. `what` names the input in errors.
 pub(crate) fn chain(what: &'static str, pem: &str) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     match certificates {
@@ -77,7 +80,7 @@ fn unfit(error: impl ToString) -> TlsError {
     TlsError::Unfit(error.to_string())
 }
 
-/// For accepting both protocols.
+/// Returns the server configuration, which accepts both protocols.
 pub(crate) fn accepting(identity: &Identity, authority_pem: &str) -> Result<Arc<QuicServerConfig>, TlsError> {
     let verifier =
         WebPkiClientVerifier::builder_with_provider(roots(authority_pem)?, provider()).build().map_err(unfit)?;
@@ -93,8 +96,9 @@ pub(crate) fn accepting(identity: &Identity, authority_pem: &str) -> Result<Arc<
     QuicServerConfig::try_from(config).map(Arc::new).map_err(unfit)
 }
 
-/// For dialling with one protocol. The other side's name is checked against the name given to `connect`; with `any_node_of`
-/// any node of that cluster will do, whatever the name given.
+/// Returns the client configuration for the protocol `alpn`. The server's certificate must match
+/// the name passed to `connect`, unless `any_node_of` is set, which accepts any node of that
+/// cluster.
 pub(crate) fn dialling(
     identity: &Identity,
     authority_pem: &str,
@@ -119,8 +123,8 @@ pub(crate) fn dialling(
     QuicClientConfig::try_from(config).map(Arc::new).map_err(unfit)
 }
 
-/// Accepts every node of one cluster: for a person who knows an address, but not which node listens there. The chain and
-/// the validity are checked by the ordinary verifier, against the name that the certificate itself claims.
+/// A verifier that accepts any node of one cluster, for users who know only an address. The
+/// standard verifier checks the chain and validity against the name in the certificate itself.
 #[derive(Debug)]
 struct AnyNode {
     cluster: String,
@@ -170,8 +174,8 @@ impl ServerCertVerifier for AnyNode {
     }
 }
 
-/// The certificate the other side of a connection showed, and the protocol it chose.
-pub(crate) fn other_side(connection: &quinn::Connection) -> Option<(CertificateDer<'static>, Vec<u8>)> {
+/// Returns the remote side's certificate and the negotiated protocol.
+pub(crate) fn remote_identity(connection: &quinn::Connection) -> Option<(CertificateDer<'static>, Vec<u8>)> {
     let chain = connection.peer_identity()?.downcast::<Vec<CertificateDer<'static>>>().ok()?;
     let data = connection.handshake_data()?.downcast::<quinn::crypto::rustls::HandshakeData>().ok()?;
     Some((chain.first()?.clone(), data.protocol?))

@@ -1,4 +1,4 @@
-//! Real node processes: what a client publishes at one, clients of all others fetch.
+//! Tests of broadcasts and cluster options with real node processes.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use crate::support::{Cluster, TIMEOUT, run};
 use hearsay_core::{ClientRequest, ClientResponse, Value};
 use tokio::time::{Instant, sleep, timeout};
 
-/// Fetches until so many were delivered, and says what.
+/// Polls until at least `count` broadcasts were delivered, and returns their payloads.
 async fn delivered(connection: &hearsay_node::client::ClientConnection, count: usize) -> Vec<String> {
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {
@@ -22,21 +22,21 @@ async fn delivered(connection: &hearsay_node::client::ClientConnection, count: u
     }
 }
 
-/// Runs `hearsay kv` until it prints what is expected.
-async fn prints(directory: &std::path::Path, words: &[&str], expected: &str) {
+/// Runs `hearsay-node` with `arguments` until it prints `expected`.
+async fn prints(directory: &std::path::Path, arguments: &[&str], expected: &str) {
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {
-        let (_, printed, errors) = run(words, directory);
+        let (_, printed, errors) = run(arguments, directory);
         if printed == expected {
             return;
         }
-        assert!(Instant::now() < deadline, "{words:?} printed {printed:?} {errors:?}");
+        assert!(Instant::now() < deadline, "{arguments:?} printed {printed:?} {errors:?}");
         sleep(Duration::from_millis(100)).await; // poll
     }
 }
 
 #[tokio::test]
-async fn an_option_that_is_changed_at_one_node_is_changed_at_all_and_members_are_known() {
+async fn options_and_members_propagate_to_all_nodes() {
     let mut cluster = Cluster::new(3, "{dissemination: {protocol: plumtree, membership: full}}");
     let _connections = cluster.serve().await;
     let directory = cluster.directory.path();
@@ -56,7 +56,7 @@ async fn an_option_that_is_changed_at_one_node_is_changed_at_all_and_members_are
 }
 
 #[tokio::test]
-async fn what_is_published_at_one_node_is_delivered_at_all() {
+async fn a_broadcast_is_delivered_at_all_nodes() {
     for dissemination in ["{protocol: plumtree, membership: hyparview}", "{protocol: direct, membership: full}"] {
         let mut cluster = Cluster::new(5, &format!("{{dissemination: {dissemination}}}"));
         let (_endpoint, connections) = cluster.serve().await;

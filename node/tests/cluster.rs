@@ -1,8 +1,8 @@
-//! Three real node processes: reads and writes at quorum, the command line, restarts, clean stops.
+//! Tests of real node processes: quorum reads and writes, the command line, restarts and shutdowns.
 
 use std::time::{Duration, Instant};
 
-use crate::support::{Cluster, TIMEOUT, get, is_whole, put, run, status};
+use crate::support::{Cluster, TIMEOUT, get, is_healthy, put, run, status};
 use hearsay_core::{ClientRequest, ClientResponse, Key, Level};
 use hearsay_node::client::RequestError;
 use nix::sys::signal::Signal;
@@ -27,7 +27,7 @@ async fn any_node_coordinates_at_quorum() {
     }
 }
 
-/// A client that used up all of its streams would wait for a delayed acknowledgement after each round of answers.
+/// A client that used all of its streams would wait for a delayed acknowledgment after each round.
 #[tokio::test]
 async fn a_client_keeps_half_of_its_streams_free_and_further_requests_wait_for_their_turn() {
     let mut cluster = Cluster::new(1, "{ replication: 1 }");
@@ -37,16 +37,16 @@ async fn a_client_keeps_half_of_its_streams_free_and_further_requests_wait_for_t
         tokio::spawn(async move { connection.request(&put(&format!("k{number}"), "v", Level::One), timeout).await })
     };
     cluster.signal(1, Signal::SIGSTOP);
-    let mut patient: Vec<_> = (0..255).map(|number| write(number, TIMEOUT)).collect();
+    let mut long_running: Vec<_> = (0..255).map(|number| write(number, TIMEOUT)).collect();
     let short = Duration::from_millis(100);
     let last = write(255, short).await.unwrap();
     assert!(matches!(last, Err(RequestError::Unknown(_))), "the 256th is sent: {last:?}");
-    patient.extend((256..400).map(|number| write(number, TIMEOUT)));
+    long_running.extend((256..400).map(|number| write(number, TIMEOUT)));
     let beyond = write(400, short).await.unwrap();
     assert!(matches!(beyond, Err(RequestError::NotSent(_))), "{beyond:?}");
 
     cluster.signal(1, Signal::SIGCONT);
-    for answer in patient {
+    for answer in long_running {
         let answer = answer.await.unwrap();
         assert!(matches!(answer, Ok(ClientResponse::Written { .. })), "{answer:?}");
     }
@@ -54,18 +54,18 @@ async fn a_client_keeps_half_of_its_streams_free_and_further_requests_wait_for_t
 }
 
 #[tokio::test]
-async fn the_command_line_speaks_with_a_cluster() {
+async fn the_command_line_works_against_a_cluster() {
     let mut cluster = Cluster::new(3, "{}");
     let _serving = cluster.serve().await;
     let directory = cluster.directory.path();
-    let by_config = |words: &[&str]| run(&[&["kv", "--config", "n1.yaml"], words].concat(), directory);
+    let by_config = |arguments: &[&str]| run(&[&["kv", "--config", "n1.yaml"], arguments].concat(), directory);
     let address = cluster.address(2).to_string();
     let options = ["kv", "--node", &address, "--certificates", ".", "--cluster", "demo"];
-    let by_address = |words: &[&str]| run(&[&options, words].concat(), directory);
+    let by_address = |arguments: &[&str]| run(&[&options, arguments].concat(), directory);
 
     assert_eq!(by_config(&["put", "greeting", "hello"]), (Some(0), String::new(), String::new()));
     assert_eq!(by_address(&["get", "greeting", "--level", "all"]).1, "hello\n");
-    // Flags may stand behind the request, too.
+    // Flags may also follow the subcommand.
     for time in ["--timeout=5s", "--timeout-ms=5000"] {
         assert_eq!(run(&["kv", "get", "greeting", "--config", "n1.yaml", time], directory).1, "hello\n");
     }
@@ -74,7 +74,7 @@ async fn the_command_line_speaks_with_a_cluster() {
     let (code, scanned, _) = by_address(&["scan"]);
     let columns: Vec<&str> = scanned.trim_end().split('\t').collect();
     assert!(code == Some(0) && columns.len() == 3 && columns[0] == "greeting" && columns[2] == "hello", "{scanned}");
-    // Rows as a quorum sees them, page by page.
+    // Scans at a consistency level.
     for key in ["list/a", "list/b", "list/c"] {
         assert_eq!(by_config(&["put", key, "row", "--level", "any"]).0, Some(0));
         assert_eq!(by_config(&["put", key, "row", "--level", "one", "--primaries", "all"]).0, Some(0));
@@ -120,7 +120,7 @@ fn certificates_of_a_cluster_are_made_once() {
 }
 
 #[test]
-fn a_bad_configuration_is_refused_with_its_place_before_anything_starts() {
+fn an_invalid_configuration_is_rejected_with_its_location_before_startup() {
     let cluster = Cluster::new(1, "{ replication: 3 }");
     let directory = cluster.directory.path();
     let (code, _, error) = run(&["--config", "n1.yaml"], directory);
@@ -135,7 +135,7 @@ fn a_bad_configuration_is_refused_with_its_place_before_anything_starts() {
 }
 
 #[test]
-fn anothers_certificate_is_noticed_at_the_start() {
+fn another_nodes_certificate_is_rejected_at_startup() {
     let cluster = Cluster::new(2, "{ replication: 2 }");
     let text = std::fs::read_to_string(cluster.path("n1.yaml")).unwrap();
     std::fs::write(cluster.path("n1.yaml"), text.replace("n1.pem", "n2.pem").replace("n1.key", "n2.key")).unwrap();
@@ -178,7 +178,7 @@ async fn sigterm_stops_soon_under_load() {
         let status = cluster.wait_async(id).await;
         assert_eq!(status.code(), Some(0), "{}", cluster.log(id));
     }
-    // A request that waits for a node that is gone takes its time-out, and saying goodbye a moment.
+    // A request that waits for a stopped node runs into its timeout, and closing adds a little.
     assert!(asked.elapsed() < Duration::from_millis(1_500), "took {:?}", asked.elapsed());
     assert!(load.await.unwrap() > 0);
 }
@@ -189,25 +189,25 @@ async fn a_killed_and_restarted_node_is_linked_again_as_another_incarnation() {
     let (endpoint, connections) = cluster.serve().await;
     let before = status(&connections[1]).await;
     cluster.kill(2);
-    cluster.until(&connections[0], "n2 not linked", |report| !is_whole(report)).await;
+    cluster.until(&connections[0], "n2 not linked", |report| !is_healthy(report)).await;
     assert!(matches!(
         connections[0].request(&put("k", "v", Level::All), TIMEOUT).await.unwrap(),
         ClientResponse::Failed(_)
     ));
     cluster.start(2);
     let again = cluster.connect(&endpoint, 2).await;
-    let after = cluster.until(&again, "ready with all links", is_whole).await;
+    let after = cluster.until(&again, "ready with all links", is_healthy).await;
     assert_ne!(before.incarnation, after.incarnation);
     for other in [&connections[0], &connections[2]] {
-        let report = cluster.until(other, "n2 linked again", is_whole).await;
+        let report = cluster.until(other, "n2 linked again", is_healthy).await;
         assert!(report.counters["transport_links_down"] >= 1);
     }
     let response = connections[0].request(&put("k", "v", Level::All), TIMEOUT).await.unwrap();
     assert!(matches!(response, ClientResponse::Written { .. }), "{response:?}");
 }
 
-/// Peers hear of it by the new incarnation's connection, clients by the stateless reset of the new process: both long before
-/// the idle time-out of 3 s.
+/// Peers notice the new process's connection, and clients receive its stateless reset. Both happen
+/// well before the idle timeout of 3 s.
 #[tokio::test]
 async fn a_quick_restart_is_noticed_at_once() {
     let mut cluster = Cluster::new(3, "{}");
@@ -217,10 +217,10 @@ async fn a_quick_restart_is_noticed_at_once() {
     let again = cluster.connect(&endpoint, 3).await;
     let error = connections[2].request(&ClientRequest::Status, TIMEOUT).await.unwrap_err();
     assert!(error.to_string().contains("reset by peer"), "{error}");
-    cluster.until(&again, "ready with all links", is_whole).await;
+    cluster.until(&again, "ready with all links", is_healthy).await;
     for other in &connections[..2] {
         cluster
-            .until(other, "new link", |report| report.counters["transport_links_down"] >= 1 && is_whole(report))
+            .until(other, "new link", |report| report.counters["transport_links_down"] >= 1 && is_healthy(report))
             .await;
     }
 }

@@ -1,15 +1,16 @@
-//! Nothing acknowledged is lost: SIGKILL under load, and a disk that refuses to grow.
+//! Tests that no acknowledged write is lost after SIGKILL under load or when the disk is full.
 
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use crate::support::{BINARY, Cluster, DEADLINE, TIMEOUT, get, is_whole, put, status};
+use crate::support::{BINARY, Cluster, DEADLINE, TIMEOUT, get, is_healthy, put, status};
 use hearsay_core::{ClientRequest, ClientResponse, Level, StatusReport};
 use hearsay_node::client::ClientConnection;
 
-/// Writers that each count up a key of their own; what was acknowledged last is kept outside the node.
+/// Writers that each write increasing numbers to their own key and record the last acknowledged
+/// one.
 struct Load {
     connection: ClientConnection,
     acknowledged: Vec<Arc<AtomicU64>>,
@@ -18,7 +19,8 @@ struct Load {
 }
 
 impl Load {
-    /// Continues where `acknowledged` stands. A writer ends with its connection.
+    /// Starts the writers at the numbers in `acknowledged`. A writer stops when its connection
+    /// closes.
     fn start(connection: &ClientConnection, acknowledged: &[Arc<AtomicU64>], level: Level, padding: usize) -> Load {
         let stopping = Arc::new(AtomicBool::new(false));
         let tasks = acknowledged.iter().enumerate().map(|(writer, last)| {
@@ -26,7 +28,8 @@ impl Load {
             tokio::spawn(async move {
                 let mut number = last.load(Relaxed);
                 while !stopping.load(Relaxed) && !connection.is_closed() {
-                    // Failed attempts burn their number: a late effect of one must not pass for a later write.
+                    // Each attempt uses a new number, so a failed write that applies late cannot be
+                    // mistaken for a later write.
                     number += 1;
                     let value = format!("{number}:{}", "x".repeat(padding));
                     let request = put(&format!("writer-{writer}"), &value, level);
@@ -54,7 +57,7 @@ impl Load {
 
     async fn end(self) {
         self.stopping.store(true, Relaxed);
-        // The node is dead: waiting for the idle time-out would only show that nothing comes.
+        // The node is dead, so do not wait for the idle timeout.
         self.connection.close();
         for task in self.tasks {
             task.await.unwrap();
@@ -84,7 +87,7 @@ async fn a_single_node_killed_again_and_again_loses_nothing_acknowledged() {
         cluster.start(1);
         let connection = cluster.connect(&endpoint, 1).await;
         check(&connection, &acknowledged, Level::One).await;
-        // Large enough for the store to make many checkpoints a round.
+        // The values are large enough to cause many checkpoints in each round.
         let load = Load::start(&connection, &acknowledged, Level::One, 4_000);
         load.until_total(load.total() + 300 * round).await;
         cluster.kill(1);
@@ -108,17 +111,17 @@ async fn a_cluster_whose_coordinator_is_killed_under_load_loses_nothing_acknowle
         load.end().await;
         cluster.start(victim);
         let again = cluster.connect(&endpoint, victim).await;
-        cluster.until(&again, "ready with all links", is_whole).await;
-        // Read through another node, whose own copy may be one of the quorum or not.
+        cluster.until(&again, "ready with all links", is_healthy).await;
+        // The reading node's own copy may or may not be part of the quorum.
         let reader = if round == 0 { &connections[2] } else { &again };
-        cluster.until(reader, "all links", is_whole).await;
+        cluster.until(reader, "all links", is_healthy).await;
         check(reader, &acknowledged, Level::Quorum).await;
     }
 }
 
-/// All three at once: what is left is what the disks hold.
+/// When all three nodes are killed at once, only the data on their disks survives.
 #[tokio::test]
-async fn a_cluster_killed_as_a_whole_loses_nothing_acknowledged() {
+async fn killing_all_nodes_loses_nothing_acknowledged() {
     let mut cluster = Cluster::new(3, "{}");
     let (endpoint, connections) = cluster.serve().await;
     let acknowledged = counters(32);
@@ -131,19 +134,19 @@ async fn a_cluster_killed_as_a_whole_loses_nothing_acknowledged() {
     cluster.start_all();
     for id in 1..=3 {
         let connection = cluster.connect(&endpoint, id).await;
-        cluster.until(&connection, "ready with all links", is_whole).await;
+        cluster.until(&connection, "ready with all links", is_healthy).await;
         check(&connection, &acknowledged, Level::Quorum).await;
     }
 }
 
-/// A node whose files may not grow beyond 4 MiB. The limit stands in for a full disk: the write fails in the same place, and it
-/// needs no privilege.
-fn limited(cluster: &Cluster, id: u16) -> Command {
-    // An ignored SIGXFSZ is inherited and turns the signal into an error of the write. 8192 blocks are 4 MiB.
-    let mut limited = Command::new("sh");
+/// Returns the command for a node whose files are limited to 4 MiB. The limit simulates a full disk
+/// without privileges, because writes fail at the same point.
+fn size_limited(cluster: &Cluster, id: u16) -> Command {
+    // Ignoring SIGXFSZ is inherited and turns the signal into a write error. 8192 blocks are 4 MiB.
+    let mut size_limited = Command::new("sh");
     let config = cluster.path(&format!("n{id}.yaml"));
-    limited.args(["-c", "trap '' XFSZ; ulimit -f 8192; exec \"$0\" --config \"$1\""]).arg(BINARY).arg(&config);
-    limited
+    size_limited.args(["-c", "trap '' XFSZ; ulimit -f 8192; exec \"$0\" --config \"$1\""]).arg(BINARY).arg(&config);
+    size_limited
 }
 
 fn check_disk_was_full(log: &str) {
@@ -152,17 +155,17 @@ fn check_disk_was_full(log: &str) {
     assert!(last.contains("store.redb could not be written") && last.contains("File too large"), "{last}");
 }
 
-/// How many keys a node holds itself.
-async fn held(connection: &ClientConnection) -> usize {
-    let (mut held, mut after) = (0, None);
+/// Returns the number of keys that a node stores locally.
+async fn local_key_count(connection: &ClientConnection) -> usize {
+    let (mut local_key_count, mut after) = (0, None);
     loop {
         let scan = ClientRequest::LocalScan { after: after.take(), limit: 1_000 };
         match connection.request(&scan, TIMEOUT).await.unwrap() {
             ClientResponse::Entries { entries, more } => {
-                held += entries.len();
+                local_key_count += entries.len();
                 after = entries.last().map(|entry| entry.key.clone());
                 if !more {
-                    return held;
+                    return local_key_count;
                 }
             }
             other => panic!("{other:?}"),
@@ -170,7 +173,8 @@ async fn held(connection: &ClientConnection) -> usize {
     }
 }
 
-/// Its hints stay with the coordinator until they are durable, so the node gets them once it has room.
+/// The coordinator keeps each hint until it is durable at the target, which receives the rest once
+/// it has free space.
 #[tokio::test]
 async fn a_disk_that_fills_up_while_hints_are_handed_over_loses_none_of_them() {
     const WRITES: u64 = 200;
@@ -187,7 +191,7 @@ async fn a_disk_that_fills_up_while_hints_are_handed_over_loses_none_of_them() {
     let hints = |report: &StatusReport| [report.counters["hints_stored"], report.counters["hints_replayed"]];
     cluster.until(coordinator, "a hint of each write", |report| hints(report)[0] == WRITES).await;
 
-    let command = limited(&cluster, 2);
+    let command = size_limited(&cluster, 2);
     cluster.spawn(2, command);
     assert_eq!(cluster.wait_async(2).await.code(), Some(1), "{}", cluster.log(2));
     check_disk_was_full(&cluster.log(2));
@@ -197,17 +201,17 @@ async fn a_disk_that_fills_up_while_hints_are_handed_over_loses_none_of_them() {
     cluster.start(2);
     cluster.until(coordinator, "all hints handed over", |report| hints(report)[1] == WRITES).await;
     let second = cluster.connect(&endpoint, 2).await;
-    assert_eq!(held(&second).await, WRITES as usize);
+    assert_eq!(local_key_count(&second).await, WRITES as usize);
 }
 
 #[tokio::test]
-async fn a_full_disk_stops_the_node_with_a_sentence_and_loses_nothing_acknowledged() {
+async fn a_full_disk_stops_the_node_with_a_message_and_loses_nothing_acknowledged() {
     let mut cluster = Cluster::new(1, "{ replication: 1 }");
-    let command = limited(&cluster, 1);
+    let command = size_limited(&cluster, 1);
     cluster.spawn(1, command);
     let endpoint = cluster.endpoint();
     let connection = cluster.connect(&endpoint, 1).await;
-    // Ever new keys, so that the store has to grow.
+    // Every write uses a new key, so that the store must grow.
     let writers: Vec<_> = (0..8)
         .map(|writer| {
             let connection = connection.clone();

@@ -1,19 +1,21 @@
-//! A node that is asked to stop: what it has taken is answered, what comes later hears so, peers and clients are told.
-//! And the operator's correction of its wall clock.
+//! Tests of graceful shutdown and of the operator's clock correction.
+//!
+//! A stopping node answers accepted requests, rejects later ones, and notifies its peers and
+//! clients.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use crate::support::{self, Cluster, TIMEOUT, is_whole, put, status};
+use crate::support::{self, Cluster, TIMEOUT, is_healthy, put, status};
 use hearsay_core::{ClientErrorKind, ClientResponse, Level};
 use hearsay_node::client::RequestError;
 use hearsay_node::clock_correction::Correction;
 use nix::sys::signal::Signal;
 
 #[tokio::test]
-async fn requests_in_work_are_answered_before_the_end() {
+async fn requests_in_flight_are_answered_before_the_exit() {
     let mut cluster = Cluster::new(3, "{ request_timeout_ms: 20000, heartbeat_timeout_ms: 20000 }");
     let (endpoint, connections) = cluster.serve().await;
-    // The others stand still: a write at quorum has to wait for them.
+    // Pause the other nodes so that quorum writes have to wait.
     cluster.signal(2, Signal::SIGSTOP);
     cluster.signal(3, Signal::SIGSTOP);
     let writes: Vec<_> = (0..20)
@@ -25,10 +27,10 @@ async fn requests_in_work_are_answered_before_the_end() {
         .collect();
     cluster.until(&connections[0], "20 writes in work", |report| report.counters["requests_in_work"] == 20).await;
     cluster.signal(1, Signal::SIGTERM);
-    // What is asked from now on is refused in words, and certainly did not happen.
+    // Later requests are rejected with a definite error.
     let refused = loop {
         match connections[0].request(&put("late", "v", Level::One), TIMEOUT).await {
-            Ok(ClientResponse::Written { .. }) => {} // it had not heard the signal yet
+            Ok(ClientResponse::Written { .. }) => {} // The node has not handled the signal yet.
             other => break other,
         }
     };
@@ -42,23 +44,23 @@ async fn requests_in_work_are_answered_before_the_end() {
         assert!(matches!(answer, Ok(ClientResponse::Written { .. })), "{answer:?}");
     }
     assert_eq!(cluster.wait_async(1).await.code(), Some(0), "{}", cluster.log(1));
-    // Peers and clients were told; nobody has to wait for an idle time-out of 3 s.
-    let told = connections[0].request(&put("later", "v", Level::One), TIMEOUT).await.unwrap_err();
+    // Peers and clients were notified, so they do not wait for the idle timeout of 3 s.
+    let rejection = connections[0].request(&put("later", "v", Level::One), TIMEOUT).await.unwrap_err();
     assert!(
-        matches!(told, RequestError::NotSent(_)) && told.to_string().contains("the node is shutting down"),
-        "{told}"
+        matches!(rejection, RequestError::NotSent(_)) && rejection.to_string().contains("the node is shutting down"),
+        "{rejection}"
     );
     let gone = |report: &hearsay_core::StatusReport| !report.peers[0].linked;
     cluster.until(&connections[1], "n1 is not linked", gone).await;
-    // It joins again with what it had.
+    // The node rejoins with its data.
     cluster.start(1);
     let again = cluster.connect(&endpoint, 1).await;
-    cluster.until(&again, "ready with all links", is_whole).await;
+    cluster.until(&again, "ready with all links", is_healthy).await;
     assert_eq!(support::get(&again, "k7", Level::All).await.as_deref(), Some("v"));
 }
 
 #[tokio::test]
-async fn a_request_that_comes_to_no_good_end_is_answered_too() {
+async fn a_request_that_times_out_during_shutdown_is_answered() {
     let mut cluster = Cluster::new(3, "{ request_timeout_ms: 300, heartbeat_timeout_ms: 20000 }");
     let (_endpoint, connections) = cluster.serve().await;
     cluster.signal(2, Signal::SIGSTOP);
@@ -69,7 +71,7 @@ async fn a_request_that_comes_to_no_good_end_is_answered_too() {
     });
     cluster.until(&connections[0], "a write in work", |report| report.counters["requests_in_work"] == 1).await;
     cluster.signal(1, Signal::SIGTERM);
-    // A request that comes to no good end has an answer, too.
+    // The request times out at the coordinator, but still gets a response.
     let answer = write.await.unwrap();
     let timed_out = |answer: &ClientResponse| matches!(answer, ClientResponse::Failed(error) if error.kind == ClientErrorKind::Timeout);
     assert!(answer.as_ref().is_ok_and(timed_out), "{answer:?}");
@@ -77,22 +79,22 @@ async fn a_request_that_comes_to_no_good_end_is_answered_too() {
 }
 
 #[tokio::test]
-async fn no_request_meets_a_node_in_the_moment_of_its_end() {
+async fn a_graceful_shutdown_leaves_no_request_indeterminate() {
     let mut cluster = Cluster::new(1, "{ replication: 1 }");
     let (endpoint, _connections) = cluster.serve().await;
     for round in 0..4 {
-        let mut askers = Vec::new();
+        let mut writers = Vec::new();
         for client in 0..8 {
             let connection = cluster.connect(&endpoint, 1).await;
             for _ in 0..4 {
                 let connection = connection.clone();
-                askers.push(tokio::spawn(async move {
+                writers.push(tokio::spawn(async move {
                     let mut written = 0;
                     while written < 100_000 {
                         match connection.request(&put(&format!("k{client}"), "v", Level::One), 4 * TIMEOUT).await {
                             Ok(ClientResponse::Written { .. }) => written += 1,
                             Err(error @ RequestError::Unknown(_)) => panic!("in doubt after {written} writes: {error}"),
-                            // It stops: it is asked on and on, up to its very end.
+                            // The node is stopping. Keep sending requests until it exits.
                             Ok(ClientResponse::Failed(_)) => {}
                             Err(RequestError::NotSent(_)) if connection.is_closed() => return written,
                             Err(RequestError::NotSent(_)) => tokio::task::yield_now().await,
@@ -106,20 +108,20 @@ async fn no_request_meets_a_node_in_the_moment_of_its_end() {
         let watched = cluster.connect(&endpoint, 1).await;
         cluster.until(&watched, "some writes", |report| report.counters["transport_requests"] > 500).await;
         cluster.signal(1, Signal::SIGTERM);
-        for asker in askers {
-            assert!(asker.await.unwrap() > 0, "round {round}: nothing was written");
+        for writer in writers {
+            assert!(writer.await.unwrap() > 0, "round {round}: nothing was written");
         }
         let ended = std::time::Instant::now();
         assert_eq!(cluster.wait_async(1).await.code(), Some(0), "{}", cluster.log(1));
         assert!(ended.elapsed() < TIMEOUT, "nobody was left to wait for, and it took {:?}", ended.elapsed());
-        // Who was idle has heard it as well.
-        let told = watched.request(&put("later", "v", Level::One), TIMEOUT).await.unwrap_err();
-        assert!(matches!(told, RequestError::NotSent(_)), "{told}");
+        // An idle client was notified too.
+        let rejection = watched.request(&put("later", "v", Level::One), TIMEOUT).await.unwrap_err();
+        assert!(matches!(rejection, RequestError::NotSent(_)), "{rejection}");
         cluster.start(1);
     }
 }
 
-/// How far the node's wall clock is ahead of this machine's, in milliseconds, and how long asking took.
+/// Returns how far the node's wall clock is ahead and how long the request took, in milliseconds.
 async fn ahead_ms(connection: &hearsay_node::client::ClientConnection) -> (i64, i64) {
     let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as i64;
     let before = now();
@@ -142,7 +144,7 @@ async fn until_ahead(cluster: &Cluster, connection: &hearsay_node::client::Clien
 }
 
 #[tokio::test]
-async fn the_wall_clock_follows_its_correction_and_stamps_grow_all_the_same() {
+async fn the_wall_clock_follows_its_correction_and_timestamps_still_increase() {
     let mut cluster = Cluster::new(1, "{ replication: 1 }\nclock_correction: n1.clock");
     let (_endpoint, connections) = cluster.serve().await;
     let connection = &connections[0];
@@ -164,7 +166,7 @@ async fn the_wall_clock_follows_its_correction_and_stamps_grow_all_the_same() {
     }
     std::fs::remove_file(&file).unwrap();
     until_ahead(&cluster, connection, 0).await;
-    // A node that starts with a file that is none is told at once.
+    // A node with an invalid correction file fails at startup.
     cluster.signal(1, Signal::SIGTERM);
     assert_eq!(cluster.wait_async(1).await.code(), Some(0));
     std::fs::write(&file, "offset_ns: soon").unwrap();

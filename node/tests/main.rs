@@ -1,4 +1,4 @@
-//! All tests of real nodes in one binary: linking one for each file would take longer than most of them run.
+//! All tests of real nodes. They share one binary because linking takes longer than most of them.
 
 mod broadcast;
 mod cluster;

@@ -1,9 +1,10 @@
-//! What a stranger, a foreigner, a liar or a broken program may send: refused, counted, and nobody else disturbed.
+//! Tests that a node rejects and counts invalid certificates and malformed input, without affecting
+//! other connections.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::support::{Cluster, DEADLINE, TIMEOUT, get, is_whole, put, socket, status};
+use crate::support::{Cluster, DEADLINE, TIMEOUT, get, is_healthy, put, socket, status};
 use hearsay_core::codec::{self, FRAME_LENGTH_MAX};
 use hearsay_core::{ClientRequest, ClientResponse, Level, NodeId, StatusReport};
 use hearsay_node::certificates::{Authority, Identity};
@@ -15,7 +16,7 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde::Serialize;
 
-/// The hello as the wire has it.
+/// A copy of the hello message's wire format.
 #[derive(Clone, Serialize)]
 struct Hello {
     cluster: String,
@@ -24,7 +25,7 @@ struct Hello {
     config_digest: [u8; 32],
 }
 
-/// A cluster of three with one good client, and counters as they were before.
+/// A cluster of three nodes with one valid client.
 struct Fixture {
     cluster: Cluster,
     _endpoint: ClientEndpoint,
@@ -38,7 +39,8 @@ impl Fixture {
         Fixture { cluster, _endpoint: endpoint, good: connections.swap_remove(0) }
     }
 
-    /// A connection to n1 with a certificate and a protocol of choice; no manners enforced.
+    /// Opens a plain QUIC connection to n1 with any identity and ALPN, bypassing the client
+    /// library.
     async fn raw(&self, identity: &Identity, alpn: &[u8]) -> Result<Connection, ConnectionError> {
         let certificates = CertificateDer::pem_slice_iter(identity.certificate_pem.as_bytes()).map(Result::unwrap);
         let key = PrivateKeyDer::from_pem_slice(identity.key_pem.as_bytes()).unwrap();
@@ -85,13 +87,13 @@ impl Fixture {
         Hello { cluster: "demo".into(), node: NodeId(node), incarnation: 1, config_digest: [0; 32] }
     }
 
-    /// Waits for the counter to reach `count`, and sees to it that the cluster is as good as before.
+    /// Waits for a counter to reach `count`, and asserts that the cluster is still healthy.
     async fn counted(&self, name: &str, count: u64) -> StatusReport {
-        let what = format!("{name} at {count}");
-        self.cluster.until(&self.good, &what, |report| report.counters[name] >= count).await;
+        let condition = format!("{name} at {count}");
+        self.cluster.until(&self.good, &condition, |report| report.counters[name] >= count).await;
         let report = status(&self.good).await;
         assert_eq!(report.counters[name], count, "{name}");
-        assert!(is_whole(&report), "{report:?}");
+        assert!(is_healthy(&report), "{report:?}");
         assert_eq!(report.counters["transport_links_down"], 0, "no link was disturbed");
         let response = self.good.request(&put("still", "serving", Level::All), TIMEOUT).await.unwrap();
         assert!(matches!(response, ClientResponse::Written { .. }), "{response:?}");
@@ -100,7 +102,7 @@ impl Fixture {
     }
 }
 
-/// The reason with which the node closes a connection.
+/// Waits for the node to close a connection and returns the reason.
 async fn closed(connection: &Connection) -> String {
     match tokio::time::timeout(DEADLINE, connection.closed()).await.expect("the node closes the connection") {
         ConnectionError::ApplicationClosed(close) => String::from_utf8(close.reason.to_vec()).unwrap(),
@@ -119,10 +121,10 @@ async fn control(connection: &Connection, bytes: &[u8]) -> quinn::SendStream {
     stream
 }
 
-/// Sends bytes as a client's request; the code with which the node refuses.
+/// Sends bytes as a client request and returns the code with which the node rejects it.
 async fn refused_request(connection: &Connection, bytes: &[u8]) -> VarInt {
     let (mut send, mut receive) = connection.open_bi().await.unwrap();
-    // The node may stop the stream before it has taken all.
+    // The node may stop the stream before it has read everything.
     let _ = send.write_all(bytes).await;
     let _ = send.finish();
     match receive.read_to_end(FRAME_LENGTH_MAX).await {
@@ -132,21 +134,22 @@ async fn refused_request(connection: &Connection, bytes: &[u8]) -> VarInt {
 }
 
 #[tokio::test]
-async fn foreign_certificates_are_refused_in_the_handshake_or_by_name() {
+async fn untrusted_certificates_are_rejected_in_the_handshake() {
     let fixture = Fixture::new().await;
-    let stranger = Authority::generate("demo").unwrap();
-    let foreign = stranger.client("client").unwrap();
+    let other_authority = Authority::generate("demo").unwrap();
+    let untrusted = other_authority.client("client").unwrap();
 
-    // Another authority, the same names. The dialler sees the refusal once it tries to do something.
+    // The certificate has the right name but another CA. The client sees the rejection by its first
+    // request.
     let endpoint =
-        ClientEndpoint::new(socket(), &foreign, fixture.cluster.authority.certificate_pem(), "demo").unwrap();
+        ClientEndpoint::new(socket(), &untrusted, fixture.cluster.authority.certificate_pem(), "demo").unwrap();
     let outcome = async {
         let connection = endpoint.connect(NodeId(1), fixture.cluster.address(1), TIMEOUT).await?;
         connection.request(&ClientRequest::Status, TIMEOUT).await
     };
     assert!(matches!(outcome.await, Err(RequestError::NotSent(_))));
     fixture.counted("transport_handshakes_failed", 1).await;
-    for node in [stranger.node(NodeId(2)).unwrap(), stranger.client("x").unwrap()] {
+    for node in [other_authority.node(NodeId(2)).unwrap(), other_authority.client("x").unwrap()] {
         if let Ok(connection) = fixture.raw(&node, ALPN_PEER).await {
             connection.closed().await;
         }
@@ -157,8 +160,9 @@ async fn foreign_certificates_are_refused_in_the_handshake_or_by_name() {
     assert!(fixture.raw(&fixture.cluster.client, b"http/0.9").await.is_err());
     fixture.counted("transport_handshakes_failed", 5).await;
 
-    // A node that does not trust this cluster's authority is not trusted by its clients either.
-    let other = ClientEndpoint::new(socket(), &fixture.cluster.client, stranger.certificate_pem(), "demo").unwrap();
+    // A client that trusts another CA rejects the node.
+    let other =
+        ClientEndpoint::new(socket(), &fixture.cluster.client, other_authority.certificate_pem(), "demo").unwrap();
     let error = other.connect(NodeId(1), fixture.cluster.address(1), TIMEOUT).await.unwrap_err();
     assert!(matches!(error, RequestError::NotSent(_)), "{error}");
 }
@@ -183,7 +187,7 @@ async fn the_same_authority_does_not_open_another_cluster() {
     ] {
         assert!(matches!(error, RequestError::NotSent(_)), "{error}");
     }
-    // Nor does a node pass for another of the same cluster.
+    // A node cannot impersonate another node of the same cluster.
     let endpoint = fixture.cluster.endpoint();
     assert!(endpoint.connect(NodeId(2), fixture.cluster.address(1), TIMEOUT).await.is_err());
     assert_eq!(endpoint.connect_any(fixture.cluster.address(2), TIMEOUT).await.unwrap().node(), NodeId(2));
@@ -198,7 +202,7 @@ async fn roles_are_kept_apart() {
     assert!(closed(&node_as_client).await.contains("may not connect as a client"));
     assert!(closed(&fixture.raw_peer(1).await).await.contains("n1 is this node itself"));
     fixture.counted("transport_refused_identity", 3).await;
-    // Refused before a stream could be opened: nothing that was sent can have been heard.
+    // The client is rejected before it can open a stream, so the failure is definite.
     let endpoint = ClientEndpoint::new(
         socket(),
         &fixture.cluster.authority.node(NodeId(2)).unwrap(),
@@ -223,8 +227,8 @@ async fn a_lying_or_broken_hello_is_refused() {
     for (at, (reason, certificate, hello)) in cases.into_iter().enumerate() {
         let connection = fixture.raw_peer(certificate).await;
         let _stream = control(&connection, &frame(&hello)).await;
-        let said = closed(&connection).await;
-        assert!(said.contains(reason), "{said:?} instead of {reason:?}");
+        let close_reason = closed(&connection).await;
+        assert!(close_reason.contains(reason), "{close_reason:?} instead of {reason:?}");
         fixture.counted("transport_refused_hello", at as u64 + 1).await;
     }
     let connection = fixture.raw_peer(2).await;
@@ -279,7 +283,7 @@ async fn abandoned_requests_free_their_stream() {
     let fixture = Fixture::new().await;
     let connection = fixture.raw_client().await;
     let half = codec::encode(&put("key", "value", Level::Quorum));
-    // Far more than the node lets a client have open at once: each must give its place back.
+    // Each abandoned request must release its stream.
     for number in 1..=300_u32 {
         let opened = tokio::time::timeout(DEADLINE, connection.open_bi()).await;
         let (mut send, mut receive) = opened.expect("a stream is free again").unwrap();
@@ -291,7 +295,7 @@ async fn abandoned_requests_free_their_stream() {
 }
 
 #[tokio::test]
-async fn a_client_may_have_so_many_requests_in_flight_and_no_more() {
+async fn the_open_streams_of_a_client_are_limited() {
     let fixture = Fixture::new().await;
     let connection = fixture.raw_client().await;
     let mut open = Vec::new();
@@ -303,12 +307,12 @@ async fn a_client_may_have_so_many_requests_in_flight_and_no_more() {
     let began = Instant::now();
     let another = tokio::time::timeout(Duration::from_millis(300), connection.open_bi()).await;
     assert!(another.is_err(), "stream 513 after {:?}", began.elapsed());
-    // Slow clients do not keep their streams for ever, and keep nobody else from being served.
+    // Slow requests time out and do not block other clients.
     fixture.counted("transport_requests_abandoned", 512).await;
 }
 
 #[tokio::test]
-async fn noise_on_the_socket_disturbs_nobody() {
+async fn random_packets_do_not_affect_the_node() {
     let fixture = Fixture::new().await;
     let noise = socket();
     let mut random = 1_u64;
@@ -324,7 +328,7 @@ async fn noise_on_the_socket_disturbs_nobody() {
     fixture.counted("transport_handshakes_failed", 0).await;
 }
 
-/// A process that ends with the test.
+/// A child process that is killed when dropped.
 struct Process(std::process::Child);
 
 impl Drop for Process {
@@ -334,8 +338,8 @@ impl Drop for Process {
     }
 }
 
-/// What a node holds itself under a key.
-async fn held(connection: &ClientConnection, key: &str) -> Option<String> {
+/// Returns the value that a node stores locally for `key`.
+async fn local_value(connection: &ClientConnection, key: &str) -> Option<String> {
     let scan = ClientRequest::LocalScan { after: None, limit: 1_000 };
     match connection.request(&scan, TIMEOUT).await.unwrap() {
         ClientResponse::Entries { entries, more: false } => {
@@ -367,8 +371,8 @@ impl Second {
         std::fs::read_to_string(&self.log).unwrap()
     }
 
-    /// Waits until it has ended by itself with a sentence that names both addresses and the mend.
-    async fn ends(mut self, first: std::net::SocketAddr) {
+    /// Waits for the process to exit with a message that names both addresses and the fix.
+    async fn expect_exit(mut self, first: std::net::SocketAddr) {
         let end = Instant::now() + DEADLINE;
         let status = loop {
             if let Some(status) = self.process.0.try_wait().unwrap() {
@@ -380,30 +384,32 @@ impl Second {
         assert_eq!(status.code(), Some(1), "{}", self.log());
         let log = self.log();
         let last = log.lines().last().unwrap_or_default();
-        let (there, here) = (format!("the process at {first}"), format!("the other is at {}", self.address));
-        for said in ["n2 is exiting", "two processes claim to be n2", &there, &here, "stop one of them"] {
-            assert!(last.contains(said), "{said:?}: {last}");
+        let (first_text, second_text) =
+            (format!("the process at {first}"), format!("the other is at {}", self.address));
+        for fragment in ["n2 is exiting", "two processes claim to be n2", &first_text, &second_text, "stop one of them"]
+        {
+            assert!(last.contains(fragment), "{fragment:?}: {last}");
         }
     }
 }
 
 #[tokio::test]
-async fn a_second_process_of_one_identity_ends_while_the_first_lives_and_takes_over_when_it_is_gone() {
+async fn a_duplicate_process_exits_while_the_first_runs_and_takes_over_once_it_is_dead() {
     let mut fixture = Fixture::new().await;
     let endpoint = fixture.cluster.endpoint();
     let observer = fixture.cluster.connect(&endpoint, 3).await;
     let first_at = fixture.cluster.address(2);
     let second = Second::start(&fixture, "second.log");
     let elsewhere = second.address;
-    // It serves at first; what it is asked once it has ended is certainly not done.
-    second.ends(first_at).await;
+    // The second process starts, is rejected by its peers and exits.
+    second.expect_exit(first_at).await;
     assert!(endpoint.connect(NodeId(2), elsewhere, Duration::from_millis(300)).await.is_err());
 
     let contested = |report: &StatusReport| report.counters["transport_identity_contested"] > 0;
     let reports = [status(&fixture.good).await, status(&observer).await];
     assert!(reports.iter().any(contested), "{reports:?}");
     for report in reports {
-        assert!(is_whole(&report), "{report:?}");
+        assert!(is_healthy(&report), "{report:?}");
         assert_eq!(report.counters["transport_links_down"], 0, "no link was disturbed");
     }
     let refused = format!("the other is at {elsewhere}");
@@ -411,22 +417,22 @@ async fn a_second_process_of_one_identity_ends_while_the_first_lives_and_takes_o
     let response = fixture.good.request(&put("for", "the first", Level::All), TIMEOUT).await.unwrap();
     assert!(matches!(response, ClientResponse::Written { .. }), "{response:?}");
     let first = fixture.cluster.connect(&endpoint, 2).await;
-    assert_eq!(held(&first, "for").await.as_deref(), Some("the first"));
+    assert_eq!(local_value(&first, "for").await.as_deref(), Some("the first"));
 
-    // Without the first, the second has its place, and catches up.
+    // Once the first process is dead, the second takes its place and catches up.
     fixture.cluster.kill(2);
     let again = Second::start(&fixture, "second-again.log");
     let second = fixture.cluster.connect_at(&endpoint, 2, elsewhere).await;
-    fixture.cluster.until(&second, "the second n2 ready with all links", is_whole).await;
-    fixture.cluster.until(&fixture.good, "all links", is_whole).await;
+    fixture.cluster.until(&second, "the second n2 ready with all links", is_healthy).await;
+    fixture.cluster.until(&fixture.good, "all links", is_healthy).await;
     let response = fixture.good.request(&put("for", "the second", Level::All), TIMEOUT).await.unwrap();
     assert!(matches!(response, ClientResponse::Written { .. }), "{response:?}");
-    assert_eq!(held(&second, "for").await.as_deref(), Some("the second"));
+    assert_eq!(local_value(&second, "for").await.as_deref(), Some("the second"));
 
-    // The one where the configuration of all says that n2 is needs to ask nobody, and the second ends.
+    // A process at n2's configured address wins without a probe, and the second process exits.
     fixture.cluster.start(2);
     let first = fixture.cluster.connect(&endpoint, 2).await;
-    fixture.cluster.until(&first, "the first n2 ready with all links", is_whole).await;
-    fixture.cluster.until(&fixture.good, "all links", is_whole).await;
-    again.ends(first_at).await;
+    fixture.cluster.until(&first, "the first n2 ready with all links", is_healthy).await;
+    fixture.cluster.until(&fixture.good, "all links", is_healthy).await;
+    again.expect_exit(first_at).await;
 }

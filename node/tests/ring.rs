@@ -1,4 +1,4 @@
-//! Members that come and go while clients go on: a join, a leave for good, a replacement, with real processes.
+//! Tests that real nodes join, leave and replace members while clients keep running.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,7 @@ fn phase(report: &RingReport, id: u16) -> Option<Phase> {
     report.members.iter().find(|member| member.node == NodeId(id)).map(|member| member.phase)
 }
 
-/// Waits until a node sees another in this phase; meanwhile it is written and read.
+/// Writes and reads through `connection` until its node sees node `id` in the phase `wanted`.
 async fn until(cluster: &Cluster, connection: &ClientConnection, id: u16, wanted: Phase, writes: &mut u32) {
     let end = Instant::now() + DEADLINE;
     loop {
@@ -52,7 +52,7 @@ async fn a_node_joins_another_leaves_and_a_third_replaces_a_dead_one() {
     until(&cluster, &connections[0], fourth, Phase::Normal, &mut writes).await;
     assert_eq!(get(&newcomer, "fixed7", Level::Quorum).await.as_deref(), Some("v"));
 
-    // n1 leaves and its process ends by itself.
+    // n1 leaves the ring and its process exits.
     let answer = connections[0].request(&ClientRequest::Leave, TIMEOUT).await.unwrap();
     assert!(matches!(answer, ClientResponse::Ring(_)), "{answer:?}");
     until(&cluster, &connections[1], 1, Phase::Left, &mut writes).await;
@@ -60,10 +60,10 @@ async fn a_node_joins_another_leaves_and_a_third_replaces_a_dead_one() {
     for number in 0..40 {
         assert_eq!(get(&newcomer, &format!("fixed{number}"), Level::All).await.as_deref(), Some("v"));
     }
-    let told = support::run(&["--config", "n1.yaml"], cluster.directory.path());
-    assert!(told.0 == Some(0) && told.2.contains("has left the cluster permanently"), "{told:?}");
+    let restart = support::run(&["--config", "n1.yaml"], cluster.directory.path());
+    assert!(restart.0 == Some(0) && restart.2.contains("has left the cluster permanently"), "{restart:?}");
 
-    // n2 dies, and n5 takes its place.
+    // n2 dies, and n5 replaces it.
     cluster.kill(2);
     let fifth = cluster.add("n2");
     cluster.start(fifth);

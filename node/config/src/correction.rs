@@ -1,4 +1,4 @@
-//! What the file of a clock correction holds. How a node follows it is in `hearsay_node::clock_correction`.
+//! The contents of a clock correction file. `hearsay_node::clock_correction` applies it to a node.
 
 use std::io;
 use std::path::Path;
@@ -6,22 +6,22 @@ use std::path::Path;
 use hearsay_core::WallTime;
 use serde::{Deserialize, Serialize};
 
-/// How far the machine's wall clock is from the one that the node is to follow.
+/// A correction that a node adds to the machine's wall clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Correction {
-    /// To be added at the reference, nanoseconds.
+    /// The offset to add at the reference time, in nanoseconds.
     pub offset_ns: i64,
-    /// To be added for every second since then, nanoseconds: parts per thousand million.
+    /// The nanoseconds to add for each second since the reference time (parts per billion).
     #[serde(default)]
     pub drift_ppb: i64,
-    /// When that was, on the machine's wall clock: nanoseconds since 1970.
+    /// The reference time on the machine's wall clock, in nanoseconds since 1970.
     #[serde(default)]
     pub reference_ns: u64,
 }
 
 impl Correction {
-    /// The corrected wall clock when the machine's shows `wall`.
+    /// Returns the corrected time for the machine's wall-clock time `wall`.
     pub fn applied_to(self, wall: WallTime) -> WallTime {
         let since_ns = i128::from(wall.0) - i128::from(self.reference_ns);
         let drifted = since_ns * i128::from(self.drift_ppb) / 1_000_000_000;
@@ -29,23 +29,23 @@ impl Correction {
         WallTime(u64::try_from(corrected.max(0)).unwrap_or(u64::MAX))
     }
 
-    /// The one in a file's text.
+    /// Parses the YAML text of a correction file.
     ///
     /// # Errors
-    /// What is wrong with it, with line and column.
+    /// Returns the parser's message, with line and column, if the text is invalid.
     pub fn parse(text: &str) -> Result<Correction, String> {
         serde_yaml::from_str(text).map_err(|error| error.to_string())
     }
 
-    /// Replaces the file at `path` as a whole.
+    /// Atomically replaces the file at `path` with this correction.
     ///
     /// # Errors
-    /// It can't be written.
+    /// Returns an error if the file cannot be written.
     pub fn write(self, path: &Path) -> io::Result<()> {
         let text = serde_yaml::to_string(&self).map_err(io::Error::other)?;
-        let fresh = path.with_extension("fresh");
-        std::fs::write(&fresh, text)?;
-        std::fs::rename(&fresh, path)
+        let temporary = path.with_extension("fresh");
+        std::fs::write(&temporary, text)?;
+        std::fs::rename(&temporary, path)
     }
 }
 

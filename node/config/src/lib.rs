@@ -1,4 +1,4 @@
-//! The configuration file of a node: YAML, with defaults for all that can have one.
+//! The YAML configuration file of a node.
 //!
 //! ```yaml
 //! cluster: demo
@@ -14,16 +14,16 @@
 //! log: info
 //! ```
 //!
-//! A node that comes into a cluster that runs already names in `members` those that the cluster began with, as all others do, and has
-//! itself beside them:
+//! A node that joins a running cluster lists the cluster's initial members in `members`, like every
+//! other node, and describes itself under `join`:
 //!
 //! ```yaml
 //! node: n4
-//! join: { address: 127.0.0.1:7104, replaces: n2 }   # replaces: only for a dead node whose place it takes
+//! join: { address: 127.0.0.1:7104, replaces: n2 }   # `replaces` is only for replacing a dead node
 //! ```
 //!
-//! Relative paths are relative to the file. `settings` are those of [`ClusterConfig`] and equal on every node: nodes that
-//! differ refuse each other.
+//! Relative paths are resolved against the file's directory. `settings` is a [`ClusterConfig`] and
+//! must be the same on every node. Nodes with different settings reject each other.
 
 mod correction;
 mod label;
@@ -40,16 +40,17 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub use correction::Correction;
 pub use label::{NameError, check_label};
 
-/// A configuration that can't be used: what, where, the mend.
+/// An error in reading or validating a configuration file.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeConfigError {
-    /// The file can't be read.
+    /// The file cannot be read.
     #[error("cannot read {0}: {1}")]
     File(PathBuf, std::io::Error),
-    /// Not this YAML; the text has line and column.
+    /// The file is not valid YAML or does not match the schema. The message has the line and
+    /// column.
     #[error("{0}: {1}")]
     Yaml(PathBuf, String),
-    /// Values that do not fit together.
+    /// The values are invalid or inconsistent.
     #[error("{0}: {1}")]
     Unfit(PathBuf, String),
 }
@@ -90,11 +91,11 @@ impl std::str::FromStr for Member {
     }
 }
 
-/// Where the certificates are.
+/// The paths of a node's TLS files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CertificatePaths {
-    /// The authority's certificate.
+    /// The certificate of the cluster's certificate authority (CA).
     pub authority: PathBuf,
     /// This node's certificate.
     pub certificate: PathBuf,
@@ -102,13 +103,13 @@ pub struct CertificatePaths {
     pub key: PathBuf,
 }
 
-/// How a node comes into a cluster that runs already.
+/// The configuration of a node that joins a running cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct JoinConfig {
-    /// Where others reach it.
+    /// The address at which other nodes reach this node.
     pub address: SocketAddr,
-    /// The dead node whose place it takes. Default: a place of its own.
+    /// The dead node that this node replaces. By default, the node is added to the ring.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<Member>,
 }
@@ -117,29 +118,31 @@ pub struct JoinConfig {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeConfig {
-    /// Name of the cluster: a DNS label.
+    /// The name of the cluster, which must be a DNS label.
     pub cluster: String,
-    /// This node.
+    /// The name of this node.
     pub node: Member,
-    /// UDP address to listen on. Default: this node's address among the members.
+    /// The UDP address to listen on. The default is [`NodeConfig::address`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub listen: Option<SocketAddr>,
-    /// Directory of the store; made when missing.
+    /// The data directory. It is created if it does not exist.
     pub data: PathBuf,
-    /// Certificates.
+    /// The paths of the certificates and the private key.
     pub certificates: CertificatePaths,
-    /// Every member that the cluster began with, with the address others reach it at; this node is one of them unless it joins.
+    /// The initial members of the cluster and their addresses. This node must be one of them,
+    /// unless `join` is set.
     pub members: BTreeMap<Member, SocketAddr>,
-    /// For a node that the cluster did not begin with.
+    /// The join configuration, if this node is not an initial member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub join: Option<JoinConfig>,
-    /// The protocols. `members` in it may stay empty.
+    /// The protocol settings. Their `members` field can be omitted.
     #[serde(default)]
     pub settings: ClusterConfig,
-    /// A file with the operator's correction of this machine's wall clock, a [`Correction`]. Default: none.
+    /// An optional file that contains a [`Correction`] for this machine's wall clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_correction: Option<PathBuf>,
-    /// Log filter: error, warn, info, debug, trace, or directives per module. `RUST_LOG` wins.
+    /// The log filter: error, warn, info, debug, trace, or directives per module. `RUST_LOG`
+    /// overrides it.
     #[serde(default = "default_log")]
     pub log: String,
 }
@@ -155,19 +158,19 @@ fn default_log() -> String {
 }
 
 impl NodeConfig {
-    /// Reads and checks a file; relative paths come out relative to the file's directory.
+    /// Reads and validates a file. Relative paths are resolved against the file's directory.
     ///
     /// # Errors
-    /// See [`NodeConfigError`].
+    /// Returns an error if the file cannot be read or is invalid.
     pub fn read(path: &Path) -> Result<NodeConfig, NodeConfigError> {
         let text = std::fs::read_to_string(path).map_err(|error| NodeConfigError::File(path.to_owned(), error))?;
         NodeConfig::parse(&text, path)
     }
 
-    /// As [`NodeConfig::read`], from text that came from `path`.
+    /// Parses and validates `text` as if it had been read from `path`.
     ///
     /// # Errors
-    /// See [`NodeConfigError`].
+    /// Returns an error if the configuration is invalid.
     pub fn parse(text: &str, path: &Path) -> Result<NodeConfig, NodeConfigError> {
         let mut config: NodeConfig =
             serde_yaml::from_str(text).map_err(|error| NodeConfigError::Yaml(path.to_owned(), yaml_message(&error)))?;
@@ -181,10 +184,10 @@ impl NodeConfig {
         Ok(config)
     }
 
-    /// The file's text.
+    /// Serializes the configuration as YAML.
     ///
     /// # Errors
-    /// A path that is not text.
+    /// Returns an error if a path is not valid UTF-8.
     pub fn to_yaml(&self) -> Result<String, String> {
         serde_yaml::to_string(self).map_err(|error| error.to_string())
     }
@@ -228,7 +231,7 @@ impl NodeConfig {
         self.settings.validate().map_err(|error| format!("settings: {error}"))
     }
 
-    /// Where others reach this node.
+    /// Returns the address at which other nodes reach this node.
     pub fn address(&self) -> SocketAddr {
         match &self.join {
             Some(join) => join.address,
@@ -236,15 +239,15 @@ impl NodeConfig {
         }
     }
 
-    /// How it comes in, for the replica.
+    /// Returns the join configuration in the form that the replica takes.
     pub fn joining(&self) -> Option<Joining> {
         let join = self.join.as_ref()?;
         Some(Joining { replaces: join.replaces.map(|member| member.0), address: join.address.to_string().into_bytes() })
     }
 
-    /// The address to listen on.
+    /// Returns the address to listen on.
     pub fn listen_address(&self) -> SocketAddr {
-        // `check` has seen to it that the node is a member.
+        // `check` guarantees that the node is a member or has a join address.
         self.listen.unwrap_or_else(|| self.address())
     }
 }
@@ -269,7 +272,7 @@ settings: { replication: 2 }
     }
 
     #[test]
-    fn defaults_fill_what_is_missing_and_paths_are_the_files() {
+    fn missing_keys_get_defaults_and_paths_are_relative_to_the_file() {
         let config = parse(GOOD).unwrap();
         assert_eq!(config.node, Member(NodeId(1)));
         assert_eq!(config.data, Path::new("/etc/hearsay/n1-data"));
@@ -281,7 +284,7 @@ settings: { replication: 2 }
     }
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn a_configuration_round_trips_through_yaml() {
         let mut config = parse(GOOD).unwrap();
         config.settings.read_repair = hearsay_core::ReadRepair::None;
         config.clock_correction = Some("/etc/hearsay/n1.clock".into());
@@ -290,7 +293,7 @@ settings: { replication: 2 }
     }
 
     #[test]
-    fn a_node_that_joins_stands_beside_the_members() {
+    fn a_joining_node_is_not_an_initial_member() {
         let text = GOOD.replace("node: n1", "node: n4\njoin: { address: \"127.0.0.1:7104\", replaces: n2 }");
         let config = parse(&text).unwrap();
         assert_eq!(config.listen_address(), "127.0.0.1:7104".parse().unwrap());
@@ -308,7 +311,7 @@ settings: { replication: 2 }
     }
 
     #[test]
-    fn mistakes_are_named_with_their_place() {
+    fn errors_name_the_problem_and_its_location() {
         for (from, to, expected) in [
             ("data: n1-data", "dta: n1-data", "line 3 column 1"),
             ("cluster: demo", "cluster: Demo!", "a-z"),

@@ -1,4 +1,4 @@
-//! Which node a command asks, and how it reaches it.
+//! The flags that select the node to contact, and the `repair` command, which needs no others.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -41,7 +41,7 @@ pub struct RepairArgs {
 }
 
 impl RepairArgs {
-    /// Asks and prints.
+    /// Requests the repair, prints the result and returns the exit code.
     pub fn run(self) -> ExitCode {
         KvArgs { asked: self.asked, command: KvCommand::Repair }.run()
     }

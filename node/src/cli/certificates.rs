@@ -1,4 +1,4 @@
-//! `hearsay certificates`: makes the certificates of a new cluster.
+//! `hearsay certificates`: generates the certificates of a cluster.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -34,9 +34,9 @@ pub struct CertificatesArgs {
 }
 
 impl CertificatesArgs {
-    /// Makes and writes them.
+    /// Generates and writes the certificates, and returns the exit code.
     pub fn run(self) -> ExitCode {
-        match self.make() {
+        match self.generate_files() {
             Ok(()) if !self.add.is_empty() => {
                 let nodes: Vec<String> = self.add.iter().map(|node| node.0.to_string()).collect();
                 println!("wrote certificates for {} to {}", nodes.join(", "), self.out.display());
@@ -55,7 +55,7 @@ impl CertificatesArgs {
         }
     }
 
-    fn make(&self) -> Result<(), CertificateError> {
+    fn generate_files(&self) -> Result<(), CertificateError> {
         if !self.add.is_empty() {
             let authority = Authority::read(&self.out, &self.cluster)?;
             for Member(node) in &self.add {
@@ -65,7 +65,7 @@ impl CertificatesArgs {
         }
         let authority = Authority::generate(&self.cluster)?;
         std::fs::create_dir_all(&self.out).map_err(|error| CertificateError::File(self.out.clone(), error))?;
-        // The authority first: where its files exist, nothing is written at all.
+        // Write the CA first, so that nothing is written if its files already exist.
         authority.write(&self.out)?;
         for id in 1..=self.nodes.unwrap_or_default() {
             authority.node(NodeId(id))?.write(&self.out, &NodeId(id).to_string())?;

@@ -1,4 +1,4 @@
-//! `hearsay kv`: one request, by hand.
+//! `hearsay kv`: sends one request to a node and prints the response.
 
 use std::io::Write;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
@@ -151,20 +151,20 @@ pub enum KvCommand {
     },
 }
 
-/// Rows of a scan that are asked for at a time.
+/// The number of rows requested per page.
 const PAGE_ROWS: u32 = 1_000;
 
-/// Where the next page of a scan begins.
+/// The position at which the next page of a paginated request starts.
 enum Cursor {
-    /// Behind this key of the node's own.
+    /// After this key of a local scan.
     Local(Key),
-    /// Here.
+    /// At this bound of a cluster-wide scan.
     Rows(KeyBound),
-    /// Behind this delivery.
+    /// After this delivery number.
     Delivery(u64),
-    /// Behind this member.
+    /// After this member.
     Member(NodeId),
-    /// Behind this option.
+    /// After this option.
     Option(String),
 }
 
@@ -189,23 +189,23 @@ fn stored_option_name(name: &str) -> Result<String, std::convert::Infallible> {
     Ok(if name == "repair_timeout_ms" { "repair_patience_ms" } else { name }.to_owned())
 }
 
-/// A sentence and the exit code.
+/// An exit code and an error message.
 struct Failure(u8, String);
 
 impl KvArgs {
-    /// Asks and prints.
+    /// Sends the request, prints the response and returns the exit code.
     pub fn run(self) -> ExitCode {
         let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
             Ok(runtime) => runtime,
             Err(error) => return fail(2, &error),
         };
-        match runtime.block_on(self.ask()) {
+        match runtime.block_on(self.connect_and_execute()) {
             Ok(code) => code,
-            Err(Failure(code, sentence)) => fail(code, &sentence),
+            Err(Failure(code, message)) => fail(code, &message),
         }
     }
 
-    async fn ask(&self) -> Result<ExitCode, Failure> {
+    async fn connect_and_execute(&self) -> Result<ExitCode, Failure> {
         let usage = |error: &dyn std::fmt::Display| Failure(EXIT_USAGE, error.to_string());
         let failed = |error: &dyn std::fmt::Display| Failure(2, error.to_string());
         if self.asked.config.is_some() && (self.asked.node.is_some() || self.asked.cluster.is_some()) {
@@ -217,9 +217,10 @@ impl KvArgs {
         let (directory, cluster, node, address) = match &self.asked.config {
             Some(file) => {
                 let config = NodeConfig::read(file).map_err(|error| usage(&error))?;
-                let beside = config.certificates.authority.parent().map(std::path::PathBuf::from).unwrap_or_default();
+                let ca_directory =
+                    config.certificates.authority.parent().map(std::path::PathBuf::from).unwrap_or_default();
                 let address = config.address();
-                (self.asked.certificates.clone().unwrap_or(beside), config.cluster, Some(config.node.0), address)
+                (self.asked.certificates.clone().unwrap_or(ca_directory), config.cluster, Some(config.node.0), address)
             }
             None => match (&self.asked.certificates, &self.asked.cluster, self.asked.node) {
                 (Some(directory), Some(cluster), Some(address)) => (directory.clone(), cluster.clone(), None, address),
@@ -249,14 +250,15 @@ impl KvArgs {
             None => endpoint.connect_any(address, timeout).await,
         }
         .map_err(|error| failed(&error))?;
-        let code = self.command.carry_out(&connection, timeout).await;
+        let code = self.command.execute(&connection, timeout).await;
         endpoint.close().await;
         code
     }
 }
 
 impl KvCommand {
-    async fn carry_out(&self, connection: &ClientConnection, timeout: Duration) -> Result<ExitCode, Failure> {
+    /// Sends the request, following pagination, and prints each page.
+    async fn execute(&self, connection: &ClientConnection, timeout: Duration) -> Result<ExitCode, Failure> {
         let mut out = Vec::new();
         let mut after: Option<Cursor> = None;
         let mut rows_left = self.limit();
@@ -301,7 +303,7 @@ impl KvCommand {
                         out.extend_from_slice(format!("{key}\t{}\t{value}\n", row.stamp.0).as_bytes());
                     }
                     let printed = u32::try_from(rows.len()).unwrap_or(u32::MAX);
-                    rows_left = rows_left.map(|left| left.saturating_sub(printed));
+                    rows_left = rows_left.map(|remaining| remaining.saturating_sub(printed));
                     after = next.filter(|_| rows_left != Some(0)).map(Cursor::Rows);
                 }
                 ClientResponse::SiblingRows { rows, next } => {
@@ -313,7 +315,7 @@ impl KvCommand {
                         }
                     }
                     let printed = u32::try_from(rows.len()).unwrap_or(u32::MAX);
-                    rows_left = rows_left.map(|left| left.saturating_sub(printed));
+                    rows_left = rows_left.map(|remaining| remaining.saturating_sub(printed));
                     after = next.filter(|_| rows_left != Some(0)).map(Cursor::Rows);
                 }
                 ClientResponse::Published { id } => {
@@ -322,15 +324,15 @@ impl KvCommand {
                 }
                 ClientResponse::Deliveries { deliveries, next, .. } => {
                     for delivered in &deliveries {
-                        let words = String::from_utf8_lossy(&delivered.payload.0);
-                        let line = format!("{}\t{}\t{words}\n", delivered.number, delivered.id.origin);
+                        let payload = String::from_utf8_lossy(&delivered.payload.0);
+                        let line = format!("{}\t{}\t{payload}\n", delivered.number, delivered.id.origin);
                         out.extend_from_slice(line.as_bytes());
                     }
                     after = (!deliveries.is_empty()).then_some(Cursor::Delivery(next));
                 }
                 ClientResponse::Members { members, more } => {
                     print_members(&members, &mut out);
-                    after = members.last().filter(|_| more).map(|known| Cursor::Member(known.member.node));
+                    after = members.last().filter(|_| more).map(|last| Cursor::Member(last.member.node));
                 }
                 ClientResponse::Options { options, more } => {
                     let wanted = self.option_name();
@@ -356,7 +358,7 @@ impl KvCommand {
                         && let Ok(ClientResponse::Status(status)) =
                             connection.request(&ClientRequest::Status, timeout).await
                     {
-                        out.extend_from_slice(ring::held_up(&status).as_bytes());
+                        out.extend_from_slice(ring::describe_blocked_handover(&status).as_bytes());
                     }
                 }
                 ClientResponse::Replicas(_) | ClientResponse::Overlay(_) => {
@@ -366,7 +368,7 @@ impl KvCommand {
                     ));
                 }
             }
-            // A reader that stops early (a pipe into head) is content.
+            // It is not an error if the reader closes the pipe early, as `head` does.
             if std::io::stdout().write_all(&out).is_err() || after.is_none() {
                 return Ok(code);
             }
@@ -381,7 +383,7 @@ impl KvCommand {
         }
     }
 
-    /// The option that is asked for.
+    /// Returns the name given to the `option` command, if any.
     fn option_name(&self) -> Option<&String> {
         match self {
             KvCommand::Option { name, .. } => name.as_ref(),
@@ -469,7 +471,7 @@ impl KvCommand {
     }
 }
 
-/// A failure in words; of what changes something also whether it did.
+/// Formats an error. For a request that modifies data, adds whether it may have been applied.
 fn describe_error(request: &ClientRequest, error: &ClientError) -> String {
     match request {
         ClientRequest::Put { .. }
@@ -608,7 +610,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_changes_something_may_have_happened() {
+    fn only_errors_of_modifying_requests_report_an_outcome() {
         let error = |kind| ClientError { kind, message: "the time ran out".to_owned() };
         let (key, level) = (Key(b"k".to_vec()), Level::One);
         let delete = ClientRequest::Delete { key: key.clone(), level };

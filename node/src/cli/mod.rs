@@ -1,6 +1,4 @@
-//! The command line: what `hearsay-node` offers, and `hearsay` under the same names.
-//!
-//! Every `run` prints errors to stderr and returns the process's exit code.
+//! The commands of `hearsay-node`, which `hearsay` also offers under the same names.
 
 mod asked;
 mod certificates;
@@ -20,7 +18,7 @@ pub use time::parse_time;
 
 use std::process::ExitCode;
 
-/// Exit code: bad usage, or a bad configuration file.
+/// The exit code for bad usage or an invalid configuration file.
 pub const EXIT_USAGE: u8 = 64;
 
 fn fail(code: u8, error: &dyn std::fmt::Display) -> ExitCode {

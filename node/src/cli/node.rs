@@ -34,21 +34,21 @@ pub struct NodeArgs {
     pub plant: Option<String>,
 }
 
-/// The name, if there is a bug of that name.
+/// Validates the name of a planted bug and returns it.
 ///
 /// # Errors
-/// There is none, as a sentence with those that there are.
+/// Returns a message that lists the valid names if `name` is not one of them.
 #[cfg(feature = "planted-bugs")]
 pub fn bug_name(name: &str) -> Result<String, String> {
     let names = hearsay_core::Bug::ALL.map(hearsay_core::Bug::name);
-    let there_is = names.contains(&name);
-    there_is
+    let is_known = names.contains(&name);
+    is_known
         .then(|| name.to_owned())
         .ok_or_else(|| format!("unknown planted bug; the valid names are {}", names.join(", ")))
 }
 
 impl NodeArgs {
-    /// Runs the node; returns when it has stopped.
+    /// Runs the node until it stops, and returns the exit code.
     pub fn run(self) -> ExitCode {
         let mut config = match NodeConfig::read(&self.config) {
             Ok(config) => config,
@@ -61,7 +61,7 @@ impl NodeArgs {
         if let Err(error) = logs::start(&config.log) {
             return fail(EXIT_USAGE, &error);
         }
-        logs::panic_ends_the_process();
+        logs::exit_on_panic();
         #[cfg(feature = "planted-bugs")]
         let planted = self.plant.as_deref().and_then(hearsay_core::Planted::named).unwrap_or_default();
         #[cfg(not(feature = "planted-bugs"))]
@@ -74,11 +74,13 @@ impl NodeArgs {
             Ok(runtime) => runtime,
             Err(error) => return fail(1, &error),
         };
-        let ran = runtime.block_on(async {
+        let result = runtime.block_on(async {
             let (terminate, interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-            Ok::<_, std::io::Error>(node::run_planted(planted, config, stopped_by(name, terminate, interrupt)).await)
+            Ok::<_, std::io::Error>(
+                node::run_planted(planted, config, wait_for_signal(name, terminate, interrupt)).await,
+            )
         });
-        match ran {
+        match result {
             Ok(Ok(())) => {
                 tracing::info!("{name} has stopped");
                 ExitCode::SUCCESS
@@ -93,7 +95,7 @@ impl NodeArgs {
     }
 }
 
-async fn stopped_by(name: hearsay_core::NodeId, mut terminate: Signal, mut interrupt: Signal) {
+async fn wait_for_signal(name: hearsay_core::NodeId, mut terminate: Signal, mut interrupt: Signal) {
     let signal = tokio::select! {
         _ = terminate.recv() => "SIGTERM",
         _ = interrupt.recv() => "SIGINT",

@@ -1,4 +1,4 @@
-//! `hearsay ring`: the members of the ring and how far its changes are; `leave` and `remove`.
+//! `hearsay ring`: shows the ring's members and the progress of changes, or starts a change.
 
 use std::process::ExitCode;
 
@@ -33,7 +33,7 @@ pub enum RingCommand {
 }
 
 impl RingArgs {
-    /// Asks and prints.
+    /// Sends the request, prints the response and returns the exit code.
     pub fn run(self) -> ExitCode {
         let command = match self.command {
             None => KvCommand::Ring,
@@ -44,7 +44,7 @@ impl RingArgs {
     }
 }
 
-/// A report for people: a line for each member, and one for what is under way.
+/// Formats a report with one line for each member, followed by the changes in progress.
 pub(super) fn text(report: &RingReport) -> String {
     let mut text = String::from("member    phase     ranges  share    address\n");
     for member in &report.members {
@@ -96,18 +96,19 @@ pub(super) fn text(report: &RingReport) -> String {
     text
 }
 
-/// What keeps a node that leaves from going: members that are away and have to take over from it.
-pub(super) fn held_up(status: &StatusReport) -> String {
+/// Names the nodes that block a handover because they are down and must take over ranges. Returns
+/// an empty string if there are none.
+pub(super) fn describe_blocked_handover(status: &StatusReport) -> String {
     let is_awaited = |node| status.counters.contains_key(&format!("ring_awaits_{node}"));
-    let away = status.peers.iter().filter(|peer| !peer.alive && is_awaited(peer.peer));
-    let away: Vec<String> = away.map(|peer| peer.peer.to_string()).collect();
-    if away.is_empty() {
+    let down = status.peers.iter().filter(|peer| !peer.alive && is_awaited(peer.peer));
+    let down: Vec<String> = down.map(|peer| peer.peer.to_string()).collect();
+    if down.is_empty() {
         return String::new();
     }
     format!(
         "{} is waiting for {} (marked down) to take over ranges\nhelp: restart or remove the nodes that are down\n",
         status.node,
-        away.join(" ")
+        down.join(" ")
     )
 }
 
@@ -123,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_report_has_a_line_for_each_member_and_says_how_far_a_change_is() {
+    fn a_report_lists_the_members_and_the_progress_of_a_change() {
         let member = |node, phase, replaces: Option<u16>, address: &[u8]| MemberReport {
             node: NodeId(node),
             phase,
@@ -157,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_away_and_has_to_take_over_is_named() {
+    fn down_nodes_that_block_a_handover_are_named() {
         let peer = |node, alive| PeerStatus { peer: NodeId(node), linked: alive, alive };
         let mut status = StatusReport {
             node: NodeId(1),
@@ -172,10 +173,10 @@ mod tests {
             counters: [("ring_awaits_n2".to_owned(), 1)].into(),
             overlay: None,
         };
-        assert_eq!(held_up(&status), "", "n2 is there, and nobody waits for the others");
+        assert_eq!(describe_blocked_handover(&status), "", "n2 is there, and nobody waits for the others");
         status.counters.insert("ring_awaits_n3".to_owned(), 1);
         assert_eq!(
-            held_up(&status),
+            describe_blocked_handover(&status),
             "n1 is waiting for n3 (marked down) to take over ranges\nhelp: restart or remove the nodes that are down\n"
         );
     }

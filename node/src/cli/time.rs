@@ -1,13 +1,13 @@
-//! Lengths of time on the command line, written one way in every flag.
+//! Parses durations on the command line. All flags use the same syntax.
 
 use std::time::Duration;
 
 use jiff::{Span, SpanRelativeTo};
 
-/// `800us`, `50ms`, `12.5s`, `1h 30m`, `2 days`.
+/// Parses a duration such as `800us`, `50ms`, `12.5s`, `1h 30m` or `2 days`.
 ///
 /// # Errors
-/// It is no length of time; what is allowed.
+/// Returns a message with examples if `text` is not a non-negative duration with a unit.
 pub fn parse_time(text: &str) -> Result<Duration, String> {
     let span = text.trim().parse::<Span>().ok().filter(|span| !span.is_negative());
     let exact = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
@@ -16,7 +16,7 @@ pub fn parse_time(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| "expected a duration with a unit, such as 800us, 50ms, 12.5s, 30m or 1h 30m".to_owned())
 }
 
-/// The same in milliseconds, or a bare number of them.
+/// Parses a duration into milliseconds. A number without a unit counts as milliseconds.
 pub(super) fn parse_milliseconds(text: &str) -> Result<u64, String> {
     match text.parse() {
         Ok(milliseconds) => Ok(milliseconds),

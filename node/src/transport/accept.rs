@@ -1,4 +1,4 @@
-//! What others dial: handshake, then the certificate decides what they may speak.
+//! Accepts incoming connections, authenticates them and dispatches them by protocol.
 
 use std::sync::Arc;
 
@@ -14,12 +14,12 @@ use crate::tls;
 pub(crate) async fn accept(context: Arc<Context>) {
     while let Some(incoming) = context.endpoint.accept().await {
         if *context.go_away.borrow() {
-            // Whoever asks hears at once that nobody is here.
+            // Refusing tells the dialer immediately that the node is unavailable.
             incoming.refuse();
             continue;
         }
         let Ok(permit) = Arc::clone(&context.handshakes).try_acquire_owned() else {
-            // Without an answer the dialler tries again by itself, and this node has spent nothing on it.
+            // Ignoring costs nothing, and the dialer retries on its own.
             context.counters.transport_refused_limit.one();
             incoming.ignore();
             continue;
@@ -62,8 +62,8 @@ async fn handshake(context: &Context, incoming: Incoming) -> Option<(Connection,
             return None;
         }
     };
-    // The handshake has asked for both; a connection without them would be a fault of the library.
-    let Some((certificate, alpn)) = tls::other_side(&connection) else {
+    // The handshake requires both, so their absence would be a bug in the library.
+    let Some((certificate, alpn)) = tls::remote_identity(&connection) else {
         connection.close(code::REFUSED, b"no certificate");
         failed(&"the peer presented no certificate or negotiated no protocol");
         return None;

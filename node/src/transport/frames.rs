@@ -1,5 +1,6 @@
-//! Frames on a stream that carries many: a length of four bytes, big end first, then the frame. Length 0 is a probe without
-//! meaning.
+//! Length-prefixed framing for streams that carry many messages.
+//!
+//! Each frame follows its length as 4 bytes, big-endian. An empty frame is a probe and is skipped.
 
 use hearsay_core::codec::{self, CodecError, FRAME_LENGTH_MAX};
 use quinn::{ReadError, RecvStream};
@@ -7,11 +8,11 @@ use serde::de::DeserializeOwned;
 
 use crate::counters::Counters;
 
-/// Bytes of the length.
+/// The size of the length prefix.
 pub(crate) const LENGTH_BYTES: usize = 4;
-/// An idle stream keeps at most this much buffer.
+/// The maximum buffer capacity that an idle stream retains.
 const IDLE_BUFFER_MAX: usize = 16 << 10;
-/// Bytes asked of the stream at once.
+/// The maximum number of bytes read from the stream at once.
 const CHUNK_MAX: usize = 64 << 10;
 
 /// Appends `frame` with its length.
@@ -21,7 +22,7 @@ pub(crate) fn append(frame: &[u8], to: &mut Vec<u8>) {
     to.extend_from_slice(frame);
 }
 
-/// Why no further frame can be read.
+/// The reason why no further frame can be read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FrameError {
     #[error(transparent)]
@@ -35,7 +36,7 @@ pub(crate) enum FrameError {
 }
 
 impl FrameError {
-    /// Whether the other side broke the protocol, as against a connection that ended.
+    /// Returns whether the remote side violated the protocol, as opposed to just disconnecting.
     pub(crate) fn is_violation(&self) -> bool {
         !matches!(self, FrameError::Stream(_) | FrameError::Ended)
     }
@@ -49,7 +50,7 @@ impl FrameError {
     }
 }
 
-/// Counts a refused frame under its reason.
+/// Increments the counter that corresponds to a decoding error.
 pub(crate) fn count_codec(error: &CodecError, counters: &Counters) {
     match error {
         CodecError::Empty => counters.transport_frames_truncated.one(),
@@ -59,7 +60,7 @@ pub(crate) fn count_codec(error: &CodecError, counters: &Counters) {
     }
 }
 
-/// Cuts what comes in into frames.
+/// Splits incoming bytes into frames.
 #[derive(Debug, Default)]
 struct FrameDecoder {
     buffer: Vec<u8>,
@@ -79,8 +80,8 @@ impl FrameDecoder {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The next whole frame, without probes.
-    fn cut(&mut self) -> Result<Option<&[u8]>, CodecError> {
+    /// Returns the next complete frame, skipping probes.
+    fn next_frame(&mut self) -> Result<Option<&[u8]>, CodecError> {
         loop {
             let rest = &self.buffer[self.begin..];
             let Some((length, after)) = rest.split_first_chunk::<LENGTH_BYTES>() else { return Ok(None) };
@@ -116,7 +117,7 @@ impl FrameReader {
         FrameReader { stream, decoder: FrameDecoder::default() }
     }
 
-    /// The first byte of the stream.
+    /// Reads the first byte of the stream, which identifies its lane.
     pub(crate) async fn lane_byte(&mut self) -> Result<u8, FrameError> {
         match self.stream.read_chunk(1, true).await? {
             Some(chunk) if chunk.bytes.len() == 1 => Ok(chunk.bytes[0]),
@@ -124,10 +125,10 @@ impl FrameReader {
         }
     }
 
-    /// The next message. After an error nothing more can be read.
+    /// Reads and decodes the next message. After an error, nothing more can be read.
     pub(crate) async fn next<T: DeserializeOwned>(&mut self) -> Result<T, FrameError> {
         loop {
-            if let Some(frame) = self.decoder.cut()? {
+            if let Some(frame) = self.decoder.next_frame()? {
                 return Ok(codec::decode(frame)?);
             }
             match self.stream.read_chunk(CHUNK_MAX, true).await? {
@@ -144,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_come_out_whole_however_the_bytes_arrive() {
+    fn frames_are_reassembled_from_chunks_of_any_size() {
         let frames: Vec<Vec<u8>> = vec![vec![1; 3], vec![2; 70_000], vec![3], vec![4; FRAME_LENGTH_MAX], vec![5; 9]];
         let mut bytes = Vec::new();
         for frame in &frames {
@@ -156,7 +157,7 @@ mod tests {
             let mut seen = Vec::new();
             for chunk in bytes.chunks(step) {
                 decoder.push(chunk);
-                while let Some(frame) = decoder.cut().unwrap() {
+                while let Some(frame) = decoder.next_frame().unwrap() {
                     seen.push(frame.to_vec());
                 }
             }
@@ -168,6 +169,6 @@ mod tests {
     fn a_length_above_the_limit_is_refused_before_the_frame_arrives() {
         let mut decoder = FrameDecoder::default();
         decoder.push(&(FRAME_LENGTH_MAX as u32 + 1).to_be_bytes());
-        assert_eq!(decoder.cut(), Err(CodecError::TooLong(FRAME_LENGTH_MAX + 1)));
+        assert_eq!(decoder.next_frame(), Err(CodecError::TooLong(FRAME_LENGTH_MAX + 1)));
     }
 }

@@ -1,22 +1,22 @@
-//! The hello: the first frame of both sides of a peer connection.
+//! The hello message, which is the first frame that each side sends on a peer connection.
 
 use hearsay_core::{ClusterConfig, NodeId, codec};
 use serde::{Deserialize, Serialize};
 
-/// Who speaks, and by which rules. The frame's version byte comes with the codec.
+/// The sender's identity and configuration. The codec adds the protocol version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
-    /// Name of the cluster.
+    /// The name of the cluster.
     pub(crate) cluster: String,
-    /// The node that speaks.
+    /// The sender's ID.
     pub(crate) node: NodeId,
-    /// Its start.
+    /// A random number that identifies the sender's current process.
     pub(crate) incarnation: u64,
-    /// Digest of the cluster's configuration.
+    /// A digest of the sender's cluster configuration.
     pub(crate) config_digest: [u8; 32],
 }
 
-/// The digest that nodes compare.
+/// Returns a digest of the configuration that does not depend on the order of the members.
 pub(crate) fn config_digest(config: &ClusterConfig) -> [u8; 32] {
     let mut config = config.clone();
     config.members.sort_unstable();
@@ -24,10 +24,10 @@ pub(crate) fn config_digest(config: &ClusterConfig) -> [u8; 32] {
 }
 
 impl Hello {
-    /// Checks the other side's hello against one's own and the id in its certificate.
+    /// Checks a peer's hello against this node's hello and the ID in the peer's certificate.
     ///
     /// # Errors
-    /// A sentence with the mend.
+    /// Returns an error if the node ID, the cluster name or the configuration does not match.
     pub(crate) fn check(&self, theirs: &Hello, certified: NodeId) -> Result<(), String> {
         if theirs.node != certified {
             return Err(format!(

@@ -1,5 +1,7 @@
-//! The queue of one lane of one link: bounded in frames and bytes, filled by the driver without waiting, emptied by the
-//! lane's writer in batches.
+//! The send queue of one lane (prioritized stream) of one link.
+//!
+//! The queue is bounded in frames and bytes. The driver fills it without waiting, and the lane's
+//! writer drains it in batches.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -9,13 +11,13 @@ use tokio::sync::Notify;
 
 use super::frames;
 
-/// The queue is full; the frame was not taken.
+/// The error for a frame that does not fit in the queue.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Full;
 
 #[derive(Debug, Default)]
 struct Queued {
-    /// Frames with their lengths, one behind the other.
+    /// The concatenated frames with their length prefixes.
     bytes: Vec<u8>,
     frames: usize,
 }
@@ -36,7 +38,7 @@ impl LaneQueue {
         self.queued.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Queues a frame; an empty one is a probe.
+    /// Queues a frame. An empty frame is a probe.
     pub(crate) fn push(&self, frame: &[u8]) -> Result<(), Full> {
         let mut queued = self.lock();
         if !limits::has_room(self.lane, queued.frames, queued.bytes.len(), frame.len()) {
@@ -49,7 +51,7 @@ impl LaneQueue {
         Ok(())
     }
 
-    /// Waits for frames and takes all of them, ready to be written. One taker at a time.
+    /// Waits for frames and removes all of them, ready to be written. Only one task may call this.
     pub(crate) async fn take(&self) -> Vec<u8> {
         loop {
             {
@@ -63,7 +65,7 @@ impl LaneQueue {
         }
     }
 
-    /// Throws away what is queued; how many frames it was.
+    /// Discards the queued frames and returns their number.
     pub(crate) fn clear(&self) -> usize {
         let mut queued = self.lock();
         queued.bytes = Vec::new();

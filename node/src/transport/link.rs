@@ -1,12 +1,13 @@
-//! The life of one connection between two nodes: dial or accept, hello, lanes, end.
+//! The lifecycle of one connection between two nodes.
 //!
 //! ```text
-//! dialler:  connect -> send hello -> read hello, check -> offer to the driver -> lanes -> lost
-//! acceptor: certificate is a node's -> read hello, check -> offer to the driver -> send hello -> lanes -> lost
+//! dialer:   connect -> send hello -> check hello -> offer to the driver -> lanes -> lost
+//! acceptor: check certificate -> check hello -> offer to the driver -> send hello -> lanes -> lost
 //! ```
 //!
-//! An offer that is contested (see [`super::links`]) waits until the process that is linked has answered or was silent for too
-//! long. A link that is alive acknowledges whatever comes on it, so an empty frame is enough of a question.
+//! An offer is *contested* if another process with the same identity is already linked (see
+//! [`super::links`]). The offer then waits until that process responds to a probe or times out. A
+//! live connection acknowledges any data, so an empty frame suffices as the probe.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -23,23 +24,23 @@ use super::hello::Hello;
 use super::lane_queue::LaneQueue;
 use super::links::{DialOrder, Incumbent, LinkId, Offer, Queues, Verdict};
 use super::settings::{HANDSHAKE_TIMEOUT, PEER_STREAMS_MAX, PROBE_TIMEOUT, STREAM_TIMEOUT, code};
-use super::{Arrival, Context, DialEnd};
+use super::{Arrival, Context, DialFailure};
 use crate::names::{self, Subject};
 use crate::tls;
 
-/// How often it is looked whether a process that was asked has answered.
+/// The interval between two checks of whether a probe was acknowledged.
 const PROBE_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Why a connection did not become a link.
+/// The reason why a connection did not become a link.
 #[derive(Debug)]
 enum Refusal {
-    /// The pair has, or gets, another.
+    /// The two nodes use another connection instead.
     Duplicate,
-    /// It could not be made, or broke.
+    /// The connection could not be established or was lost.
     Broken(String),
-    /// One of the two sides does not want the other; worth a line in the log.
+    /// One side rejected the other. This is logged as a warning.
     Refused(String),
-    /// The other side says that another process of this identity is linked and answers.
+    /// The peer reports that another process with this node's identity is linked and responds.
     Contested(String),
 }
 
@@ -53,7 +54,7 @@ impl From<ConnectionError> for Refusal {
             ConnectionError::ApplicationClosed(close) if close.error_code == code::CONTESTED => {
                 Refusal::Contested(String::from_utf8_lossy(&close.reason).into_owned())
             }
-            // A certificate that does not fit shows here.
+            // An invalid certificate causes one of these errors.
             ConnectionError::TransportError(_) | ConnectionError::ConnectionClosed(_) => {
                 Refusal::Refused(error.to_string())
             }
@@ -63,8 +64,8 @@ impl From<ConnectionError> for Refusal {
 }
 
 impl Refusal {
-    /// The reason behind a broken stream is that of its connection.
-    fn of(connection: &Connection, error: &dyn std::fmt::Display) -> Refusal {
+    /// Classifies a stream error, preferring the connection's close reason if there is one.
+    fn from_stream_error(connection: &Connection, error: &dyn std::fmt::Display) -> Refusal {
         match connection.close_reason() {
             Some(reason) => reason.into(),
             None => Refusal::Broken(error.to_string()),
@@ -72,11 +73,11 @@ impl Refusal {
     }
 }
 
-/// Dials, and serves the link until it ends.
+/// Dials a peer and serves the link until it ends.
 pub(crate) async fn dial(context: Arc<Context>, order: DialOrder) {
     match dialled(&context, order).await {
         Ok(link) => link.run(&context).await,
-        // The driver has been told about the dial by the offer; this connection is the one too many.
+        // The connection is a duplicate, and the offer has already informed the driver.
         Err(None) => {}
         Err(Some(refusal)) => {
             match &refusal {
@@ -87,9 +88,9 @@ pub(crate) async fn dial(context: Arc<Context>, order: DialOrder) {
                 Refusal::Duplicate => context.counters.transport_duplicates.one(),
             }
             let why = match refusal {
-                Refusal::Duplicate => DialEnd::Duplicate,
-                Refusal::Contested(reason) => DialEnd::Contested(reason),
-                Refusal::Broken(_) | Refusal::Refused(_) => DialEnd::Failed,
+                Refusal::Duplicate => DialFailure::Duplicate,
+                Refusal::Contested(reason) => DialFailure::Contested(reason),
+                Refusal::Broken(_) | Refusal::Refused(_) => DialFailure::Failed,
             };
             let _ = context.inbox.send(Arrival::DialFailed { peer: order.peer, dial: order.dial, why }).await;
         }
@@ -106,8 +107,8 @@ async fn dialled(context: &Context, order: DialOrder) -> Result<Established, Opt
         dial: Some(order.dial),
         connection: connection.clone(),
     };
-    // Our own dial is never contested.
-    let Ok((link, queues)) = ask(context, offer).await else {
+    // An outgoing connection is never contested.
+    let Ok((link, queues)) = offer_to_driver(context, offer).await else {
         connection.close(code::DUPLICATE, b"this pair has another connection");
         return Err(None);
     };
@@ -125,11 +126,17 @@ async fn connect(context: &Context, order: DialOrder) -> Result<(Connection, Fra
         .map_err(|_| Refusal::Broken(format!("{} does not respond", order.address)))??;
     let hellos = async {
         let mut writer = connection.open_uni().await?;
-        write_hello(&mut writer, &context.hello).await.map_err(|error| Refusal::of(&connection, &error))?;
+        write_hello(&mut writer, &context.hello)
+            .await
+            .map_err(|error| Refusal::from_stream_error(&connection, &error))?;
         let stream = connection.accept_uni().await?;
         let (reader, hello) = read_hello(stream).await.map_err(|error| {
             error.count(&context.counters);
-            if error.is_violation() { Refusal::Refused(error.to_string()) } else { Refusal::of(&connection, &error) }
+            if error.is_violation() {
+                Refusal::Refused(error.to_string())
+            } else {
+                Refusal::from_stream_error(&connection, &error)
+            }
         })?;
         Ok((writer, reader, hello))
     };
@@ -155,7 +162,7 @@ async fn connect(context: &Context, order: DialOrder) -> Result<(Connection, Fra
     }
 }
 
-/// Serves a connection that a peer dialled, from the end of the handshake to its own.
+/// Serves an incoming peer connection from the end of its handshake until it closes.
 pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subject: Subject) {
     let from = connection.remote_address();
     let refuse_with = |code, reason: &str| {
@@ -164,7 +171,8 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
     };
     let refuse = |reason: &str| refuse_with(code::REFUSED, reason);
     let peer = match subject {
-        // Its certificate says that it belongs to the cluster; whether it is a member yet is the replica's to judge.
+        // The certificate proves that the node belongs to the cluster. The replica decides whether
+        // it is a member of the ring.
         Subject::Node(node) if node != context.hello.node => node,
         Subject::Node(node) => {
             context.counters.transport_refused_identity.one();
@@ -184,7 +192,7 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
             context.counters.transport_refused_hello.one();
             return refuse(&format!("could not read the hello message of {peer}: {error}"));
         }
-        // The dialler gave up.
+        // The dialer closed the connection.
         Ok(Err(_)) => return,
         Err(_) => {
             context.counters.transport_refused_hello.one();
@@ -197,13 +205,13 @@ pub(crate) async fn accepted(context: Arc<Context>, connection: Connection, subj
     }
     let incarnation = hello.incarnation;
     let offer = Offer { peer, incarnation, from, silent: None, dial: None, connection: connection.clone() };
-    let (link, queues) = match ask(&context, offer).await {
+    let (link, queues) = match offer_to_driver(&context, offer).await {
         Ok(link) => link,
         Err(None) => return connection.close(code::DUPLICATE, b"this pair has another connection"),
-        Err(Some(there)) => {
+        Err(Some(incumbent_address)) => {
             context.counters.transport_identity_contested.one();
             let reason = format!(
-                "two processes claim to be {peer}: the process at {there} is connected and responding, and the \
+                "two processes claim to be {peer}: the process at {incumbent_address} is connected and responding, and the \
                  other is at {from}; stop one of them, or give it the certificate and data directory of another node"
             );
             return refuse_with(code::CONTESTED, &reason);
@@ -239,33 +247,39 @@ async fn read_hello(stream: quinn::RecvStream) -> Result<(FrameReader, Hello), F
     Ok((reader, hello))
 }
 
-/// Asks the driver whether a connection becomes a link.
+/// Offers a connection to the driver as the link to its peer.
 ///
 /// # Errors
-/// The pair has another connection: `None`; or the other side's identity is that of a process at this address, which answers.
-async fn ask(context: &Context, mut offer: Offer<Connection>) -> Result<(LinkId, Queues), Option<SocketAddr>> {
-    let mut there = None;
+/// Returns `None` if the connection is a duplicate, or the address of another live process that has
+/// the peer's identity.
+async fn offer_to_driver(
+    context: &Context,
+    mut offer: Offer<Connection>,
+) -> Result<(LinkId, Queues), Option<SocketAddr>> {
+    let mut incumbent_address = None;
     for _ in 0..OFFERS_MAX {
         let (verdict, decided) = oneshot::channel();
         context.inbox.send(Arrival::Offer { offer: offer.clone(), verdict }).await.map_err(|_| None)?;
         match decided.await {
             Ok(Verdict::Link(link, queues)) => return Ok((link, queues)),
             Ok(Verdict::Duplicate) | Err(_) => return Err(None),
-            Ok(Verdict::Contested(incumbent)) if answers(&incumbent).await => return Err(Some(incumbent.from)),
+            Ok(Verdict::Contested(incumbent)) if responds_to_probe(&incumbent).await => {
+                return Err(Some(incumbent.from));
+            }
             Ok(Verdict::Contested(incumbent)) => {
                 offer.silent = Some(incumbent.link);
-                there = Some(incumbent.from);
+                incumbent_address = Some(incumbent.from);
             }
         }
     }
-    Err(there)
+    Err(incumbent_address)
 }
 
-/// Whether the other side of a link is there: acknowledges what is sent to it now.
-async fn answers(incumbent: &Incumbent<Connection>) -> bool {
+/// Probes an existing link and returns whether the peer acknowledges anything in time.
+async fn responds_to_probe(incumbent: &Incumbent<Connection>) -> bool {
     let acknowledged = || incumbent.connection.stats().frame_rx.acks;
     let before = acknowledged();
-    // With a full queue there is something to acknowledge as well.
+    // If the queue is full, its frames serve as the probe.
     let _ = incumbent.queues[lane_index(Lane::Control)].push(&[]);
     let answered = async {
         while incumbent.connection.close_reason().is_none() {
@@ -279,13 +293,13 @@ async fn answers(incumbent: &Incumbent<Connection>) -> bool {
     timeout(PROBE_TIMEOUT, answered).await.unwrap_or(false)
 }
 
-/// The sooner a lane comes in the table, the higher its priority.
+/// Sets a stream's priority. Lanes with a lower index have a higher priority.
 fn set_priority(writer: &SendStream, lane: usize) {
-    // Fails only on a stream that is closed; the next write says so.
+    // This fails only on a closed stream, which the next write reports.
     let _ = writer.set_priority((LANES.len() - lane) as i32);
 }
 
-/// A connection that is a link.
+/// A connection that the driver has accepted as the link to a peer.
 struct Established {
     peer: NodeId,
     link: LinkId,
@@ -295,7 +309,7 @@ struct Established {
     queues: Queues,
 }
 
-/// How a link ended.
+/// The reason why a link ended.
 #[derive(Debug, thiserror::Error)]
 enum End {
     #[error(transparent)]
@@ -320,8 +334,8 @@ impl Established {
         let end: End = tokio::select! {
             error = connection.closed() => error.into(),
             end = forward(reader) => end,
-            end = other_lanes(&connection, forward) => end,
-            end = datagrams(context, peer, link, &connection) => end,
+            end = read_other_lanes(&connection, forward) => end,
+            end = read_datagrams(context, peer, link, &connection) => end,
             end = write(&mut writer, &queues[0]) => end,
             end = write_lane(&connection, &queues, 1) => end,
             end = write_lane(&connection, &queues, 2) => end,
@@ -351,7 +365,7 @@ impl Established {
     }
 }
 
-/// Hands every message of a stream to the driver.
+/// Forwards every message on a stream to the driver.
 async fn forward(context: &Context, peer: NodeId, link: LinkId, mut reader: FrameReader) -> End {
     loop {
         match reader.next::<PeerMessage>().await {
@@ -365,14 +379,14 @@ async fn forward(context: &Context, peer: NodeId, link: LinkId, mut reader: Fram
     }
 }
 
-/// Hands every message that comes as a datagram to the driver.
-async fn datagrams(context: &Context, peer: NodeId, link: LinkId, connection: &Connection) -> End {
+/// Forwards every datagram to the driver.
+async fn read_datagrams(context: &Context, peer: NodeId, link: LinkId, connection: &Connection) -> End {
     loop {
         let datagram = match connection.read_datagram().await {
             Ok(datagram) => datagram,
             Err(error) => return error.into(),
         };
-        let message = match message_of(&datagram) {
+        let message = match decode_datagram(&datagram) {
             Ok(message) => message,
             Err(end) => return end,
         };
@@ -383,13 +397,13 @@ async fn datagrams(context: &Context, peer: NodeId, link: LinkId, connection: &C
     }
 }
 
-fn message_of(datagram: &[u8]) -> Result<PeerMessage, End> {
+fn decode_datagram(datagram: &[u8]) -> Result<PeerMessage, End> {
     let message: PeerMessage = codec::decode(datagram).map_err(FrameError::Codec)?;
     if message.may_be_lost() { Ok(message) } else { Err(End::Datagram) }
 }
 
-/// The two lanes beside control, in the order in which the peer opens them.
-async fn other_lanes<F: Future<Output = End>>(connection: &Connection, forward: impl Fn(FrameReader) -> F) -> End {
+/// Accepts and reads the data and bulk lanes, in whichever order the peer opens them.
+async fn read_other_lanes<F: Future<Output = End>>(connection: &Connection, forward: impl Fn(FrameReader) -> F) -> End {
     let (first, first_lane) = match accept_lane(connection, 0).await {
         Ok(accepted) => accepted,
         Err(end) => return end,
@@ -415,7 +429,8 @@ async fn accept_lane(connection: &Connection, taken: u8) -> Result<(FrameReader,
     Ok((reader, lane))
 }
 
-/// Opens the lane's stream when there is something to send: most pairs of a large cluster never use bulk.
+/// Opens a lane's stream on first use and writes to it. Most pairs in a large cluster never use the
+/// bulk lane.
 async fn write_lane(connection: &Connection, queues: &Queues, lane: usize) -> End {
     assert_eq!(lane_index(LANES[lane]), lane);
     let mut bytes = vec![lane as u8];
@@ -441,7 +456,7 @@ async fn write(writer: &mut SendStream, queue: &LaneQueue) -> End {
     }
 }
 
-/// Whether the connection speaks the protocol between nodes.
+/// Returns whether `alpn` is the protocol between nodes.
 pub(crate) fn is_peer(alpn: &[u8]) -> bool {
     alpn == tls::ALPN_PEER
 }

@@ -1,22 +1,22 @@
-//! A process that is asked whether it is there, and datagrams on connections that take them and on others.
+//! Tests of liveness probes, and of datagrams on connections with and without support for them.
 
 use std::net::Ipv4Addr;
 
 use super::*;
 use crate::certificates::Authority;
-use crate::transport::links::{Carrier, Datagram};
+use crate::transport::links::{Datagram, LinkConnection};
 use crate::transport::settings;
 
 fn runtime() -> tokio::runtime::Runtime {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap()
 }
 
-/// The other side is a runtime on a thread of its own; once that has ended, nobody is there who could answer.
+/// The peer is a runtime on its own thread. Once that thread exits, nothing acknowledges packets.
 #[test]
-fn a_process_that_answers_is_told_from_one_that_does_not() {
+fn a_probe_distinguishes_a_live_process_from_a_dead_one() {
     let authority = Authority::generate("demo").unwrap();
-    let [here, there] = [1, 2].map(|id| authority.node(NodeId(id)).unwrap());
-    let crypto = tls::accepting(&there, authority.certificate_pem()).unwrap();
+    let [local, remote] = [1, 2].map(|id| authority.node(NodeId(id)).unwrap());
+    let crypto = tls::accepting(&remote, authority.certificate_pem()).unwrap();
     let mut accepting = quinn::ServerConfig::with_crypto(crypto);
     accepting.transport_config(settings::transport(PEER_STREAMS_MAX, None));
     let (address, listens) = std::sync::mpsc::channel();
@@ -34,10 +34,10 @@ fn a_process_that_answers_is_told_from_one_that_does_not() {
         (runtime, held)
     });
     let from = listens.recv().unwrap();
-    // Given back, because a runtime may not end within another.
+    // The peer's runtime is returned because a runtime cannot be dropped inside another.
     let _held = runtime().block_on(async {
         let endpoint = quinn::Endpoint::client((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
-        let crypto = tls::dialling(&here, authority.certificate_pem(), tls::ALPN_PEER, None).unwrap();
+        let crypto = tls::dialling(&local, authority.certificate_pem(), tls::ALPN_PEER, None).unwrap();
         let config = quinn::ClientConfig::new(crypto);
         let connecting = endpoint.connect_with(config, from, &names::node_name("demo", NodeId(2))).unwrap();
         let connection = connecting.await.unwrap();
@@ -46,31 +46,32 @@ fn a_process_that_answers_is_told_from_one_that_does_not() {
         let incumbent = Incumbent { link: LinkId::for_test(1), from, connection, queues: Arc::clone(&queues) };
         tokio::spawn(async move { write(&mut writer, &queues[0]).await });
         for _ in 0..3 {
-            assert!(answers(&incumbent).await);
+            assert!(responds_to_probe(&incumbent).await);
         }
         silence.send(()).unwrap();
         let held = process.join().unwrap();
-        // What was sent before may still come in.
+        // Acknowledgments of earlier probes may still arrive.
         let mut silent = false;
         for _ in 0..4 {
-            silent |= !answers(&incumbent).await;
+            silent |= !responds_to_probe(&incumbent).await;
         }
         assert!(silent);
         incumbent.connection.close(code::STOPPING, b"");
-        assert!(!answers(&incumbent).await, "a closed one is not asked");
+        assert!(!responds_to_probe(&incumbent).await, "a closed one is not asked");
         held
     });
 }
 
-/// A connection dialled to a process whose QUIC is tuned so, and what keeps it.
+/// Connects to a server with the transport configuration `to`. Returns both sides and their
+/// endpoints.
 async fn connected(to: Arc<quinn::TransportConfig>) -> (Connection, Connection, [quinn::Endpoint; 2]) {
     let authority = Authority::generate("demo").unwrap();
-    let [here, there] = [1, 2].map(|id| authority.node(NodeId(id)).unwrap());
-    let mut accepting = quinn::ServerConfig::with_crypto(tls::accepting(&there, authority.certificate_pem()).unwrap());
+    let [local, remote] = [1, 2].map(|id| authority.node(NodeId(id)).unwrap());
+    let mut accepting = quinn::ServerConfig::with_crypto(tls::accepting(&remote, authority.certificate_pem()).unwrap());
     accepting.transport_config(to);
     let server = quinn::Endpoint::server(accepting, (Ipv4Addr::LOCALHOST, 0).into()).unwrap();
     let client = quinn::Endpoint::client((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
-    let crypto = tls::dialling(&here, authority.certificate_pem(), tls::ALPN_PEER, None).unwrap();
+    let crypto = tls::dialling(&local, authority.certificate_pem(), tls::ALPN_PEER, None).unwrap();
     let mut config = quinn::ClientConfig::new(crypto);
     config.transport_config(settings::transport(PEER_STREAMS_MAX, Some(settings::LINK_KEEP_ALIVE)));
     let address = server.local_addr().unwrap();
@@ -80,31 +81,35 @@ async fn connected(to: Arc<quinn::TransportConfig>) -> (Connection, Connection, 
 }
 
 #[test]
-fn a_heartbeat_goes_as_a_datagram_to_who_takes_some_and_to_nobody_else() {
+fn datagrams_are_sent_only_if_the_peer_supports_them_and_they_fit() {
     let heartbeat = codec::encode(&PeerMessage::Heartbeat);
     runtime().block_on(async {
-        let (here, there, _ends) = connected(settings::transport(PEER_STREAMS_MAX, None)).await;
-        assert_eq!(Carrier::send_datagram(&here, &heartbeat), Datagram::Sent);
-        let came = there.read_datagram().await.unwrap();
-        assert_eq!(message_of(&came).unwrap(), PeerMessage::Heartbeat);
-        assert_eq!(Carrier::send_datagram(&here, &[0; 2_000]), Datagram::Unfit, "longer than a packet");
-        let none_leaves_before_the_next_await = (0..100_000).map(|_| Carrier::send_datagram(&here, &[0; 1_000]));
-        let waiting = none_leaves_before_the_next_await.take_while(|sent| *sent == Datagram::Sent).count();
+        let (local, remote, _ends) = connected(settings::transport(PEER_STREAMS_MAX, None)).await;
+        assert_eq!(LinkConnection::send_datagram(&local, &heartbeat), Datagram::Sent);
+        let datagram = remote.read_datagram().await.unwrap();
+        assert_eq!(decode_datagram(&datagram).unwrap(), PeerMessage::Heartbeat);
+        assert_eq!(LinkConnection::send_datagram(&local, &[0; 2_000]), Datagram::Unfit, "longer than a packet");
+        let sends_without_yielding = (0..100_000).map(|_| LinkConnection::send_datagram(&local, &[0; 1_000]));
+        let waiting = sends_without_yielding.take_while(|sent| *sent == Datagram::Sent).count();
         assert!((8..100).contains(&waiting), "{waiting} wait");
-        assert_eq!(Carrier::send_datagram(&here, &[0; 1_000]), Datagram::Full);
-        here.close(code::STOPPING, b"");
-        assert_eq!(Carrier::send_datagram(&here, &heartbeat), Datagram::Unfit, "to be counted with what is lost");
+        assert_eq!(LinkConnection::send_datagram(&local, &[0; 1_000]), Datagram::Full);
+        local.close(code::STOPPING, b"");
+        assert_eq!(
+            LinkConnection::send_datagram(&local, &heartbeat),
+            Datagram::Unfit,
+            "to be counted with what is lost"
+        );
 
         let mut without = quinn::TransportConfig::default();
         without.datagram_receive_buffer_size(None);
-        let (here, _there, _ends) = connected(Arc::new(without)).await;
-        assert_eq!(Carrier::send_datagram(&here, &heartbeat), Datagram::Unfit);
+        let (local, _remote, _ends) = connected(Arc::new(without)).await;
+        assert_eq!(LinkConnection::send_datagram(&local, &heartbeat), Datagram::Unfit);
     });
 }
 
 #[test]
-fn what_may_not_be_lost_is_refused_in_a_datagram() {
+fn a_reliable_message_in_a_datagram_is_rejected() {
     let message = PeerMessage::WriteAck { operation: hearsay_core::message::OperationId(1) };
-    assert!(matches!(message_of(&codec::encode(&message)), Err(End::Datagram)));
-    assert!(matches!(message_of(&[]), Err(End::Frame(error)) if error.is_violation()));
+    assert!(matches!(decode_datagram(&codec::encode(&message)), Err(End::Datagram)));
+    assert!(matches!(decode_datagram(&[]), Err(End::Frame(error)) if error.is_violation()));
 }

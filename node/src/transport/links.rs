@@ -1,7 +1,10 @@
-//! The links to all other members: carries out what the state machine of links ([`hearsay_core::links`]) says, with connections and the
-//! queues of what waits for them. Owned by the driver, so every change of a link happens in one place, in order with the messages.
+//! The table of links to other members, with their connections and send queues.
 //!
-//! Invariant: a queue belongs to one link; what writes an old one takes nothing of the next.
+//! It executes the decisions of the link state machine in [`hearsay_core::links`]. The driver owns
+//! it, so all link changes happen in one place and in order with the messages.
+//!
+//! Invariant: each queue belongs to one link, so the writer of an old link never takes frames that
+//! are meant for its successor.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -17,7 +20,7 @@ use super::lane_queue::LaneQueue;
 use super::settings::code;
 use crate::counters::Counters;
 
-/// A connection, from its dial or its offer on; unique for the life of the process.
+/// Identifies a connection from its dial or offer onward. An ID is never reused within a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LinkId(u64);
 
@@ -31,34 +34,34 @@ impl LinkId {
 /// The three queues of a link.
 pub(crate) type Queues = Arc<[LaneQueue; 3]>;
 
-/// What became of a frame that was to go as a datagram.
+/// The result of trying to send a frame as a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Datagram {
-    /// It is on its way.
+    /// The datagram was queued for transmission.
     Sent,
-    /// Too much waits already. What comes later says the same.
+    /// The send buffer is full. Dropping the frame is safe because a later one supersedes it.
     Full,
-    /// The other side takes no datagrams, or none so long, or the connection has ended.
+    /// The peer accepts no datagrams of this size, or the connection is closed.
     Unfit,
 }
 
-/// What a link is of: a connection.
-pub(crate) trait Carrier {
+/// The operations that the table needs from a connection. Tests substitute a fake.
+pub(crate) trait LinkConnection {
     fn close(&self, code: quinn::VarInt, reason: &[u8]);
     fn send_datagram(&self, frame: &[u8]) -> Datagram;
 }
 
-impl Carrier for quinn::Connection {
+impl LinkConnection for quinn::Connection {
     fn close(&self, code: quinn::VarInt, reason: &[u8]) {
         quinn::Connection::close(self, code, reason);
     }
 
     fn send_datagram(&self, frame: &[u8]) -> Datagram {
-        // Not in force before the handshake, and not with a peer of a build that has none.
-        if self.max_datagram_size().is_none_or(|most| frame.len() > most) {
+        // There is no maximum before the handshake, or if the peer's build lacks datagrams.
+        if self.max_datagram_size().is_none_or(|max_size| frame.len() > max_size) {
             return Datagram::Unfit;
         }
-        // QUIC would make room by throwing away the oldest, uncounted.
+        // Otherwise quinn would drop the oldest datagram without it being counted.
         if self.datagram_send_buffer_space() < frame.len() {
             return Datagram::Full;
         }
@@ -74,27 +77,27 @@ impl Carrier for quinn::Connection {
 pub(crate) struct Offer<C> {
     pub(crate) peer: NodeId,
     pub(crate) incarnation: u64,
-    /// Where the other side is.
+    /// The peer's address.
     pub(crate) from: SocketAddr,
-    /// The link that was found silent after the offer had been contested.
+    /// The existing link that failed its probe after this offer was contested.
     pub(crate) silent: Option<LinkId>,
-    /// Our dial it came from; `None`: the peer dialled.
+    /// The dial that created the connection, or `None` if the peer dialed.
     pub(crate) dial: Option<LinkId>,
     pub(crate) connection: C,
 }
 
-/// What becomes of an offer.
+/// The decision about an offer.
 #[derive(Debug)]
 pub(crate) enum Verdict<C> {
-    /// It is the link now.
+    /// The connection becomes the link.
     Link(LinkId, Queues),
-    /// The pair has, or gets, another.
+    /// The two nodes use another connection instead.
     Duplicate,
-    /// Another process of the same identity is linked.
+    /// Another process with the same identity is linked.
     Contested(Incumbent<C>),
 }
 
-/// The link of a process whose identity another one claims.
+/// The existing link of a process whose identity another process claims.
 #[derive(Debug)]
 pub(crate) struct Incumbent<C> {
     pub(crate) link: LinkId,
@@ -103,7 +106,7 @@ pub(crate) struct Incumbent<C> {
     pub(crate) queues: Queues,
 }
 
-/// To be carried out by the driver.
+/// A dial that the driver must start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DialOrder {
     pub(crate) peer: NodeId,
@@ -111,13 +114,13 @@ pub(crate) struct DialOrder {
     pub(crate) dial: LinkId,
 }
 
-/// What belongs to a peer beside the state of its link.
+/// The address, queues and connection of a peer. `Links::states` holds the state of its link.
 #[derive(Debug)]
 struct Peer<C> {
     address: SocketAddr,
-    /// What waits for a link, or goes over it.
+    /// The frames for the current link, or for the link that is being established.
     queues: Option<Queues>,
-    /// The link.
+    /// The connection of the current link.
     connection: Option<C>,
 }
 
@@ -127,7 +130,7 @@ pub(crate) struct Links<C> {
     own: NodeId,
     peers: BTreeMap<NodeId, Peer<C>>,
     states: links::Links<LinkId>,
-    /// Zero of the clock that the states know.
+    /// The instant that is time zero for `states`.
     start: Instant,
     last_id: u64,
     counters: Arc<Counters>,
@@ -146,13 +149,13 @@ impl<C> Peer<C> {
         self.queues.get_or_insert_with(new_queues)
     }
 
-    /// Throws away what is queued; how many frames it was.
+    /// Discards the queued frames and returns their number.
     fn clear(&mut self) -> u64 {
         let queues = self.queues.take();
         queues.iter().flat_map(|queues| queues.iter()).map(|queue| queue.clear() as u64).sum()
     }
 
-    /// The link is over; its connection.
+    /// Takes the link down, counts its lost frames and returns its connection.
     fn unlink(&mut self, counters: &Counters) -> Option<C> {
         counters.transport_links_down.one();
         counters.transport_dropped_lost.many(self.clear());
@@ -160,14 +163,14 @@ impl<C> Peer<C> {
     }
 }
 
-impl<C: Clone + Carrier> Links<C> {
+impl<C: Clone + LinkConnection> Links<C> {
     pub(crate) fn new(own: NodeId, members: &BTreeMap<NodeId, SocketAddr>, counters: Arc<Counters>) -> Links<C> {
         let others = members.iter().filter(|(id, _)| **id != own);
         let peers = others.map(|(id, address)| (*id, Peer::at(*address))).collect();
         Links { own, peers, states: links::Links::default(), start: Instant::now(), last_id: 0, counters }
     }
 
-    /// Where a member is that the configuration does not name.
+    /// Records the address of a member that the configuration does not list.
     pub(crate) fn learn(&mut self, id: NodeId, address: SocketAddr) {
         if id != self.own {
             self.peers.entry(id).or_insert_with(|| Peer::at(address)).address = address;
@@ -184,11 +187,12 @@ impl<C: Clone + Carrier> Links<C> {
         LinkId(self.last_id)
     }
 
-    /// Queues a frame, or drops and counts it. A peer without link is dialled, as soon as it is its turn: see [`Links::next_dial`].
+    /// Queues a frame, or drops and counts it. If the peer has no link, a dial is returned here or
+    /// later by [`Links::next_dial`].
     pub(crate) fn send(&mut self, now: Instant, to: NodeId, lane: Lane, frame: &[u8]) -> Option<DialOrder> {
         let now = self.time(now);
         let Some(peer) = self.peers.get_mut(&to) else {
-            // A member that others have told about, and not yet where it is.
+            // This member is known from gossip, but its address is not yet known.
             self.counters.transport_dropped_unlinked.one();
             return None;
         };
@@ -203,7 +207,7 @@ impl<C: Clone + Carrier> Links<C> {
         if wanted == Wanted::Keep { self.next_dial() } else { None }
     }
 
-    /// Whom to dial now; asked again after every dial that came to an end, until there is none.
+    /// Returns the next dial to start. Call this repeatedly whenever a dial has finished.
     pub(crate) fn next_dial(&mut self) -> Option<DialOrder> {
         let peer = self.states.next_dial()?;
         let dial = self.new_id();
@@ -212,7 +216,8 @@ impl<C: Clone + Carrier> Links<C> {
         Some(DialOrder { peer, address: self.peers[&peer].address, dial })
     }
 
-    /// Sends a frame that may be lost: as a datagram where there is a link that takes it, else as [`Links::send`] does.
+    /// Sends a frame that may be lost as a datagram if possible, and otherwise with
+    /// [`Links::send`].
     pub(crate) fn send_lossy(&mut self, now: Instant, to: NodeId, lane: Lane, frame: &[u8]) -> Option<DialOrder> {
         if let Some(Peer { connection: Some(connection), .. }) = self.peers.get(&to) {
             match connection.send_datagram(frame) {
@@ -230,11 +235,11 @@ impl<C: Clone + Carrier> Links<C> {
         self.send(now, to, lane, frame)
     }
 
-    /// Decides over a connection. The caller closes it when it is a duplicate.
+    /// Decides whether a connection becomes the link. The caller must close a duplicate.
     pub(crate) fn offer(&mut self, offer: Offer<C>) -> (Verdict<C>, Vec<LinkChange>) {
         let Offer { peer: id, incarnation, from, silent, dial, connection } = offer;
         let link = dial.unwrap_or_else(|| self.new_id());
-        // Who joins is reached where it comes from.
+        // A joining node has no configured address, so use the address that it connects from.
         let peer = self.peers.entry(id).or_insert_with(|| Peer::at(from));
         let verdict = if dial.is_some() {
             match self.states.answered(id, link, incarnation, from) {
@@ -262,7 +267,7 @@ impl<C: Clone + Carrier> Links<C> {
             }
             links::Verdict::Duplicate { probe } => {
                 if probe.is_some() {
-                    // A full queue probes as well.
+                    // If the queue is full, its frames serve as the probe.
                     let _ = peer.queues()[lane_index(Lane::Control)].push(&[]);
                 }
                 self.counters.transport_duplicates.one();
@@ -282,7 +287,7 @@ impl<C: Clone + Carrier> Links<C> {
         (Verdict::Link(link, Arc::clone(peer.queues())), changes)
     }
 
-    /// A dial came to nothing; `duplicate`: the peer prefers a connection of its own.
+    /// Handles a failed dial. `duplicate` means that the peer prefers its own connection.
     pub(crate) fn dial_failed(
         &mut self,
         now: Instant,
@@ -303,7 +308,7 @@ impl<C: Clone + Carrier> Links<C> {
         Some((id, Link::Down))
     }
 
-    /// A connection that was a link has ended.
+    /// Handles the end of a connection that was a link.
     pub(crate) fn lost(&mut self, id: NodeId, link: LinkId) -> Option<LinkChange> {
         if !self.states.lost(id, link) {
             return None;
@@ -312,7 +317,8 @@ impl<C: Clone + Carrier> Links<C> {
         Some((id, Link::Down))
     }
 
-    /// Closes a link that is no longer needed, if there is one; the replica knows. A later send dials again.
+    /// Closes a link that the replica no longer needs, without reporting it as down. A later send
+    /// dials again.
     pub(crate) fn hang_up(&mut self, id: NodeId) {
         if self.states.unneeded(id).is_some()
             && let Some(connection) = self.peers.get_mut(&id).and_then(|peer| peer.unlink(&self.counters))
@@ -321,7 +327,7 @@ impl<C: Clone + Carrier> Links<C> {
         }
     }
 
-    /// Whether messages of this link still count.
+    /// Returns whether `link` is the current link to the peer. Messages on other links are ignored.
     pub(crate) fn is_current(&self, id: NodeId, link: LinkId) -> bool {
         self.states.is_link(id, link)
     }

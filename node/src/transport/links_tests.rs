@@ -1,4 +1,4 @@
-//! Tables and a randomised glare test for [`Links`](super::Links).
+//! Tests of [`Links`](super::Links), including a randomized test of simultaneous dials.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,10 +11,10 @@ use super::*;
 #[derive(Clone, Debug, Default)]
 struct Fake(Arc<AtomicBool>);
 
-/// The longest datagram that it takes.
+/// The largest datagram that the fake connection accepts.
 const DATAGRAM_MAX: usize = 8;
 
-impl Carrier for Fake {
+impl LinkConnection for Fake {
     fn close(&self, _code: quinn::VarInt, _reason: &[u8]) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -44,7 +44,7 @@ fn address(port: u16) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], port))
 }
 
-/// A connection with a process of `peer` at the address that the configuration names.
+/// Returns an offer from a process of `peer` at its configured address.
 fn an_offer(peer: u16, incarnation: u64, dial: Option<LinkId>) -> Offer<Fake> {
     let (peer, from) = (NodeId(peer), address(7000 + peer));
     Offer { peer, incarnation, from, silent: None, dial, connection: Fake::default() }
@@ -80,7 +80,7 @@ fn a_send_without_link_dials_once_and_queues() {
 }
 
 #[test]
-fn what_may_be_lost_goes_as_a_datagram_where_a_link_takes_it_and_else_on_the_stream() {
+fn lossy_frames_use_datagrams_if_possible_and_the_stream_otherwise() {
     let mut links = links(1);
     let now = Instant::now();
     let control = |links: &mut Links<Fake>, frame: &[u8]| links.send_lossy(now, NodeId(2), Lane::Control, frame);
@@ -111,7 +111,7 @@ fn a_failed_dial_backs_off_up_to_a_second_and_reports_down_each_time() {
 }
 
 #[test]
-fn down_comes_once_per_link() {
+fn a_lost_link_is_reported_once() {
     let mut links = links(1);
     let (first, changes, _) = offer(&mut links, 2, 7, None);
     assert_eq!(changes, [UP]);
@@ -122,7 +122,7 @@ fn down_comes_once_per_link() {
 }
 
 #[test]
-fn a_link_that_is_given_up_is_closed_without_a_word_and_made_again_by_use() {
+fn an_unneeded_link_closes_silently_and_is_redialed_on_use() {
     let mut links = links(1);
     let now = Instant::now();
     links.hang_up(NodeId(2));
@@ -154,7 +154,7 @@ fn a_new_incarnation_replaces_a_link_whoever_dialled_it() {
 }
 
 #[test]
-fn the_smaller_id_refuses_while_it_dials_and_the_larger_gives_way() {
+fn the_smaller_id_wins_simultaneous_dials() {
     let now = Instant::now();
     let mut small = links(1);
     let mut large = links(2);
@@ -178,43 +178,43 @@ fn an_expected_connection_that_never_comes_is_dialled_again() {
 }
 
 #[test]
-fn dials_under_way_are_bounded_and_what_is_for_others_waits_for_its_turn() {
+fn concurrent_dials_are_bounded_and_other_peers_wait_for_their_turn() {
     let members = (1..=200).map(|id| (NodeId(id), SocketAddr::from(([127, 0, 0, 1], 7000 + id)))).collect();
     let mut links: Links<Fake> = Links::new(NodeId(1), &members, Arc::default());
     let now = Instant::now();
     let orders: Vec<_> = (2..=200).filter_map(|id| links.send(now, NodeId(id), Lane::Data, b"x")).collect();
     assert_eq!(orders.len(), DIALS_MAX);
     assert_eq!(links.next_dial(), None);
-    // One that waits dials by itself meanwhile; another is said more.
+    // Meanwhile one waiting peer dials in, and another is sent a second message.
     let (_, changes, _) = offer(&mut links, 150, 7, None);
     assert_eq!((changes, links.send(now, NodeId(200), Lane::Data, b"y")), (vec![UP], None));
-    let mut under_way: VecDeque<DialOrder> = orders.into();
+    let mut in_flight: VecDeque<DialOrder> = orders.into();
     let mut dialled: Vec<u16> = Vec::new();
-    while let Some(order) = under_way.pop_front() {
+    while let Some(order) = in_flight.pop_front() {
         dialled.push(order.peer.0);
         if order.peer.0 % 2 == 0 {
             links.dial_failed(now, order.peer, order.dial, false);
         } else {
             offer(&mut links, order.peer.0, 7, Some(order.dial));
         }
-        under_way.extend(links.next_dial());
-        assert!(under_way.len() <= DIALS_MAX && links.next_dial().is_none());
+        in_flight.extend(links.next_dial());
+        assert!(in_flight.len() <= DIALS_MAX && links.next_dial().is_none());
     }
     assert_eq!(dialled, (2..=200).filter(|id| *id != 150).collect::<Vec<u16>>());
-    // Only what was for those out of reach is lost: 99 of them, one of which was told two things.
+    // Only the messages for the 99 unreachable peers are lost, and one of them was sent two.
     assert_eq!(links.counters.transport_dropped_unlinked.count(), 100);
 }
 
-/// What is on its way to one of two nodes.
+/// A message in flight to one of the two nodes.
 #[derive(Debug)]
 enum Wire {
-    /// The hello of whoever dialled this connection.
+    /// The dialer's hello.
     Hello(usize, LinkId),
-    /// The hello of whoever accepted it.
+    /// The acceptor's hello.
     Answer(usize, LinkId),
-    /// The acceptor closed it as a duplicate.
+    /// The acceptor closed the connection as a duplicate.
     Refusal(LinkId),
-    /// Its other side closed it.
+    /// The other side closed the connection.
     End(usize),
 }
 
@@ -223,7 +223,7 @@ enum Wire {
 struct Pair {
     ends: [Fake; 2],
     links: [Option<LinkId>; 2],
-    told: [bool; 2],
+    notified: [bool; 2],
 }
 
 /// Two nodes, n1 and n2, and the wire between them.
@@ -282,10 +282,10 @@ impl World {
                 }
             }
         }
-        // A side that closed its end tells the other, once.
+        // Each closed side notifies the other side once.
         for (number, pair) in self.connections.iter_mut().enumerate() {
             for side in [0, 1] {
-                if pair.ends[side].0.load(Ordering::Relaxed) && !std::mem::replace(&mut pair.told[side], true) {
+                if pair.ends[side].0.load(Ordering::Relaxed) && !std::mem::replace(&mut pair.notified[side], true) {
                     self.wire[1 - side].push(Wire::End(number));
                 }
             }
@@ -300,8 +300,8 @@ impl World {
     }
 }
 
-/// Two nodes that dial whenever they like, over connections whose hellos arrive in any order: once quiet, both have the same
-/// connection for their link.
+/// Two nodes dial at random times, and their hellos arrive in random order. Afterward, both must
+/// use the same connection as their link.
 #[test]
 fn whatever_the_order_of_hellos_both_sides_end_with_one_connection() {
     for seed in 0..5_000_u64 {
@@ -323,7 +323,7 @@ fn whatever_the_order_of_hellos_both_sides_end_with_one_connection() {
                 world.receive(side, at);
             }
         }
-        // Quiet: everything on the wire arrives in order, and both sides go on sending as heartbeats would.
+        // Deliver everything in order while both sides keep sending, as they would with heartbeats.
         for _ in 0..40 {
             world.now += Duration::from_millis(600);
             for side in [0, 1] {
@@ -337,7 +337,8 @@ fn whatever_the_order_of_hellos_both_sides_end_with_one_connection() {
     }
 }
 
-/// The verdict over a process of n2 at a port of its own, and what changed with it.
+/// Offers a connection from a process of n2 at `port`. Returns the verdict and the number of link
+/// changes.
 fn offer_at(links: &mut Links<Fake>, port: u16, incarnation: u64, silent: Option<LinkId>) -> (Verdict<Fake>, usize) {
     let (verdict, changes) = links.offer(Offer { from: address(port), silent, ..an_offer(2, incarnation, None) });
     (verdict, changes.len())
@@ -353,17 +354,17 @@ fn another_process_of_the_same_identity_is_contested_until_the_first_is_silent()
     };
     assert_eq!(incumbent(offer_at(&mut links, 9_000, 11, None)), (first, address(7_002)));
     assert!(links.is_current(NodeId(2), first), "nothing has changed");
-    // Silent was another link, of which nothing is left: the one there now has to be asked.
+    // The link that failed its probe has been replaced, so the new link must be probed.
     let second = offer(&mut links, 2, 10, None).0.unwrap();
     assert_eq!(incumbent(offer_at(&mut links, 9_000, 11, Some(first))).0, second);
     let (verdict, changes) = offer_at(&mut links, 9_000, 11, Some(second));
     assert!(matches!(verdict, Verdict::Link(..)) && changes == 2, "{verdict:?}");
-    // The same process may come again, from wherever it is now.
+    // The same process may reconnect from another address.
     assert!(matches!(offer_at(&mut links, 9_001, 11, None).0, Verdict::Link(..)));
 }
 
 #[test]
-fn a_restart_and_the_address_of_the_configuration_are_not_contested() {
+fn a_restart_or_a_process_at_the_configured_address_is_not_contested() {
     let mut links = links(1);
     assert!(matches!(offer_at(&mut links, 9_000, 10, None).0, Verdict::Link(..)), "nobody else is there");
     assert!(matches!(offer_at(&mut links, 9_000, 11, None).0, Verdict::Link(..)), "a restart");

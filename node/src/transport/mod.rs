@@ -1,16 +1,22 @@
-//! QUIC between nodes and towards clients.
+//! The QUIC transport between nodes and to clients.
 //!
-//! One UDP socket, mutual TLS, two protocols told apart by ALPN:
-//! - *peer*: after the handshake both sides send a hello on their control stream; then each direction has three
-//!   unidirectional streams, one per lane, with falling priority (control, data, bulk), each a sequence of frames with their
-//!   length in front. A stream begins with one byte that names its lane. What may be lost (heartbeats) goes in datagrams, a
-//!   frame without its length each, and on the control stream to a peer whose QUIC has none. One connection per pair.
-//! - *client*: one bidirectional stream per request; the frame is everything up to the end of the stream. A node that is about
-//!   to end opens one stream of its own, without a byte: the client sends nothing more and closes the connection when all its
-//!   requests are answered. So no request meets the node in the moment of its end, which would leave the client in doubt.
+//! A node has one UDP socket with mutual TLS. ALPN selects one of two protocols.
 //!
-//! Invariants: a connection may open streams only after the name in its certificate was accepted; whatever comes from
-//! outside ends at worst its own stream or connection, and is counted; every queue and every wait has a bound.
+//! In the *peer* protocol, each pair of nodes has one connection, and both sides first send a hello
+//! on their control stream. Each direction has three unidirectional streams, called lanes: control,
+//! data and bulk, in decreasing priority. A stream starts with a byte that identifies its lane,
+//! followed by length-prefixed frames. Messages that may be lost (heartbeats) are sent as datagrams
+//! without a length prefix, or on the control stream if the peer does not support datagrams.
+//!
+//! In the *client* protocol, each request uses one bidirectional stream, and a frame extends to the
+//! end of the stream. A node announces its shutdown by opening an empty stream. The client then
+//! sends no more requests and disconnects once all are answered. This keeps requests from racing
+//! with the node's exit, which would leave their outcome unknown.
+//!
+//! Invariants:
+//! - A connection can open streams only after the name in its certificate was accepted.
+//! - Invalid input ends at most its own stream or connection, and is counted.
+//! - Every queue and every wait is bounded.
 
 pub(crate) mod accept;
 pub(crate) mod frames;
@@ -33,36 +39,36 @@ use hello::Hello;
 use links::{LinkId, Offer, Verdict};
 use requests::Responder;
 
-/// What the tasks around the driver tell it.
+/// An event that a transport task sends to the driver.
 #[derive(Debug)]
 pub(crate) enum Arrival {
-    /// A request of a client.
+    /// A client request.
     Request { request: ClientRequest, responder: Responder },
-    /// A message that came on a link.
+    /// A message that arrived on a link.
     Message { peer: NodeId, link: LinkId, message: PeerMessage },
-    /// A connection whose hello was accepted: may it be the link of its pair?
+    /// A connection with a valid hello. The driver decides whether it becomes the link.
     Offer { offer: Offer<quinn::Connection>, verdict: oneshot::Sender<Verdict<quinn::Connection>> },
-    /// A dial came to nothing.
-    DialFailed { peer: NodeId, dial: LinkId, why: DialEnd },
-    /// A link is gone.
+    /// A dial failed.
+    DialFailed { peer: NodeId, dial: LinkId, why: DialFailure },
+    /// A link was lost.
     Lost { peer: NodeId, link: LinkId },
 }
 
-/// Why a dial came to nothing.
+/// The reason why a dial failed.
 #[derive(Debug)]
-pub(crate) enum DialEnd {
-    /// No connection, or one that was refused; tried again after a while.
+pub(crate) enum DialFailure {
+    /// The connection failed or was rejected. The dial is retried after a delay.
     Failed,
-    /// The peer prefers a connection of its own.
+    /// The peer prefers its own connection.
     Duplicate,
-    /// The peer says that another process of this identity is linked and answers, in a sentence.
+    /// The peer reports, with this message, that another process with this identity is linked.
     Contested(String),
 }
 
-/// A change of a link, for the replica.
+/// A change in the state of a link, to be reported to the replica.
 pub(crate) type LinkChange = (NodeId, Link);
 
-/// What every task of the transport needs.
+/// The state that all transport tasks share.
 #[derive(Debug)]
 pub(crate) struct Context {
     pub(crate) hello: Hello,
@@ -70,15 +76,15 @@ pub(crate) struct Context {
     pub(crate) dialling: quinn::ClientConfig,
     pub(crate) inbox: mpsc::Sender<Arrival>,
     pub(crate) counters: Arc<Counters>,
-    /// For lines that others can cause.
+    /// The rate limiter for log lines that remote parties can trigger.
     pub(crate) log_limiter: LogRateLimiter,
-    /// Client requests in work, over all connections.
+    /// Limits the client requests in flight across all connections.
     pub(crate) requests: Arc<tokio::sync::Semaphore>,
     pub(crate) clients: Arc<tokio::sync::Semaphore>,
     pub(crate) handshakes: Arc<tokio::sync::Semaphore>,
-    /// Whether this node is about to end: answers are then waited for until they have arrived.
+    /// Whether the node is shutting down. The delivery of each response is then awaited.
     pub(crate) stopping: std::sync::atomic::AtomicBool,
-    /// Whether all requests it has taken are answered, so that nothing is left but to close: clients are told and close their
-    /// connections, each when nothing of it is under way.
+    /// Set once all accepted requests are answered. The shutdown is then announced to clients,
+    /// which disconnect when they have no request in flight.
     pub(crate) go_away: tokio::sync::watch::Sender<bool>,
 }

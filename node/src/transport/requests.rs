@@ -1,8 +1,8 @@
-//! The client protocol on the node's side: one bidirectional stream per request.
+//! The server side of the client protocol, with one bidirectional stream per request.
 //!
-//! A request that is all there when its stream is accepted, as small ones are, is read and handed on by the connection's own
-//! task, and its answer is written by the driver: no task, channel or timer of its own. What has to wait (a request that is
-//! not all there, an answer that the other side takes no room for) goes on in a task, with a time-out.
+//! A small request is usually complete when its stream is accepted. The connection's task then
+//! reads it, and the driver writes the response, without an extra task, channel or timer. Only an
+//! incomplete request or a response that is blocked by flow control gets its own task and timeout.
 
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -20,11 +20,11 @@ use super::{Arrival, Context, frames};
 use crate::driver::TURN_MAX;
 use crate::names::Subject;
 
-/// Longest request frame: the longest key and value, and what surrounds them. A value somewhat too long still gets through
-/// and is refused by the replica with a sentence.
+/// The maximum size of a request frame. It is generous so that a slightly oversized value reaches
+/// the replica, which rejects it with a helpful message.
 pub(crate) const REQUEST_FRAME_MAX: usize = 2 * (Key::LENGTH_MAX + Value::LENGTH_MAX);
-/// Requests that a connection hands on in one go. Then the driver and the network have their turn, so that the first answers
-/// are on their way while the last requests are read. As many as a turn of the driver takes.
+/// The number of requests that a connection forwards before it yields, which is one driver turn.
+/// The first responses can then be sent while later requests are read.
 const REQUESTS_PER_TURN: usize = TURN_MAX;
 
 /// Serves a client's connection until it ends.
@@ -46,7 +46,7 @@ pub(crate) async fn serve(context: Arc<Context>, connection: Connection, subject
         return;
     };
     context.counters.transport_clients_accepted.one();
-    // Only now may the client open streams: one that was refused can never have sent a request.
+    // Allowing streams only here guarantees that a rejected client never sent a request.
     connection.set_max_concurrent_bi_streams(VarInt::from_u32(CLIENT_STREAMS_MAX));
     let mut announced = context.go_away.subscribe();
     let mut go_away = pin!(announced.wait_for(|go_away| *go_away));
@@ -71,8 +71,8 @@ pub(crate) async fn serve(context: Arc<Context>, connection: Connection, subject
     }
 }
 
-/// Opens the stream that says that this node is about to end. A client that allows none is not waited for, and on a connection
-/// that is lost nobody would hear it.
+/// Announces the shutdown by opening an empty stream. This does nothing if the client allows no
+/// such stream or the connection is lost.
 fn send_goaway(connection: &Connection) {
     let opened = pin!(connection.open_uni()).poll(&mut task::Context::from_waker(Waker::noop()));
     if let Poll::Ready(Ok(mut stream)) = opened {
@@ -80,29 +80,30 @@ fn send_goaway(connection: &Connection) {
     }
 }
 
-/// Takes a request as far as it goes without waiting. Only room in the inbox is waited for, on behalf of the whole connection.
+/// Reads and forwards a request, or spawns a task if it is incomplete. A full inbox blocks the
+/// entire connection.
 async fn accept(context: &Arc<Context>, mut send: SendStream, mut receive: RecvStream) {
     let Ok(permit) = Arc::clone(&context.requests).try_acquire_owned() else {
         context.counters.transport_requests_refused.one();
         return refuse(&mut send, &mut receive, code::BUSY);
     };
-    let answer = Answer { context: Arc::clone(context), send: Some(send), _permit: permit };
+    let answer = ResponseStream { context: Arc::clone(context), send: Some(send), _permit: permit };
     let mut request = Request { answer, receive, frame: Vec::new() };
-    // Whether it is all there is asked once; if not, the task below asks again and is woken.
+    // Poll once without a waker. If the request is incomplete, the task below polls again.
     let read = pin!(request.read()).poll(&mut task::Context::from_waker(Waker::noop()));
     match read {
-        Poll::Ready(read) => request.hand_on(context, read).await,
+        Poll::Ready(read) => request.forward(context, read).await,
         Poll::Pending => {
             let context = Arc::clone(context);
             tokio::spawn(async move {
                 let read = timeout(STREAM_TIMEOUT, request.read()).await;
-                request.hand_on(&context, read.unwrap_or(Err(Unread::Gone))).await;
+                request.forward(&context, read.unwrap_or(Err(ReadFailure::Gone))).await;
             });
         }
     }
 }
 
-/// Resetting can only fail on a stream that is closed already.
+/// Rejects a request. Errors are ignored because they mean that the stream is already closed.
 fn refuse(send: &mut SendStream, receive: &mut RecvStream, code: VarInt) {
     let _ = send.reset(code);
     let _ = receive.stop(code);
@@ -110,35 +111,36 @@ fn refuse(send: &mut SendStream, receive: &mut RecvStream, code: VarInt) {
 
 /// A request that is being read.
 struct Request {
-    answer: Answer,
+    answer: ResponseStream,
     receive: RecvStream,
-    /// What is there of it.
+    /// The bytes received so far.
     frame: Vec<u8>,
 }
 
-/// Why a request could not be read.
-enum Unread {
+/// The reason why a request could not be read.
+enum ReadFailure {
     TooLong,
-    /// The client gave up, or was too slow.
+    /// The client canceled the request or was too slow.
     Gone,
 }
 
 impl Request {
-    /// Reads to the end of the stream. May be dropped and called again.
-    async fn read(&mut self) -> Result<(), Unread> {
+    /// Reads to the end of the stream. This is cancel-safe.
+    async fn read(&mut self) -> Result<(), ReadFailure> {
         loop {
             match self.receive.read_chunk(REQUEST_FRAME_MAX, true).await {
                 Ok(Some(chunk)) if self.frame.len() + chunk.bytes.len() > REQUEST_FRAME_MAX => {
-                    return Err(Unread::TooLong);
+                    return Err(ReadFailure::TooLong);
                 }
                 Ok(Some(chunk)) => self.frame.extend_from_slice(&chunk.bytes),
                 Ok(None) => return Ok(()),
-                Err(_) => return Err(Unread::Gone),
+                Err(_) => return Err(ReadFailure::Gone),
             }
         }
     }
 
-    async fn hand_on(self, context: &Context, read: Result<(), Unread>) {
+    /// Decodes the request and sends it to the driver, or rejects it.
+    async fn forward(self, context: &Context, read: Result<(), ReadFailure>) {
         let counters = &context.counters;
         let request: ClientRequest = match read.map(|()| codec::decode(&self.frame)) {
             Ok(Ok(request)) => request,
@@ -146,11 +148,11 @@ impl Request {
                 frames::count_codec(&error, counters);
                 return self.refuse(code::PROTOCOL);
             }
-            Err(Unread::TooLong) => {
+            Err(ReadFailure::TooLong) => {
                 counters.transport_frames_oversized.one();
                 return self.refuse(code::PROTOCOL);
             }
-            Err(Unread::Gone) => {
+            Err(ReadFailure::Gone) => {
                 counters.transport_requests_abandoned.one();
                 return self.refuse(code::ABANDONED);
             }
@@ -160,7 +162,7 @@ impl Request {
         if let Err(SendError(Arrival::Request { responder: Responder::Client(answer), .. })) =
             context.inbox.send(arrival).await
         {
-            answer.not_taken();
+            answer.reject_unseen();
         }
     }
 
@@ -171,52 +173,52 @@ impl Request {
     }
 }
 
-/// Whoever waits for an answer. Dropping it says that there will never be one.
+/// The recipient of a response. Dropping it signals that no response will be sent.
 #[derive(Debug)]
 pub(crate) enum Responder {
     /// A client.
-    Client(Answer),
+    Client(ResponseStream),
     /// A test of the driver.
     #[cfg(test)]
     Test(tokio::sync::oneshot::Sender<ClientResponse>),
 }
 
 impl Responder {
-    /// Answers; whoever is gone does not hear it.
+    /// Sends the response, unless the recipient is gone.
     pub(crate) fn answer(self, response: ClientResponse) {
         match self {
-            Responder::Client(answer) => answer.give(&response),
+            Responder::Client(answer) => answer.write(&response),
             #[cfg(test)]
             Responder::Test(answer) => drop(answer.send(response)),
         }
     }
 }
 
-/// The answering half of a request's stream.
+/// The sending half of a request's stream.
 ///
-/// Not watched for a client that goes away meanwhile: the coordinator gives up soon by itself, and watching costs each
-/// request of the patient ones.
+/// It does not watch for the client's cancellation. The coordinator times out soon anyway, and
+/// watching would add a cost to every request.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct ResponseStream {
     context: Arc<Context>,
-    /// Present until the answer is given.
+    /// The stream, until the response has been written.
     send: Option<SendStream>,
     _permit: OwnedSemaphorePermit,
 }
 
-impl Answer {
-    /// Writes the answer; what the other side has no room for yet is left to a task.
-    pub(crate) fn give(mut self, response: &ClientResponse) {
+impl ResponseStream {
+    /// Writes the response. If flow control blocks it, a task writes the rest.
+    pub(crate) fn write(mut self, response: &ClientResponse) {
         let frame = codec::encode(response);
         let Some(send) = &mut self.send else { return };
         let mut written = 0;
         while written < frame.len() {
             match Pin::new(&mut *send).poll_write(&mut task::Context::from_waker(Waker::noop()), &frame[written..]) {
                 Poll::Ready(Ok(bytes)) => written += bytes,
-                // Dropping the answer counts it.
+                // Dropping `self` counts the request as abandoned.
                 Poll::Ready(Err(_)) => return,
                 Poll::Pending => {
-                    tokio::spawn(self.give_slowly(frame, written));
+                    tokio::spawn(self.write_remaining(frame, written));
                     return;
                 }
             }
@@ -228,7 +230,8 @@ impl Answer {
         }
     }
 
-    /// Waits until the answer has arrived: soon the connection is closed, which drops what it still holds.
+    /// Finishes the stream and waits for its acknowledgment, because closing the connection would
+    /// discard undelivered data.
     async fn deliver(mut self) {
         if let Some(mut send) = self.send.take()
             && send.finish().is_ok()
@@ -237,14 +240,14 @@ impl Answer {
         }
     }
 
-    /// The driver has ended and knows nothing of the request.
-    fn not_taken(mut self) {
+    /// Tells the client that the driver has stopped and never saw the request.
+    fn reject_unseen(mut self) {
         if let Some(mut send) = self.send.take() {
             let _ = send.reset(code::NOT_TAKEN);
         }
     }
 
-    async fn give_slowly(mut self, frame: Vec<u8>, written: usize) {
+    async fn write_remaining(mut self, frame: Vec<u8>, written: usize) {
         let Some(send) = &mut self.send else { return };
         if let Ok(Ok(())) = timeout(STREAM_TIMEOUT, send.write_all(&frame[written..])).await {
             self.deliver().await;
@@ -253,13 +256,13 @@ impl Answer {
 
     fn finish(&mut self) {
         if let Some(mut send) = self.send.take() {
-            // Fails only on a stream that the client has stopped.
+            // This fails only if the client has stopped the stream.
             let _ = send.finish();
         }
     }
 }
 
-impl Drop for Answer {
+impl Drop for ResponseStream {
     fn drop(&mut self) {
         if let Some(mut send) = self.send.take() {
             self.context.counters.transport_requests_abandoned.one();

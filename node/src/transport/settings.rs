@@ -1,4 +1,5 @@
-//! How QUIC is tuned: for many idle links within little memory, and for noticing dead ones soon.
+//! QUIC settings and limits, tuned to hold many idle links in little memory and to detect dead
+//! links quickly.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,74 +14,76 @@ use rustls_pki_types::pem::PemObject;
 
 use crate::certificates::Identity;
 
-/// Silence after which a connection is taken for dead.
+/// The time without incoming packets after which a connection is dropped.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(limits::IDLE_TIMEOUT_MS);
-/// A client breaks the silence of its connection this often.
+/// The keep-alive interval of a client.
 pub(crate) const CLIENT_KEEP_ALIVE: Duration = Duration::from_millis(limits::CLIENT_KEEP_ALIVE_MS);
-/// The same for the dialling side of a link.
+/// The keep-alive interval of the dialing side of a link.
 pub(crate) const LINK_KEEP_ALIVE: Duration = Duration::from_millis(limits::KEEP_ALIVE_MS);
-/// How long a handshake may take before the dial is given up.
+/// The timeout of a handshake.
 pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(limits::HANDSHAKE_TIMEOUT_MS);
-/// How long the other side may take for its hello, or for a request once its stream is open, or for taking the answer.
+/// The timeout for receiving a hello, receiving a request on an open stream, or sending a response.
 pub(crate) const STREAM_TIMEOUT: Duration = Duration::from_millis(limits::HELLO_TIMEOUT_MS);
-/// How long a process may take to answer whose identity another one claims.
+/// The timeout for probing a process whose identity another process claims.
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(limits::ANSWERS_WITHIN_MS);
 
-/// Requests that our client has in flight on one connection; further ones wait for their turn.
+/// The maximum number of requests that this crate's client has in flight on one connection.
 pub(crate) const CLIENT_REQUESTS_MAX: u32 = 256;
-/// Streams a client may have open. A stream counts until its answer is acknowledged, and a client that has none left sends nothing
-/// that would carry the acknowledgement: it would wait for QUIC's delay of 25 ms after each round of answers. So there is room for
-/// a round of requests beside the round that was just answered.
+/// The maximum number of open streams per client, which is two rounds of requests.
+///
+/// A stream counts until its response is acknowledged. A client without free streams sends nothing
+/// that could carry the acknowledgment, and would wait for QUIC's 25 ms delay after each round.
 pub(crate) const CLIENT_STREAMS_MAX: u32 = 2 * CLIENT_REQUESTS_MAX;
-/// Bytes of datagrams that wait on either side of a connection: some hundred heartbeats.
+/// The size of the datagram send and receive buffers, enough for hundreds of heartbeats.
 const DATAGRAM_BYTES_MAX: usize = 16 << 10;
 
-/// Streams a node may have open at a client: the one that says that it goes away.
+/// The number of streams that a node may open to a client. It needs one to announce its shutdown.
 pub(crate) const NODE_STREAMS_MAX: u32 = 1;
-/// Streams a peer may have open: one per lane.
+/// The number of streams that a peer may open, which is one per lane.
 pub(crate) const PEER_STREAMS_MAX: u32 = limits::LANES.len() as u32;
-/// Client connections of one node.
+/// The maximum number of client connections per node.
 pub(crate) const CLIENTS_MAX: usize = 1_024;
-/// Client requests in work at one node, over all connections.
+/// The maximum number of client requests in flight per node, across all connections.
 pub(crate) const REQUESTS_MAX: usize = 8_192;
-/// Handshakes under way at one node.
+/// The maximum number of concurrent incoming handshakes per node.
 pub(crate) const HANDSHAKES_MAX: usize = 512;
 
-/// Codes with which connections and streams are closed.
+/// The application error codes for closing connections and resetting streams.
 pub(crate) mod code {
     use quinn::VarInt;
 
-    /// The node or client stops.
+    /// The node or client is shutting down.
     pub(crate) const STOPPING: VarInt = VarInt::from_u32(0);
-    /// Wrong certificate, role, cluster, configuration or version.
+    /// The certificate, role, cluster, configuration or version is wrong.
     pub(crate) const REFUSED: VarInt = VarInt::from_u32(1);
-    /// The pair has another connection.
+    /// The two nodes use another connection.
     pub(crate) const DUPLICATE: VarInt = VarInt::from_u32(2);
-    /// Something was sent that is not of the protocol.
+    /// The remote side violated the protocol.
     pub(crate) const PROTOCOL: VarInt = VarInt::from_u32(3);
-    /// A limit was reached; nothing was done.
+    /// A limit was reached, and nothing was executed.
     pub(crate) const BUSY: VarInt = VarInt::from_u32(4);
-    /// Too slow, or no longer wanted.
+    /// The operation timed out or was canceled.
     pub(crate) const ABANDONED: VarInt = VarInt::from_u32(5);
-    /// The node is stopping and has not taken the request.
+    /// The node is shutting down and did not accept the request.
     pub(crate) const NOT_TAKEN: VarInt = VarInt::from_u32(7);
-    /// A newer connection of the pair takes over.
+    /// A newer connection between the two nodes replaces this one.
     pub(crate) const REPLACED: VarInt = VarInt::from_u32(6);
-    /// Another process of the dialler's identity is linked and answers.
+    /// Another process with the dialer's identity is linked and responds.
     pub(crate) const CONTESTED: VarInt = VarInt::from_u32(8);
-    /// The link was not used for long.
+    /// The link was idle for too long.
     pub(crate) const UNUSED: VarInt = VarInt::from_u32(7);
 }
 
-/// The other side acknowledges after so many packets, or after its usual delay. By default it does after every second, which is a
-/// packet of its own for every few requests whose answers wait for the disk.
+/// The number of packets after which the remote side acknowledges without delay. The default of
+/// every second packet costs an extra packet for every few requests that wait for the disk.
 const PACKETS_PER_ACK: u32 = 10;
 
-/// For both directions. `streams_in`: unidirectional streams the other side may open from the start.
+/// Returns the transport configuration for either side. `streams_in` is the number of
+/// unidirectional streams that the remote side may open initially.
 pub(crate) fn transport(streams_in: u32, keep_alive: Option<Duration>) -> Arc<TransportConfig> {
     let mut acks = AckFrequencyConfig::default();
     acks.ack_eliciting_threshold(VarInt::from_u32(PACKETS_PER_ACK));
-    // One probe for the size of Ethernet: a search by halves costs each link more packets than its handshake.
+    // Probe once for the Ethernet MTU. A binary search would cost more packets than the handshake.
     let mut sizes = MtuDiscoveryConfig::default();
     sizes.minimum_change(200);
     let mut config = TransportConfig::default();
@@ -101,8 +104,8 @@ pub(crate) fn transport(streams_in: u32, keep_alive: Option<Duration>) -> Arc<Tr
     Arc::new(config)
 }
 
-/// The same identity recognises the connections of its former process and resets them at once, so that the other side need
-/// not wait for the idle time-out to notice a restart.
+/// Returns an endpoint configuration whose stateless reset key is derived from the private key. A
+/// restarted node can then reset its old connections, and peers need not wait for the idle timeout.
 pub(crate) fn endpoint(identity: &Identity) -> EndpointConfig {
     let secret = rustls_pki_types::PrivateKeyDer::from_pem_slice(identity.key_pem.as_bytes())
         .map_or_else(|_| identity.key_pem.clone().into_bytes(), |key| key.secret_der().to_vec());
@@ -110,12 +113,13 @@ pub(crate) fn endpoint(identity: &Identity) -> EndpointConfig {
     let mut config = EndpointConfig::new(Arc::new(ResetKey(reset_key)));
     config
         .cid_generator(|| Box::new(RandomCids))
-        // All former peers of a restarted node speak up within moments, and each should hear of it.
+        // All former peers contact a restarted node at about the same time, and each needs a reset.
         .min_reset_interval(Duration::from_millis(1));
     config
 }
 
-/// Random connection ids of one fixed length: the reset token of an unknown one follows from [`ResetKey`] alone.
+/// Generates random connection IDs of a fixed length, so that the reset token for an unknown ID
+/// depends only on [`ResetKey`].
 #[derive(Debug)]
 struct RandomCids;
 
@@ -148,7 +152,7 @@ impl HmacKey for ResetKey {
 
     fn verify(&self, data: &[u8], signature: &[u8]) -> Result<(), quinn::crypto::CryptoError> {
         let signature: [u8; blake3::OUT_LEN] = signature.try_into().map_err(|_| quinn::crypto::CryptoError)?;
-        // Comparing hashes takes the same time whatever they hold.
+        // `blake3::Hash` compares in constant time.
         if blake3::keyed_hash(&self.0, data) == blake3::Hash::from_bytes(signature) {
             Ok(())
         } else {

@@ -1,4 +1,4 @@
-//! Real node processes on loopback addresses of their own, and patience.
+//! Test helpers that run real node processes on unique loopback addresses and poll their state.
 #![allow(dead_code, unreachable_pub)]
 
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
@@ -14,7 +14,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 pub const BINARY: &str = env!("CARGO_BIN_EXE_hearsay-node");
-/// Long enough for a busy machine; polls end as soon as they can.
+/// The timeout of every polling loop. It is long enough for a busy machine.
 pub const DEADLINE: Duration = Duration::from_secs(30);
 pub const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -27,7 +27,7 @@ pub struct Cluster {
     pub processes: Vec<Option<Child>>,
 }
 
-/// Addresses that no other test of this or another process uses: clients and strangers live on 127.0.0.1.
+/// Returns addresses that no other test or test process uses. Clients use 127.0.0.1.
 fn addresses(nodes: u16) -> Vec<SocketAddr> {
     static NEXT: AtomicU8 = AtomicU8::new(1);
     let test = NEXT.fetch_add(1, Ordering::Relaxed);
@@ -37,7 +37,7 @@ fn addresses(nodes: u16) -> Vec<SocketAddr> {
 }
 
 impl Cluster {
-    /// Writes the files of a cluster; `settings` is the YAML behind `settings:`.
+    /// Writes the files of a cluster. `settings` is the YAML value of the `settings` key.
     pub fn new(nodes: u16, settings: &str) -> Cluster {
         let directory = tempfile::tempdir().unwrap();
         let authority = Authority::generate("demo").unwrap();
@@ -60,7 +60,8 @@ impl Cluster {
         Cluster { directory, authority, client, addresses, processes }
     }
 
-    /// Writes the files of a further node, which joins; `replaces` is empty or names whom it replaces.
+    /// Writes the files of a joining node and returns its ID. `replaces` is empty or names a dead
+    /// node.
     pub fn add(&mut self, replaces: &str) -> u16 {
         let id = self.addresses.len() as u16 + 1;
         let mut address = self.addresses[0];
@@ -89,7 +90,7 @@ impl Cluster {
         command
     }
 
-    /// Starts a node by a command of the caller's; its log goes behind the earlier ones.
+    /// Starts a node with a custom command and appends its output to the node's log.
     pub fn spawn(&mut self, id: u16, mut command: Command) {
         let log = std::fs::File::options().create(true).append(true).open(self.path(&format!("n{id}.log"))).unwrap();
         let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().unwrap();
@@ -120,14 +121,14 @@ impl Cluster {
         kill(pid, signal).unwrap();
     }
 
-    /// SIGKILL, and wait until it is gone.
+    /// Sends SIGKILL to a node and waits for it to exit.
     pub fn kill(&mut self, id: u16) {
         let child = self.child(id);
         child.kill().unwrap();
         child.wait().unwrap();
     }
 
-    /// As [`Cluster::wait`], while the tasks of the test go on.
+    /// Waits for a node's process to exit, without blocking the test's other tasks.
     pub async fn wait_async(&mut self, id: u16) -> ExitStatus {
         let end = Instant::now() + DEADLINE;
         loop {
@@ -139,7 +140,7 @@ impl Cluster {
         }
     }
 
-    /// Waits for the end of a node's process.
+    /// Waits for a node's process to exit.
     pub fn wait(&mut self, id: u16) -> ExitStatus {
         let end = Instant::now() + DEADLINE;
         loop {
@@ -159,17 +160,17 @@ impl Cluster {
         self.addresses[usize::from(id) - 1]
     }
 
-    /// An endpoint with the good client's certificate.
+    /// Returns an endpoint with a valid client certificate.
     pub fn endpoint(&self) -> ClientEndpoint {
         ClientEndpoint::new(socket(), &self.client, self.authority.certificate_pem(), "demo").unwrap()
     }
 
-    /// Connects when the node is up.
+    /// Connects to a node, retrying until it is up.
     pub async fn connect(&self, endpoint: &ClientEndpoint, id: u16) -> ClientConnection {
         self.connect_at(endpoint, id, self.address(id)).await
     }
 
-    /// Connects when the node is up at another address than the configured one.
+    /// Connects to a node at `address` instead of its configured address, retrying until it is up.
     pub async fn connect_at(&self, endpoint: &ClientEndpoint, id: u16, address: SocketAddr) -> ClientConnection {
         let end = Instant::now() + DEADLINE;
         loop {
@@ -184,11 +185,12 @@ impl Cluster {
         }
     }
 
-    /// Waits until a node's status is as wanted; `what` is said when it never is.
+    /// Waits until a node's status satisfies `wanted`. `condition` describes it in the failure
+    /// message.
     pub async fn until(
         &self,
         connection: &ClientConnection,
-        what: &str,
+        condition: &str,
         wanted: impl Fn(&StatusReport) -> bool,
     ) -> StatusReport {
         let end = Instant::now() + DEADLINE;
@@ -198,7 +200,7 @@ impl Cluster {
                 return report;
             }
             let id = connection.node().0;
-            assert!(Instant::now() < end, "n{id} never: {what}: {report:#?}\nits log:\n{}", self.log(id));
+            assert!(Instant::now() < end, "n{id} never: {condition}: {report:#?}\nits log:\n{}", self.log(id));
             tokio::time::sleep(Duration::from_millis(10)).await; // poll
         }
     }
@@ -210,7 +212,7 @@ impl Cluster {
         let mut connections = Vec::new();
         for id in 1..=self.addresses.len() as u16 {
             let connection = self.connect(&endpoint, id).await;
-            self.until(&connection, "ready with all links", is_whole).await;
+            self.until(&connection, "ready with all links", is_healthy).await;
             connections.push(connection);
         }
         (endpoint, connections)
@@ -231,7 +233,7 @@ impl Drop for Cluster {
     }
 }
 
-pub fn is_whole(report: &StatusReport) -> bool {
+pub fn is_healthy(report: &StatusReport) -> bool {
     report.ready && report.peers.iter().all(|peer| peer.linked && peer.alive)
 }
 
@@ -258,7 +260,7 @@ pub async fn get(connection: &ClientConnection, key: &str, level: Level) -> Opti
     }
 }
 
-/// Runs the binary to its end.
+/// Runs the binary and returns its exit code, stdout and stderr.
 pub fn run(arguments: &[&str], directory: &Path) -> (Option<i32>, String, String) {
     let output = Command::new(BINARY).args(arguments).current_dir(directory).output().unwrap();
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
