@@ -1,5 +1,7 @@
-//! The clients: the same state machine as in a run on real processes, over connections of the simulated world, with the
-//! real client's account of what became of a request: *not sent* while no connection was made, *unknown* after.
+//! Simulated clients. They run the same state machine as real clients, over simulated connections.
+//!
+//! Failures are classified as in the real client: a request is *not sent* if no connection was
+//! established, and its outcome is *unknown* otherwise.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -14,19 +16,20 @@ use super::recording::Recording;
 use super::settings::SECOND;
 use super::world::{ClientEvent, Event, Wake, World};
 
-/// Longest wait for a connection, as of real clients.
+/// The connection timeout, equal to that of real clients.
 const CONNECT_TIMEOUT: u64 = SECOND;
 
-/// All clients, and the readers after them.
+/// The workload clients, and later the clients that perform the final reads.
 #[derive(Debug)]
 pub(super) struct Clients {
     clients: BTreeMap<u32, Client>,
-    /// Longest wait for an answer, nanoseconds.
+    /// The request timeout in nanoseconds.
     timeout: u64,
-    /// Calls so far, over all clients.
+    /// The number of calls that all clients have started.
     calls: u64,
-    /// Idle clients start nothing any more.
+    /// Whether clients must not start new operations.
     stopping: bool,
+    /// The number of clients that are not done.
     busy: usize,
 }
 
@@ -35,28 +38,30 @@ struct Client {
     process: ClientProcess,
     connections: BTreeMap<NodeId, ConnectionId>,
     call: Option<Call>,
-    /// Of a reader: keys without an answer. A key that has one is not read again.
+    /// For a final reader, the keys that it has not read successfully. Each key needs one success.
     unanswered: Option<BTreeSet<String>>,
     done: bool,
 }
 
+/// A request in flight.
 #[derive(Debug)]
 struct Call {
     number: u64,
     node: NodeId,
     connection: ConnectionId,
-    /// Until there is a connection.
+    /// The request, while it waits for the connection to be established.
     unsent: Option<ClientRequest>,
     began: u64,
 }
 
 impl Clients {
-    /// None yet.
+    /// Creates an empty set of clients with the given request timeout.
     pub(super) fn new(timeout_ms: u64) -> Clients {
         Clients { clients: BTreeMap::new(), timeout: timeout_ms * 1_000_000, calls: 0, stopping: false, busy: 0 }
     }
 
-    /// A client of `slot` (of `slots`). With `keys` it is a reader: done when every key has an answer.
+    /// Adds a client in `slot`, out of `slots` in total. With `keys`, the client is a final reader,
+    /// which is done when it has read every key.
     pub(super) fn add(
         &mut self,
         world: &mut World,
@@ -70,17 +75,17 @@ impl Clients {
         let before = self.clients.insert(slot, client);
         assert!(before.is_none(), "a slot has one client");
         self.busy += 1;
-        // The load may have ended when all clients were done already.
+        // `stop` may have been called after all earlier clients were already done.
         self.stopping = false;
         world.queue.push(world.now(), Event::Wake(Wake::Client(slot)));
     }
 
-    /// Whether every client is done.
+    /// Returns whether every client is done.
     pub(super) fn are_done(&self) -> bool {
         self.busy == 0
     }
 
-    /// Clients that are idle start nothing any more; open operations come to their end.
+    /// Stops clients from starting new operations. Operations in flight still complete.
     pub(super) fn stop(&mut self) {
         self.stopping = true;
         let idle = self.clients.values_mut().filter(|client| !client.done && client.call.is_none());
@@ -90,7 +95,8 @@ impl Clients {
         }
     }
 
-    /// Makes room for the readers: operations that were skipped, and that were still to come.
+    /// Removes all clients, so that the final readers can be added. Returns the numbers of
+    /// operations that were skipped and that were not yet started.
     pub(super) fn clear(&mut self, world: &mut World) -> (u64, u64) {
         assert!(self.are_done(), "clients leave when they are done");
         let mut undone = (0, 0);
@@ -104,7 +110,7 @@ impl Clients {
         undone
     }
 
-    /// A client is due, or free.
+    /// Starts the next operation of an idle client, or schedules a wake-up for when it is due.
     pub(super) fn act(&mut self, world: &mut World, recording: &mut Recording, slot: u32) {
         let Some(client) = self.clients.get_mut(&slot) else { return };
         if client.done || client.call.is_some() {
@@ -133,8 +139,8 @@ impl Clients {
                     let number = self.calls;
                     let began = world.now();
                     world.hash.trace(|trace| trace.call(began, number, slot, call.node));
-                    let known = client.connections.get(&call.node).copied();
-                    let (connection, unsent) = match known {
+                    let existing = client.connections.get(&call.node).copied();
+                    let (connection, unsent) = match existing {
                         Some(connection) => {
                             world.send_request(connection, number, call.request);
                             (connection, None)
@@ -154,8 +160,8 @@ impl Clients {
         }
     }
 
-    /// A client hears something.
-    pub(super) fn hear(&mut self, world: &mut World, recording: &mut Recording, event: ClientEvent) {
+    /// Handles a network event for a client.
+    pub(super) fn handle_event(&mut self, world: &mut World, recording: &mut Recording, event: ClientEvent) {
         match event {
             ClientEvent::Connected { slot, connection } => {
                 let Some(client) = self.clients.get_mut(&slot) else { return };
@@ -175,7 +181,7 @@ impl Clients {
             }
             ClientEvent::Lost { slot, connection, reason } => {
                 let Some(client) = self.clients.get_mut(&slot) else { return };
-                client.connections.retain(|_, known| *known != connection);
+                client.connections.retain(|_, other| *other != connection);
                 let Some(call) = client.call.as_ref().filter(|call| call.connection == connection) else { return };
                 let error = match call.unsent {
                     Some(_) => CallError::NotSent(format!("not sent: no connection to {}: {reason}", call.node)),
@@ -186,7 +192,7 @@ impl Clients {
         }
     }
 
-    /// No connection was made in time.
+    /// Fails a call whose connection was not established in time.
     pub(super) fn connect_timeout(&mut self, world: &mut World, recording: &mut Recording, slot: u32, number: u64) {
         let Some(call) = self.open_call(slot, number).filter(|call| call.unsent.is_some()) else { return };
         let (connection, node, waited) = (call.connection, call.node, (world.now() - call.began) / 1_000_000);
@@ -195,7 +201,7 @@ impl Clients {
         self.complete(world, recording, slot, Err(CallError::NotSent(reason)));
     }
 
-    /// No answer came in time.
+    /// Completes a call that received no response in time. Its outcome is unknown.
     pub(super) fn call_timeout(&mut self, world: &mut World, recording: &mut Recording, slot: u32, number: u64) {
         let timeout_ms = self.timeout / 1_000_000;
         let Some(call) = self.open_call(slot, number) else { return };

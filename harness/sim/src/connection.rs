@@ -1,14 +1,16 @@
-//! A connection: two sides, two directions, three ordered lanes in each.
+//! The data types of a simulated QUIC connection: two sides, two directions, and three ordered
+//! lanes (prioritized streams) in each direction.
 //!
 //! ```text
-//! dialler: Initial ->            <- Accepted          one round trip: a client may ask now
-//!          Hello (control) ->    <- Hello (control)   between nodes: the acceptor's link is up after one and a half
-//!                                                     round trips, the dialler's after two
+//! dialer: Initial ->            <- Accepted          a client can send after 1 round trip
+//!         Hello (control) ->    <- Hello (control)   between nodes, the acceptor's link is up
+//!                                                    after 1.5 round trips, the dialer's after 2
 //! ```
 //!
-//! A side ends by itself, without the other hearing of it, after the idle time-out; with a word when it is closed on purpose; and
-//! it hears of a peer that no longer knows the connection (its process is another one) as soon as it sends something.
-//! Types only; what moves them is in [`super::wire`] (streams) and [`super::links`] (who is whose link).
+//! A side can end in three ways. It times out when idle, without notifying the peer. It is closed
+//! on purpose, which notifies the peer. Or it sends to a restarted peer and receives a reset.
+//!
+//! The behavior is in [`super::wire`] (packets and streams) and [`super::links`] (handshakes).
 
 use std::collections::VecDeque;
 
@@ -21,23 +23,23 @@ use hearsay_plan::Endpoint;
 
 use super::noise::Noise;
 
-/// Names a connection for the life of the world.
+/// Identifies a connection. An ID is never reused within a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ConnectionId {
-    pub(super) place: u32,
+    pub(super) index: u32,
     pub(super) generation: u32,
 }
 
-/// Whoever can hold a connection.
+/// A node or client at one end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Party {
     Node(NodeId),
-    /// A client's slot.
+    /// A client, identified by its slot.
     Client(u32),
 }
 
 impl Party {
-    /// Where partitions see it.
+    /// Returns the endpoint to which network faults apply. All clients share one endpoint.
     pub(super) fn endpoint(self) -> Endpoint {
         match self {
             Party::Node(node) => Endpoint::Node(node),
@@ -46,79 +48,82 @@ impl Party {
     }
 }
 
-/// What travels on a stream, in order. Contents are boxed: every event has the size of the largest, and is moved several times.
+/// A unit of data on a stream. Payloads are boxed because every event is as large as the largest
+/// variant and is moved several times.
 #[derive(Clone, Debug)]
 pub(super) enum Frame {
     Hello,
-    /// Nothing; its sender wants to know whether the connection lives.
+    /// An empty frame that tests whether the connection is alive.
     Probe,
-    /// With the number that stands for it in the run's hash.
+    /// A peer message, with the number that identifies it in the run hash.
     Message(u64, Box<PeerMessage>),
-    /// With the number of the client's call.
+    /// A client request, with its call number.
     Request(u64, Box<ClientRequest>),
-    /// With the number of the client's call.
+    /// A response, with the call number of its request.
     Response(u64, Box<ClientResponse>),
 }
 
-/// What travels from side to side.
+/// A packet between the two sides of a connection.
 #[derive(Clone, Debug)]
 pub(super) enum Packet {
-    /// The dialler's first.
+    /// The dialer's first packet.
     Initial,
-    /// The answer to it.
+    /// The acceptor's response to `Initial`.
     Accepted,
-    /// On a stream, with its bytes.
+    /// A stream frame, with its size in bytes.
     Frame(Lane, Frame, u32),
-    /// A message that may be lost, with the number that stands for it in the run's hash.
+    /// An unreliable message, with the number that identifies it in the run hash.
     Datagram(u64, Box<PeerMessage>),
-    /// "I live."
+    /// A keep-alive packet.
     Ping,
-    /// "I know no such connection."
+    /// The response to a packet for a connection that the receiver does not know.
     Reset,
-    /// It was closed on purpose; `duplicate`: in favour of another of the same pair.
+    /// An intentional close. `duplicate` means that the pair uses another connection instead.
     Close { duplicate: bool },
 }
 
-/// What one side knows of its connection.
+/// The state of a connection at one side.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct End {
-    /// It holds the connection.
+    /// Whether this side has the connection open.
     pub(super) open: bool,
-    /// Between nodes: it is this side's link. Of a client: the handshake is done.
+    /// For a node, whether this connection is its link to the peer. For a client, whether the
+    /// handshake is complete.
     pub(super) up: bool,
-    /// When it heard of the other side last.
+    /// The time at which this side last received something from the peer.
     pub(super) heard: u64,
 }
 
 #[derive(Debug)]
-struct Waiting {
+struct PendingFrame {
     frame: Frame,
     bytes: u32,
-    left: u32,
+    remaining: u32,
 }
 
-/// What waits to be sent, per lane. Mostly nothing does, and then it takes no room in its connection.
+/// The send queues of the three lanes. They are usually empty and then need no allocation.
 #[derive(Debug, Default)]
 pub(super) struct LaneQueues(Option<Box<[LaneQueue; 3]>>);
 
 #[derive(Debug, Default)]
 struct LaneQueue {
-    frames: VecDeque<Waiting>,
+    frames: VecDeque<PendingFrame>,
     bytes: usize,
-    /// So many at its front were on their way already, and went back. They do not count for the limits.
-    returned: usize,
+    /// The number of frames at the front that were in flight and were requeued for retransmission.
+    /// They do not count toward the queue limits.
+    requeued: usize,
 }
 
-/// A frame taken out of its queue.
+/// A frame that was removed from its queue.
 #[derive(Debug)]
 pub(super) struct Queued {
     pub(super) lane: Lane,
     pub(super) frame: Frame,
     pub(super) bytes: u32,
-    /// Bytes that have not been on the line yet: only the last of its parts makes it arrive.
-    pub(super) left: u32,
-    /// It had been on its way before.
-    pub(super) returned: bool,
+    /// The number of bytes not yet transmitted. The frame arrives with its last part.
+    pub(super) remaining: u32,
+    /// Whether the frame is a retransmission.
+    pub(super) requeued: bool,
 }
 
 impl LaneQueues {
@@ -130,68 +135,68 @@ impl LaneQueues {
         self.0.as_deref().map_or(&[], |lanes| lanes)
     }
 
-    /// Queues a frame of `bytes`; false when the lane is full.
+    /// Queues a frame of size `bytes`. Returns false if the lane is full.
     pub(super) fn push(&mut self, lane: Lane, frame: Frame, bytes: u32) -> bool {
         let queue = self.lane(lane);
-        if !has_room(lane, queue.frames.len() - queue.returned, queue.bytes, bytes as usize) {
+        if !has_room(lane, queue.frames.len() - queue.requeued, queue.bytes, bytes as usize) {
             return false;
         }
         queue.bytes += bytes as usize;
-        queue.frames.push_back(Waiting { frame, bytes, left: bytes });
+        queue.frames.push_back(PendingFrame { frame, bytes, remaining: bytes });
         true
     }
 
-    /// What waits, lane by lane.
+    /// Returns the queued frames, lane by lane.
     pub(super) fn frames(&self) -> impl Iterator<Item = &Frame> {
         self.lanes().iter().flat_map(|queue| &queue.frames).map(|waiting| &waiting.frame)
     }
 
-    /// Puts back what was just taken.
+    /// Puts a frame that was just popped back at the front of its lane.
     pub(super) fn put_back(&mut self, queued: Queued) {
-        let Queued { lane, frame, bytes, left, returned } = queued;
+        let Queued { lane, frame, bytes, remaining, requeued } = queued;
         let queue = self.lane(lane);
-        if returned {
-            queue.returned += 1;
+        if requeued {
+            queue.requeued += 1;
         } else {
             queue.bytes += bytes as usize;
         }
-        queue.frames.push_front(Waiting { frame, bytes, left });
+        queue.frames.push_front(PendingFrame { frame, bytes, remaining });
     }
 
-    /// Takes in what was on its way and did not arrive, behind those of its lane that came back before. There are at most as
-    /// many as were on their way.
-    pub(super) fn give_back(&mut self, lane: Lane, frame: Frame, bytes: u32) {
+    /// Requeues a frame that was in flight and did not arrive, after earlier retransmissions in its
+    /// lane. The number of such frames is bounded by the number that were in flight.
+    pub(super) fn requeue(&mut self, lane: Lane, frame: Frame, bytes: u32) {
         let queue = self.lane(lane);
-        queue.frames.insert(queue.returned, Waiting { frame, bytes, left: bytes });
-        queue.returned += 1;
+        queue.frames.insert(queue.requeued, PendingFrame { frame, bytes, remaining: bytes });
+        queue.requeued += 1;
     }
 
-    /// Whether frames of this lane came back.
-    pub(super) fn has_returned(&self, lane: Lane) -> bool {
-        self.lanes().get(lane_index(lane)).is_some_and(|queue| queue.returned > 0)
+    /// Returns whether `lane` has frames to retransmit.
+    pub(super) fn has_requeued(&self, lane: Lane) -> bool {
+        self.lanes().get(lane_index(lane)).is_some_and(|queue| queue.requeued > 0)
     }
 
-    /// Whether frames of any lane came back.
-    pub(super) fn any_returned(&self) -> bool {
-        self.lanes().iter().any(|queue| queue.returned > 0)
+    /// Returns whether any lane has frames to retransmit.
+    pub(super) fn any_requeued(&self) -> bool {
+        self.lanes().iter().any(|queue| queue.requeued > 0)
     }
 
-    /// The first frame of the lane with the highest priority that has one.
+    /// Removes the first frame of the non-empty lane with the highest priority.
     pub(super) fn pop(&mut self) -> Option<Queued> {
         let lanes = self.0.as_mut()?;
         let lane = LANES.into_iter().find(|&lane| !lanes[lane_index(lane)].frames.is_empty())?;
         let queue = &mut lanes[lane_index(lane)];
-        let Waiting { frame, bytes, left } = queue.frames.pop_front()?;
-        let returned = queue.returned > 0;
-        if returned {
-            queue.returned -= 1;
+        let PendingFrame { frame, bytes, remaining } = queue.frames.pop_front()?;
+        let requeued = queue.requeued > 0;
+        if requeued {
+            queue.requeued -= 1;
         } else {
             queue.bytes -= bytes as usize;
         }
         if self.is_empty() {
             self.0 = None;
         }
-        Some(Queued { lane, frame, bytes, left, returned })
+        Some(Queued { lane, frame, bytes, remaining, requeued })
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -203,34 +208,35 @@ impl LaneQueues {
     }
 }
 
-/// The way from one side to the other.
+/// The sending state of one direction of a connection.
 #[derive(Debug)]
 pub(super) struct Direction {
     pub(super) queues: LaneQueues,
-    /// When the last frame of each lane arrives: none overtakes it.
+    /// The arrival time of the last frame on each lane. Later frames must arrive after it.
     pub(super) last_arrival: [u64; 3],
-    /// The sender's line is busy until then.
+    /// The time until which the sender is busy transmitting.
     pub(super) busy_until: u64,
-    /// An event will send what is queued.
+    /// Whether a `Drain` event is scheduled to send the queued frames.
     pub(super) draining: bool,
-    /// Nothing gets through; what is queued is tried again from time to time.
+    /// Whether packets fail to get through. Queued frames are then retried with backoff.
     pub(super) stalled: bool,
-    /// Tells the retry that is meant from those that were overtaken by events.
+    /// The number of the current `Retry` event. Events with another number are stale.
     pub(super) retry: u32,
-    /// Retries so far without an answer.
+    /// The number of consecutive retries that failed.
     pub(super) retries: u32,
-    /// A fresh packet got through: the retry is near.
-    pub(super) nudged: bool,
-    /// Frames on their way.
+    /// Whether a new packet got through and an early retry is already scheduled.
+    pub(super) early_retry_scheduled: bool,
+    /// The number of frames in flight.
     pub(super) in_flight: u32,
-    /// Of the frames on streams.
+    /// The random source for stream frames.
     pub(super) noise: Noise,
-    /// Of what is outside of the streams. Its own, so that a heartbeat shifts nothing else.
-    pub(super) loose_noise: Noise,
+    /// The random source for packets outside the streams. It is separate so that a heartbeat does
+    /// not shift the delays of stream frames.
+    pub(super) packet_noise: Noise,
 }
 
 impl Direction {
-    pub(super) fn new(noise: Noise, loose_noise: Noise) -> Direction {
+    pub(super) fn new(noise: Noise, packet_noise: Noise) -> Direction {
         Direction {
             queues: LaneQueues::default(),
             last_arrival: [0; 3],
@@ -239,32 +245,32 @@ impl Direction {
             stalled: false,
             retry: 0,
             retries: 0,
-            nudged: false,
+            early_retry_scheduled: false,
             in_flight: 0,
             noise,
-            loose_noise,
+            packet_noise,
         }
     }
 }
 
-/// A connection.
+/// A simulated connection, with the state of both sides.
 #[derive(Debug)]
 pub(super) struct Connection {
     pub(super) id: ConnectionId,
-    /// By [`Side`].
+    /// The two parties, indexed by [`Side`].
     pub(super) parties: [Party; 2],
     pub(super) ends: [End; 2],
-    /// By the side that sends.
+    /// The two directions, indexed by the sending side.
     pub(super) directions: [Direction; 2],
-    /// The starts of the processes at both ends, by [`Side`]; 0 for a client.
+    /// The start counts of the two processes, indexed by [`Side`]. A client has 0.
     pub(super) incarnations: [u64; 2],
-    /// It is a dial under way of its dialler, which is a node.
+    /// Whether the dialer is a node and its dial is still in progress.
     pub(super) dialling: bool,
-    /// The dialler has heard the acceptor's answer.
+    /// Whether the dialer has received `Accepted`.
     pub(super) answered: bool,
-    /// The dialler has asked so often whether the acceptor lives, and heard nothing.
+    /// The number of consecutive unanswered pings from the dialer.
     pub(super) pings: u32,
-    /// What reached a dialler whose own hello was not answered yet.
+    /// Frames that reached the dialer before the response to its hello.
     pub(super) early: Vec<(Lane, Frame)>,
 }
 
@@ -278,11 +284,11 @@ impl Connection {
     pub(super) fn is_open(&self, side: Side) -> bool {
         self.ends[side as usize].open
     }
-    /// The way that starts at `side`.
+    /// Returns the direction in which `side` sends.
     pub(super) fn direction(&mut self, side: Side) -> &mut Direction {
         &mut self.directions[side as usize]
     }
-    /// Whether both ends are nodes.
+    /// Returns whether both parties are nodes.
     pub(super) fn between_nodes(&self) -> bool {
         matches!(self.parties, [Party::Node(_), Party::Node(_)])
     }

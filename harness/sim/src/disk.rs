@@ -1,75 +1,77 @@
-//! A node's disk: batches gather, one group at a time is synced, and only what was synced is sure to survive a power cut.
+//! A simulated disk with group commit. Batches accumulate, one group at a time is synced, and only
+//! synced batches are guaranteed to survive a power cut.
 //!
 //! ```text
-//! gather -> gathering --sync begins--> in flight --synced--> content
-//!               |                          |
-//!             lost with the process      crash: the page cache keeps it
-//!                                        power cut: lost; torn: a drawn number of its first batches made it
+//! append -> pending --sync begins--> in flight --sync ends--> content
+//!              |                         |
+//!       lost with the process     crash: survives in the page cache
+//!                                 power cut: lost, or a random prefix survives if it is torn
 //! ```
 //!
-//! A batch is there as a whole or not at all, and never without those before it, as the store of a real node has it.
+//! As in the real store, batches are atomic, and a batch never survives without all earlier ones.
 
 use std::collections::BTreeMap;
 
 use hearsay_core::{RecoveredState, WriteBatch};
 
-/// Orders batches: a ticket is durable when it, and all lower ones, are.
+/// The sequence number of a batch. Batches become durable in ticket order.
 pub(super) type Ticket = u64;
 
-/// What the end of a process left of the batches that were not synced.
+/// The fate of the unsynced batches when a process died.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct CrashLoss {
-    /// Batches that made it although their sync had not ended.
+    /// The number of batches that survived although their sync had not finished.
     pub(super) kept: u64,
-    /// Batches that are gone.
+    /// The number of batches that were lost.
     pub(super) lost: u64,
 }
 
-/// The disk.
+/// The disk of one node.
 #[derive(Debug, Default)]
 pub(super) struct Disk {
     content: BTreeMap<Vec<u8>, Vec<u8>>,
     in_flight: Vec<WriteBatch>,
-    gathering: Vec<WriteBatch>,
+    pending: Vec<WriteBatch>,
     last: Ticket,
     durable: Ticket,
-    /// Something on it was changed at rest.
+    /// Whether a fault has corrupted the stored data.
     is_damaged: bool,
 }
 
 impl Disk {
-    /// Takes a batch; its ticket.
-    pub(super) fn gather(&mut self, batch: WriteBatch) -> Ticket {
-        self.gathering.push(batch);
+    /// Adds a batch to the next group and returns its ticket.
+    pub(super) fn append(&mut self, batch: WriteBatch) -> Ticket {
+        self.pending.push(batch);
         self.last += 1;
         self.last
     }
 
-    /// The ticket of the last batch: what an output without one has to wait for.
+    /// Returns the ticket of the latest batch. An output without its own batch must wait for it.
     pub(super) fn last(&self) -> Ticket {
         self.last
     }
 
-    /// The last ticket that is durable.
+    /// Returns the highest durable ticket.
     pub(super) fn durable(&self) -> Ticket {
         self.durable
     }
 
-    /// Whether this ticket, and all before, are durable.
+    /// Returns whether `ticket` and all earlier tickets are durable.
     pub(super) fn is_durable(&self, ticket: Ticket) -> bool {
         ticket <= self.durable
     }
 
-    /// Begins a sync of all that has gathered, unless there is nothing or one is under way.
+    /// Starts to sync the pending batches. Returns false if there are none or a sync is in
+    /// progress.
     pub(super) fn begin_sync(&mut self) -> bool {
-        if !self.in_flight.is_empty() || self.gathering.is_empty() {
+        if !self.in_flight.is_empty() || self.pending.is_empty() {
             return false;
         }
-        std::mem::swap(&mut self.in_flight, &mut self.gathering);
+        std::mem::swap(&mut self.in_flight, &mut self.pending);
         true
     }
 
-    /// The sync under way has ended; how many batches it made durable.
+    /// Completes the sync in progress and returns the number of batches that became durable.
     pub(super) fn synced(&mut self) -> u64 {
         let count = self.in_flight.len() as u64;
         assert!(count > 0, "no sync is in progress");
@@ -80,38 +82,40 @@ impl Disk {
         count
     }
 
-    /// Whether there are batches that are not synced.
+    /// Returns whether any batch is not yet synced.
     pub(super) fn has_unsynced(&self) -> bool {
-        !self.in_flight.is_empty() || !self.gathering.is_empty()
+        !self.in_flight.is_empty() || !self.pending.is_empty()
     }
 
-    /// The process dies: the system still has what it was handed.
+    /// Simulates a process crash. The operating system retains the batches in flight.
     pub(super) fn crash(&mut self) -> CrashLoss {
-        self.lose(usize::MAX)
+        self.discard_unsynced(usize::MAX)
     }
 
-    /// The process dies, and its machine with it. `draw`, of a torn one, chooses below its argument.
+    /// Simulates a power cut. For a torn write, `draw(n)` picks how many batches in flight survive,
+    /// as a number below `n`.
     pub(super) fn power_cut(&mut self, draw: Option<impl FnOnce(usize) -> usize>) -> CrashLoss {
         let kept = draw.map_or(0, |draw| draw(self.in_flight.len() + 1));
-        self.lose(kept)
+        self.discard_unsynced(kept)
     }
 
-    /// Keeps so many of the batches in flight.
-    fn lose(&mut self, kept: usize) -> CrashLoss {
+    /// Persists the first `kept` batches in flight and discards all other unsynced batches.
+    fn discard_unsynced(&mut self, kept: usize) -> CrashLoss {
         let in_flight = std::mem::take(&mut self.in_flight);
-        let unsynced = (in_flight.len() + self.gathering.len()) as u64;
+        let unsynced = (in_flight.len() + self.pending.len()) as u64;
         let kept = kept.min(in_flight.len());
         for batch in in_flight.into_iter().take(kept) {
             self.apply(batch);
         }
-        self.gathering.clear();
+        self.pending.clear();
         self.durable = self.last;
         CrashLoss { kept: kept as u64, lost: unsynced - kept as u64 }
     }
 
-    /// Removes everything; how many entries and bytes there were. Nobody may be writing.
+    /// Erases the disk and returns the numbers of entries and bytes removed. The process must be
+    /// down.
     pub(super) fn wipe(&mut self) -> (u64, u64) {
-        assert!(self.in_flight.is_empty() && self.gathering.is_empty(), "a disk is wiped after its process has died");
+        assert!(self.in_flight.is_empty() && self.pending.is_empty(), "a disk is wiped after its process has died");
         let bytes = self.content.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum();
         let entries = self.content.len() as u64;
         self.content.clear();
@@ -119,23 +123,23 @@ impl Disk {
         (entries, bytes)
     }
 
-    /// Changes something at rest; how many entries there are to change.
+    /// Marks the stored data as corrupted, if there is any, and returns the number of entries.
     pub(super) fn damage(&mut self) -> u64 {
         self.is_damaged = !self.content.is_empty();
         self.entries()
     }
 
-    /// Whether something was changed at rest.
+    /// Returns whether the stored data is corrupted.
     pub(super) fn is_damaged(&self) -> bool {
         self.is_damaged
     }
 
-    /// Entries that are durable.
+    /// Returns the number of durable entries.
     pub(super) fn entries(&self) -> u64 {
         self.content.len() as u64
     }
 
-    /// What a process finds when it starts.
+    /// Returns the state that a process reads when it starts.
     pub(super) fn recover(&self) -> RecoveredState {
         RecoveredState { entries: self.content.iter().map(|(key, value)| (key.clone(), value.clone())).collect() }
     }
@@ -163,14 +167,14 @@ mod tests {
     fn one_group_at_a_time_becomes_durable_in_order() {
         let mut disk = Disk::default();
         assert!(!disk.begin_sync());
-        let first = disk.gather(put(1));
+        let first = disk.append(put(1));
         assert!(disk.begin_sync());
-        let second = disk.gather(put(2));
+        let second = disk.append(put(2));
         assert!(!disk.begin_sync(), "a sync is under way");
         assert_eq!(disk.synced(), 1);
         assert!(disk.is_durable(first) && !disk.is_durable(second));
         assert!(disk.begin_sync());
-        let delete = disk.gather(WriteBatch { puts: vec![], deletes: vec![vec![1]] });
+        let delete = disk.append(WriteBatch { puts: vec![], deletes: vec![vec![1]] });
         disk.synced();
         assert!(disk.is_durable(second) && !disk.is_durable(delete));
         assert_eq!(keys(&disk), [1, 2]);
@@ -180,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_keeps_what_was_in_flight_and_a_power_cut_at_most_a_drawn_beginning_of_it() {
+    fn a_crash_keeps_batches_in_flight_and_a_power_cut_keeps_at_most_a_prefix() {
         type End = fn(&mut Disk) -> CrashLoss;
         let ends: [(usize, End); 5] = [
             (0, |disk| disk.power_cut(None::<fn(usize) -> usize>)),
@@ -191,13 +195,13 @@ mod tests {
         ];
         for (kept, end) in ends {
             let mut disk = Disk::default();
-            disk.gather(put(0));
+            disk.append(put(0));
             disk.begin_sync();
             disk.synced();
-            disk.gather(put(1));
-            disk.gather(put(2));
+            disk.append(put(1));
+            disk.append(put(2));
             disk.begin_sync();
-            disk.gather(put(3));
+            disk.append(put(3));
             assert!(disk.has_unsynced());
             let loss = end(&mut disk);
             assert!(!disk.has_unsynced());

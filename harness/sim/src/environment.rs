@@ -1,7 +1,8 @@
-//! The environment of a simulated run: the world, the clients and the history, and the executor that lets a run go on in virtual time.
+//! The engine's [`Environment`] for a simulated run, and an executor that runs on virtual time.
 //!
-//! The run is one future. It waits for times, which are events of the world's queue, and for conditions, which are looked at when a client
-//! has heard something or a node has died. Wakes come in the order of those events, so equal plans give equal runs.
+//! The run is a single future. It waits for timers, which are events in the world's queue, and for
+//! conditions, which are checked after a client event or a node's death. Wake-ups follow the order
+//! of the events, so equal plans produce equal runs.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -30,35 +31,35 @@ use hearsay_engine::{Environment, FaultLine, Undone};
 use hearsay_faults::{Done, Primitives};
 use hearsay_plan::Plan;
 
-/// Longest wait for the nodes to serve, at the start.
-const READY_WITHIN: Duration = Duration::from_secs(60);
-/// Between two looks at the cluster.
-const LOOK_INTERVAL: u64 = 100 * MILLISECOND;
-/// For each node: in large clusters looks would be most of what happens.
-const LOOK_INTERVAL_PER_NODE: u64 = 100 * MICROSECOND;
-/// Between two samples of the nodes' counters.
+/// The timeout for all nodes to become ready at the start.
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
+/// The minimum interval between two polls of the cluster's status.
+const POLL_INTERVAL: u64 = 100 * MILLISECOND;
+/// The poll interval per node. Without this scaling, polls would dominate in large clusters.
+const POLL_INTERVAL_PER_NODE: u64 = 100 * MICROSECOND;
+/// The minimum interval between two samples of the nodes' counters.
 const SAMPLE_INTERVAL: u64 = SECOND;
-/// For each node: the lines of all samples are a kilobyte each.
+/// The sample interval per node. Each node's sample takes about a kilobyte.
 const SAMPLE_INTERVAL_PER_NODE: u64 = MILLISECOND;
-/// Longest wait for an answer along the clients' path.
-const REACHED_WITHIN: Duration = Duration::from_secs(1);
-/// Slots from here on belong to the harness, which asks nodes along the clients' path.
+/// The timeout of a reachability probe.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The first client slot that is reserved for the harness's reachability probes.
 const PROBE_SLOTS: u32 = u32::MAX - u16::MAX as u32;
-/// Clients number their calls from 1, and a trace knows a call by its number alone.
+/// The call number of every probe. A trace identifies calls by number, and clients count from 1.
 const PROBE_CALL: u64 = 0;
 
-/// What a future waits for, besides a time.
+/// A condition for which a future can wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Condition {
-    /// More writes are acknowledged than so many.
+    /// More than this number of writes have been acknowledged.
     Acknowledged(u64),
     /// Every client is done.
     ClientsDone,
-    /// A node's replica broke an invariant of its own: the run looks no further.
+    /// A replica panicked, which ends the run.
     Died,
 }
 
-/// All that changes while a simulated run goes on.
+/// The mutable state of a simulated run.
 #[derive(Debug)]
 pub(super) struct State {
     pub(super) world: World,
@@ -66,16 +67,16 @@ pub(super) struct State {
     pub(super) clients: Clients,
     pub(super) fault_lines: Vec<u8>,
     pub(super) metrics: Vec<u8>,
-    /// Who waits for a time, by the number of the wake.
+    /// The wakers of futures that wait for a time, by wait ID.
     timers: BTreeMap<u64, Waker>,
-    /// Who waits for a condition.
+    /// The wakers of futures that wait for a condition, by wait ID.
     conditions: BTreeMap<u64, (Condition, Waker)>,
-    /// Nodes that are asked along the clients' path. Several proofs may ask one node at a time.
+    /// The probes in flight. Several recovery checks may probe the same node at once.
     probes: BTreeMap<ConnectionId, Probe>,
-    waits: u64,
+    next_wait_id: u64,
 }
 
-/// A question along the clients' path.
+/// A status request that tests whether clients can reach a node.
 #[derive(Debug)]
 struct Probe {
     answer: Option<Result<(), String>>,
@@ -91,10 +92,10 @@ impl State {
         }
     }
 
-    /// Carries out one event; false when there is none.
+    /// Processes one event. Returns false if the queue is empty.
     fn step(&mut self) -> bool {
         let State { world, recording, clients, .. } = self;
-        let mut heard = match world.step() {
+        let mut clients_progressed = match world.step() {
             Step::Nothing => return false,
             Step::World => false,
             Step::Wake(wake) => {
@@ -108,25 +109,25 @@ impl State {
             }
         };
         while let Some(event) = self.world.next_client_event() {
-            heard = true;
+            clients_progressed = true;
             match event.slot() {
-                PROBE_SLOTS.. => self.hear_probe(event),
-                _ => self.clients.hear(&mut self.world, &mut self.recording, event),
+                PROBE_SLOTS.. => self.handle_probe_event(event),
+                _ => self.clients.handle_event(&mut self.world, &mut self.recording, event),
             }
         }
-        if heard || self.world.died().is_some() {
-            self.look_at_conditions();
+        if clients_progressed || self.world.died().is_some() {
+            self.check_conditions();
         }
         true
     }
 
-    fn look_at_conditions(&mut self) {
+    fn check_conditions(&mut self) {
         while let Some((&wait, _)) = self.conditions.iter().find(|(_, (condition, _))| self.holds(*condition)) {
             self.conditions.remove(&wait).into_iter().for_each(|(_, waker)| waker.wake());
         }
     }
 
-    fn hear_probe(&mut self, event: ClientEvent) {
+    fn handle_probe_event(&mut self, event: ClientEvent) {
         let (ClientEvent::Connected { connection, .. }
         | ClientEvent::Response { connection, .. }
         | ClientEvent::Lost { connection, .. }) = event;
@@ -150,7 +151,7 @@ pub(super) struct Simulation<'a> {
     pub(super) state: RefCell<State>,
 }
 
-/// Whether the run has something to do.
+/// A flag that is set when the run's future must be polled.
 struct Woken(AtomicBool);
 
 impl TaskWake for Woken {
@@ -160,7 +161,7 @@ impl TaskWake for Woken {
 }
 
 impl<'a> Simulation<'a> {
-    /// A world with its nodes started.
+    /// Creates the environment for a world whose nodes have been started.
     pub(super) fn new(plan: &'a Plan, world: World) -> Simulation<'a> {
         let load = Load::of(plan);
         let timeout_ms = u64::try_from(load.timeout().as_millis()).unwrap_or(u64::MAX);
@@ -173,12 +174,12 @@ impl<'a> Simulation<'a> {
             timers: BTreeMap::new(),
             conditions: BTreeMap::new(),
             probes: BTreeMap::new(),
-            waits: 0,
+            next_wait_id: 0,
         };
         Simulation { plan, load, state: RefCell::new(state) }
     }
 
-    /// Lets a future go on until it is done, and with it the world.
+    /// Runs a future to completion, advancing the world whenever the future waits.
     pub(super) fn drive<T>(&self, run: impl Future<Output = T>) -> T {
         let woken = Arc::new(Woken(AtomicBool::new(true)));
         let waker = Waker::from(Arc::clone(&woken));
@@ -197,7 +198,7 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    /// Waits for a condition.
+    /// Returns a future that completes when `condition` holds.
     pub(super) fn until(&self, condition: Condition) -> Wait<'_> {
         Wait { state: &self.state, condition, wait: None }
     }
@@ -207,7 +208,7 @@ impl<'a> Simulation<'a> {
     }
 }
 
-/// A wait for a condition. Dropped, it waits no more.
+/// A future that waits for a condition. Dropping it cancels the wait.
 pub(super) struct Wait<'a> {
     state: &'a RefCell<State>,
     condition: Condition,
@@ -222,8 +223,8 @@ impl Future for Wait<'_> {
         if state.holds(self.condition) {
             return Poll::Ready(());
         }
-        let wait = self.wait.unwrap_or(state.waits);
-        state.waits = state.waits.max(wait + 1);
+        let wait = self.wait.unwrap_or(state.next_wait_id);
+        state.next_wait_id = state.next_wait_id.max(wait + 1);
         state.conditions.insert(wait, (self.condition, context.waker().clone()));
         drop(state);
         self.wait = Some(wait);
@@ -239,7 +240,7 @@ impl Drop for Wait<'_> {
     }
 }
 
-/// A wait for a time of the world.
+/// A future that waits for a virtual time.
 pub(super) struct Sleep<'a> {
     state: &'a RefCell<State>,
     until: u64,
@@ -247,7 +248,7 @@ pub(super) struct Sleep<'a> {
 }
 
 impl<'a> Sleep<'a> {
-    /// Until a time of the run.
+    /// Sleeps until `time`, which is measured from the start of the workload.
     pub(super) fn until(simulation: &'a Simulation<'_>, time: u64) -> Sleep<'a> {
         let until = simulation.state.borrow().recording.world_time(time);
         Sleep { state: &simulation.state, until, wait: None }
@@ -265,8 +266,8 @@ impl Future for Sleep<'_> {
         let wait = match self.wait {
             Some(wait) => wait,
             None => {
-                let wait = state.waits;
-                state.waits += 1;
+                let wait = state.next_wait_id;
+                state.next_wait_id += 1;
                 state.world.queue.push(self.until, Event::Wake(Wake::Timer(wait)));
                 wait
             }
@@ -286,7 +287,7 @@ impl Drop for Sleep<'_> {
     }
 }
 
-/// A question to a node along the clients' path.
+/// A future that waits for the result of a reachability probe.
 struct ReachNode<'a> {
     state: &'a RefCell<State>,
     connection: ConnectionId,
@@ -317,15 +318,15 @@ impl Drop for ReachNode<'_> {
 }
 
 impl Simulation<'_> {
-    /// Asks a node anything over the wire that clients use.
+    /// Checks that `node` responds over the network that clients use.
     pub(super) async fn reach_node(&self, node: NodeId) -> Result<(), String> {
         let slot = PROBE_SLOTS + u32::from(node.0);
         let connection = self.state.borrow_mut().world.dial(Party::Client(slot), node);
         self.state.borrow_mut().probes.insert(connection, Probe { answer: None, waker: None });
         let reach = ReachNode { state: &self.state, connection };
-        match select(reach, pin!(self.sleep(REACHED_WITHIN))).await {
+        match select(reach, pin!(self.sleep(PROBE_TIMEOUT))).await {
             Either::Left((answer, _)) => answer,
-            Either::Right(_) => Err(format!("no answer within {} ms", REACHED_WITHIN.as_millis())),
+            Either::Right(_) => Err(format!("no answer within {} ms", PROBE_TIMEOUT.as_millis())),
         }
     }
 }
@@ -337,11 +338,11 @@ impl Environment for Simulation<'_> {
     }
 
     fn ready_within(&self) -> Duration {
-        READY_WITHIN
+        READY_TIMEOUT
     }
 
     fn look_interval(&self) -> Duration {
-        Duration::from_nanos(LOOK_INTERVAL.max(LOOK_INTERVAL_PER_NODE * self.nodes()))
+        Duration::from_nanos(POLL_INTERVAL.max(POLL_INTERVAL_PER_NODE * self.nodes()))
     }
 
     fn sample_interval(&self) -> Duration {
@@ -355,7 +356,7 @@ impl Environment for Simulation<'_> {
     fn begin_load(&self) -> Done<()> {
         let mut state = self.state.borrow_mut();
         let now = state.world.now();
-        // The final reads come on top.
+        // The extra eighth of capacity is for the final reads.
         state.recording = Recording::starting_at(now, self.plan.operations.len() * 9 / 8);
         state.world.hash.trace(|trace| trace.load_starts(now));
         Ok(())
@@ -370,7 +371,7 @@ impl Environment for Simulation<'_> {
         }
         select(self.until(Condition::ClientsDone), self.until(Condition::Died)).await;
         let State { world, clients, .. } = &mut *self.state.borrow_mut();
-        // Of a run that a node's end has cut off, clients still wait for answers.
+        // If a node's death ended the run early, some clients still wait for responses.
         let (skipped, remaining) = if clients.are_done() { clients.clear(world) } else { (0, 0) };
         Ok(Undone { skipped, remaining })
     }
@@ -378,7 +379,7 @@ impl Environment for Simulation<'_> {
     fn end_load(&self) {
         let mut state = self.state.borrow_mut();
         state.clients.stop();
-        state.look_at_conditions();
+        state.check_conditions();
     }
 
     async fn final_reads(&self) -> Done<()> {

@@ -1,62 +1,67 @@
-//! Events by (time, sequence): of two at one time, the one that was planned first comes first.
+//! The event queue, ordered by time and then by the order of scheduling.
 //!
-//! Most of what waits are timers far ahead, and most of what happens is near. So only what is planned shortly before its time is in a
-//! heap; the others lie in the slots of a timing wheel (Varghese and Lauck, 1987), each of which is sorted when it is next.
+//! Most pending events are distant timers, but most processed events were scheduled shortly before
+//! they are due. Only the latter go into a binary heap. The others go into the slots of a timing
+//! wheel (Varghese and Lauck, 1987), and a slot is sorted when it becomes the next one.
 //!
-//! The heap holds places in a table, not the events, so that moving within it stays cheap; time, sequence and place are one number, so
-//! that comparing does, too.
+//! The heap stores indices into a table instead of events, which makes moves cheap. Time, sequence
+//! number and index are packed into one integer, which makes comparisons cheap.
 //!
-//! Invariant: the first of all events is the first of the heap or of the sorted slot.
+//! Invariant: the earliest event is at the top of the heap or at the end of the sorted slot.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 
-/// Bits of a place: more events than fit into memory wait at once.
-const PLACE_BITS: u32 = 28;
-/// A slot is 2^22 ns long, about 4 ms.
+/// The number of bits in a table index. This allows more pending events than fit in memory.
+const INDEX_BITS: u32 = 28;
+/// A slot spans 2^22 ns, about 4 ms.
 const SLOT_BITS: u32 = 22;
-/// Most slots, about a minute. The few events beyond wait in the heap.
+/// The maximum number of slots, about one minute. The few later events go into the heap.
 const SLOTS_MAX: u64 = 1 << 14;
-/// Room for so many events at most is used for another slot.
+/// The largest capacity of an emptied slot that is kept for reuse.
 const REUSED_EVENTS_MAX: usize = 64;
 
-/// Events behind their time and sequence, as the heap has them.
+/// Events with their time and sequence number, in the same encoding as the heap's keys.
 type Slot<E> = Vec<([u64; 2], E)>;
 
-/// What is to come.
+/// A priority queue of future events. It also holds the virtual clock.
 #[derive(Debug)]
 pub(super) struct EventQueue<E> {
-    /// Time in the upper half; sequence and place in the lower one.
+    /// Keys with the time in the upper half, and the sequence number and index in the lower half.
     heap: BinaryHeap<Reverse<u128>>,
+    /// The events to which the heap's keys refer.
     events: Vec<Option<E>>,
+    /// The unused indices of `events`.
     free: Vec<u32>,
-    /// What is left of the slot before the wheel's first one, the first event last.
+    /// The remaining events of the slot before the wheel's first slot, with the earliest event
+    /// last.
     sorted: Slot<E>,
     wheel: VecDeque<Slot<E>>,
-    /// Slots that were emptied, for their memory.
+    /// Empty slots whose allocations can be reused.
     emptied: Vec<Slot<E>>,
-    /// The number of its first slot.
+    /// The number of the wheel's first slot.
     first_slot: u64,
-    planned: u64,
+    /// The number of events scheduled so far, which is the next sequence number.
+    scheduled: u64,
     now: u64,
 }
 
 impl<E> EventQueue<E> {
     pub(super) fn new() -> EventQueue<E> {
         let (heap, events, free, sorted, wheel, emptied) = Default::default();
-        EventQueue { heap, events, free, sorted, wheel, emptied, first_slot: 0, planned: 0, now: 0 }
+        EventQueue { heap, events, free, sorted, wheel, emptied, first_slot: 0, scheduled: 0, now: 0 }
     }
 
-    /// The time of the last event taken, or that was waited for.
+    /// Returns the current virtual time, which `pop` and `wait_until` advance.
     pub(super) fn now(&self) -> u64 {
         self.now
     }
 
-    /// Plans an event at `time`, or now if that is past.
+    /// Schedules an event at `time`, or at the current time if `time` has passed.
     pub(super) fn push(&mut self, time: u64, event: E) {
-        assert!(self.planned >> (64 - PLACE_BITS) == 0, "more events than a run can have");
-        let (time, order) = (time.max(self.now), self.planned << PLACE_BITS);
-        self.planned += 1;
+        assert!(self.scheduled >> (64 - INDEX_BITS) == 0, "more events than a run can have");
+        let (time, order) = (time.max(self.now), self.scheduled << INDEX_BITS);
+        self.scheduled += 1;
         if self.wheel.is_empty() && self.sorted.is_empty() {
             self.first_slot = (self.now >> SLOT_BITS) + 1;
         }
@@ -71,16 +76,16 @@ impl<E> EventQueue<E> {
             slot.push(([time, order], event));
             return self.turn_wheel();
         }
-        let place = self.free.pop().unwrap_or_else(|| {
-            assert!(self.events.len() >> PLACE_BITS == 0, "more events wait than memory holds");
+        let index = self.free.pop().unwrap_or_else(|| {
+            assert!(self.events.len() >> INDEX_BITS == 0, "more events wait than memory holds");
             self.events.push(None);
             self.events.len() as u32 - 1
         });
-        self.events[place as usize] = Some(event);
-        self.heap.push(Reverse(key([time, order | u64::from(place)])));
+        self.events[index as usize] = Some(event);
+        self.heap.push(Reverse(key([time, order | u64::from(index)])));
     }
 
-    /// Sorts the next slot that holds anything, unless the heap has something before it.
+    /// Sorts the next non-empty slot, unless the heap has an earlier event.
     #[inline]
     fn turn_wheel(&mut self) {
         while self.sorted.is_empty()
@@ -90,53 +95,53 @@ impl<E> EventQueue<E> {
             self.first_slot += 1;
             slot.sort_unstable_by_key(|(at, _)| Reverse(key(*at)));
             let emptied = std::mem::replace(&mut self.sorted, slot);
-            // Large ones would end up in every slot.
+            // If large allocations were reused, every slot would eventually hold one.
             if (1..=REUSED_EVENTS_MAX).contains(&emptied.capacity()) {
                 self.emptied.push(emptied);
             }
         }
     }
 
-    /// The keys of the first events of the sorted slot and of the heap; the greatest of all where there is none.
-    fn firsts(&self) -> [u128; 2] {
+    /// Returns the earliest keys of the sorted slot and of the heap, or `u128::MAX` where empty.
+    fn earliest_keys(&self) -> [u128; 2] {
         [self.sorted.last().map_or(u128::MAX, |(at, _)| key(*at)), self.heap.peek().map_or(u128::MAX, |first| first.0)]
     }
 
-    /// The time of the next event.
+    /// Returns the time of the next event.
     pub(super) fn next_time(&self) -> Option<u64> {
-        let [sorted, heap] = self.firsts();
+        let [sorted, heap] = self.earliest_keys();
         (sorted != heap).then_some((sorted.min(heap) >> 64) as u64)
     }
 
-    /// The next event, and some of which one comes behind it unless another is planned before.
+    /// Returns the next event and three candidates for the event after it, for prefetching.
     pub(super) fn upcoming(&self) -> [Option<&E>; 4] {
-        let sorted = |behind| self.sorted.iter().nth_back(behind).map(|(_, event)| event);
-        let heap = |at| self.events[place_of(self.heap.as_slice().get::<usize>(at)?.0) as usize].as_ref();
-        match self.firsts() {
-            [first, of_heap] if first < of_heap => [sorted(0), sorted(1), sorted(2), heap(0)],
+        let sorted = |offset| self.sorted.iter().nth_back(offset).map(|(_, event)| event);
+        let heap = |at| self.events[index_of(self.heap.as_slice().get::<usize>(at)?.0) as usize].as_ref();
+        match self.earliest_keys() {
+            [first, heap_first] if first < heap_first => [sorted(0), sorted(1), sorted(2), heap(0)],
             _ => [heap(0), heap(1), heap(2), sorted(0)],
         }
     }
 
-    /// Takes the next event: its sequence number and itself.
+    /// Removes the next event and returns it with its sequence number.
     #[inline]
     pub(super) fn pop(&mut self) -> Option<(u64, E)> {
-        let [sorted, heap] = self.firsts();
+        let [sorted, heap] = self.earliest_keys();
         let event = if sorted < heap {
             self.sorted.pop()?.1
         } else {
-            let place = place_of(self.heap.pop()?.0);
-            self.free.push(place);
-            self.events[place as usize].take().expect("a place in the heap holds an event")
+            let index = index_of(self.heap.pop()?.0);
+            self.free.push(index);
+            self.events[index as usize].take().expect("a place in the heap holds an event")
         };
         let next = sorted.min(heap);
         assert!((next >> 64) as u64 >= self.now, "time runs forward");
         self.now = (next >> 64) as u64;
         self.turn_wheel();
-        Some((next as u64 >> PLACE_BITS, event))
+        Some((next as u64 >> INDEX_BITS, event))
     }
 
-    /// Lets time pass until `time`; no event may be due before.
+    /// Advances the clock to `time`. No event may be due earlier.
     pub(super) fn wait_until(&mut self, time: u64) {
         assert!(self.next_time().is_none_or(|next| next >= time), "an event is due first");
         self.now = self.now.max(time);
@@ -147,15 +152,17 @@ fn key([time, order]: [u64; 2]) -> u128 {
     u128::from(time) << 64 | u128::from(order)
 }
 
-fn place_of(entry: u128) -> u32 {
-    entry as u32 & ((1 << PLACE_BITS) - 1)
+fn index_of(entry: u128) -> u32 {
+    entry as u32 & ((1 << INDEX_BITS) - 1)
 }
 
-/// Turns a queue of nothing but events over: the next is taken and another planned, so that `pending` wait all the time. What
-/// a simulator of ordered events costs at least; the sum only keeps the compiler from leaving it out.
+/// Benchmarks the event queue alone, which is a lower bound for the cost of a simulator.
+///
+/// Each of the `turns` pops one event and schedules another, so `pending` events are always queued.
+/// The returned sum only prevents the compiler from removing the work.
 pub fn turn_bare_queue(pending: usize, turns: u64) -> u64 {
     let mut queue: EventQueue<[u64; 4]> = EventQueue::new();
-    // Numbers without visible order: a multiplicative generator is enough for times.
+    // A linear congruential generator is good enough for event times.
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
     let mut draw = || {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -178,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn near_far_and_very_far_events_come_as_from_a_sorted_set() {
+    fn near_and_distant_events_pop_in_the_same_order_as_from_a_sorted_set() {
         use rand::Rng;
         let mut noise = crate::noise::Noise::new(1, "test", &[]);
         let (mut queue, mut sorted) = (EventQueue::new(), std::collections::BTreeSet::new());
@@ -195,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn by_time_then_by_order_of_planning() {
+    fn events_are_ordered_by_time_then_by_scheduling_order() {
         let mut queue = EventQueue::new();
         for (time, name) in [(5, "c"), (3, "a"), (5, "d"), (3, "b")] {
             queue.push(time, name);

@@ -1,8 +1,8 @@
-//! Every event of a run, one by one, for whoever looks for the first that differs between two runs: when, where, a digest
-//! of all of it, and words where they are wanted.
+//! A log of every event of a run, used to find the first event at which two runs diverge.
 //!
-//! They leave in chunks over a bounded channel; what is done with them is the receiver's affair (it writes them to a file,
-//! or compares them with another run's). When it has gone away, the run goes on without.
+//! Each entry has a time, a node, a digest and optionally a description. Entries are sent in chunks
+//! over a bounded channel to a receiver, which can write them to a file or compare them with
+//! another run. If the receiver disconnects, the run continues without the log.
 
 use std::fmt::Write;
 use std::ops::Range;
@@ -14,62 +14,64 @@ use hearsay_core::{
     WriteBatch, stored_key, stored_version,
 };
 
-/// Events that leave together.
+/// The number of events that are sent together.
 const CHUNK: usize = 1_024;
-/// Chunks that may wait for the receiver.
-const CHUNKS_WAITING: usize = 4;
-/// Bytes of words kept of an event.
-const WORDS_MAX: usize = 4_096;
+/// The capacity of the channel, in chunks.
+const CHANNEL_CAPACITY: usize = 4;
+/// The approximate limit on the description of one event, in bytes.
+const DESCRIPTION_BYTES_MAX: usize = 4_096;
 
-/// An event of a run.
+/// One entry of the event log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoggedEvent {
-    /// Nanoseconds of the world.
+    /// The virtual time in nanoseconds.
     pub time: u64,
-    /// Its number in the order of planning; of a line of the history or on a fault, that of the event before it.
+    /// The event's number in scheduling order. A history or fault line has the number of the
+    /// preceding event.
     pub sequence: u64,
-    /// The node that handles it; `None`: a line of the history or on a fault.
+    /// The node that handles the event, or `None` for a history or fault line.
     pub node: Option<NodeId>,
-    /// Of everything that goes in and comes out.
+    /// A digest of the event's input and outputs.
     pub digest: u64,
-    /// What goes in and what comes out, where words are wanted.
+    /// Descriptions of the input and outputs. Empty unless requested in [`Events::channel`].
     pub words: Vec<String>,
 }
 
-/// Where a run sends its events.
+/// The sending side of an event log.
 #[derive(Debug)]
 pub struct Events {
     sender: SyncSender<Vec<LoggedEvent>>,
-    /// By position, from 0.
-    worded: Range<u64>,
+    /// The zero-based positions of the events to describe.
+    described: Range<u64>,
     count: u64,
     chunk: Vec<LoggedEvent>,
-    words_bytes: usize,
-    /// Where the bytes of the event begin in the buffer of the hash.
+    description_bytes: usize,
+    /// The offset of the current event's bytes in the run hash's buffer.
     begin: usize,
 }
 
 impl Events {
-    /// Events and their receiver. `worded`: the positions of those that get words.
-    pub fn channel(worded: Range<u64>) -> (Events, Receiver<Vec<LoggedEvent>>) {
-        let (sender, receiver) = sync_channel(CHUNKS_WAITING);
-        (Events { sender, worded, count: 0, chunk: Vec::new(), words_bytes: 0, begin: 0 }, receiver)
+    /// Creates an event log and its receiver. The events at the zero-based positions in `described`
+    /// get descriptions.
+    pub fn channel(described: Range<u64>) -> (Events, Receiver<Vec<LoggedEvent>>) {
+        let (sender, receiver) = sync_channel(CHANNEL_CAPACITY);
+        (Events { sender, described, count: 0, chunk: Vec::new(), description_bytes: 0, begin: 0 }, receiver)
     }
 
-    /// An event begins, at this place of the buffer.
+    /// Starts a new event, whose bytes start at offset `begin` of the run hash's buffer.
     pub(super) fn begin(&mut self, (time, sequence): (u64, u64), node: Option<NodeId>, begin: usize) {
         self.chunk.push(LoggedEvent { time, sequence, node, digest: 0, words: Vec::new() });
         self.count += 1;
-        self.words_bytes = 0;
+        self.description_bytes = 0;
         self.begin = begin;
     }
 
-    /// The buffer begins anew, and with it the event under way.
+    /// Updates the offset of the current event after the buffer was flushed.
     pub(super) fn moved_to(&mut self, begin: usize) {
         self.begin = begin;
     }
 
-    /// The event under way has ended; false: nobody listens any more.
+    /// Ends the current event. Returns false if the receiver has disconnected.
     pub(super) fn end(&mut self, buffer: &[u8]) -> bool {
         let Some(last) = self.chunk.last_mut().filter(|_| self.begin <= buffer.len()) else { return true };
         let hash = blake3::hash(&buffer[self.begin..]);
@@ -78,37 +80,42 @@ impl Events {
         self.chunk.len() < CHUNK || self.sender.send(std::mem::take(&mut self.chunk)).is_ok()
     }
 
-    /// The run has ended.
+    /// Sends the remaining events at the end of the run.
     pub(super) fn finish(mut self, buffer: &[u8]) {
         if self.end(buffer) {
-            // Nobody listening is nobody's loss.
+            // A disconnected receiver does not need them.
             let _ = self.sender.send(self.chunk);
         }
     }
 
-    /// Says something about the event under way.
-    pub(super) fn say(&mut self, words: impl FnOnce() -> String) {
-        if self.count == 0 || !self.worded.contains(&(self.count - 1)) || self.words_bytes > WORDS_MAX {
+    /// Adds a description to the current event, if descriptions were requested for it.
+    pub(super) fn describe(&mut self, description: impl FnOnce() -> String) {
+        if self.count == 0
+            || !self.described.contains(&(self.count - 1))
+            || self.description_bytes > DESCRIPTION_BYTES_MAX
+        {
             return;
         }
         if let Some(last) = self.chunk.last_mut() {
-            let mut words = words();
-            if let Some((at, _)) = words.char_indices().nth(WORDS_MAX) {
-                words.truncate(at);
-                words.push_str(" ...");
+            let mut description = description();
+            if let Some((at, _)) = description.char_indices().nth(DESCRIPTION_BYTES_MAX) {
+                description.truncate(at);
+                description.push_str(" ...");
             }
-            self.words_bytes += words.len();
-            last.words.push(words);
+            self.description_bytes += description.len();
+            last.words.push(description);
         }
     }
 }
 
-/// What a node takes.
+/// Describes a node's input. The functions below describe outputs and their parts.
 pub(super) fn input(input: &Input, number: u64) -> String {
     match input {
-        Input::Peer { from, message: said } => format!("receives message {number} from {from}: {}", message(said)),
-        Input::Client { request_id, request: asked } => {
-            format!("receives request {}: {}", request_id.0, request(asked))
+        Input::Peer { from, message: peer_message } => {
+            format!("receives message {number} from {from}: {}", message(peer_message))
+        }
+        Input::Client { request_id, request: client_request } => {
+            format!("receives request {}: {}", request_id.0, request(client_request))
         }
         Input::Deadline => "handles a timer".to_owned(),
         Input::Link { peer, state: Link::Up } => format!("learns that its link to {peer} is up"),
@@ -116,9 +123,9 @@ pub(super) fn input(input: &Input, number: u64) -> String {
     }
 }
 
-pub(super) fn send(to: NodeId, lane: Lane, number: u64, said: &PeerMessage) -> String {
+pub(super) fn send(to: NodeId, lane: Lane, number: u64, peer_message: &PeerMessage) -> String {
     let lane = format!("{lane:?}").to_lowercase();
-    format!("sends message {number} to {to} on the {lane} lane: {}", message(said))
+    format!("sends message {number} to {to} on the {lane} lane: {}", message(peer_message))
 }
 
 pub(super) fn durable(batch: &WriteBatch) -> String {
@@ -134,7 +141,7 @@ pub(super) fn durable(batch: &WriteBatch) -> String {
 }
 
 pub(super) fn reply(request: u64, response: &ClientResponse) -> String {
-    let said = match response {
+    let summary = match response {
         ClientResponse::Written { stamp } => format!("written, stamp {}", stamp.0),
         ClientResponse::Read { value: read, stamp } => {
             let read = read.as_ref().map_or("nothing".to_owned(), value);
@@ -160,7 +167,7 @@ pub(super) fn reply(request: u64, response: &ClientResponse) -> String {
         ClientResponse::Overlay(report) => format!("{} neighbors", report.active.len()),
         ClientResponse::Replicas(nodes) => format!("replicas {nodes:?}"),
     };
-    format!("answers request {request}: {said}")
+    format!("answers request {request}: {summary}")
 }
 
 pub(super) fn event(event: &NodeEvent) -> String {
@@ -169,8 +176,8 @@ pub(super) fn event(event: &NodeEvent) -> String {
         NodeEvent::PeerDown(peer) => format!("marks {peer} as down"),
         NodeEvent::CatchingUp => "is catching up".to_owned(),
         NodeEvent::CaughtUp => "has caught up".to_owned(),
-        NodeEvent::Ring(sentence) => format!("reports: {sentence}"),
-        NodeEvent::Warning(sentence) => format!("warns: {sentence}"),
+        NodeEvent::Ring(line) => format!("reports: {line}"),
+        NodeEvent::Warning(line) => format!("warns: {line}"),
     }
 }
 
@@ -235,16 +242,16 @@ fn request(request: &ClientRequest) -> String {
     }
 }
 
-fn message(said: &PeerMessage) -> String {
-    match said {
+fn message(peer_message: &PeerMessage) -> String {
+    match peer_message {
         PeerMessage::Heartbeat => "heartbeat".to_owned(),
         PeerMessage::Write { operation, key, version: written } => {
             format!("write {} for operation {:x}", version(key, written), operation.0)
         }
         PeerMessage::WriteAck { operation } => format!("acknowledgment of operation {:x}", operation.0),
         PeerMessage::Read { operation, key, digest_only } => {
-            let what = if *digest_only { "the digest of " } else { "" };
-            format!("read {what}{} for operation {:x}", text(key), operation.0)
+            let prefix = if *digest_only { "the digest of " } else { "" };
+            format!("read {prefix}{} for operation {:x}", text(key), operation.0)
         }
         PeerMessage::ReadReply { operation, answer } => {
             let answer = match answer {
@@ -260,7 +267,7 @@ fn message(said: &PeerMessage) -> String {
         }
         PeerMessage::Dissemination(message) => format!("dissemination: {message:?}"),
         PeerMessage::Metadata(message) => format!("metadata: {message:?}"),
-        PeerMessage::InView { view, message: bare } => format!("{} (in view {:x})", message(bare), view.0),
+        PeerMessage::InView { view, message: inner } => format!("{} (in view {:x})", message(inner), view.0),
         PeerMessage::Ring(message) => format!("ring: {message:?}"),
         PeerMessage::Sync(message) => sync(message),
         PeerMessage::Causal(message) => format!("{message:?}"),
@@ -268,8 +275,8 @@ fn message(said: &PeerMessage) -> String {
             format!("write {} as fallback for {owner}, for operation {:x}", version(key, written), operation.0)
         }
         PeerMessage::StandInRead { operation, owner, key, digest_only } => {
-            let what = if *digest_only { "the digest of " } else { "" };
-            format!("read {what}{} as fallback for {owner}, for operation {:x}", text(key), operation.0)
+            let prefix = if *digest_only { "the digest of " } else { "" };
+            format!("read {prefix}{} as fallback for {owner}, for operation {:x}", text(key), operation.0)
         }
         PeerMessage::Merge { operation, entries } => format!("merge {:x}: {}", operation.0, versions(entries)),
         PeerMessage::MergeAck { operation, foreign } => {

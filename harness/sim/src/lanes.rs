@@ -1,8 +1,10 @@
-//! What lanes are worth: broadcasts and writes beside a bulk repair that fills the line.
+//! Measures the benefit of lanes (prioritized streams): the latency of broadcasts and writes while
+//! a bulk repair saturates the link.
 //!
-//! Nodes with thin lines between them. One comes back without what was written to its ranges, and anti-entropy brings it everything
-//! over the bulk lane. Meanwhile the first node publishes and writes in turn, and it is noted when the other has either: broadcasts go
-//! by the control lane, writes by the data lane, both straight to it.
+//! The nodes have low-bandwidth links. One node starts late and lacks the data of its ranges, so
+//! anti-entropy sends it that data on the bulk lane. Meanwhile the first node alternately publishes
+//! and writes, and the experiment records when each reaches the late node. Broadcasts use the
+//! control lane and writes use the data lane. Both go directly to the late node.
 
 use hearsay_core::dissemination::{BroadcastKind, DisseminationConfig, MembershipKind};
 use hearsay_core::ring::{Ring, Token, TokenSet};
@@ -12,67 +14,68 @@ use super::run_hash::Watch;
 use super::settings::{MILLISECOND, SECOND, Settings};
 use super::world::{Step, World};
 
-/// Bytes per second of each directed pair.
+/// The bandwidth of each directed pair, in bytes per second.
 pub const BANDWIDTH: u64 = 1_000_000;
-/// Keys that the node that was away lacks.
+/// The number of keys that the late node lacks.
 const KEYS: u32 = 3_000;
-/// Bytes of each.
+/// The size of each of their values.
 const VALUE_BYTES: usize = 2_000;
-/// Pairs of a broadcast and a write.
+/// The number of broadcasts to measure, and also of writes.
 const PAIRS: u32 = 100;
-/// From one to the next.
-const APART: u64 = 20 * MILLISECOND;
-/// How finely is looked.
-const LOOK: u64 = MILLISECOND / 4;
-/// Longest wait for anything.
-const LONGEST: u64 = 60 * SECOND;
+/// The interval between two broadcasts, and between two writes.
+const SEND_INTERVAL: u64 = 20 * MILLISECOND;
+/// The interval at which the late node is polled.
+const POLL_INTERVAL: u64 = MILLISECOND / 4;
+/// The timeout of every wait.
+const TIMEOUT: u64 = 60 * SECOND;
 
-/// Milliseconds until the node that was away had it, ascending.
+/// The results of one measurement.
 #[derive(Clone, Debug, Default)]
 pub struct Latencies {
-    /// Broadcasts.
+    /// The delivery latencies of the broadcasts in milliseconds, in ascending order.
     pub metadata_ms: Vec<f64>,
-    /// Writes.
+    /// The delivery latencies of the writes in milliseconds, in ascending order.
     pub data_ms: Vec<f64>,
-    /// From the first of them until half of what the node had missed was back.
+    /// The milliseconds from the first broadcast until half of the missing keys were repaired.
     pub half_back_ms: f64,
-    /// Bytes that arrived at the node that was away over the bulk repair, against what its two lines could carry meanwhile: at least.
+    /// A lower bound on the share of the late node's two incoming links that the repair used.
     pub filled: f64,
-    /// Keys that the node that was away still lacked at the end: the repair was never done.
+    /// The number of keys still missing after the last write arrived. A positive number shows that
+    /// the repair ran throughout the measurement.
     pub lacking: u32,
 }
 
 impl Latencies {
-    /// A share of a list, as 0.99 for the 99th percentile.
+    /// Returns a quantile of a sorted, non-empty list. A `share` of 0.99 gives the 99th percentile.
     pub fn at(list: &[f64], share: f64) -> f64 {
         list[((list.len() as f64 * share).ceil() as usize).clamp(1, list.len()) - 1]
     }
 }
 
-/// Nodes that all keep links to each other.
+/// The largest cluster in which every node keeps a link to every other node.
 pub const FEW: u16 = 9;
 
-/// Who publishes and writes.
+/// The node that publishes and writes.
 pub const FIRST: NodeId = NodeId(1);
 
-/// Who holds what, as far as the two nodes need it.
+/// The two nodes of the experiment: [`FIRST`] and a node that shares key ranges with it.
 pub struct Pair {
     ring: Ring,
-    /// The node that was away.
+    /// The node that starts late and misses the initial writes.
     pub away: NodeId,
 }
 
 impl Pair {
-    /// Of a cluster with these members.
+    /// Selects the pair for a cluster configuration.
     pub fn of(config: &ClusterConfig) -> Pair {
         let ring = Ring::new(&config.members, config.vnodes, config.replication);
         let away = *ring.neighbours(FIRST).last().expect("a node shares its ranges");
         Pair { ring, away }
     }
 
-    /// So many keys of this prefix that both hold.
+    /// Returns `count` keys with `prefix` that both nodes replicate.
     pub fn keys(&self, prefix: &str, count: u32) -> Vec<Key> {
-        // Among thousands of nodes millions are tried.
+        // With thousands of nodes, this tries millions of keys, so each attempt must be cheap.
         let ranges = |node| self.ring.owned_token_ranges(node).into_iter().collect::<TokenSet>();
         let both = ranges(FIRST).intersection(&ranges(self.away));
         let (mut key, mut keys) = (Key(format!("{prefix}000000000").into_bytes()), Vec::new());
@@ -88,8 +91,11 @@ impl Pair {
     }
 }
 
-/// How metadata spread. Among few nodes the one that has news tells each, so that they go the same way as data; in a large cluster they
-/// go over others, and only data that were missed are slower for sure.
+/// Returns the broadcast configuration for a cluster of `nodes` nodes.
+///
+/// In a small cluster, the publisher sends directly to every node, so broadcasts take the same path
+/// as writes. In a large cluster, other nodes relay broadcasts, and only the repair of missed data
+/// is certain to be slower.
 pub fn dissemination(nodes: u16) -> DisseminationConfig {
     if nodes > FEW {
         return DisseminationConfig::default();
@@ -101,7 +107,7 @@ pub fn dissemination(nodes: u16) -> DisseminationConfig {
     }
 }
 
-fn pass(world: &mut World, nanoseconds: u64) -> Result<(), String> {
+fn advance(world: &mut World, nanoseconds: u64) -> Result<(), String> {
     let until = world.now() + nanoseconds;
     while world.queue.next_time().is_some_and(|next| next < until) {
         if !matches!(world.step(), Step::World) {
@@ -117,7 +123,7 @@ fn pass(world: &mut World, nanoseconds: u64) -> Result<(), String> {
 
 fn put(world: &mut World, key: Key, bytes: usize) {
     let put = ClientRequest::Put { key, value: Value(vec![b'v'; bytes]), level: Level::One };
-    // The answer comes later, to nobody.
+    // The response arrives later and is not needed.
     let _ = world.ask(FIRST, put);
 }
 
@@ -128,25 +134,30 @@ fn keys(world: &mut World, node: NodeId) -> Result<u64, String> {
     }
 }
 
-fn wait_for(world: &mut World, what: &str, done: impl Fn(&mut World) -> Result<bool, String>) -> Result<(), String> {
-    let deadline = world.now() + LONGEST;
+fn wait_for(
+    world: &mut World,
+    condition: &str,
+    done: impl Fn(&mut World) -> Result<bool, String>,
+) -> Result<(), String> {
+    let deadline = world.now() + TIMEOUT;
     while !done(world)? {
         if world.now() > deadline {
-            return Err(format!("timed out after {} s while waiting until {what}", LONGEST / SECOND));
+            return Err(format!("timed out after {} s while waiting until {condition}", TIMEOUT / SECOND));
         }
-        pass(world, 50 * MILLISECOND)?;
+        advance(world, 50 * MILLISECOND)?;
     }
     Ok(())
 }
 
-/// Measures among so many nodes, at least three, beside a repair or with nothing else on the line.
+/// Measures latencies in a cluster of at least three nodes, during a repair if `beside_repair` is
+/// true and on idle links otherwise.
 ///
 /// # Errors
-/// Something did not happen in a minute, as a sentence.
+/// Returns an error if a step does not finish within a minute of virtual time, or if a node fails.
 pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies, String> {
     let members: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
     let dissemination = Some(dissemination(nodes));
-    // One range each: enough keys are found that two certain nodes hold.
+    // With one token per node, two given nodes share a range large enough to find keys in.
     let config = ClusterConfig { members, replication: 3, vnodes: 1, dissemination, ..ClusterConfig::default() };
     let pair = Pair::of(&config);
     let away = pair.away;
@@ -154,23 +165,25 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
     settings.link.bandwidth = BANDWIDTH;
     settings.link.loss_per_million = 0;
     let mut world = World::new(&config, seed, settings, Watch::default()).map_err(|error| error.to_string())?;
-    // Only those that share ranges with the first node are up while it writes what the other one misses: thousands that stand by would
-    // cost more than all the rest.
-    let near = if beside_repair { pair.ring.neighbours(FIRST) } else { Vec::new() };
+    // Only the first node's ring neighbors run during the initial writes. Simulating thousands of
+    // idle nodes would cost more than the rest of the experiment.
+    let ring_neighbors = if beside_repair { pair.ring.neighbours(FIRST) } else { Vec::new() };
     if beside_repair {
-        for node in near.iter().chain(&[FIRST]).filter(|node| **node != away) {
+        for node in ring_neighbors.iter().chain(&[FIRST]).filter(|node| **node != away) {
             world.start(*node);
         }
-        pass(&mut world, 5 * SECOND)?;
+        advance(&mut world, 5 * SECOND)?;
         for key in pair.keys("k", KEYS) {
             put(&mut world, key, VALUE_BYTES);
-            pass(&mut world, 3 * MILLISECOND)?;
+            advance(&mut world, 3 * MILLISECOND)?;
         }
     }
-    for node in config.members.iter().filter(|node| !beside_repair || (**node != FIRST && !near.contains(node))) {
+    for node in
+        config.members.iter().filter(|node| !beside_repair || (**node != FIRST && !ring_neighbors.contains(node)))
+    {
         world.start(*node);
     }
-    pass(&mut world, 5 * SECOND)?;
+    advance(&mut world, 5 * SECOND)?;
     if beside_repair {
         world.start(away);
         wait_for(&mut world, "the repair begins", |world| Ok(keys(world, away).is_ok_and(|keys| keys > 100)))?;
@@ -182,7 +195,7 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
     let mut next = world.now();
     while !to_write.as_slice().is_empty() || !waiting_ids.is_empty() || !waiting_keys.is_empty() {
         let now = world.now();
-        if now > begun.0 + LONGEST {
+        if now > begun.0 + TIMEOUT {
             return Err(format!(
                 "{} broadcasts and {} writes were never delivered",
                 waiting_ids.len(),
@@ -198,35 +211,35 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
             }
             put(&mut world, key.clone(), 100);
             waiting_keys.push((key, now));
-            next = now + APART;
+            next = now + SEND_INTERVAL;
         }
-        pass(&mut world, LOOK)?;
+        advance(&mut world, POLL_INTERVAL)?;
         let now = world.now();
-        let since = |then: u64| (now - then) as f64 / MILLISECOND as f64;
+        let since = |sent_at: u64| (now - sent_at) as f64 / MILLISECOND as f64;
         if !waiting_ids.is_empty()
             && let ClientResponse::Overlay(report) = world.ask(away, ClientRequest::Overlay)?
         {
-            waiting_ids.retain(|(id, then)| {
-                let came = report.broadcasts.iter().any(|broadcast| broadcast.id == *id);
-                result.metadata_ms.extend(came.then(|| since(*then)));
-                !came
+            waiting_ids.retain(|(id, sent_at)| {
+                let arrived = report.broadcasts.iter().any(|broadcast| broadcast.id == *id);
+                result.metadata_ms.extend(arrived.then(|| since(*sent_at)));
+                !arrived
             });
         }
         if !waiting_keys.is_empty() {
-            // Keys of the repair begin otherwise, and sort before these.
+            // The repaired keys start with `k`, so this scan returns only the measured keys (`m`).
             let scan = ClientRequest::LocalScan { after: Some(Key(b"l".to_vec())), limit: PAIRS };
             if let ClientResponse::Entries { entries, .. } = world.ask(away, scan)? {
-                waiting_keys.retain(|(key, then)| {
-                    let came = entries.iter().any(|entry| entry.key == *key);
-                    result.data_ms.extend(came.then(|| since(*then)));
-                    !came
+                waiting_keys.retain(|(key, sent_at)| {
+                    let arrived = entries.iter().any(|entry| entry.key == *key);
+                    result.data_ms.extend(arrived.then(|| since(*sent_at)));
+                    !arrived
                 });
             }
         }
     }
     let (seconds, held) = ((world.now() - begun.0) as f64 / SECOND as f64, keys(&mut world, away)?);
-    let brought = held.saturating_sub(begun.1 + u64::from(PAIRS)) as f64 * VALUE_BYTES as f64;
-    result.filled = brought / (2.0 * BANDWIDTH as f64 * seconds);
+    let repaired_bytes = held.saturating_sub(begun.1 + u64::from(PAIRS)) as f64 * VALUE_BYTES as f64;
+    result.filled = repaired_bytes / (2.0 * BANDWIDTH as f64 * seconds);
     result.lacking = if beside_repair { (KEYS + PAIRS).saturating_sub(held as u32) } else { 0 };
     if beside_repair {
         wait_for(&mut world, "half of the missed keys are repaired", |world| {
@@ -244,7 +257,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn news_overtakes_a_repair_that_fills_the_line() {
+    fn broadcasts_overtake_a_repair_that_saturates_the_link() {
         let (idle, beside) = (latencies(3, false, 1).expect("idle"), latencies(3, true, 1).expect("beside"));
         let p99 = |list: &[f64]| Latencies::at(list, 0.99);
         assert!(beside.lacking > 0 && beside.filled > 0.1, "the repair was on all the time: {beside:?}");

@@ -1,5 +1,7 @@
-//! Carries out what the state machine of links ([`hearsay_core::links`]) says, as the real node does, with simulated connections: their
-//! handshake, their hellos, and what QUIC does about silence.
+//! Connection management: handshakes, hellos, keep-alives and idle timeouts.
+//!
+//! Like the real node, this module executes the decisions of the link state machine in
+//! [`hearsay_core::links`].
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -14,51 +16,52 @@ use super::noise::Noise;
 use super::prefetch::CacheAligned;
 use super::settings::{HANDSHAKE_RETRY, IDLE_TIMEOUT, MILLISECOND, PROBE_TIMEOUT, RETRY_DOUBLINGS_MAX};
 use super::trace::DropReason;
-use super::wire::pair_of;
-use super::world::{ClientEvent, ConnectionEvent, Event, World, place};
+use super::wire::directed_pair;
+use super::world::{ClientEvent, ConnectionEvent, Event, World, node_index};
 
-/// Bytes of a hello.
+/// The size of a hello frame.
 const HELLO_BYTES: u32 = 64;
-/// Bytes of an empty frame.
+/// The size of an empty frame.
 const PROBE_BYTES: u32 = 4;
 
-/// All connections. A place is used again, a [`ConnectionId`] never.
+/// A slab of all connections. Indices are reused, but a [`ConnectionId`] never is.
 #[derive(Debug)]
 pub(super) struct Connections {
-    places: Vec<CacheAligned<Option<Connection>>>,
+    slab: Vec<CacheAligned<Option<Connection>>>,
     free: Vec<u32>,
-    made: u32,
-    /// Those that each node is at an end of, by its place.
-    of_nodes: Vec<BTreeSet<ConnectionId>>,
+    /// The number of connections created so far.
+    created: u32,
+    /// The connections of each node, by node index.
+    by_node: Vec<BTreeSet<ConnectionId>>,
 }
 
 impl Connections {
-    /// None yet, between so many nodes and their clients.
+    /// Creates an empty table for `nodes` nodes and their clients.
     pub(super) fn new(nodes: usize) -> Connections {
-        // Room that is never touched costs nothing, and growing would copy all of them.
+        // Unused capacity costs nothing, whereas growing the vector would copy every connection.
         Connections {
-            places: Vec::with_capacity(32 * nodes),
+            slab: Vec::with_capacity(32 * nodes),
             free: Vec::new(),
-            made: 0,
-            of_nodes: vec![BTreeSet::new(); nodes],
+            created: 0,
+            by_node: vec![BTreeSet::new(); nodes],
         }
     }
 
     pub(super) fn get_mut(&mut self, id: ConnectionId) -> Option<&mut Connection> {
-        self.places[id.place as usize].as_mut().filter(|connection| connection.id == id)
+        self.slab[id.index as usize].as_mut().filter(|connection| connection.id == id)
     }
 
-    /// The place of a connection, which may be another's by now.
+    /// Returns the slab entry for `id`, which may already hold a different connection.
     pub(super) fn at(&self, id: ConnectionId) -> &CacheAligned<Option<Connection>> {
-        &self.places[id.place as usize]
+        &self.slab[id.index as usize]
     }
 
-    /// The connections that a node is at an end of, by place.
+    /// Returns the connections of `node`, in slab order.
     pub(super) fn of_node(&self, node: NodeId) -> Vec<ConnectionId> {
-        self.of_nodes[place(node)].iter().copied().collect()
+        self.by_node[node_index(node)].iter().copied().collect()
     }
 
-    /// The nodes at the ends of a connection.
+    /// Returns the parties that are nodes.
     fn nodes(parties: [Party; 2]) -> impl Iterator<Item = NodeId> {
         parties.into_iter().filter_map(|party| match party {
             Party::Node(node) => Some(node),
@@ -67,40 +70,41 @@ impl Connections {
     }
 
     fn add(&mut self, make: impl FnOnce(ConnectionId) -> Connection) -> ConnectionId {
-        self.made = self.made.checked_add(1).expect("a run makes less than four thousand million connections");
-        let place = self.free.pop().unwrap_or_else(|| {
-            self.places.push(CacheAligned::new(None));
-            u32::try_from(self.places.len() - 1).expect("fewer places than connections")
+        self.created = self.created.checked_add(1).expect("a run makes less than four thousand million connections");
+        let index = self.free.pop().unwrap_or_else(|| {
+            self.slab.push(CacheAligned::new(None));
+            u32::try_from(self.slab.len() - 1).expect("fewer places than connections")
         });
-        let id = ConnectionId { place, generation: self.made };
+        let id = ConnectionId { index, generation: self.created };
         let connection = make(id);
         for node in Connections::nodes(connection.parties) {
-            self.of_nodes[super::world::place(node)].insert(id);
+            self.by_node[super::world::node_index(node)].insert(id);
         }
-        *self.places[place as usize] = Some(connection);
+        *self.slab[index as usize] = Some(connection);
         id
     }
 
     fn remove(&mut self, id: ConnectionId) {
-        let removed = self.places[id.place as usize].take().expect("a connection is removed once");
+        let removed = self.slab[id.index as usize].take().expect("a connection is removed once");
         for node in Connections::nodes(removed.parties) {
-            self.of_nodes[place(node)].remove(&id);
+            self.by_node[node_index(node)].remove(&id);
         }
-        self.free.push(id.place);
+        self.free.push(id.index);
     }
 }
 
-/// Where a node is, as its peers see it. It never moves, so no two processes claim one identity.
+/// Returns a node's address. It never changes, so two processes never claim the same identity.
 fn address(node: NodeId) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], node.0))
 }
 
 impl World {
-    /// Sends a message over the link to its receiver; without one it waits until that is dialled, or is dropped.
+    /// Sends a message over the link to its recipient. Without a link, the message is queued until
+    /// a dial succeeds, or is dropped.
     pub(super) fn send_message(&mut self, from: NodeId, message: Outgoing) {
         let now = self.now();
         let Outgoing { to, lane, number, bytes, message } = message;
-        let node = &mut self.nodes[place(from)];
+        let node = &mut self.nodes[node_index(from)];
         match node.peers.wanted(Time(now), to) {
             Wanted::Send(connection, side) if message.may_be_lost() => {
                 self.send_datagram(connection, side, (number, message), bytes);
@@ -120,21 +124,21 @@ impl World {
         }
     }
 
-    /// Dials whose turn it is.
+    /// Starts all dials that the link state machine currently allows.
     fn dial_next(&mut self, from: NodeId) {
-        while let Some(peer) = self.nodes[place(from)].peers.next_dial() {
+        while let Some(peer) = self.nodes[node_index(from)].peers.next_dial() {
             let connection = self.dial(Party::Node(from), peer);
-            let node = &mut self.nodes[place(from)];
+            let node = &mut self.nodes[node_index(from)];
             node.peers.dialling(peer, connection);
             node.counters.dials += 1;
         }
     }
 
-    /// Begins a handshake.
+    /// Creates a connection and starts its handshake.
     pub(super) fn dial(&mut self, dialler: Party, acceptor: NodeId) -> ConnectionId {
         let now = self.now();
         let incarnation = match dialler {
-            Party::Node(node) => self.nodes[place(node)].starts,
+            Party::Node(node) => self.nodes[node_index(node)].starts,
             Party::Client(_) => 0,
         };
         let number = |party| match party {
@@ -143,13 +147,14 @@ impl World {
         };
         let parties = [dialler, Party::Node(acceptor)];
         let seed = self.seed;
-        // The first connection of a pair, the second, ...: what one connection draws shifts no later one.
-        let before = self.dialled.entry((dialler, acceptor)).or_default();
-        *before += 1;
-        let object = [number(parties[0]), number(parties[1]), *before];
-        let noise = |way: &str| Noise::new(seed, way, &object);
+        // Each connection of a pair has its own random sources, so it does not affect later
+        // connections.
+        let dial_count = self.dialled.entry((dialler, acceptor)).or_default();
+        *dial_count += 1;
+        let object = [number(parties[0]), number(parties[1]), *dial_count];
+        let noise = |purpose: &str| Noise::new(seed, purpose, &object);
         let directions = [("link there", "loose there"), ("link back", "loose back")]
-            .map(|(on_streams, loose)| Direction::new(noise(on_streams), noise(loose)));
+            .map(|(on_streams, off_streams)| Direction::new(noise(on_streams), noise(off_streams)));
         let id = self.connections.add(|id| Connection {
             id,
             parties,
@@ -169,7 +174,7 @@ impl World {
         id
     }
 
-    /// Sends the first packet, until there is an answer.
+    /// Sends the `Initial` packet and schedules a retry, unless the acceptor has responded.
     pub(super) fn try_dial(&mut self, id: ConnectionId, attempt: u32) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         if !connection.is_open(Side::Dialler) || connection.answered {
@@ -180,20 +185,20 @@ impl World {
         self.queue.push(at, Event::At(ConnectionEvent::Dial { connection: id, attempt: attempt + 1 }));
     }
 
-    /// The acceptor got a first packet.
+    /// Handles an `Initial` packet at the acceptor.
     pub(super) fn accept(&mut self, id: ConnectionId) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         if !connection.is_open(Side::Acceptor) {
             let Party::Node(node) = connection.party(Side::Acceptor) else { unreachable!("only nodes are dialled") };
             *connection.end(Side::Acceptor) = End { open: true, up: false, heard: now };
-            connection.incarnations[Side::Acceptor as usize] = self.nodes[place(node)].starts;
+            connection.incarnations[Side::Acceptor as usize] = self.nodes[node_index(node)].starts;
             self.watch_idle(id, Side::Acceptor);
         }
         self.send_packet(id, Side::Acceptor, Packet::Accepted);
     }
 
-    /// The dialler got the answer.
+    /// Handles an `Accepted` packet at the dialer.
     pub(super) fn answered(&mut self, id: ConnectionId) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
@@ -207,7 +212,7 @@ impl World {
         match connection.party(Side::Dialler) {
             Party::Client(slot) => {
                 connection.end(Side::Dialler).up = true;
-                self.tell_client(ClientEvent::Connected { slot, connection: id });
+                self.notify_client(ClientEvent::Connected { slot, connection: id });
             }
             Party::Node(_) => {
                 let until = now + HELLO_TIMEOUT_MS * MILLISECOND;
@@ -218,7 +223,8 @@ impl World {
         self.watch_idle(id, Side::Dialler);
     }
 
-    /// The acceptor decides over a connection whose hello came.
+    /// Handles the dialer's hello: the acceptor makes the connection its link or rejects a
+    /// duplicate.
     pub(super) fn offer_accepted(&mut self, id: ConnectionId) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         let [Party::Node(dialler), Party::Node(own)] = connection.parties else {
@@ -230,7 +236,7 @@ impl World {
         let incarnation = connection.incarnations[Side::Dialler as usize];
         let from = address(dialler);
         let offer = Offer { dialler, acceptor: own, connection: id, incarnation, from, known_at: from, silent: None };
-        let node = &mut self.nodes[place(own)];
+        let node = &mut self.nodes[node_index(own)];
         let former = match node.peers.offered(offer) {
             Verdict::Link { former } => former,
             Verdict::Duplicate { probe } => {
@@ -257,7 +263,8 @@ impl World {
         self.input(own, Input::Link { peer: dialler, state: Link::Up }, 0);
     }
 
-    /// The dialler decides over a connection whose hello was answered.
+    /// Handles the acceptor's hello: the dialer makes the connection its link or closes a
+    /// duplicate.
     pub(super) fn offer_dialled(&mut self, id: ConnectionId) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         let [Party::Node(own), Party::Node(acceptor)] = connection.parties else {
@@ -267,7 +274,7 @@ impl World {
             return;
         }
         let incarnation = connection.incarnations[Side::Acceptor as usize];
-        let node = &mut self.nodes[place(own)];
+        let node = &mut self.nodes[node_index(own)];
         if node.peers.answered(acceptor, id, incarnation, address(acceptor)) {
             connection.end(Side::Dialler).up = true;
             node.counters.links_up += 1;
@@ -291,16 +298,16 @@ impl World {
         }
     }
 
-    /// A node no longer needs its link to a peer.
+    /// Closes a link that the node no longer needs.
     pub(super) fn hang_up(&mut self, from: NodeId, to: NodeId) {
-        let node = &mut self.nodes[place(from)];
+        let node = &mut self.nodes[node_index(from)];
         if let Some((connection, side)) = node.peers.unneeded(to) {
             node.counters.links_down += 1;
             self.close(connection, side, false);
         }
     }
 
-    /// No answer to the first packet, or none to the hello.
+    /// Fails a dial that timed out. `answered` is false for the handshake and true for the hello.
     pub(super) fn dial_timeout(&mut self, id: ConnectionId, answered: bool) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         let end = connection.ends[Side::Dialler as usize];
@@ -309,13 +316,13 @@ impl World {
         }
     }
 
-    /// A side ends, and tells the other.
+    /// Closes one side of a connection and notifies the peer.
     pub(super) fn close(&mut self, id: ConnectionId, side: Side, duplicate: bool) {
         self.send_packet(id, side, Packet::Close { duplicate });
         self.end(id, side);
     }
 
-    /// A side ends by itself.
+    /// Ends one side of a connection without notifying the peer.
     pub(super) fn end(&mut self, id: ConnectionId, side: Side) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         *connection.end(side) = End::default();
@@ -324,14 +331,14 @@ impl World {
         self.hash
             .trace(|trace| queues.frames().for_each(|frame| trace.dropped(now, frame, DropReason::ConnectionLost)));
         if let Party::Node(node) = connection.party(side) {
-            self.nodes[place(node)].counters.dropped_lost += lost;
+            self.nodes[node_index(node)].counters.dropped_lost += lost;
         }
         if !connection.is_open(side.other()) {
             self.connections.remove(id);
         }
     }
 
-    /// A side learns that its connection is gone.
+    /// Handles the loss of a connection at one side, and informs the client or replica there.
     pub(super) fn lost(&mut self, id: ConnectionId, side: Side, reason: &'static str, duplicate: bool) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
@@ -339,11 +346,11 @@ impl World {
         let dialling = side == Side::Dialler && std::mem::take(&mut connection.dialling);
         self.end(id, side);
         let (own, other) = match (own, other) {
-            (Party::Client(slot), _) => return self.tell_client(ClientEvent::Lost { slot, connection: id, reason }),
+            (Party::Client(slot), _) => return self.notify_client(ClientEvent::Lost { slot, connection: id, reason }),
             (Party::Node(own), Party::Node(other)) => (own, other),
             (Party::Node(_), Party::Client(_)) => return,
         };
-        let node = &mut self.nodes[place(own)];
+        let node = &mut self.nodes[node_index(own)];
         let down = if !dialling {
             let down = node.peers.lost(other, id);
             node.counters.links_down += u64::from(down);
@@ -371,14 +378,14 @@ impl World {
         }
     }
 
-    /// Looks again when the idle time-out may have passed.
+    /// Schedules a check at the earliest time at which the idle timeout can expire.
     fn watch_idle(&mut self, id: ConnectionId, side: Side) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         let at = connection.ends[side as usize].heard + IDLE_TIMEOUT;
         self.queue.push(at, Event::At(ConnectionEvent::Idle { connection: id, side }));
     }
 
-    /// Ends a side that has heard nothing for long.
+    /// Ends a side whose idle timeout has expired, and otherwise schedules another check.
     pub(super) fn check_idle(&mut self, id: ConnectionId, side: Side) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
@@ -393,7 +400,7 @@ impl World {
         }
     }
 
-    /// The dialler breaks silence, and asks again and again while it gets no answer, as QUIC does.
+    /// Pings the acceptor after a quiet interval and retries with backoff, as QUIC does.
     pub(super) fn keep_alive(&mut self, id: ConnectionId) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
@@ -408,16 +415,16 @@ impl World {
         } else {
             let doublings = connection.pings.min(RETRY_DOUBLINGS_MAX);
             connection.pings += 1;
-            let answered_within = PROBE_TIMEOUT + self.wire.round_trip(pair_of(connection, Side::Dialler));
+            let answered_within = PROBE_TIMEOUT + self.wire.round_trip(directed_pair(connection, Side::Dialler));
             self.send_packet(id, Side::Dialler, Packet::Ping);
-            self.nudge(id, Side::Dialler);
+            self.retry_early(id, Side::Dialler);
             now + (answered_within << doublings)
         };
         self.queue.push(next_at, Event::At(ConnectionEvent::KeepAlive { connection: id }));
     }
 }
 
-/// The dialler breaks silence this often.
+/// Returns how long the dialer lets a connection stay quiet before it pings.
 fn keep_alive_interval(connection: &Connection) -> u64 {
     let interval_ms = if connection.between_nodes() { KEEP_ALIVE_MS } else { CLIENT_KEEP_ALIVE_MS };
     interval_ms * MILLISECOND

@@ -1,10 +1,12 @@
-//! A node's process: the replica, its disk, and the outputs that wait for the disk.
+//! The state of a simulated node: its replica, its disk, and the outputs that wait for the disk.
 //!
-//! States: `Down` -> `Starting` -> `Running` <-> `Paused`; a crash leads back to `Down` from anywhere, an order to
-//! leave ([`super::leave`]) from `Running`.
+//! States: `Down` -> `Starting` -> `Running` <-> `Paused`. A crash leads from any state to `Down`,
+//! and a graceful shutdown ([`super::leave`]) leads from `Running` to `Down`.
 //!
-//! Invariants: outputs are released in the order in which they were made, each after its batch and all before are synced;
-//! a paused process does nothing, what arrives meanwhile waits before its door; a crash takes everything but the disk.
+//! Invariants:
+//! - Outputs are released in order, each after its batch and all earlier batches are synced.
+//! - A paused process does nothing. Events for it are queued.
+//! - A crash loses everything except the disk.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,13 +16,13 @@ use hearsay_core::{ClientResponse, Lane, NodeId, Replica, RequestId, SentTraffic
 
 use super::connection::{ConnectionId, LaneQueues};
 use super::disk::{Disk, Ticket};
-use super::leave::{Leaving, Left};
+use super::leave::{Leaving, ShutdownResult};
 use super::noise::Noise;
 use super::settings::ClockSettings;
 use super::world::ConnectionEvent;
 use hearsay_faults::{DiskMode, Syncs};
 
-/// What a process is doing.
+/// The state of a node's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Process {
     Down,
@@ -29,7 +31,7 @@ pub(super) enum Process {
     Paused,
 }
 
-/// A message on its way out.
+/// An outgoing peer message.
 #[derive(Debug)]
 pub(super) struct Outgoing {
     pub(super) to: NodeId,
@@ -39,18 +41,18 @@ pub(super) struct Outgoing {
     pub(super) message: Box<PeerMessage>,
 }
 
-/// What of an output waits for the disk.
+/// The messages and responses of an output, which must wait until its batch is durable.
 #[derive(Debug, Default)]
 pub(super) struct Effects {
     pub(super) send: Vec<Outgoing>,
     pub(super) reply: Vec<(RequestId, Box<ClientResponse>, u32)>,
 }
 
-/// What a node knows of its link to a peer.
+/// The state of a node's link to a peer.
 #[cfg(test)]
 pub(super) type LinkState = hearsay_core::links::State<ConnectionId>;
 
-/// What the simulated driver counts, under the real driver's names where it has them.
+/// The counters of the simulated driver. They use the real driver's names where those exist.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct DriverCounters {
     pub(super) commits: u64,
@@ -92,47 +94,52 @@ impl DriverCounters {
     }
 }
 
-/// A node of the world. What decides whether it takes a packet stands first, in one cache line; then what every input touches.
+/// A simulated node.
+///
+/// The field order is chosen for the CPU cache. The fields that decide whether the node accepts a
+/// packet fill the first cache line, followed by the fields that every input touches.
 #[derive(Debug)]
 #[repr(C)]
 pub(super) struct Node {
     pub(super) process: Process,
+    /// The outputs that wait for the disk, each with the ticket that must become durable first.
     pub(super) unreleased: VecDeque<(Ticket, Effects)>,
-    /// How often it was started.
+    /// The number of times that the process was started.
     pub(super) starts: u64,
-    /// Inputs handled, over all processes.
+    /// The number of inputs handled, across restarts.
     pub(super) handled: u64,
-    /// The earliest deadline event that is planned.
+    /// The time of the earliest scheduled deadline event.
     pub(super) deadline: Option<u64>,
     pub(super) clock: ClockSettings,
-    /// Its links to them, by the rules of the real node.
+    /// The links to peers, managed by the same state machine as in the real node.
     pub(super) peers: Links<ConnectionId>,
-    /// Of a process that was asked to end.
+    /// The graceful shutdown in progress, if any.
     pub(super) leaving: Option<Leaving>,
     pub(super) disk: Disk,
     pub(super) counters: DriverCounters,
     pub(super) replica: Option<Replica>,
     pub(super) incarnation: u64,
     pub(super) disk_noise: Noise,
-    pub(super) asking: BTreeMap<RequestId, (ConnectionId, u64)>,
+    /// The connection and call number of each unanswered client request.
+    pub(super) open_requests: BTreeMap<RequestId, (ConnectionId, u64)>,
     pub(super) last_request: u64,
-    /// What waits for a link.
+    /// The frames that wait for a link to be established, by peer.
     pub(super) unlinked: BTreeMap<NodeId, LaneQueues>,
-    /// Happened while it was paused or waited for its disk.
+    /// The events that arrived while the process was paused or blocked on its disk.
     pub(super) waiting: VecDeque<ConnectionEvent>,
-    /// A sync has ended while it was paused.
+    /// Whether a sync finished while the process was paused.
     pub(super) synced_unseen: bool,
-    /// What syncs of its disk meet.
+    /// The fault mode of the disk.
     pub(super) disk_mode: DiskMode,
-    /// Since when.
+    /// The time at which `disk_mode` was last set.
     pub(super) disk_mode_since: u64,
-    /// When the sync under way began.
+    /// The start time of the sync in progress.
     pub(super) sync_began: u64,
-    /// Syncs since that was changed last.
+    /// Statistics of the syncs since `disk_mode` was last set.
     pub(super) syncs: Syncs,
-    /// How the last process that was asked to ended.
-    pub(super) left: Option<Left>,
-    /// Messages handed to the links, by kind.
+    /// The result of the last graceful shutdown.
+    pub(super) last_shutdown: Option<ShutdownResult>,
+    /// The messages passed to the links, by kind.
     pub(super) sent: SentTraffic,
 }
 
@@ -147,7 +154,7 @@ impl Node {
             disk: Disk::default(),
             disk_noise,
             unreleased: VecDeque::new(),
-            asking: BTreeMap::new(),
+            open_requests: BTreeMap::new(),
             last_request: 0,
             peers: Links::default(),
             unlinked: BTreeMap::new(),
@@ -160,23 +167,23 @@ impl Node {
             syncs: Syncs::default(),
             clock,
             leaving: None,
-            left: None,
+            last_shutdown: None,
             counters: DriverCounters::default(),
             sent: SentTraffic::default(),
         }
     }
 
-    /// Whether there is a process, running or not.
+    /// Returns whether the process has booted and is running or paused.
     pub(super) fn exists(&self) -> bool {
         matches!(self.process, Process::Running | Process::Paused)
     }
 
-    /// Everything but the disk and what was counted over all processes is gone.
-    pub(super) fn forget(&mut self) {
+    /// Discards the state of the process. The disk and the counts across restarts remain.
+    pub(super) fn reset_process(&mut self) {
         self.process = Process::Down;
         self.replica = None;
         self.unreleased.clear();
-        self.asking.clear();
+        self.open_requests.clear();
         self.peers = Links::default();
         self.unlinked.clear();
         self.waiting.clear();

@@ -1,10 +1,14 @@
-//! Chance that hangs on the moment: what a link or a disk does at a time depends on the seed, its name and that time alone, not
-//! on how often it was used before. So a plan with an operation taken out meets the same delays wherever its times are the
-//! same, and the runs come together again after a while instead of parting for good.
+//! Time-keyed randomness for links and disks.
 //!
-//! Two draws of one object in one moment are two; their order is that of the events, which the world makes certain.
-//! The numbers are SplitMix64's (Steele, Lea, Flood: Fast splittable pseudorandom number generators, 2014), begun anew at each
-//! moment: good enough for delays, and cheaper than a keyed stream.
+//! The numbers that an object gets at a given time depend only on the seed, the object and that
+//! time, not on how many numbers it used before. If an operation is removed from a plan, the
+//! remaining operations see the same delays wherever their times are unchanged, so the two runs
+//! reconverge instead of diverging permanently.
+//!
+//! Several uses at the same time get different numbers, in the deterministic order of the events.
+//! The generator is SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number
+//! generators", 2014), reseeded at each use. It is good enough for delays and cheaper than a stream
+//! cipher.
 
 use std::convert::Infallible;
 
@@ -14,17 +18,17 @@ use super::streams::sub_seed;
 
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// The chance of one object, for one purpose.
+/// A time-keyed random number generator for one object and one purpose.
 #[derive(Debug)]
 pub(super) struct Noise {
     key: u64,
     moment: u64,
-    /// Draws were begun so often in this moment before.
-    before: u64,
+    /// The number of earlier uses at `moment`.
+    repeats: u64,
     state: u64,
 }
 
-/// Spreads every bit over all of them.
+/// The SplitMix64 finalizer, which makes every output bit depend on every input bit.
 fn mix(bits: u64) -> u64 {
     let bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -32,18 +36,18 @@ fn mix(bits: u64) -> u64 {
 }
 
 impl Noise {
-    /// The chance for `purpose`, of the object that the numbers name.
+    /// Creates the generator for `purpose` and the object that the numbers in `object` identify.
     pub(super) fn new(seed: u64, purpose: &str, object: &[u64]) -> Noise {
         let sub_seed = sub_seed(seed, purpose, object);
         let key = u64::from_le_bytes(*sub_seed.first_chunk().expect("32 bytes"));
-        Noise { key, moment: u64::MAX, before: 0, state: key }
+        Noise { key, moment: u64::MAX, repeats: 0, state: key }
     }
 
-    /// Begins anew, with the numbers of this moment.
+    /// Reseeds the generator for the virtual time `moment`.
     pub(super) fn at(&mut self, moment: u64) -> &mut Noise {
-        self.before = if self.moment == moment { self.before + 1 } else { 0 };
+        self.repeats = if self.moment == moment { self.repeats + 1 } else { 0 };
         self.moment = moment;
-        self.state = mix(self.key ^ mix(moment.wrapping_add(GOLDEN))) ^ mix(self.before);
+        self.state = mix(self.key ^ mix(moment.wrapping_add(GOLDEN))) ^ mix(self.repeats);
         self
     }
 }
@@ -79,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_moment_has_its_numbers_whatever_was_drawn_before() {
+    fn the_numbers_at_a_time_do_not_depend_on_earlier_use() {
         let (mut idle, mut busy) = (noise(7), noise(7));
         for moment in 0..100 {
             busy.at(moment).next_u64();
@@ -87,13 +91,13 @@ mod tests {
         }
         assert_eq!(idle.at(1_000).next_u64(), busy.at(1_000).next_u64());
         assert_ne!(noise(8).at(1_000).next_u64(), noise(7).at(1_000).next_u64());
-        let mut twice = noise(7);
-        assert_ne!(twice.at(5).next_u64(), twice.at(5).next_u64());
+        let mut repeated = noise(7);
+        assert_ne!(repeated.at(5).next_u64(), repeated.at(5).next_u64());
     }
 
-    /// Every bit is set about half of the time, at moments that follow one another closely and at the same one.
+    /// Each bit is set about half of the time, for repeated and for closely spaced times.
     #[test]
-    fn the_numbers_are_even() {
+    fn the_bits_are_uniformly_distributed() {
         let mut noise = noise(7);
         let mut ones = [0_u32; 64];
         for draw in 0..20_000_u64 {

@@ -1,7 +1,7 @@
-//! Fetches from memory what the next events will touch, while the present one is handled.
+//! Prefetches the memory that the next events will touch while the current event is handled.
 //!
-//! Thousands of nodes fit into no cache, and an event would spend half of its time waiting for one cache line after the other. Nothing here
-//! changes what happens.
+//! Thousands of nodes do not fit in the CPU cache, and without prefetching an event spends half of
+//! its time on cache misses. Prefetching does not affect the behavior of a run.
 
 use std::ops::{Deref, DerefMut};
 
@@ -9,20 +9,20 @@ use prefetch_index::prefetch_index;
 
 use super::connection::{Packet, Party};
 use super::node::Node;
-use super::world::{ConnectionEvent, Event, World, place};
+use super::world::{ConnectionEvent, Event, World, node_index};
 
-/// Up to so many nodes stay in the processor's caches by themselves.
+/// The largest cluster that stays in the CPU cache without prefetching.
 const CACHED_NODES_MAX: usize = 64;
-/// Bytes of a cache line.
-const LINE: usize = 64;
-/// What heartbeats touch of a node, about: it stands first in it and in its replica.
-const HEARTBEAT_BYTES: usize = std::mem::offset_of!(Node, replica) + 8 * LINE;
+/// The size of a cache line in bytes.
+const CACHE_LINE: usize = 64;
+/// The approximate prefix of a node, including the start of its replica, that a heartbeat touches.
+const HEARTBEAT_BYTES: usize = std::mem::offset_of!(Node, replica) + 8 * CACHE_LINE;
 
-/// A value that begins with a cache line, and can be prefetched.
+/// A value that is aligned to a cache line and can be prefetched.
 #[derive(Debug)]
 #[repr(C, align(64))]
 pub(super) struct CacheAligned<T> {
-    /// Where it begins, as the address of bytes.
+    /// A zero-sized marker that provides the value's address as a byte slice.
     start: [u8; 0],
     value: T,
 }
@@ -32,9 +32,11 @@ impl<T> CacheAligned<T> {
         CacheAligned { start: [], value }
     }
 
-    /// Prefetches its first bytes, or all.
+    /// Prefetches at most the first `bytes` bytes of the value.
     fn prefetch(&self, bytes: usize) {
-        (0..bytes.min(size_of::<T>())).step_by(LINE).for_each(|offset| prefetch_index(self.start.as_slice(), offset));
+        (0..bytes.min(size_of::<T>()))
+            .step_by(CACHE_LINE)
+            .for_each(|offset| prefetch_index(self.start.as_slice(), offset));
     }
 }
 
@@ -53,37 +55,39 @@ impl<T> DerefMut for CacheAligned<T> {
 }
 
 impl World {
-    /// In two steps, as only its connection tells which node an event is for.
+    /// Prefetches the nodes of the next event and the connections of the events after it. Two
+    /// stages are needed because an event's node is known only from its connection.
     pub(super) fn prefetch(&self) {
         if self.nodes.len() <= CACHED_NODES_MAX {
             return;
         }
-        let [next, behind @ ..] = self.queue.upcoming();
+        let [next, later @ ..] = self.queue.upcoming();
         match next {
-            Some(Event::Deadline { node, .. }) => self.nodes[place(*node)].prefetch(HEARTBEAT_BYTES),
-            Some(Event::Synced { node, .. }) => self.nodes[place(*node)].prefetch(usize::MAX),
+            Some(Event::Deadline { node, .. }) => self.nodes[node_index(*node)].prefetch(HEARTBEAT_BYTES),
+            Some(Event::Synced { node, .. }) => self.nodes[node_index(*node)].prefetch(usize::MAX),
             Some(Event::At(event)) => self.prefetch_ends(event),
             _ => {}
         }
-        for event in behind.into_iter().flatten() {
+        for event in later.into_iter().flatten() {
             if let Event::At(event) = event {
-                self.connections.at(event.place().0).prefetch(usize::MAX);
+                self.connections.at(event.target().0).prefetch(usize::MAX);
             }
         }
     }
 
-    /// The node that is to handle a message, and whether the processes at both ends run.
+    /// Prefetches the node that handles `event`, and the process state of the node at the other
+    /// end.
     fn prefetch_ends(&self, event: &ConnectionEvent) {
-        let (id, side) = event.place();
+        let (id, side) = event.target();
         let Some(connection) = &**self.connections.at(id) else { return };
         let bytes = match event {
             ConnectionEvent::Packet { packet: Packet::Frame(..), .. } => usize::MAX,
             ConnectionEvent::Packet { packet: Packet::Datagram(..), .. } => HEARTBEAT_BYTES,
-            _ => LINE,
+            _ => CACHE_LINE,
         };
-        for (side, bytes) in [(side, bytes), (side.other(), LINE)] {
+        for (side, bytes) in [(side, bytes), (side.other(), CACHE_LINE)] {
             if let Party::Node(node) = connection.party(side) {
-                self.nodes[place(node)].prefetch(bytes);
+                self.nodes[node_index(node)].prefetch(bytes);
             }
         }
     }

@@ -1,12 +1,13 @@
-//! What can be done to the simulated nodes, their network, disks and clocks, with the evidence that it was.
+//! The fault primitives of the simulator. They act on processes, links, disks and clocks, and
+//! record evidence that they took effect.
 //!
 //! | primitive | evidence |
 //! |---|---|
-//! | kill, cut power | a process was there and is gone; batches that were not synced |
-//! | terminate | it ended in order, with all answered |
-//! | pause | a process ran, and handled nothing until the end |
-//! | block | packets dropped, by pair |
-//! | bad links | packets held, lost and doubled, with the delays that they got |
+//! | kill, cut power | the process existed and is gone; the number of unsynced batches |
+//! | terminate | the process shut down gracefully and answered all requests |
+//! | pause | the process was running and handled no input until it was resumed |
+//! | block | the number of dropped packets for each pair |
+//! | impair | the numbers of delayed, lost and duplicated packets, and their delays |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,36 +19,38 @@ use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use super::environment::{Condition, Simulation, Sleep};
 use super::node::Process;
 use super::settings::{ClockSettings, MILLISECOND};
-use super::world::{World, place};
+use super::world::{World, node_index};
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{ClockSkew, DiskMode, Done, Evidence, KillTime, Pair, PausedProcess, Primitives, Reading, Syncs};
 
-/// Longest wait, before a kill, for the acknowledgement that it strikes after.
-const STRIKE_WITHIN: Duration = Duration::from_millis(100);
-/// Between two looks whether a process has ended that was asked to.
-const END_LOOK: Duration = Duration::from_millis(1);
-/// Longest wait for a repair that compares everything, and between two looks at it.
-const REPAIR_WITHIN: u64 = 20_000 * MILLISECOND;
-const REPAIR_LOOK: Duration = Duration::from_millis(10);
+/// The longest time that a kill waits for the write acknowledgment that it should follow.
+const ACKNOWLEDGMENT_TIMEOUT: Duration = Duration::from_millis(100);
+/// The interval between two checks of whether a stopping process has exited.
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// The timeout of a full repair, in nanoseconds.
+const REPAIR_TIMEOUT: u64 = 20_000 * MILLISECOND;
+/// The interval between two checks of whether a repair has finished.
+const REPAIR_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl Simulation<'_> {
     fn world<T>(&self, act: impl FnOnce(&mut World) -> T) -> T {
         act(&mut self.state.borrow_mut().world)
     }
 
-    /// Has a node compare everything with its neighbours, and repair.
+    /// Makes `node` compare all of its data with its ring neighbors and repair the differences.
     async fn repair(&self, node: NodeId) -> Result<ClientResponse, String> {
-        let asked =
-            self.world(|world| world.examine(node, ClientRequest::Repair)).ok_or("its process is not running")?;
-        let until = self.now() + REPAIR_WITHIN;
+        let request_id = self
+            .world(|world| world.begin_direct_request(node, ClientRequest::Repair))
+            .ok_or("its process is not running")?;
+        let until = self.now() + REPAIR_TIMEOUT;
         loop {
-            if let Some(answer) = self.world(|world| world.take_examined(node, asked)) {
+            if let Some(answer) = self.world(|world| world.take_direct_response(node, request_id)) {
                 return Ok(answer);
             }
             if self.now() >= until || self.world(|world| world.died().is_some()) {
                 return Err("it did not answer in time".to_owned());
             }
-            self.sleep(REPAIR_LOOK).await;
+            self.sleep(REPAIR_POLL_INTERVAL).await;
         }
     }
 }
@@ -86,16 +89,16 @@ impl Primitives for Simulation<'_> {
         let ClientResponse::Status(status) = self.ask(node, ClientRequest::Status).await? else {
             return Err("it sent a response of the wrong type".to_owned());
         };
-        let truth = self.world(|world| ClockSettings::default().now(world.now()).wall.0);
-        Ok(Reading::between(truth, status.wall.0, truth))
+        let true_time = self.world(|world| ClockSettings::default().now(world.now()).wall.0);
+        Ok(Reading::between(true_time, status.wall.0, true_time))
     }
 
     fn runs(&self, node: NodeId) -> bool {
-        self.world(|world| world.nodes[place(node)].process != Process::Down)
+        self.world(|world| world.nodes[node_index(node)].process != Process::Down)
     }
 
     async fn start(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
-        let started = self.world(|world| world.start(node).then(|| world.nodes[place(node)].starts));
+        let started = self.world(|world| world.start(node).then(|| world.nodes[node_index(node)].starts));
         if let Some(starts) = started {
             evidence.number(format!("{node}_starts"), starts);
             evidence.say(format!("{node} started; start number {starts}."));
@@ -106,10 +109,10 @@ impl Primitives for Simulation<'_> {
     async fn kill(&self, evidence: &mut Evidence, nodes: &[NodeId], moment: KillTime) -> Done<bool> {
         if moment == KillTime::Acknowledged {
             let before = self.state.borrow().recording.acknowledged_writes();
-            let end = self.now() + STRIKE_WITHIN.as_nanos() as u64;
+            let end = self.now() + ACKNOWLEDGMENT_TIMEOUT.as_nanos() as u64;
             select(self.until(Condition::Acknowledged(before)), Sleep::until(self, end)).await;
         }
-        let mut bit = !nodes.is_empty();
+        let mut took_effect = !nodes.is_empty();
         for &node in nodes {
             match self.world(|world| world.kill(node)) {
                 Some(loss) => {
@@ -121,27 +124,27 @@ impl Primitives for Simulation<'_> {
                     ));
                 }
                 None => {
-                    bit = false;
+                    took_effect = false;
                     evidence.say(format!("{node} was not running, so there was nothing to kill."));
                 }
             }
         }
-        Ok(bit)
+        Ok(took_effect)
     }
 
     async fn terminate(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool> {
-        let mut bit = !nodes.is_empty();
+        let mut took_effect = !nodes.is_empty();
         for &node in nodes {
             if !self.world(|world| world.leave(node)) {
-                bit = false;
+                took_effect = false;
                 evidence.say(format!("{node} was not running, so it could not leave."));
             }
         }
-        while self.world(|world| nodes.iter().any(|&node| world.nodes[place(node)].leaving.is_some())) {
-            self.sleep(END_LOOK).await;
+        while self.world(|world| nodes.iter().any(|&node| world.nodes[node_index(node)].leaving.is_some())) {
+            self.sleep(EXIT_POLL_INTERVAL).await;
         }
         for &node in nodes {
-            let Some(left) = self.world(|world| world.nodes[place(node)].left.take()) else { continue };
+            let Some(left) = self.world(|world| world.nodes[node_index(node)].last_shutdown.take()) else { continue };
             let took_us = left.took / 1_000;
             evidence.number(format!("{node}_ended_us"), took_us);
             evidence.number(format!("{node}_unanswered"), left.unanswered);
@@ -150,9 +153,9 @@ impl Primitives for Simulation<'_> {
                 left.unanswered
             ));
             evidence.took_us = evidence.took_us.max(took_us);
-            bit &= left.unanswered == 0;
+            took_effect &= left.unanswered == 0;
         }
-        Ok(bit)
+        Ok(took_effect)
     }
 
     fn may_end(&self, _node: NodeId, _may: bool) -> Done<()> {
@@ -160,13 +163,14 @@ impl Primitives for Simulation<'_> {
     }
 
     async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> Done<Option<PausedProcess>> {
-        let standstill = self.world(|world| {
-            let again = world.nodes[place(node)].process == Process::Paused;
-            let stands = again || world.pause(node);
-            stands.then(|| (again, world.nodes[place(node)].starts, world.nodes[place(node)].handled))
+        let paused = self.world(|world| {
+            let already_paused = world.nodes[node_index(node)].process == Process::Paused;
+            let is_paused = already_paused || world.pause(node);
+            is_paused
+                .then(|| (already_paused, world.nodes[node_index(node)].starts, world.nodes[node_index(node)].handled))
         });
-        Ok(standstill.map(|(again, process, used)| {
-            evidence.say(if again {
+        Ok(paused.map(|(already_paused, process, used)| {
+            evidence.say(if already_paused {
                 format!("{node} was already paused.")
             } else {
                 format!("{node} has been paused.")
@@ -177,11 +181,11 @@ impl Primitives for Simulation<'_> {
 
     async fn stood_still(&self, evidence: &mut Evidence, node: NodeId, since: PausedProcess) -> Done<Option<bool>> {
         Ok(self.world(|world| {
-            let known = &world.nodes[place(node)];
-            if known.starts != since.process || !known.exists() {
+            let target = &world.nodes[node_index(node)];
+            if target.starts != since.process || !target.exists() {
                 return None;
             }
-            let (handled, waiting) = (known.handled - since.used, known.waiting.len());
+            let (handled, waiting) = (target.handled - since.used, target.waiting.len());
             evidence.number(format!("{node}_handled_while_paused"), handled);
             evidence.number(format!("{node}_waiting"), waiting as u64);
             evidence.say(format!("{node} handled {handled} inputs while it was paused; {waiting} events are queued."));
@@ -190,7 +194,7 @@ impl Primitives for Simulation<'_> {
     }
 
     async fn resume(&self, _evidence: &mut Evidence, node: NodeId) -> Done<bool> {
-        Ok(self.world(|world| world.proceed(node)))
+        Ok(self.world(|world| world.resume(node)))
     }
 
     async fn block(&self, _evidence: &mut Evidence, pairs: &BTreeSet<Pair>) -> Done<bool> {
@@ -210,8 +214,8 @@ impl Primitives for Simulation<'_> {
         _blocked: &BTreeSet<Pair>,
     ) -> Done<Result<(), String>> {
         let all = self.world(|world| {
-            world.wire.bad.impair(world.seed, &evidence.fault, pairs, conditions);
-            world.wire.bad.len()
+            world.wire.degraded.impair(world.seed, &evidence.fault, pairs, conditions);
+            world.wire.degraded.len()
         });
         evidence.number("impaired_pairs", pairs.len() as u64);
         evidence.number("impaired_pairs_all", all as u64);
@@ -220,14 +224,14 @@ impl Primitives for Simulation<'_> {
     }
 
     async fn restore_links(&self, evidence: &mut Evidence, _blocked: &BTreeSet<Pair>) -> Done<()> {
-        let (tally, conditions, left) = self.world(|world| {
-            let (tally, conditions) = world.wire.bad.restore(&evidence.fault);
-            (tally, conditions, world.wire.bad.len())
+        let (tally, conditions, remaining) = self.world(|world| {
+            let (tally, conditions) = world.wire.degraded.restore(&evidence.fault);
+            (tally, conditions, world.wire.degraded.len())
         });
         tally.tell(evidence);
-        evidence.say(match left {
+        evidence.say(match remaining {
             0 => "No degraded link remains.".to_owned(),
-            left => format!("Only the {left} pairs of other faults remain degraded."),
+            remaining => format!("Only the {remaining} pairs of other faults remain degraded."),
         });
         evidence.bit = Some(tally.shows(&conditions));
         evidence.healed = Some(true);
@@ -235,7 +239,7 @@ impl Primitives for Simulation<'_> {
     }
 
     async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
-        let (entries, bytes) = self.world(|world| world.nodes[place(node)].disk.wipe());
+        let (entries, bytes) = self.world(|world| world.nodes[node_index(node)].disk.wipe());
         evidence.number("entries_removed", entries);
         evidence.number("bytes_removed", bytes);
         evidence.say(format!("{entries} entries with {bytes} bytes removed from the disk of {node}."));
@@ -243,7 +247,7 @@ impl Primitives for Simulation<'_> {
     }
 
     async fn is_empty(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
-        let found = self.world(|world| world.nodes[place(node)].disk.entries());
+        let found = self.world(|world| world.nodes[node_index(node)].disk.entries());
         evidence.number("entries_before_start", found);
         evidence.say(format!("The disk of {node} held {found} entries before its start."));
         Ok(found == 0)
@@ -251,17 +255,17 @@ impl Primitives for Simulation<'_> {
 
     async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> Done<Option<Syncs>> {
         Ok(Some(self.world(|world| {
-            nodes.iter().fold(Syncs::default(), |met, &node| {
+            nodes.iter().fold(Syncs::default(), |total, &node| {
                 let now = world.now();
-                let known = &mut world.nodes[place(node)];
-                (known.disk_mode, known.disk_mode_since) = (mode, now);
-                met.and(std::mem::take(&mut known.syncs))
+                let target = &mut world.nodes[node_index(node)];
+                (target.disk_mode, target.disk_mode_since) = (mode, now);
+                total.and(std::mem::take(&mut target.syncs))
             })
         })))
     }
 
     fn has_unsynced(&self, nodes: &[NodeId]) -> bool {
-        self.world(|world| nodes.iter().any(|&node| world.nodes[place(node)].disk.has_unsynced()))
+        self.world(|world| nodes.iter().any(|&node| world.nodes[node_index(node)].disk.has_unsynced()))
     }
 
     async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> Done<bool> {
@@ -282,7 +286,7 @@ impl Primitives for Simulation<'_> {
                     evidence.say(format!("{node} was not running, so its power could not be cut."));
                 }
             }
-            self.world(|world| world.nodes[place(node)].disk_mode = DiskMode::Well);
+            self.world(|world| world.nodes[node_index(node)].disk_mode = DiskMode::Well);
         }
         if kept + lost == 0 {
             evidence.say("Nothing was unsynced.");
@@ -293,7 +297,7 @@ impl Primitives for Simulation<'_> {
     }
 
     async fn damage_disk(&self, evidence: &mut Evidence, node: NodeId, _seed: u64) -> Done<u64> {
-        let damaged = self.world(|world| world.nodes[place(node)].disk.damage());
+        let damaged = self.world(|world| world.nodes[node_index(node)].disk.damage());
         evidence.say(format!("{damaged} entries on the disk of {node} were corrupted by the fault."));
         Ok(damaged)
     }
@@ -302,7 +306,7 @@ impl Primitives for Simulation<'_> {
         for &ClockSkew { node, offset_ns, drift_ppb } in clocks {
             self.world(|world| {
                 let since_ns = world.now();
-                world.nodes[place(node)].clock = ClockSettings { offset_ns, drift_ns_per_s: drift_ppb, since_ns };
+                world.nodes[node_index(node)].clock = ClockSettings { offset_ns, drift_ns_per_s: drift_ppb, since_ns };
             });
             evidence.say(format!("The wall clock of {node} is off by {offset_ns} ns and drifts by {drift_ppb} ppb."));
         }
@@ -310,7 +314,7 @@ impl Primitives for Simulation<'_> {
     }
 
     async fn set_clocks_right(&self, _evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool> {
-        self.world(|world| nodes.iter().for_each(|&node| world.nodes[place(node)].clock = world.settings.clock));
+        self.world(|world| nodes.iter().for_each(|&node| world.nodes[node_index(node)].clock = world.settings.clock));
         Ok(true)
     }
 }

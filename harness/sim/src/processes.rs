@@ -1,4 +1,4 @@
-//! The life of a simulated process: started, ended with its machine or without, frozen, and going on.
+//! The lifecycle of a simulated process: start, crash, power cut, pause and resume.
 
 use hearsay_core::{NodeId, Replica};
 use rand::Rng;
@@ -8,14 +8,14 @@ use super::disk::{CrashLoss, Disk};
 use super::node::Process;
 use super::streams::{stream, sub_seed};
 use super::trace::What;
-use super::wire::pair_of;
-use super::world::{ConnectionEvent, Event, World, guarded, place};
+use super::wire::directed_pair;
+use super::world::{ConnectionEvent, Event, World, catch_panic, node_index};
 
 impl World {
-    /// Starts a process; false when there is one.
+    /// Starts a process, which boots after a random delay. Returns false unless the node is down.
     pub(super) fn start(&mut self, id: NodeId) -> bool {
         let (seed, now) = (self.seed, self.now());
-        let node = &mut self.nodes[place(id)];
+        let node = &mut self.nodes[node_index(id)];
         if node.process != Process::Down {
             return false;
         }
@@ -23,20 +23,22 @@ impl World {
         node.starts += 1;
         let starts = node.starts;
         let mut random = stream(seed, "start", &[u64::from(id.0), starts]);
-        let takes = self.settings.start_ns + random.next_u64() % self.settings.start_ns.max(1);
-        self.queue.push(now + takes, Event::Boot { node: id, starts });
+        let delay = self.settings.start_ns + random.next_u64() % self.settings.start_ns.max(1);
+        self.queue.push(now + delay, Event::Boot { node: id, starts });
         true
     }
 
+    /// Boots the replica from its disk, unless the process was killed since start number `starts`.
     pub(super) fn boot(&mut self, id: NodeId, starts: u64) {
         let (seed, now) = (self.seed, self.now());
-        let node = &mut self.nodes[place(id)];
+        let node = &mut self.nodes[node_index(id)];
         if node.process != Process::Starting || node.starts != starts {
             return;
         }
         if node.disk.is_damaged() {
-            // The real node reads all of its store when it starts, and refuses one that was changed at rest.
-            node.forget();
+            // The real node reads its entire store at startup and refuses to run if it is
+            // corrupted.
+            node.reset_process();
             return;
         }
         let object = [u64::from(id.0), starts];
@@ -46,25 +48,25 @@ impl World {
         let seed = sub_seed(seed, "node", &object);
         let (cluster, planted, joining) = (&self.cluster, self.planted, self.joining.get(&id).cloned());
         let booted =
-            guarded(|| Replica::boot_joining(cluster, joining, planted, id, incarnation, recovered, seed, clocks));
+            catch_panic(|| Replica::boot_joining(cluster, joining, planted, id, incarnation, recovered, seed, clocks));
         let (replica, output) = match booted {
             Ok(booted) => booted.expect("the configuration was checked, and the store is this node's own"),
-            Err(message) => return self.dies(id, message),
+            Err(message) => return self.record_panic(id, message),
         };
-        let node = &mut self.nodes[place(id)];
+        let node = &mut self.nodes[node_index(id)];
         node.process = Process::Running;
         node.incarnation = incarnation;
         node.replica = Some(replica);
-        self.take(id, output.into());
+        self.apply_output(id, output.into());
     }
 
-    /// Ends a process at once; what was lost. `None`: there was none.
+    /// Kills a process. Returns the fate of its unsynced batches, or `None` if it was down.
     pub(super) fn kill(&mut self, id: NodeId) -> Option<CrashLoss> {
         self.end_process(id, Disk::crash)
     }
 
-    /// Ends a process together with its machine; what was lost. `torn`: drawn from this, parts are kept. `None`: there was no
-    /// process.
+    /// Cuts a node's power. With `torn`, that seed decides how many batches in flight survive.
+    /// Returns the fate of the unsynced batches, or `None` if the process was down.
     pub(super) fn cut_power(&mut self, id: NodeId, torn: Option<u64>) -> Option<CrashLoss> {
         let draw = torn.map(|seed| {
             move |below: usize| (stream(seed, "torn", &[u64::from(id.0)]).next_u64() % below as u64) as usize
@@ -72,8 +74,9 @@ impl World {
         self.end_process(id, |disk| disk.power_cut(draw))
     }
 
+    /// Ends a process without notifying its peers. `lose` decides the fate of the unsynced batches.
     pub(super) fn end_process(&mut self, id: NodeId, lose: impl FnOnce(&mut Disk) -> CrashLoss) -> Option<CrashLoss> {
-        let node = &mut self.nodes[place(id)];
+        let node = &mut self.nodes[node_index(id)];
         if node.process == Process::Down {
             return None;
         }
@@ -84,13 +87,13 @@ impl World {
         if let Some(replica) = &node.replica {
             self.marks.add(&replica.marks());
         }
-        node.forget();
+        node.reset_process();
         for connection in self.connections.of_node(id) {
             for side in [Side::Dialler, Side::Acceptor] {
-                let known = self.connections.get_mut(connection);
-                if let Some(known) = known.filter(|known| known.is_open(side) && known.party(side) == Party::Node(id)) {
-                    // Whoever dialled it still waits for an answer.
-                    known.dialling &= side == Side::Acceptor;
+                let state = self.connections.get_mut(connection);
+                if let Some(state) = state.filter(|state| state.is_open(side) && state.party(side) == Party::Node(id)) {
+                    // If this node is the acceptor, the dialer still waits for a response.
+                    state.dialling &= side == Side::Acceptor;
                     self.end(connection, side);
                 }
             }
@@ -98,9 +101,9 @@ impl World {
         Some(loss)
     }
 
-    /// Stops a process in its tracks; false when none runs.
+    /// Pauses a process. Returns false if it is not running.
     pub(super) fn pause(&mut self, id: NodeId) -> bool {
-        let node = &mut self.nodes[place(id)];
+        let node = &mut self.nodes[node_index(id)];
         let runs = node.process == Process::Running;
         if runs {
             node.process = Process::Paused;
@@ -110,9 +113,9 @@ impl World {
         runs
     }
 
-    /// Lets a paused process go on; false when it is not paused.
-    pub(super) fn proceed(&mut self, id: NodeId) -> bool {
-        let node = &mut self.nodes[place(id)];
+    /// Resumes a paused process. Returns false if it is not paused.
+    pub(super) fn resume(&mut self, id: NodeId) -> bool {
+        let node = &mut self.nodes[node_index(id)];
         if node.process != Process::Paused {
             return false;
         }
@@ -122,37 +125,37 @@ impl World {
         if std::mem::take(&mut node.synced_unseen) {
             self.release_synced(id);
         }
-        self.hold_up_waiting(id);
-        self.take_waiting(id);
-        self.plan_deadline(id);
+        self.delay_queued_packets(id);
+        self.handle_queued_events(id);
+        self.schedule_deadline(id);
         true
     }
 
-    /// Over links that wait for paused nodes, what was sent to one arrives some time after it goes on.
-    fn hold_up_waiting(&mut self, id: NodeId) {
+    /// Delays the queued packets of a resumed node on links that hold packets for paused nodes.
+    fn delay_queued_packets(&mut self, id: NodeId) {
         let now = self.queue.now();
-        let moves = self.wire.bad.goes_on(id, now);
-        if moves.is_empty() {
+        let arrivals = self.wire.degraded.arrivals_after_resume(id, now);
+        if arrivals.is_empty() {
             return;
         }
-        for event in std::mem::take(&mut self.nodes[place(id)].waiting) {
+        for event in std::mem::take(&mut self.nodes[node_index(id)].waiting) {
             let from = match &event {
                 ConnectionEvent::Packet { connection, to, .. } => {
-                    self.connections.get_mut(*connection).map(|known| pair_of(known, to.other()).0)
+                    self.connections.get_mut(*connection).map(|state| directed_pair(state, to.other()).0)
                 }
                 _ => None,
             };
-            match from.and_then(|from| moves.get(&from)) {
+            match from.and_then(|from| arrivals.get(&from)) {
                 Some(&at) => self.queue.push(at, Event::At(event)),
-                None => self.nodes[place(id)].waiting.push_back(event),
+                None => self.nodes[node_index(id)].waiting.push_back(event),
             }
         }
     }
 
-    /// What waited before the door comes in, in order.
-    pub(super) fn take_waiting(&mut self, id: NodeId) {
-        for event in std::mem::take(&mut self.nodes[place(id)].waiting) {
-            self.happen(event);
+    /// Handles, in order, the events that were queued while the process could not take input.
+    pub(super) fn handle_queued_events(&mut self, id: NodeId) {
+        for event in std::mem::take(&mut self.nodes[node_index(id)].waiting) {
+            self.handle_connection_event(event);
         }
     }
 }

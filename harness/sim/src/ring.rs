@@ -1,5 +1,5 @@
-//! Changes of the ring in the simulated world: spare nodes that start as joining, members that leave for good and then end by themselves,
-//! as the real node does.
+//! Support for ring changes: spare nodes that can join later, and members that exit after they have
+//! left the ring, as real nodes do.
 
 use hearsay_core::{NodeId, Replica};
 
@@ -7,10 +7,10 @@ use super::links::Connections;
 use super::node::Node;
 use super::noise::Noise;
 use super::prefetch::CacheAligned;
-use super::world::{World, place};
+use super::world::{World, node_index};
 
 impl World {
-    /// The same with nodes behind the members that are none at the start.
+    /// Adds `spares` nodes that are not initial members. Their IDs follow those of the members.
     pub(super) fn with_spares(mut self, spares: u16) -> World {
         for _ in 0..spares {
             let id = u64::try_from(self.nodes.len()).expect("few nodes") + 1;
@@ -20,9 +20,9 @@ impl World {
         self
     }
 
-    /// A process whose node has left for good answers what it has taken, and ends.
-    pub(super) fn end_if_left(&mut self, id: NodeId) {
-        let node = &self.nodes[place(id)];
+    /// Starts a graceful shutdown if the node has permanently left the ring.
+    pub(super) fn stop_if_retired(&mut self, id: NodeId) {
+        let node = &self.nodes[node_index(id)];
         if node.leaving.is_none() && node.replica.as_ref().is_some_and(Replica::has_left) {
             self.leave(id);
         }

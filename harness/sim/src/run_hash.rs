@@ -1,7 +1,8 @@
-//! The rolling hash of a run: over every (time, sequence, node, input, output), in the order in which they happened, and
-//! over every event of the history. Two runs that differ anywhere differ here.
+//! The run hash: a running hash of every (time, sequence number, node, input, output) and every
+//! history event, in order. Two runs that differ in any of these have different hashes.
 //!
-//! A message is hashed where it is sent, with the number it gets there; where it arrives, the number stands for it.
+//! A message's content is hashed when it is sent, together with its number. On arrival, only the
+//! number is hashed.
 
 use hearsay_core::message::PeerMessage;
 use hearsay_core::{ClientRequest, ClientResponse, Event, Input, Lane, Link, NodeId, RequestId, WriteBatch};
@@ -9,29 +10,29 @@ use serde::Serialize;
 use twox_hash::XxHash3_128;
 
 use super::disk::Ticket;
-use super::events::{self as words, Events};
+use super::events::{self as event_log, Events};
 use super::hashed_wording::released_wording;
 use super::trace::Trace;
 
-/// Encodings gather up to this before they are hashed: many small updates cost more than one large.
+/// The number of bytes to buffer before hashing. One large update is cheaper than many small ones.
 const BUFFER_BYTES: usize = 8 << 10;
 
-/// Who looks on while a run goes on. The run is the same with and without.
+/// Optional observers of a run. They do not change the run or its hash.
 #[derive(Debug, Default)]
 pub struct Watch {
-    /// Notes what happens to a few keys.
+    /// A trace that records what happens to selected keys.
     pub tape: Option<Trace>,
-    /// Sends off every event.
+    /// A log that receives every event.
     pub events: Option<Events>,
 }
 
-/// The hash while it rolls.
+/// The state of the run hash. It also forwards everything that it hashes to the observers.
 pub(super) struct RunHash {
     hasher: XxHash3_128,
     buffer: Vec<u8>,
     trace: Option<Box<Trace>>,
     events: Option<Box<Events>>,
-    /// Time and sequence of the event under way.
+    /// The time and sequence number of the current event.
     at: (u64, u64),
 }
 
@@ -48,7 +49,7 @@ impl RunHash {
         RunHash { hasher: XxHash3_128::new(), buffer, trace, events, at: (0, 0) }
     }
 
-    /// Does something with the trace, if there is one.
+    /// Calls `note` with the trace, if there is one.
     #[inline]
     pub(super) fn trace(&mut self, note: impl FnOnce(&mut Trace)) {
         if let Some(trace) = &mut self.trace {
@@ -56,7 +57,7 @@ impl RunHash {
         }
     }
 
-    /// An event begins, and the one before has ended.
+    /// Ends the previous event and starts a new one.
     #[inline]
     fn begin(&mut self, at: (u64, u64), node: Option<NodeId>) {
         self.at = at;
@@ -73,27 +74,27 @@ impl RunHash {
         }
     }
 
-    /// Says something about the event under way, if somebody listens.
+    /// Adds a description to the current event, if there is an event log.
     #[inline]
-    fn say(&mut self, words: impl FnOnce() -> String) {
+    fn describe(&mut self, description: impl FnOnce() -> String) {
         if let Some(events) = &mut self.events {
-            events.say(words);
+            events.describe(description);
         }
     }
 
-    /// Takes the trace away.
+    /// Removes and returns the trace.
     pub(super) fn take_trace(&mut self) -> Option<Trace> {
         self.trace.take().map(|trace| *trace)
     }
 
-    /// A node is about to take an input. `number` is that of the message, where it is one.
+    /// Hashes an input that a node is about to handle. For a peer message, `number` is its number.
     pub(super) fn input(&mut self, (time, sequence): (u64, u64), node: NodeId, input: &Input, number: u64) {
         self.begin((time, sequence), Some(node));
         if self.buffer.len() >= BUFFER_BYTES {
             self.flush();
         }
         self.trace(|trace| trace.input(time, node, input, number));
-        self.say(|| words::input(input, number));
+        self.describe(|| event_log::input(input, number));
         self.tag(1, &[time, sequence, u64::from(node.0)]);
         match input {
             Input::Peer { from, message: _ } => self.tag(2, &[u64::from(from.0), number]),
@@ -115,28 +116,28 @@ impl RunHash {
         }
     }
 
-    /// A node boots.
+    /// Hashes the boot of a node.
     pub(super) fn boot(&mut self, (time, sequence): (u64, u64), node: NodeId, incarnation: u64, entries: u64) {
         self.begin((time, sequence), Some(node));
         self.trace(|trace| trace.boots(time, node, entries == 0));
-        self.say(|| format!("starts as incarnation {incarnation:x} with {entries} entries on its disk"));
+        self.describe(|| format!("starts as incarnation {incarnation:x} with {entries} entries on its disk"));
         self.tag(7, &[time, sequence, u64::from(node.0), incarnation, entries]);
     }
 
-    /// Part of an output: a batch, and the ticket it gets.
+    /// Hashes a write batch. `ticket` is the ticket that the disk will assign to it.
     pub(super) fn durable(&mut self, batch: &WriteBatch, ticket: Ticket) {
         self.trace(|trace| trace.durable(batch, ticket));
-        self.say(|| words::durable(batch));
+        self.describe(|| event_log::durable(batch));
         self.tag(8, &[batch.puts.len() as u64, batch.deletes.len() as u64]);
         for bytes in batch.puts.iter().flat_map(|(key, value)| [key, value]).chain(&batch.deletes) {
             self.bytes(bytes);
         }
     }
 
-    /// Part of an output: a message with the number it gets. Its length on the wire, in bytes.
+    /// Hashes an outgoing message with its number, and returns its size on the wire in bytes.
     pub(super) fn send(&mut self, to: NodeId, lane: Lane, number: u64, message: &PeerMessage) -> u32 {
         self.trace(|trace| trace.send(to, number, message));
-        self.say(|| words::send(to, lane, number, message));
+        self.describe(|| event_log::send(to, lane, number, message));
         let lane = match lane {
             Lane::Control => 0,
             Lane::Data => 1,
@@ -146,35 +147,35 @@ impl RunHash {
         self.encode(message)
     }
 
-    /// Part of an output. Its length on the wire, in bytes.
+    /// Hashes a response and returns its size on the wire in bytes.
     pub(super) fn reply(&mut self, request: u64, response: &ClientResponse) -> u32 {
         self.trace(|trace| trace.reply(RequestId(request), response));
-        self.say(|| words::reply(request, response));
+        self.describe(|| event_log::reply(request, response));
         self.tag(10, &[request]);
         self.encode(response)
     }
 
-    /// Part of an output.
+    /// Hashes a log event of a node.
     pub(super) fn event(&mut self, event: &Event) {
         self.trace(|trace| trace.event(event));
-        self.say(|| words::event(event));
+        self.describe(|| event_log::event(event));
         match event {
             Event::PeerUp(peer) => self.tag(11, &[u64::from(peer.0)]),
             Event::PeerDown(peer) => self.tag(12, &[u64::from(peer.0)]),
             Event::CatchingUp => self.tag(13, &[]),
             Event::CaughtUp => self.tag(14, &[]),
-            Event::Ring(sentence) => {
+            Event::Ring(text) => {
                 self.tag(31, &[]);
-                self.bytes(sentence.as_bytes());
+                self.bytes(text.as_bytes());
             }
-            Event::Warning(sentence) => {
+            Event::Warning(text) => {
                 self.tag(15, &[]);
-                self.bytes(sentence.as_bytes());
+                self.bytes(text.as_bytes());
             }
         }
     }
 
-    /// Part of an output.
+    /// Hashes a node's decision to close its link to `peer`.
     pub(super) fn hang_up(&mut self, peer: NodeId) {
         self.tag(18, &[u64::from(peer.0)]);
     }
@@ -192,34 +193,36 @@ impl RunHash {
     /// Logs `line` as an event and adds `hashed` to the hash.
     fn line_as(&mut self, time: u64, line: &[u8], hashed: &[u8]) {
         self.begin((time, self.at.1), None);
-        self.say(|| String::from_utf8_lossy(line).into_owned());
+        self.describe(|| String::from_utf8_lossy(line).into_owned());
         self.tag(16, &[]);
         self.bytes(hashed);
     }
 
-    /// A request. Its length on the wire, in bytes.
+    /// Hashes a request and returns its size on the wire in bytes.
     pub(super) fn request(&mut self, request: &ClientRequest) -> u32 {
         self.encode(request)
     }
 
-    /// The hash of all that happened, as hexadecimal digits.
+    /// Returns the final hash as 64 hexadecimal digits.
     pub(super) fn finish(mut self) -> String {
         if let Some(events) = self.events.take() {
             events.finish(&self.buffer);
         }
         self.hasher.write(&self.buffer);
-        // Nobody forges a run, so 128 quick bits do; the 64 digits are what reports have room for.
+        // A fast 128-bit hash suffices because runs are not adversarial. BLAKE3 only extends it to
+        // the 64 digits that reports use.
         blake3::hash(&self.hasher.finish_128().to_le_bytes()).to_hex().to_string()
     }
 
     fn encode<T: Serialize>(&mut self, value: &T) -> u32 {
         let before = self.buffer.len();
         hearsay_core::codec::append(value, &mut self.buffer);
-        // The frame's version byte and length come on top.
+        // A frame adds 5 bytes for its version and length.
         u32::try_from(self.buffer.len() - before + 5).expect("frames stay below their limit")
     }
 
-    /// Numbers go in whole: hashing their zeros costs less than leaving them out.
+    /// Appends a tag and fixed-width numbers. Hashing their zero bytes is cheaper than omitting
+    /// them.
     #[inline]
     fn tag<const N: usize>(&mut self, tag: u8, numbers: &[u64; N]) {
         self.buffer.push(tag);

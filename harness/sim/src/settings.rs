@@ -1,5 +1,5 @@
-//! How the simulated world behaves: lines, disks, clocks, and QUIC. What the links of real nodes have as well is in
-//! [`hearsay_core::links::limits`].
+//! The parameters of the simulated links, disks, clocks and QUIC timers. The limits that also apply
+//! to real nodes are in [`hearsay_core::links::limits`].
 
 use hearsay_core::links::limits;
 use hearsay_core::{Now, Time, WallTime};
@@ -11,62 +11,63 @@ pub(super) const MILLISECOND: u64 = 1_000_000;
 /// One second, in nanoseconds.
 pub(super) const SECOND: u64 = 1_000_000_000;
 
-/// Silence after which a side takes its connection for dead.
+/// The time without incoming packets after which a side drops its connection.
 pub(super) const IDLE_TIMEOUT: u64 = limits::IDLE_TIMEOUT_MS * MILLISECOND;
-/// A first packet without an answer is sent again after this, and then after twice as long each time.
+/// The first retransmission timeout of a handshake. It doubles with each retry.
 pub(super) const HANDSHAKE_RETRY: u64 = 3 * limits::ROUND_TRIP_MS * MILLISECOND;
-/// The same on an established connection: the longest delay of an acknowledgement, and a little.
+/// The first retransmission timeout on an established connection. It is slightly longer than the
+/// maximum acknowledgment delay.
 pub(super) const PROBE_TIMEOUT: u64 = 27 * MILLISECOND;
-/// Doublings of the two at most.
+/// The maximum number of times that a retransmission timeout doubles.
 pub(super) const RETRY_DOUBLINGS_MAX: u32 = 6;
-/// Outputs of a node that may wait for its disk before it takes no further input.
+/// The number of outputs waiting for the disk at which a node stops taking input.
 pub(super) const UNRELEASED_MAX: usize = 8_192;
 
-/// What a directed link does to a packet.
+/// The properties of a healthy directed link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkSettings {
-    /// Shortest way, nanoseconds.
+    /// The minimum one-way latency in nanoseconds.
     pub latency_ns: u64,
-    /// Up to so much more, uniformly, nanoseconds.
+    /// The maximum extra latency in nanoseconds. The extra latency is uniformly distributed.
     pub jitter_ns: u64,
-    /// Packets lost per million. QUIC sends them again, so on a stream this is delay.
+    /// Lost packets per million. QUIC retransmits stream data, so on a stream a loss is a delay.
     pub loss_per_million: u32,
-    /// Bytes per second of a directed pair.
+    /// The bandwidth of a directed pair in bytes per second.
     pub bandwidth: u64,
 }
 
-/// How long a sync takes: base plus up to `jitter_ns`, and now and then a hiccup.
+/// The duration of a disk sync: a base time, plus jitter, plus an occasional stall.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSettings {
-    /// Shortest sync, nanoseconds.
+    /// The minimum duration of a sync in nanoseconds.
     pub sync_ns: u64,
-    /// Up to so much more, uniformly, nanoseconds.
+    /// The maximum extra duration in nanoseconds. The extra duration is uniformly distributed.
     pub jitter_ns: u64,
-    /// Syncs per thousand that take up to `hiccup_ns` more.
+    /// The number of syncs per thousand that stall for up to `hiccup_ns`.
     pub hiccups_per_thousand: u32,
-    /// Longest hiccup, nanoseconds.
+    /// The maximum duration of a stall in nanoseconds.
     pub hiccup_ns: u64,
 }
 
-/// A node's wall clock against true time.
+/// The error of a node's wall clock relative to true time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClockSettings {
-    /// Ahead by so much (behind when negative) at the start, nanoseconds.
+    /// The initial offset in nanoseconds. A positive offset means that the clock is ahead.
     pub offset_ns: i64,
-    /// Gains so many nanoseconds per second (loses when negative).
+    /// The nanoseconds that the clock gains per second, or loses if negative.
     pub drift_ns_per_s: i64,
-    /// The drift counts from this virtual time on, nanoseconds.
+    /// The virtual time at which the drift starts, in nanoseconds.
     pub since_ns: u64,
 }
 
 impl ClockSettings {
-    /// What the wall clock shows at the start of the world: 2026-01-01.
+    /// The wall-clock time at the start of a simulation: 2026-01-01.
     const EPOCH_NS: u64 = 1_767_225_600 * SECOND;
 
-    /// Both clocks of the node at a virtual time. Its monotonic clock is true.
+    /// Returns a node's monotonic and wall clocks at a virtual time. The monotonic clock is exact.
     pub(super) fn now(&self, time: u64) -> Now {
         let since = i128::from(time.saturating_sub(self.since_ns));
-        // Dividing numbers of this size is slow, and most clocks do not drift.
+        // 128-bit division is slow, and most clocks do not drift.
         let drifted =
             if self.drift_ns_per_s == 0 { 0 } else { since * i128::from(self.drift_ns_per_s) / i128::from(SECOND) };
         let wall = i128::from(ClockSettings::EPOCH_NS) + i128::from(time) + i128::from(self.offset_ns) + drifted;
@@ -74,18 +75,19 @@ impl ClockSettings {
     }
 }
 
-/// The whole world's.
+/// The parameters of a simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Every link's.
+    /// The properties of every link.
     pub link: LinkSettings,
-    /// Every disk's.
+    /// The properties of every disk.
     pub disk: DiskSettings,
-    /// Every clock's.
+    /// The error of every wall clock, unless a fault changes it.
     pub clock: ClockSettings,
-    /// From the order to start a process until it serves, nanoseconds; up to twice as long.
+    /// The minimum time that a process takes to start, in nanoseconds. The maximum is twice this.
     pub start_ns: u64,
-    /// Breaks *durable first* on purpose: a world that still passed its campaigns then would have no disk worth the name.
+    /// Deliberately sends outputs before they are durable. Tests use this to show that the
+    /// simulated disk can lose acknowledged writes.
     #[cfg(test)]
     pub(crate) releases_early: bool,
 }
@@ -118,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wall_clock_is_off_and_drifts() {
+    fn a_wall_clock_applies_its_offset_and_drift() {
         let settings = |offset_ns, drift_ns_per_s| ClockSettings { offset_ns, drift_ns_per_s, since_ns: 0 };
         let now = |offset_ns, drift_ns_per_s| settings(offset_ns, drift_ns_per_s).now(10 * SECOND);
         let truth = now(0, 0);

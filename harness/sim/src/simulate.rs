@@ -1,4 +1,4 @@
-//! Carries out a plan in virtual time, by the same run as on real processes ([`hearsay_engine::run`]).
+//! Runs a plan in virtual time, using the same engine as real runs ([`hearsay_engine::run`]).
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -22,14 +22,15 @@ use hearsay_engine::store::{
 use hearsay_faults::RingChange;
 use hearsay_plan::Plan;
 
-/// What a simulated run brought.
+/// The result of a simulated run.
 #[derive(Debug)]
 pub struct Simulated {
-    /// What a run on real processes brings as well.
+    /// The outcome, in the same form as for a real run.
     pub ran: RunOutcome,
-    /// What is judged; `None`: nothing was started. An error is a history that is none.
+    /// The input for the checkers. It is `None` if the workload never started, and an error if the
+    /// history is malformed.
     pub case: Option<Result<Case, String>>,
-    /// The trace, of a run that was asked for one.
+    /// The trace, if one was requested.
     pub tape: Option<Trace>,
     history: Vec<u8>,
     faults: Vec<u8>,
@@ -39,15 +40,16 @@ pub struct Simulated {
 }
 
 impl Simulated {
-    /// Hash over everything that happened.
+    /// Returns the run hash, which covers every event. It is empty if the cluster could not be
+    /// created.
     pub fn run_hash(&self) -> &str {
         self.ran.simulation.as_ref().map_or("", |simulation| &simulation.run_hash)
     }
 
-    /// Writes what a run leaves in its directory, but for its report.
+    /// Writes the run's files, except the report, to `directory`.
     ///
     /// # Errors
-    /// It can't be written.
+    /// Returns an error if a file cannot be written.
     pub fn write(&self, directory: &RunDirectory) -> Result<(), StoreError> {
         write_whole(&directory.history(), &self.history)?;
         write_whole(&directory.faults(), &self.faults)?;
@@ -59,23 +61,24 @@ impl Simulated {
         self.final_state().into_iter().try_for_each(|state| write_json(&directory.final_state(), state))
     }
 
-    /// What the replicas held in the end.
+    /// Returns the final contents of the replicas.
     fn final_state(&self) -> Option<&FinalState> {
         self.ran.final_state.as_ref()
     }
 
-    /// The report, with the place of the evidence and the command that does it again.
+    /// Checks the history and returns the report. `directory` is the location of the run's files,
+    /// and `replay` is the command that reproduces the run.
     pub fn report(&self, plan: &Plan, directory: String, replay: String) -> RunReport {
         judged_report(plan, self.case.as_ref().map(Result::as_ref), (directory, replay), self.ran.clone())
     }
 }
 
-/// Carries out a plan in virtual time. Failures are among the problems of what it brought.
+/// Runs a plan in virtual time. Failures are reported as problems in [`Simulated::ran`].
 pub fn simulate(plan: &Plan, settings: Settings) -> Simulated {
     simulate_with(plan, settings, Watch::default())
 }
 
-/// As [`simulate`], and somebody looks on. The run is the same with and without.
+/// Runs a plan like [`simulate`], with observers. The observers do not change the run.
 pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated {
     let mut world = match World::new(&plan.cluster, plan.seed, settings, watch) {
         Ok(world) => world.with(plan.planted_bug()).with_spares(plan.spares),
@@ -101,34 +104,34 @@ pub fn simulate_with(plan: &Plan, settings: Settings, watch: Watch) -> Simulated
     }
     let simulation = Simulation::new(plan, world);
     let ran = simulation.drive(hearsay_engine::run(plan, &simulation));
-    let mut simulated = gather(simulation.state.into_inner(), ran);
+    let mut simulated = collect_results(simulation.state.into_inner(), ran);
     if !plan.limits.is_empty() {
         simulated.ran.counted = sampled_counters(simulated.metrics.as_slice());
     }
     simulated
 }
 
-/// How nodes that are no members at the start come into the cluster.
+/// Returns the join configuration of each node that is not an initial member.
 fn joining(plan: &Plan) -> BTreeMap<NodeId, Joining> {
     let changes = plan.faults.iter().filter_map(|planned| planned.fault.ring_change());
     let comes = |change: RingChange| Some((change.comes()?, Joining { replaces: change.goes(), address: Vec::new() }));
     changes.filter_map(comes).collect()
 }
 
-/// What a run has left, as its directory and the checkers take it.
-fn gather(state: State, mut ran: RunOutcome) -> Simulated {
+/// Converts the final state of a run into its files and the input for the checkers.
+fn collect_results(state: State, mut ran: RunOutcome) -> Simulated {
     let State { mut world, recording, fault_lines, metrics, .. } = state;
     if let Some((node, message)) = world.died() {
         ran.problem(ProblemKind::NodeDied, format!("{node} exited unexpectedly: {message}"));
     }
     let observed = ran.observed(recording.time(world.now()));
     let (events, virtual_ns) = (world.events(), world.now());
-    let logs = logs(&world.log, world.log_left_out);
+    let logs = logs(&world.log, world.log_lines_omitted);
     ran.marks = by_name(&world.marks());
     let tape = world.hash.take_trace();
     let run_hash = world.hash.finish();
     ran.simulation = Some(Summary { run_hash, events, virtual_ns });
-    // Without a load there is nothing to judge.
+    // If the workload never started, there is nothing to check.
     let has_load = !ran.phases.is_empty();
     let case = has_load.then(|| match recording.history.map(HistoryBuilder::finish) {
         Ok(history) => {
@@ -147,8 +150,8 @@ fn gather(state: State, mut ran: RunOutcome) -> Simulated {
     Simulated { ran, case, tape, history: recording.lines, faults: fault_lines, metrics, logs, observed }
 }
 
-/// What each node said, in the words of the real node's log.
-fn logs(lines: &[LogLine], left_out: u64) -> BTreeMap<NodeId, String> {
+/// Formats each node's log in the wording of the real node.
+fn logs(lines: &[LogLine], omitted: u64) -> BTreeMap<NodeId, String> {
     let mut logs: BTreeMap<NodeId, String> = BTreeMap::new();
     for LogLine { time, node, event } in lines {
         let log = logs.entry(*node).or_default();
@@ -158,13 +161,13 @@ fn logs(lines: &[LogLine], left_out: u64) -> BTreeMap<NodeId, String> {
             NodeEvent::PeerDown(peer) => writeln!(log, "{seconds}.{nanoseconds:09} {peer} is marked down"),
             NodeEvent::CatchingUp => writeln!(log, "{seconds}.{nanoseconds:09} catching up"),
             NodeEvent::CaughtUp => writeln!(log, "{seconds}.{nanoseconds:09} caught up"),
-            NodeEvent::Ring(sentence) => writeln!(log, "{seconds}.{nanoseconds:09} {sentence}"),
-            NodeEvent::Warning(sentence) => writeln!(log, "{seconds}.{nanoseconds:09} warning: {sentence}"),
+            NodeEvent::Ring(text) => writeln!(log, "{seconds}.{nanoseconds:09} {text}"),
+            NodeEvent::Warning(text) => writeln!(log, "{seconds}.{nanoseconds:09} warning: {text}"),
         };
         written.expect("a String takes all that is written");
     }
-    if left_out > 0 {
-        let note = format!("log truncated: {left_out} later lines were omitted across all nodes\n");
+    if omitted > 0 {
+        let note = format!("log truncated: {omitted} later lines were omitted across all nodes\n");
         logs.values_mut().for_each(|log| log.push_str(&note));
     }
     logs

@@ -1,5 +1,7 @@
-//! A simulated cluster that is led step by step, for scenarios that no plan can express: requests of one client, processes killed and
-//! started, time that passes. The same node code, links and disks as in every simulated run.
+//! A simulated cluster under direct control, for scenarios that a plan cannot express.
+//!
+//! The caller sends requests as a single client, kills and starts processes, and advances time. The
+//! nodes, links and disks are the same as in a simulated run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,12 +12,12 @@ use super::run_hash::Watch;
 use super::settings::{MILLISECOND, SECOND, Settings};
 use super::world::{ClientEvent, Step, World};
 
-/// Longest wait for a connection, as of real clients.
+/// The connection timeout, equal to that of real clients.
 const CONNECT_TIMEOUT: u64 = SECOND;
-/// Requests under way at once.
-const UNDER_WAY_MAX: usize = 256;
+/// The maximum number of requests in flight.
+const IN_FLIGHT_MAX: usize = 256;
 
-/// The cluster.
+/// A simulated cluster that the caller drives step by step, with a single client.
 #[derive(Debug)]
 pub struct SimulatedCluster {
     world: World,
@@ -24,10 +26,10 @@ pub struct SimulatedCluster {
 }
 
 impl SimulatedCluster {
-    /// Starts every node; none of them is waited for.
+    /// Creates a cluster and starts every node, without waiting for the nodes to become ready.
     ///
     /// # Errors
-    /// A configuration that can't work, as a sentence.
+    /// Returns an error if the configuration is invalid.
     pub fn new(config: &ClusterConfig, seed: u64, planted: Planted) -> Result<SimulatedCluster, String> {
         let world = World::new(config, seed, Settings::default(), Watch::default());
         let mut world = world.map_err(|error| error.to_string())?.with(planted);
@@ -38,18 +40,18 @@ impl SimulatedCluster {
         Ok(SimulatedCluster { world, connections: BTreeMap::new(), calls: 0 })
     }
 
-    /// Kills a node. Its disk stays.
+    /// Kills a node's process. Its disk is preserved.
     pub fn kill(&mut self, node: NodeId) {
         self.hang_up(node);
         self.world.kill(node);
     }
 
-    /// Starts a node that was killed.
+    /// Restarts a node that was killed.
     pub fn start(&mut self, node: NodeId) {
         self.world.start(node);
     }
 
-    /// Lets time pass.
+    /// Advances virtual time by `milliseconds`.
     pub fn pass(&mut self, milliseconds: u64) {
         let until = self.world.now() + milliseconds * MILLISECOND;
         while self.world.queue.next_time().is_some_and(|next| next < until) {
@@ -60,10 +62,11 @@ impl SimulatedCluster {
         self.world.queue.wait_until(until);
     }
 
-    /// Asks, many at once, and waits for every answer for at most so long.
+    /// Sends requests concurrently, waits at most `timeout_ms` in total, and returns the results in
+    /// request order.
     ///
     /// # Errors
-    /// Of a request: nobody answered it, as a sentence.
+    /// A result is an error if its request was not sent or not answered.
     pub fn requests(
         &mut self,
         requests: Vec<(NodeId, ClientRequest)>,
@@ -73,27 +76,27 @@ impl SimulatedCluster {
         let unreachable: BTreeMap<NodeId, String> =
             nodes.into_iter().filter_map(|node| Some((node, self.connect(node).err()?))).collect();
         let mut answers = Vec::with_capacity(requests.len());
-        let mut under_way: BTreeMap<u64, (usize, NodeId)> = BTreeMap::new();
+        let mut in_flight: BTreeMap<u64, (usize, NodeId)> = BTreeMap::new();
         let mut waiting = requests.into_iter().enumerate();
         let deadline = self.world.now() + timeout_ms * MILLISECOND;
         loop {
-            while under_way.len() < UNDER_WAY_MAX
-                && let Some((place, (node, request))) = waiting.next()
+            while in_flight.len() < IN_FLIGHT_MAX
+                && let Some((index, (node, request))) = waiting.next()
             {
                 answers.push(Err(format!("{node} did not answer within {timeout_ms} ms")));
                 match (unreachable.get(&node), self.connections.get(&node)) {
                     (None, Some(&connection)) => {
                         self.calls += 1;
-                        under_way.insert(self.calls, (place, node));
+                        in_flight.insert(self.calls, (index, node));
                         self.world.send_request(connection, self.calls, request);
                     }
                     (reason, _) => {
                         let reason = reason.map_or("the connection was lost", String::as_str);
-                        answers[place] = Err(format!("not sent to {node}: {reason}"));
+                        answers[index] = Err(format!("not sent to {node}: {reason}"));
                     }
                 }
             }
-            if under_way.is_empty() {
+            if in_flight.is_empty() {
                 return answers;
             }
             if self.world.now() >= deadline || self.world.died().is_some() {
@@ -105,14 +108,14 @@ impl SimulatedCluster {
                 self.forget_lost(&event);
                 match event {
                     ClientEvent::Response { call, response, .. } => {
-                        if let Some((place, _)) = under_way.remove(&call) {
-                            answers[place] = Ok(response);
+                        if let Some((index, _)) = in_flight.remove(&call) {
+                            answers[index] = Ok(response);
                         }
                     }
-                    ClientEvent::Lost { slot, reason, .. } => under_way.retain(|_, (place, node)| {
+                    ClientEvent::Lost { slot, reason, .. } => in_flight.retain(|_, (index, node)| {
                         let lost = u32::from(node.0) == slot;
                         if lost {
-                            answers[*place] = Err(format!("unknown: connection lost: {reason}"));
+                            answers[*index] = Err(format!("unknown: connection lost: {reason}"));
                         }
                         !lost
                     }),
@@ -122,9 +125,9 @@ impl SimulatedCluster {
         }
     }
 
-    /// The first node whose replica broke an invariant of its own, with its last words.
+    /// Returns a message about the first replica that panicked, if any did.
     pub fn died(&self) -> Option<String> {
-        self.world.died().map(|(node, words)| format!("{node} exited unexpectedly: {words}"))
+        self.world.died().map(|(node, message)| format!("{node} exited unexpectedly: {message}"))
     }
 
     fn connect(&mut self, node: NodeId) -> Result<(), String> {
@@ -136,7 +139,7 @@ impl SimulatedCluster {
         while self.world.now() < deadline && self.world.queue.next_time().is_some() {
             for event in self.step() {
                 match event {
-                    ClientEvent::Connected { connection: made, .. } if made == connection => {
+                    ClientEvent::Connected { connection: established, .. } if established == connection => {
                         self.connections.insert(node, connection);
                         return Ok(());
                     }
@@ -159,11 +162,11 @@ impl SimulatedCluster {
 
     fn forget_lost(&mut self, event: &ClientEvent) {
         if let ClientEvent::Lost { connection, .. } = event {
-            self.connections.retain(|_, known| known != connection);
+            self.connections.retain(|_, other| other != connection);
         }
     }
 
-    /// One event, and what the client hears of it.
+    /// Processes one event and returns the resulting client events.
     fn step(&mut self) -> Vec<ClientEvent> {
         match self.world.step() {
             Step::Nothing | Step::World => {}
@@ -180,12 +183,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_client_is_answered_and_a_killed_node_is_not() {
+    fn running_nodes_answer_requests_and_a_killed_node_does_not() {
         let config = ClusterConfig { members: (1..=3).map(NodeId).collect(), ..ClusterConfig::default() };
         let mut cluster = SimulatedCluster::new(&config, 1, Planted::NONE).expect("a cluster");
         cluster.pass(5_000);
         let put = |n: u8| ClientRequest::Put { key: Key(vec![n]), value: Value(vec![n]), level: Level::Quorum };
-        // More than may be under way at once.
+        // This exceeds `IN_FLIGHT_MAX`.
         let many = (0..600_u16).map(|n| (NodeId(n % 3 + 1), put(n as u8))).collect();
         let answers = cluster.requests(many, 10_000);
         assert_eq!(answers.len(), 600);

@@ -1,5 +1,7 @@
-//! Named streams of random numbers. One purpose and object, one stream: one more draw for one of them shifts no other, so
-//! a plan with a fault taken out still finds the same latencies on links that the fault never touched.
+//! Named streams of random numbers, one for each purpose and object.
+//!
+//! Using one stream does not shift any other. If a fault is removed from a plan, the links that it
+//! never touched keep their latencies.
 
 use std::sync::LazyLock;
 
@@ -7,7 +9,7 @@ use blake3::hazmat::{ContextKey, HasherExt, hash_derive_key_context};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
-/// The seed of the stream for `purpose`, of the object that the numbers name.
+/// Derives the seed for `purpose` and the object that the numbers in `object` identify.
 pub(super) fn sub_seed(seed: u64, purpose: &str, object: &[u64]) -> [u8; 32] {
     static CONTEXT: LazyLock<ContextKey> =
         LazyLock::new(|| hash_derive_key_context("hearsay 2026-11 simulator stream"));
@@ -21,7 +23,7 @@ pub(super) fn sub_seed(seed: u64, purpose: &str, object: &[u64]) -> [u8; 32] {
     *hasher.finalize().as_bytes()
 }
 
-/// The stream for `purpose`, of the object that the numbers name.
+/// Returns the stream for `purpose` and the object that the numbers in `object` identify.
 pub(super) fn stream(seed: u64, purpose: &str, object: &[u64]) -> ChaCha8Rng {
     ChaCha8Rng::from_seed(sub_seed(seed, purpose, object))
 }
@@ -31,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_part_of_the_name_counts() {
+    fn a_sub_seed_depends_on_the_seed_the_purpose_and_the_object() {
         let first = sub_seed(1, "link", &[2, 3]);
         assert_eq!(first, sub_seed(1, "link", &[2, 3]));
         for other in [sub_seed(2, "link", &[2, 3]), sub_seed(1, "disk", &[2, 3]), sub_seed(1, "link", &[3, 2])] {

@@ -1,11 +1,12 @@
-//! The trace: what happened to a few keys, note by note, while a run goes on. It changes nothing of the run, and a run
-//! without one pays a branch an event.
+//! Traces selected keys through a run. Tracing does not change the run, and a run without a trace
+//! pays one branch per event.
 //!
-//! Kept are: every operation of the clients on these keys, every message between nodes that is about them, what of them
-//! is stored, made durable and lost, and for all nodes the few things that explain the rest (starts, crashes, pauses, links,
-//! opinions about each other). What belongs to which operation is worked out afterwards ([`crate::trace`]).
+//! A trace records the client operations on its keys, the peer messages about them, and when their
+//! versions are stored, synced or lost. For context, it also records all starts, crashes, pauses,
+//! link changes and log events. `hearsay trace` later assigns the notes to operations.
 //!
-//! Invariants: notes are in the order in which things happened; at most [`NOTES_MAX`] are kept, the others are counted.
+//! Invariants: notes are in chronological order. At most [`NOTES_MAX`] are stored, and the rest are
+//! only counted.
 
 use std::collections::BTreeSet;
 
@@ -19,211 +20,212 @@ use hearsay_core::{
 use super::connection::Frame;
 use super::disk::{CrashLoss, Ticket};
 
-/// Notes that are kept.
+/// The maximum number of notes in a trace.
 const NOTES_MAX: usize = 1_000_000;
 
-/// What happened, and when: nanoseconds of the world.
+/// One entry of a trace.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Note {
-    /// Nanoseconds of the world.
+    /// The virtual time in nanoseconds.
     pub time: u64,
-    /// What.
+    /// The traced event.
     pub what: What,
 }
 
-/// What a message between nodes says about the keys of the trace.
+/// The part of a peer message that concerns a traced key.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Say {
-    /// Store this version.
+    /// A request to store a version.
     Write(OperationId, Key, Version),
-    /// It is durable.
+    /// An acknowledgment that a write is durable.
     Ack(OperationId),
-    /// What do you store; `true`: only the digest.
+    /// A request to read a key. The flag is true if only a digest is requested.
     Read(OperationId, Key, bool),
-    /// This is stored.
+    /// The response to a read.
     Answer(OperationId, ReadAnswer),
-    /// Anti-entropy: this key is among what I store in a leaf.
+    /// The sender lists the key in a Merkle leaf or a scan page.
     Lists(Key),
-    /// Anti-entropy: give me this key.
+    /// The sender requests the key during anti-entropy.
     Wants(Key),
-    /// Anti-entropy: take this version.
+    /// The sender transfers a version during anti-entropy or handoff.
     Hands(Key, Version),
 }
 
-/// Why a message went no further, or has to wait.
+/// The reason why a message was dropped or delayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DropReason {
-    /// A partition drops its packets; the stream tries again.
+    /// A partition drops its packets. A stream retries.
     Blocked,
-    /// The receiver's process is not there; the stream tries again.
+    /// The recipient's process is down. A stream retries.
     NobodyThere,
-    /// There is no link, and none is being made at the moment.
+    /// There is no link to the recipient, and no dial is in progress.
     NoLink,
-    /// The connection ended before it was delivered.
+    /// The connection ended before the message was delivered.
     ConnectionLost,
-    /// The link lost it, and nobody sends it again.
+    /// The link lost a datagram, which is not retransmitted.
     Lost,
 }
 
-/// What a frame is to the trace.
+/// Identifies a message, request or response in a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MessageRef {
-    /// A message between nodes, by its number.
+    /// A peer message, by message number.
     Message(u64),
-    /// A client's request, by the number of the call.
+    /// A client request, by call number.
     Request(u64),
-    /// The answer to it, by the number of the call.
+    /// A response, by call number.
     Response(u64),
 }
 
-/// Something that happened.
+/// A traced event. A *step* is the handling of one input, or one boot, by one node.
 #[derive(Clone, Debug, PartialEq)]
 pub enum What {
-    /// A line of the history.
+    /// An event was added to the history.
     History(HistoryEvent),
-    /// A client begins the call for the operation of the history with this index.
+    /// A client starts the call for an operation.
     Call {
-        /// Index of the invocation.
+        /// The history index of the invocation.
         operation: u64,
-        /// Number of the call.
+        /// The call number.
         call: u64,
         /// The client's slot.
         slot: u32,
-        /// Whom it asks.
+        /// The node that the client contacts.
         node: NodeId,
     },
-    /// A request, an answer or a message leaves.
+    /// A request, response or peer message is sent.
     Leaves(MessageRef),
-    /// It can't go on.
+    /// A request, response or peer message is dropped or delayed.
     Hindered(MessageRef, DropReason),
-    /// The request of a call is taken by its coordinator, under this number.
+    /// A coordinator accepts the request of a call.
     Taken {
         /// The coordinator.
         node: NodeId,
-        /// Number of the call.
+        /// The call number.
         call: u64,
-        /// The coordinator's number for it.
+        /// The ID that the coordinator assigned to the request.
         request: RequestId,
     },
-    /// The client hears the answer to this call. Without it, it gave up.
+    /// The client receives the response to this call. A call without this note was abandoned.
     Answered(u64),
     /// A node handles a client's request.
     Asked {
-        /// Number of the step.
+        /// The step number.
         step: u64,
-        /// Who handles it.
+        /// The node that handles the request.
         node: NodeId,
-        /// Its number for it.
+        /// The node's ID for the request.
         request: RequestId,
     },
-    /// A message arrives and is handled.
+    /// A peer message arrives and is handled.
     Arrives {
-        /// Number of the step.
+        /// The step number.
         step: u64,
-        /// Who handles it.
+        /// The recipient.
         node: NodeId,
-        /// Number of the message.
+        /// The message number.
         number: u64,
     },
-    /// A node handles a deadline, of which something follows for these keys.
+    /// A node handles a timer that affects a traced key.
     TimeCame {
-        /// Number of the step.
+        /// The step number.
         step: u64,
-        /// Whose.
+        /// The node whose timer fired.
         node: NodeId,
     },
-    /// A message is made; it leaves when what it states is durable.
+    /// A node creates a message. It is sent once the state that it reports is durable.
     Sends {
-        /// Number of the step.
+        /// The step number.
         step: u64,
-        /// Sender.
+        /// The sender.
         from: NodeId,
-        /// Receiver.
+        /// The recipient.
         to: NodeId,
-        /// Number of the message.
+        /// The message number.
         number: u64,
-        /// What it says; several things when it is about several of the keys.
+        /// The parts of the message that concern traced keys.
         says: Vec<Say>,
     },
-    /// An answer to a client is made; it leaves when what it states is durable.
+    /// A node creates a response. It is sent once the state that it reports is durable.
     Replies {
-        /// Number of the step.
+        /// The step number.
         step: u64,
-        /// Who answers.
+        /// The node that responds.
         node: NodeId,
-        /// Its number for the request.
+        /// The node's ID for the request.
         request: RequestId,
-        /// The answer.
+        /// The response.
         response: ClientResponse,
     },
-    /// A version goes to the disk, or is removed from it (`None`).
+    /// A node writes a version to its disk or removes one.
     Stores {
-        /// Number of the step.
+        /// The step number.
         step: u64,
-        /// Who stores.
+        /// The node that writes.
         node: NodeId,
-        /// The batch that it is part of.
+        /// The number of the write batch.
         batch: u64,
         /// The key.
         key: Key,
-        /// The version.
+        /// The version, or `None` if the key is removed.
         version: Option<Version>,
     },
-    /// All batches up to this one are durable.
+    /// All of a node's batches up to this number are durable.
     Synced(NodeId, u64),
-    /// A process begins to serve; `empty`: it found nothing on its disk.
+    /// A process boots and starts to serve.
     Boots {
-        /// Whose.
+        /// The node that boots.
         node: NodeId,
-        /// Nothing was stored.
+        /// Whether its disk was empty.
         empty: bool,
     },
-    /// A process is killed. The batches up to `kept` made it, those behind it are lost.
+    /// A process is killed. The batches up to `kept` survive, and later batches are lost.
     Killed {
-        /// Whose.
+        /// The node that is killed.
         node: NodeId,
-        /// The last batch that is on the disk.
+        /// The number of the last batch that reached the disk.
         kept: u64,
     },
-    /// A process stands still.
+    /// A process is paused.
     Pauses(NodeId),
-    /// It goes on.
+    /// A process is resumed.
     Proceeds(NodeId),
-    /// A node hears that a link is up or down.
+    /// The first node learns that its link to the second is up or down.
     Link(NodeId, NodeId, Link),
-    /// A line of a node's log.
+    /// A node logs an event.
     Says(NodeId, NodeEvent),
 }
 
-/// What is being handled.
+/// The input that a node is currently handling.
 #[derive(Clone, Copy, Debug)]
 struct Step {
     time: u64,
     node: NodeId,
     number: u64,
-    /// A deadline that nothing followed from yet.
+    /// Whether the input is a timer that has not yet affected a traced key.
     silent_deadline: bool,
 }
 
-/// The trace.
+/// A record of everything that happened to selected keys during a run.
 #[derive(Clone, Debug)]
 pub struct Trace {
     keys: BTreeSet<Key>,
     notes: Vec<Note>,
     left_out: u64,
-    /// The world's time when the load began.
+    /// The virtual time at which the workload started.
     start: u64,
     step: Step,
-    /// Work of coordinators on these keys.
+    /// The coordinator operations on traced keys.
     operations: BTreeSet<(NodeId, OperationId)>,
     requests: BTreeSet<(NodeId, RequestId)>,
-    /// Batches with one of these keys that are not durable yet.
+    /// The unsynced batches that contain a traced key.
     unsynced: BTreeSet<(NodeId, Ticket)>,
+    /// The messages, requests and responses that concern traced keys.
     followed: BTreeSet<MessageRef>,
 }
 
 impl Trace {
-    /// An empty trace for these keys.
+    /// Creates an empty trace for `keys`.
     pub fn of(keys: impl IntoIterator<Item = String>) -> Trace {
         Trace {
             keys: keys.into_iter().map(|key| Key(key.into_bytes())).collect(),
@@ -238,22 +240,22 @@ impl Trace {
         }
     }
 
-    /// What happened, in order.
+    /// Returns the notes in chronological order.
     pub fn notes(&self) -> &[Note] {
         &self.notes
     }
 
-    /// Notes for which there was no room.
+    /// Returns the number of notes that were omitted because the trace was full.
     pub fn left_out(&self) -> u64 {
         self.left_out
     }
 
-    /// The world's time at the start of the load, where the times of histories begin.
+    /// Returns the virtual time at which the workload started. History times count from there.
     pub fn start(&self) -> u64 {
         self.start
     }
 
-    /// A trace on which this happened.
+    /// Creates a trace that consists of `notes`.
     pub fn with_notes(notes: Vec<Note>) -> Trace {
         Trace { notes, ..Trace::of([]) }
     }
@@ -270,7 +272,7 @@ impl Trace {
         }
     }
 
-    // What the run's hash sees anyway.
+    // Hooks that the run hash calls for inputs and outputs.
 
     pub(super) fn input(&mut self, time: u64, node: NodeId, input: &Input, message: u64) {
         let number = self.step.number + 1;
@@ -282,7 +284,7 @@ impl Trace {
                 }
             }
             Input::Client { request_id, request } => {
-                let asked = match request {
+                let is_traced = match request {
                     ClientRequest::Put { key, .. }
                     | ClientRequest::Get { key, .. }
                     | ClientRequest::PutWith { key, .. }
@@ -304,7 +306,7 @@ impl Trace {
                     | ClientRequest::Leave
                     | ClientRequest::Remove { .. } => false,
                 };
-                if asked {
+                if is_traced {
                     self.requests.insert((node, *request_id));
                     self.note(time, What::Asked { step: number, node, request: *request_id });
                 }
@@ -325,7 +327,7 @@ impl Trace {
         let deletes = batch.deletes.iter().filter_map(|key| Some((stored_key(key)?, None)));
         let stored = puts.into_iter().chain(deletes).filter(|(key, _)| self.keys.contains(key));
         for (key, version) in stored.collect::<Vec<_>>() {
-            self.explain_deadline();
+            self.note_deadline();
             let Step { time, node, number: step, .. } = self.step;
             self.unsynced.insert((node, ticket));
             self.note(time, What::Stores { step, node, batch: ticket, key, version });
@@ -334,9 +336,9 @@ impl Trace {
 
     pub(super) fn send(&mut self, to: NodeId, number: u64, message: &PeerMessage) {
         let from = self.step.node;
-        let says = self.says(from, to, message);
+        let says = self.traced_parts(from, to, message);
         if !says.is_empty() {
-            self.explain_deadline();
+            self.note_deadline();
             self.followed.insert(MessageRef::Message(number));
             let Step { time, number: step, .. } = self.step;
             self.note(time, What::Sends { step, from, to, number, says });
@@ -346,7 +348,7 @@ impl Trace {
     pub(super) fn reply(&mut self, request: RequestId, response: &ClientResponse) {
         let Step { time, node, number: step, .. } = self.step;
         if self.requests.contains(&(node, request)) {
-            self.explain_deadline();
+            self.note_deadline();
             self.note(time, What::Replies { step, node, request, response: response.clone() });
         }
     }
@@ -356,7 +358,8 @@ impl Trace {
         self.note(time, What::Says(node, event.clone()));
     }
 
-    fn explain_deadline(&mut self) {
+    /// Records the current step's timer, the first time that it affects a traced key.
+    fn note_deadline(&mut self) {
         let Step { time, node, number: step, silent_deadline } = self.step;
         if silent_deadline {
             self.step.silent_deadline = false;
@@ -364,13 +367,14 @@ impl Trace {
         }
     }
 
-    fn says(&mut self, from: NodeId, to: NodeId, message: &PeerMessage) -> Vec<Say> {
+    /// Returns the parts of `message` that concern traced keys.
+    fn traced_parts(&mut self, from: NodeId, to: NodeId, message: &PeerMessage) -> Vec<Say> {
         match message {
             PeerMessage::Heartbeat
             | PeerMessage::Dissemination(_)
             | PeerMessage::Metadata(_)
             | PeerMessage::Ring(_) => Vec::new(),
-            PeerMessage::InView { message, .. } => self.says(from, to, message),
+            PeerMessage::InView { message, .. } => self.traced_parts(from, to, message),
             PeerMessage::Write { operation, key, version }
             | PeerMessage::StandInWrite { operation, key, version, .. }
                 if self.keys.contains(key) =>
@@ -391,14 +395,14 @@ impl Trace {
             PeerMessage::ReadReply { operation, answer } if self.operations.contains(&(to, *operation)) => {
                 vec![Say::Answer(*operation, answer.clone())]
             }
-            // Hints, and what stand-ins and scans hand over.
+            // `Merge` carries hints and the data that fallback replicas and scans hand over.
             PeerMessage::Merge { entries, .. } => {
-                let known = entries.iter().filter(|(key, _)| self.keys.contains(key));
-                known.map(|(key, version)| Say::Hands(key.clone(), version.clone())).collect()
+                let traced = entries.iter().filter(|(key, _)| self.keys.contains(key));
+                traced.map(|(key, version)| Say::Hands(key.clone(), version.clone())).collect()
             }
             PeerMessage::ScanReply { answer: ScanAnswer::Page { entries, .. }, .. } => {
-                let known = entries.iter().filter(|(key, _)| self.keys.contains(key));
-                known.map(|(key, _)| Say::Lists(key.clone())).collect()
+                let traced = entries.iter().filter(|(key, _)| self.keys.contains(key));
+                traced.map(|(key, _)| Say::Lists(key.clone())).collect()
             }
             PeerMessage::Write { .. }
             | PeerMessage::StandInWrite { .. }
@@ -409,16 +413,16 @@ impl Trace {
             | PeerMessage::Read { .. }
             | PeerMessage::WriteAck { .. }
             | PeerMessage::ReadReply { .. } => Vec::new(),
-            PeerMessage::Sync(message) => self.says_of_sync(message),
-            // Not shown yet: what is said about containers.
+            PeerMessage::Sync(message) => self.traced_sync_parts(message),
+            // Messages about causal containers are not traced.
             PeerMessage::Causal(_) => Vec::new(),
         }
     }
 
-    fn says_of_sync(&self, message: &SyncMessage) -> Vec<Say> {
+    fn traced_sync_parts(&self, message: &SyncMessage) -> Vec<Say> {
         let hands = |entries: &[(Key, Version)]| -> Vec<Say> {
-            let known = entries.iter().filter(|(key, _)| self.keys.contains(key));
-            known.map(|(key, version)| Say::Hands(key.clone(), version.clone())).collect()
+            let traced = entries.iter().filter(|(key, _)| self.keys.contains(key));
+            traced.map(|(key, version)| Say::Hands(key.clone(), version.clone())).collect()
         };
         match message {
             SyncMessage::Nodes { .. } | SyncMessage::NodesDiffer { .. } | SyncMessage::ValuesAck { .. } => Vec::new(),
@@ -434,7 +438,7 @@ impl Trace {
         }
     }
 
-    // What only the world knows.
+    // Hooks that the world and the clients call directly.
 
     pub(super) fn history(&mut self, time: u64, event: &HistoryEvent) {
         if self.keys.contains(&Key(event.key.clone().into_bytes())) {
@@ -442,7 +446,7 @@ impl Trace {
         }
     }
 
-    /// The call for the operation that was recorded last.
+    /// Records the call for the most recently recorded operation, if its key is traced.
     pub(super) fn call(&mut self, time: u64, call: u64, slot: u32, node: NodeId) {
         let last = self.notes.last().map(|note| &note.what);
         if let Some(What::History(event)) = last {
@@ -494,7 +498,7 @@ impl Trace {
     }
 
     pub(super) fn killed(&mut self, time: u64, node: NodeId, last: Ticket, loss: CrashLoss) {
-        self.unsynced.retain(|(of, _)| *of != node);
+        self.unsynced.retain(|(owner, _)| *owner != node);
         self.note(time, What::Killed { node, kept: last - loss.lost });
     }
 }

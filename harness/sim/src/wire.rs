@@ -1,15 +1,16 @@
-//! Packets and streams: what a link does to them, and what partitions do.
+//! The transmission of packets and streams over links, and the effects of partitions.
 //!
-//! - A packet into a blocked direction is dropped and counted for its pair.
-//! - A stream whose frames are dropped, or go to a process that is not there, stalls: it keeps them, tries again after longer
-//!   and longer times, and at once when a fresh packet gets through. The connection's end loses them.
-//! - A datagram takes the line before all that waits in the lanes. It is lost, late or overtaken as the link has it; nobody
-//!   sends it again. What a link doubles comes once: QUIC knows the number of the packet.
-//! - Lanes keep their order; the lane with the higher priority takes the line first, between the parts of a long frame, too;
-//!   the line has a bandwidth.
-//! - A lost packet of a stream comes late instead, and what follows on its lane waits for it.
-//! - A packet meets the partitions that are in force when it arrives as well: one that is long on its way crosses none that
-//!   began meanwhile. A frame that was on its way then goes back to its stream, before all that was not sent yet.
+//! - A packet in a blocked direction is dropped and counted for its pair.
+//! - A stream stalls if its frames are dropped or its recipient is down. It retains the frames and
+//!   retries with backoff, or promptly when a new packet gets through. The frames are lost when the
+//!   connection ends.
+//! - A datagram is transmitted before all queued frames. It can be lost, delayed or reordered, and
+//!   is never retransmitted. QUIC removes duplicates by packet number.
+//! - Each lane is ordered. Links have limited bandwidth, and the lane with the highest priority
+//!   transmits first, even between the parts of a long frame.
+//! - A lost stream packet arrives late instead, and delays later frames in its lane.
+//! - Partitions also apply on arrival, so a slow packet cannot cross a partition that started while
+//!   it was in flight. Such a frame is requeued ahead of all unsent frames.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,61 +21,61 @@ use rand::Rng;
 
 use hearsay_plan::Endpoint;
 
-use super::bad_links::BadLinks;
+use super::bad_links::DegradedLinks;
 use super::connection::{Connection, ConnectionId, Frame, Packet, Party, Queued, Side};
 use super::node::Node;
 use super::prefetch::CacheAligned;
 use super::settings::{LinkSettings, PROBE_TIMEOUT, RETRY_DOUBLINGS_MAX, SECOND};
 use super::trace::DropReason;
-use super::world::{ConnectionEvent, Event, World, place};
+use super::world::{ConnectionEvent, Event, World, node_index};
 
-/// Frames that may reach a dialler before its link is up.
+/// The maximum number of frames that a dialer buffers before its link is up.
 const EARLY_MAX: usize = 1_024;
 
-/// Bytes of a packet outside of the streams.
+/// The size of a packet outside the streams.
 const PACKET_BYTES: u32 = 60;
 
-/// Bytes of a packet that carries a part of a stream.
+/// The size of a packet that carries stream data.
 const STREAM_PACKET_BYTES: u32 = 1_452;
 
-/// Bytes of a frame that take the line in one go.
+/// The number of bytes of a frame that are transmitted without interruption.
 const PART_BYTES: u32 = 16 << 10;
 
-/// A directed pair.
+/// A sender and a recipient.
 pub(super) type Pair = (Endpoint, Endpoint);
 
-/// The network between the parties.
+/// The network between all nodes and clients.
 #[derive(Debug)]
 pub(super) struct Wire {
     pub(super) link: LinkSettings,
-    pub(super) bad: BadLinks,
-    /// By [`pair_code`].
+    pub(super) degraded: DegradedLinks,
+    /// The blocked pairs, encoded by [`pair_code`].
     blocked: BTreeSet<u32>,
     dropped: BTreeMap<Pair, u64>,
 }
 
-/// Where a packet goes.
+/// Whether a packet can reach its recipient.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Route {
     Open,
-    /// A partition drops it.
+    /// A partition drops the packet.
     Blocked(Pair),
-    /// Nobody is there to take it.
+    /// The recipient's process is down.
     Silent,
 }
 
 impl Wire {
     pub(super) fn new(link: LinkSettings) -> Wire {
         assert!(link.bandwidth > 0, "a link without bandwidth carries nothing");
-        Wire { link, bad: BadLinks::default(), blocked: BTreeSet::new(), dropped: BTreeMap::new() }
+        Wire { link, degraded: DegradedLinks::default(), blocked: BTreeSet::new(), dropped: BTreeMap::new() }
     }
 
-    /// Blocks exactly these pairs from now on.
+    /// Replaces the set of blocked pairs.
     pub(super) fn block(&mut self, pairs: BTreeSet<Pair>) {
         self.blocked = pairs.iter().map(pair_code).collect();
     }
 
-    /// Packets dropped so far, by pair.
+    /// Returns the number of packets dropped so far for each pair.
     pub(super) fn dropped(&self) -> &BTreeMap<Pair, u64> {
         &self.dropped
     }
@@ -92,42 +93,42 @@ impl Wire {
             }
         }
         match destination {
-            Party::Node(node) if !nodes[place(node)].exists() => Route::Silent,
+            Party::Node(node) if !nodes[node_index(node)].exists() => Route::Silent,
             _ => Route::Open,
         }
     }
 
-    /// How long the way takes this time, and whether the packet is lost.
-    fn passage(&self, random: &mut impl Rng) -> (u64, bool) {
-        let drawn = random.next_u64();
-        let jitter = ((drawn & 0xffff_ffff) * self.link.jitter_ns) >> 32;
-        let lost = ((drawn >> 32) * 1_000_000) >> 32 < u64::from(self.link.loss_per_million);
+    /// Samples the latency of one packet and whether it is lost.
+    fn sample_latency(&self, random: &mut impl Rng) -> (u64, bool) {
+        let sample = random.next_u64();
+        let jitter = ((sample & 0xffff_ffff) * self.link.jitter_ns) >> 32;
+        let lost = ((sample >> 32) * 1_000_000) >> 32 < u64::from(self.link.loss_per_million);
         (self.link.latency_ns + jitter, lost)
     }
 
-    /// How long the way takes this time for what is sent again when it is lost.
+    /// Samples the latency of a packet that is retransmitted if it is lost.
     fn latency(&self, random: &mut impl Rng) -> u64 {
-        let (takes, lost) = self.passage(random);
-        takes + if lost { PROBE_TIMEOUT } else { 0 }
+        let (duration, lost) = self.sample_latency(random);
+        duration + if lost { PROBE_TIMEOUT } else { 0 }
     }
 
-    /// How long the line is busy with so many bytes.
+    /// Returns the time that it takes to transmit `bytes` bytes.
     fn transmission(&self, bytes: u32) -> u64 {
         u64::from(bytes) * SECOND / self.link.bandwidth
     }
 
-    /// There and back, about.
+    /// Returns the approximate round-trip time of `pair`.
     pub(super) fn round_trip(&self, pair: Pair) -> u64 {
-        self.good_round_trip() + self.bad.usual(&pair) + self.bad.usual(&(pair.1, pair.0))
+        self.healthy_round_trip() + self.degraded.median_delay(&pair) + self.degraded.median_delay(&(pair.1, pair.0))
     }
 
-    /// The same where neither way is bad.
-    fn good_round_trip(&self) -> u64 {
+    /// Returns the approximate round-trip time if neither direction is degraded.
+    fn healthy_round_trip(&self) -> u64 {
         2 * self.link.latency_ns + self.link.jitter_ns
     }
 }
 
-/// A pair as one number: it is looked up for every packet, and two of these compare at once.
+/// Encodes a pair as one integer, which makes the lookup for every packet cheap.
 pub(super) fn pair_code((from, to): &Pair) -> u32 {
     let code = |end: &Endpoint| match end {
         Endpoint::Clients => 0,
@@ -136,22 +137,22 @@ pub(super) fn pair_code((from, to): &Pair) -> u32 {
     code(from) << 16 | code(to)
 }
 
-/// The directed pair of what starts at `from`.
-pub(super) fn pair_of(connection: &Connection, from: Side) -> Pair {
+/// Returns the sender and recipient of packets that side `from` sends.
+pub(super) fn directed_pair(connection: &Connection, from: Side) -> Pair {
     (connection.party(from).endpoint(), connection.party(from.other()).endpoint())
 }
 
 impl World {
-    /// Sends a packet outside of the streams. Nobody sends it again but who asked.
+    /// Sends a packet outside the streams. The caller is responsible for any retry.
     pub(super) fn send_packet(&mut self, id: ConnectionId, from: Side, packet: Packet) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         match self.wire.route(&self.nodes, connection, from) {
             Route::Open => {
-                let at = now + self.wire.latency(connection.direction(from).loose_noise.at(now));
-                let held = self.wire.bad.packet(&pair_of(connection, from), now, PACKET_BYTES);
-                let (delay, twice) = held.map_or((Some(0), None), |held| (held.delay, held.twice));
-                for late in [delay, twice].into_iter().flatten() {
+                let at = now + self.wire.latency(connection.direction(from).packet_noise.at(now));
+                let held = self.wire.degraded.packet(&directed_pair(connection, from), now, PACKET_BYTES);
+                let (delay, duplicate_delay) = held.map_or((Some(0), None), |held| (held.delay, held.duplicate_delay));
+                for late in [delay, duplicate_delay].into_iter().flatten() {
                     let packet = packet.clone();
                     self.queue.push(
                         at + late,
@@ -164,16 +165,16 @@ impl World {
         }
     }
 
-    /// Sends a message once, and forgets it. A closed side sends nothing.
+    /// Sends a message as an unreliable datagram. A closed side sends nothing.
     pub(super) fn send_datagram(&mut self, id: ConnectionId, from: Side, message: (u64, Box<PeerMessage>), bytes: u32) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id).filter(|connection| connection.is_open(from)) else {
             return;
         };
-        let (pair, sender) = (pair_of(connection, from), connection.party(from));
+        let (pair, sender) = (directed_pair(connection, from), connection.party(from));
         let route = self.wire.route(&self.nodes, connection, from);
         if let Party::Node(node) = sender {
-            self.nodes[place(node)].counters.datagrams_sent += 1;
+            self.nodes[node_index(node)].counters.datagrams_sent += 1;
         }
         let frame = Frame::Message(message.0, message.1);
         if route != Route::Open {
@@ -185,16 +186,16 @@ impl World {
             return;
         }
         let direction = connection.direction(from);
-        // Streams are cut into packets: it waits for the one that is on the line.
-        let waits = direction.busy_until.saturating_sub(now).min(self.wire.transmission(STREAM_PACKET_BYTES));
-        let takes = self.wire.transmission(bytes);
-        direction.busy_until = direction.busy_until.max(now) + takes;
-        let departed = now + waits + takes;
-        let (latency, lost) = self.wire.passage(direction.loose_noise.at(now));
-        let held = self.wire.bad.packet(&pair, departed, bytes);
-        let delays = held.map_or([Some(0), None], |held| [held.delay, held.twice]);
+        // Streams are split into packets, so a datagram waits for at most one of them.
+        let wait_time = direction.busy_until.saturating_sub(now).min(self.wire.transmission(STREAM_PACKET_BYTES));
+        let duration = self.wire.transmission(bytes);
+        direction.busy_until = direction.busy_until.max(now) + duration;
+        let departed = now + wait_time + duration;
+        let (latency, lost) = self.wire.sample_latency(direction.packet_noise.at(now));
+        let held = self.wire.degraded.packet(&pair, departed, bytes);
+        let delays = held.map_or([Some(0), None], |held| [held.delay, held.duplicate_delay]);
         if let Some(held) = held {
-            direction.busy_until = direction.busy_until.max(held.line_until);
+            direction.busy_until = direction.busy_until.max(held.busy_until);
         }
         let delay = delays.into_iter().flatten().min().filter(|_| !lost);
         let Some(delay) = delay else {
@@ -204,11 +205,11 @@ impl World {
         let packet = Packet::Datagram(number, message);
         let at = departed + latency + delay;
         self.queue.push(at, Event::At(ConnectionEvent::Packet { connection: id, to: from.other(), packet }));
-        // A fresh packet: what it makes the other side acknowledge tells of what was lost before.
-        self.nudge(id, from);
+        // The acknowledgment of a new packet reveals earlier losses.
+        self.retry_early(id, from);
     }
 
-    /// Sends a frame on a stream, or queues it behind others. A closed side sends nothing.
+    /// Sends a frame on a stream, or queues it if the link is busy. A closed side sends nothing.
     pub(super) fn send_frame(&mut self, id: ConnectionId, from: Side, lane: Lane, frame: Frame, bytes: u32) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id).filter(|connection| connection.is_open(from)) else {
@@ -217,20 +218,20 @@ impl World {
         let sender = connection.party(from);
         let direction = connection.direction(from);
         if !direction.stalled && !direction.draining && direction.busy_until <= now {
-            self.put_on_line(id, from, Queued { lane, frame, bytes, left: bytes, returned: false });
-            return self.go_on(id, from);
+            self.transmit_frame(id, from, Queued { lane, frame, bytes, remaining: bytes, requeued: false });
+            return self.schedule_drain(id, from);
         }
         if !direction.queues.push(lane, frame, bytes)
             && let Party::Node(node) = sender
         {
-            self.nodes[place(node)].counters.dropped_full += 1;
+            self.nodes[node_index(node)].counters.dropped_full += 1;
         }
-        self.go_on(id, from);
-        self.nudge(id, from);
+        self.schedule_drain(id, from);
+        self.retry_early(id, from);
     }
 
-    /// Sees to it that what is queued is sent as soon as the line is free.
-    fn go_on(&mut self, id: ConnectionId, from: Side) {
+    /// Schedules the transmission of queued frames for when the link is free.
+    fn schedule_drain(&mut self, id: ConnectionId, from: Side) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         let direction = connection.direction(from);
         if !direction.stalled && !direction.draining && !direction.queues.is_empty() {
@@ -239,19 +240,20 @@ impl World {
         }
     }
 
-    /// Something fresh was sent on a stalled stream: when it gets through, its acknowledgement tells what was lost before.
-    pub(super) fn nudge(&mut self, id: ConnectionId, from: Side) {
+    /// Retries a stalled stream after one round trip if a new packet gets through, because the
+    /// acknowledgment of that packet reveals the earlier losses.
+    pub(super) fn retry_early(&mut self, id: ConnectionId, from: Side) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         if !connection.direction(from).stalled {
             return;
         }
-        let again_at = now + self.wire.round_trip(pair_of(connection, from));
+        let again_at = now + self.wire.round_trip(directed_pair(connection, from));
         match self.wire.route(&self.nodes, connection, from) {
             Route::Open => {
                 let direction = connection.direction(from);
-                if !direction.nudged {
-                    direction.nudged = true;
+                if !direction.early_retry_scheduled {
+                    direction.early_retry_scheduled = true;
                     direction.retry += 1;
                     let retry = direction.retry;
                     self.queue.push(again_at, Event::At(ConnectionEvent::Retry { connection: id, from, retry }));
@@ -262,28 +264,29 @@ impl World {
         }
     }
 
-    /// Whether the frame left, or a part of it: the rest then waits in its lane, where what is more urgent goes before it.
-    fn put_on_line(&mut self, id: ConnectionId, from: Side, queued: Queued) -> bool {
+    /// Transmits a frame or its next part. The rest is requeued, so that lanes with higher priority
+    /// can go first. Returns false if the stream stalls instead.
+    fn transmit_frame(&mut self, id: ConnectionId, from: Side, queued: Queued) -> bool {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return false };
         let route = self.wire.route(&self.nodes, connection, from);
-        let pair = pair_of(connection, from);
+        let pair = directed_pair(connection, from);
         let direction = connection.direction(from);
         if route == Route::Open {
             let lane = queued.lane;
-            let part = queued.left.min(PART_BYTES);
+            let part = queued.remaining.min(PART_BYTES);
             direction.busy_until = now + self.wire.transmission(part);
             let mut arrives = direction.busy_until + self.wire.latency(direction.noise.at(now));
-            if let Some(held) = self.wire.bad.frame(&pair, now, part, self.wire.good_round_trip()) {
-                // Frames wait for the line in their lanes, where control goes first.
-                direction.busy_until = direction.busy_until.max(held.line_until);
+            if let Some(held) = self.wire.degraded.frame(&pair, now, part, self.wire.healthy_round_trip()) {
+                // Later frames wait in their lanes, so the control lane keeps its priority.
+                direction.busy_until = direction.busy_until.max(held.busy_until);
                 arrives += held.delay.expect("a stream sends again what was lost");
             }
             let last = &mut direction.last_arrival[lane_index(lane)];
             let at = arrives.max(*last + 1);
             *last = at;
-            if queued.left > part {
-                direction.queues.put_back(Queued { left: queued.left - part, ..queued });
+            if queued.remaining > part {
+                direction.queues.put_back(Queued { remaining: queued.remaining - part, ..queued });
                 return true;
             }
             let Queued { frame, bytes, .. } = queued;
@@ -302,35 +305,35 @@ impl World {
         false
     }
 
-    /// Nothing gets through on the stream: it is tried again.
+    /// Marks a stream as stalled and schedules a retry.
     fn stall(&mut self, id: ConnectionId, from: Side) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         let direction = connection.direction(from);
         direction.stalled = true;
         direction.draining = false;
-        direction.nudged = false;
+        direction.early_retry_scheduled = false;
         direction.retries = 0;
         direction.retry += 1;
         let retry = direction.retry;
         self.queue.push(now + PROBE_TIMEOUT, Event::At(ConnectionEvent::Retry { connection: id, from, retry }));
     }
 
-    /// What is on its way meets the partitions that began meanwhile. `None`: it does not arrive.
-    pub(super) fn cross(&mut self, event: ConnectionEvent) -> Option<ConnectionEvent> {
+    /// Applies the current partitions to an arriving packet. Returns `None` if it does not arrive.
+    pub(super) fn apply_partitions(&mut self, event: ConnectionEvent) -> Option<ConnectionEvent> {
         let ConnectionEvent::Packet { connection: id, to, packet } = event else { return Some(event) };
         let from = to.other();
         let connection = self.connections.get_mut(id)?;
-        let pair = pair_of(connection, from);
+        let pair = directed_pair(connection, from);
         let blocked = self.wire.blocked.contains(&pair_code(&pair));
         if let Packet::Frame(lane, ..) = packet {
             let open = connection.is_open(from);
             let direction = connection.direction(from);
             direction.in_flight -= 1;
-            // What follows a frame that went back waits for it.
-            if open && (blocked || direction.queues.has_returned(lane)) {
+            // To preserve order, a frame that follows a requeued frame is also requeued.
+            if open && (blocked || direction.queues.has_requeued(lane)) {
                 let Packet::Frame(lane, frame, bytes) = packet else { unreachable!("just seen") };
-                direction.queues.give_back(lane, frame, bytes);
+                direction.queues.requeue(lane, frame, bytes);
                 if !direction.stalled {
                     self.stall(id, from);
                 }
@@ -347,7 +350,7 @@ impl World {
         Some(ConnectionEvent::Packet { connection: id, to, packet })
     }
 
-    /// Sends what is queued as far as the line allows.
+    /// Transmits queued frames until the link is busy or the queues are empty.
     pub(super) fn drain(&mut self, id: ConnectionId, from: Side) {
         let now = self.now();
         loop {
@@ -368,13 +371,13 @@ impl World {
                 return;
             }
             let queued = direction.queues.pop().expect("just seen");
-            if !self.put_on_line(id, from, queued) {
+            if !self.transmit_frame(id, from, queued) {
                 return;
             }
         }
     }
 
-    /// A stalled stream tries again.
+    /// Retries a stalled stream.
     pub(super) fn retry(&mut self, id: ConnectionId, from: Side, retry: u32) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id).filter(|connection| connection.is_open(from)) else {
@@ -385,9 +388,9 @@ impl World {
         if !direction.stalled || direction.retry != retry {
             return;
         }
-        direction.nudged = false;
-        if route == Route::Open && direction.in_flight > 0 && direction.queues.any_returned() {
-            // What is on its way still goes back as well, in its order.
+        direction.early_retry_scheduled = false;
+        if route == Route::Open && direction.in_flight > 0 && direction.queues.any_requeued() {
+            // Wait until the frames still in flight are requeued too, so that order is preserved.
             direction.retry += 1;
             let retry = direction.retry;
             self.queue.push(now + PROBE_TIMEOUT, Event::At(ConnectionEvent::Retry { connection: id, from, retry }));
@@ -408,14 +411,15 @@ impl World {
         }
     }
 
-    /// A side hears something, and its acknowledgement, if it gets through, is heard on the other side.
-    fn heard(&mut self, id: ConnectionId, to: Side) {
+    /// Resets the idle timer of side `to`, and of the sender if the acknowledgment gets through.
+    fn note_received(&mut self, id: ConnectionId, to: Side) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         connection.end(to).heard = now;
         match self.wire.route(&self.nodes, connection, to) {
             Route::Open => {
-                let back = now + self.wire.link.latency_ns + self.wire.bad.usual(&pair_of(connection, to));
+                let back =
+                    now + self.wire.link.latency_ns + self.wire.degraded.median_delay(&directed_pair(connection, to));
                 let other = connection.end(to.other());
                 other.heard = other.heard.max(back);
             }
@@ -424,7 +428,7 @@ impl World {
         }
     }
 
-    /// A packet comes to a side whose process takes it.
+    /// Handles a packet at a side whose process can take input.
     pub(super) fn arrive(&mut self, id: ConnectionId, to: Side, packet: Packet) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
@@ -437,23 +441,24 @@ impl World {
             Packet::Frame(..) | Packet::Datagram(..) | Packet::Ping if !open => self.send_packet(id, to, Packet::Reset),
             _ if !open => {}
             Packet::Accepted => self.answered(id),
-            Packet::Ping => self.heard(id, to),
+            Packet::Ping => self.note_received(id, to),
             Packet::Datagram(number, message) => {
                 if let Party::Node(node) = connection.party(to) {
-                    self.nodes[place(node)].counters.datagrams_received += 1;
+                    self.nodes[node_index(node)].counters.datagrams_received += 1;
                 }
-                self.heard(id, to);
+                self.note_received(id, to);
                 self.take_frame(id, to, Lane::Control, Frame::Message(number, message));
             }
             Packet::Reset => self.lost(id, to, "reset by peer", false),
             Packet::Close { duplicate } => self.lost(id, to, "closed by peer", duplicate),
             Packet::Frame(lane, frame, _) => {
-                self.heard(id, to);
+                self.note_received(id, to);
                 self.take_frame(id, to, lane, frame);
             }
         }
     }
 
+    /// Passes a received frame to the handshake, the replica or the client.
     pub(super) fn take_frame(&mut self, id: ConnectionId, to: Side, lane: Lane, frame: Frame) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         let (receiver, sender) = (connection.party(to), connection.party(to.other()));
@@ -471,7 +476,7 @@ impl World {
             }
             (Frame::Request(call, request), Party::Node(node), _) => self.take_request(id, node, call, *request),
             (Frame::Response(call, response), Party::Client(slot), _) => {
-                self.tell_client(super::world::ClientEvent::Response {
+                self.notify_client(super::world::ClientEvent::Response {
                     slot,
                     connection: id,
                     call,

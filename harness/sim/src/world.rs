@@ -1,4 +1,8 @@
-//! The world: all nodes, connections and what is to come; every event changes it at its time, in its order.
+//! The simulated world: all nodes, connections and scheduled events.
+//!
+//! [`World::step`] processes one event at a time, in order of time and scheduling. This file routes
+//! events and passes inputs and outputs between the replicas and the world. The submodules add the
+//! behavior of processes, disks and links.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -19,12 +23,12 @@ use super::settings::{Settings, UNRELEASED_MAX};
 use super::trace::{DropReason, MessageRef};
 use super::wire::Wire;
 
-/// Lines of all nodes' logs that are kept.
+/// The maximum number of log lines stored for all nodes together.
 const LOG_LINES_MAX: usize = 200_000;
-/// Packets that wait for a paused process at most, besides those of streams.
+/// The queue length at which a paused process drops packets that are not stream frames.
 const WAITING_MAX: usize = 16_384;
 
-/// Something that happens to a side of a connection, when its process lets it.
+/// An event at one side of a connection. It is deferred while that side's process is blocked.
 #[derive(Debug)]
 pub(super) enum ConnectionEvent {
     Packet { connection: ConnectionId, to: Side, packet: Packet },
@@ -38,7 +42,8 @@ pub(super) enum ConnectionEvent {
 }
 
 impl ConnectionEvent {
-    pub(super) fn place(&self) -> (ConnectionId, Side) {
+    /// Returns the connection and side at which the event happens.
+    pub(super) fn target(&self) -> (ConnectionId, Side) {
         match *self {
             ConnectionEvent::Packet { connection, to, .. } => (connection, to),
             ConnectionEvent::Dial { connection, .. }
@@ -53,7 +58,7 @@ impl ConnectionEvent {
     }
 }
 
-/// What is planned.
+/// A scheduled event. `starts` identifies the process, so events from before a restart are ignored.
 #[derive(Debug)]
 pub(super) enum Event {
     At(ConnectionEvent),
@@ -69,40 +74,40 @@ pub(super) enum Event {
         node: NodeId,
         starts: u64,
     },
-    /// A process that was asked to end looks whether it may.
+    /// A stopping process checks whether it can exit.
     Leaving {
         node: NodeId,
         starts: u64,
     },
-    /// For the harness around the world.
+    /// A wake-up for the code that drives the world.
     Wake(Wake),
 }
 
-/// When the harness around the world acts.
+/// The reason for waking the code that drives the world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wake {
-    /// A client is due.
+    /// The next operation of the client in this slot is due.
     Client(u32),
-    /// Slot and number of a call.
+    /// The connection timeout of a call expires. The fields are the slot and the call number.
     ConnectTimeout(u32, u64),
-    /// Slot and number of a call.
+    /// The request timeout of a call expires. The fields are the slot and the call number.
     CallTimeout(u32, u64),
-    /// The run waits for this time.
+    /// The timer with this wait ID expires.
     Timer(u64),
 }
 
-/// What a step did.
+/// The result of [`World::step`].
 #[derive(Debug)]
 pub(super) enum Step {
-    /// Nothing is planned any more.
+    /// The event queue is empty.
     Nothing,
-    /// Something within the world.
+    /// The world handled the event itself.
     World,
-    /// It is for the harness to act.
+    /// The caller must handle a wake-up.
     Wake(Wake),
 }
 
-/// What clients hear.
+/// A network event for a client.
 #[derive(Debug)]
 pub(super) enum ClientEvent {
     Connected { slot: u32, connection: ConnectionId },
@@ -111,7 +116,7 @@ pub(super) enum ClientEvent {
 }
 
 impl ClientEvent {
-    /// Who hears it.
+    /// Returns the slot of the client that receives the event.
     pub(super) fn slot(&self) -> u32 {
         match self {
             ClientEvent::Connected { slot, .. }
@@ -129,21 +134,21 @@ pub(super) struct LogLine {
     pub(super) event: hearsay_core::Event,
 }
 
-/// The world.
+/// The complete state of a simulated cluster and its network.
 #[derive(Debug)]
 pub(super) struct World {
     pub(super) seed: u64,
     pub(super) settings: Settings,
-    /// What the nodes have in common, shared between them.
+    /// The configuration and ring that all nodes share.
     pub(super) cluster: Cluster,
     request_timeout_ms: u64,
     pub(super) planted: Planted,
-    /// How nodes that are no members at the start come into the cluster.
+    /// The join configuration of each node that is not an initial member.
     pub(super) joining: BTreeMap<NodeId, Joining>,
     pub(super) queue: EventQueue<Event>,
     pub(super) nodes: Vec<CacheAligned<Node>>,
     pub(super) connections: Connections,
-    /// Connections begun so far, by pair.
+    /// The number of dials so far for each pair.
     pub(super) dialled: BTreeMap<(Party, NodeId), u64>,
     pub(super) wire: Wire,
     pub(super) hash: RunHash,
@@ -151,37 +156,38 @@ pub(super) struct World {
     events: u64,
     messages: u64,
     client_events: VecDeque<ClientEvent>,
-    /// Empty; its memory is used again by every output that waits for nothing.
+    /// Empty buffers that are reused for outputs that need not wait for the disk.
     pub(super) spare: Effects,
-    /// Empty; lent to the node that takes an input.
+    /// An empty output that is reused for each input.
     output: Option<Box<Output>>,
     pub(super) log: Vec<LogLine>,
-    pub(super) log_left_out: u64,
+    pub(super) log_lines_omitted: u64,
     died: Option<(NodeId, String)>,
-    /// What was asked by [`World::examine`] and not fetched yet, with the answer once there is one.
-    examined: BTreeMap<(NodeId, RequestId), Option<ClientResponse>>,
-    /// Of processes that have ended.
+    /// The requests sent by [`World::begin_direct_request`] that were not collected, with any response.
+    direct_requests: BTreeMap<(NodeId, RequestId), Option<ClientResponse>>,
+    /// The coverage counts of processes that have exited.
     pub(super) marks: CoverageCounts,
 }
 
-/// Runs the core's code; a panic comes back as its message.
-pub(super) fn guarded<T>(act: impl FnOnce() -> T) -> Result<T, String> {
+/// Runs replica code and converts a panic into its message.
+pub(super) fn catch_panic<T>(act: impl FnOnce() -> T) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(act)).map_err(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
         text.or_else(|| panic.downcast_ref::<&str>().map(|&text| text.to_owned())).unwrap_or_default()
     })
 }
 
-/// Place of a node in the table of nodes: members are n1, n2, ...
-pub(super) fn place(node: NodeId) -> usize {
+/// Returns the index of a node in `World::nodes`. Nodes are numbered n1, n2, ...
+pub(super) fn node_index(node: NodeId) -> usize {
     usize::from(node.0) - 1
 }
 
 impl World {
-    /// A world whose nodes are not started yet.
+    /// Creates a world in which no node is started.
     ///
     /// # Errors
-    /// A configuration that can't work.
+    /// Returns an error if the configuration is invalid or the members are not numbered from n1
+    /// without gaps.
     pub(super) fn new(
         config: &ClusterConfig,
         seed: u64,
@@ -218,34 +224,34 @@ impl World {
             spare: Effects::default(),
             output: None,
             log: Vec::new(),
-            log_left_out: 0,
+            log_lines_omitted: 0,
             died: None,
-            examined: BTreeMap::new(),
+            direct_requests: BTreeMap::new(),
             marks: CoverageCounts::default(),
         })
     }
 
-    /// The same with a bug planted in every node.
+    /// Plants a bug in every node.
     pub(super) fn with(self, planted: Planted) -> World {
         World { planted, ..self }
     }
 
-    /// Nanoseconds since the start of the world.
+    /// Returns the virtual time in nanoseconds.
     pub(super) fn now(&self) -> u64 {
         self.queue.now()
     }
 
-    /// How long a coordinator works for one request, nanoseconds.
+    /// Returns a coordinator's request timeout in nanoseconds.
     pub(super) fn request_timeout(&self) -> u64 {
         self.request_timeout_ms.saturating_mul(1_000_000)
     }
 
-    /// Events so far.
+    /// Returns the number of events processed so far.
     pub(super) fn events(&self) -> u64 {
         self.events
     }
 
-    /// Rare branches that all processes have taken so far.
+    /// Returns the coverage counts of all past and current processes.
     pub(super) fn marks(&self) -> CoverageCounts {
         let mut marks = self.marks.clone();
         for replica in self.nodes.iter().filter_map(|node| node.replica.as_ref()) {
@@ -254,12 +260,12 @@ impl World {
         marks
     }
 
-    /// The first node whose replica broke an invariant of its own, with its last words.
+    /// Returns the first node whose replica panicked, and the panic message.
     pub(super) fn died(&self) -> Option<&(NodeId, String)> {
         self.died.as_ref()
     }
 
-    /// Carries out the next event.
+    /// Processes the next event.
     pub(super) fn step(&mut self) -> Step {
         let Some((sequence, event)) = self.queue.pop() else { return Step::Nothing };
         self.sequence = sequence;
@@ -267,31 +273,33 @@ impl World {
         self.prefetch();
         match event {
             Event::At(event) => {
-                if let Some(event) = self.cross(event) {
-                    self.happen(event);
+                if let Some(event) = self.apply_partitions(event) {
+                    self.handle_connection_event(event);
                 }
             }
             Event::Boot { node, starts } => self.boot(node, starts),
             Event::Deadline { node, time } => self.deadline(node, time),
             Event::Synced { node, starts } => self.synced(node, starts),
-            Event::Leaving { node, starts } => self.leaving(node, starts),
+            Event::Leaving { node, starts } => self.poll_shutdown(node, starts),
             Event::Wake(wake) => return Step::Wake(wake),
         }
         Step::World
     }
 
-    pub(super) fn happen(&mut self, event: ConnectionEvent) {
-        let (id, side) = event.place();
+    /// Handles a connection event, or queues it if the process is paused or blocked on its disk.
+    pub(super) fn handle_connection_event(&mut self, event: ConnectionEvent) {
+        let (id, side) = event.target();
         let Some(connection) = self.connections.get_mut(id) else { return self.undelivered(&event) };
         if let Party::Node(node) = connection.party(side) {
-            let node = &mut self.nodes[place(node)];
+            let node = &mut self.nodes[node_index(node)];
             if !node.exists() {
                 return self.undelivered(&event);
             }
             if node.process == Process::Paused || node.unreleased.len() >= UNRELEASED_MAX {
                 let is_frame = |packet: &Packet| matches!(packet, Packet::Frame(..));
-                // As a full socket buffer does. What is lost of a stream comes again, so it is not lost here; its sender gives
-                // up within the idle time-out.
+                // This models a full socket buffer. Stream frames are kept because they would be
+                // retransmitted. Their number is bounded because the sender gives up after the idle
+                // timeout.
                 match &event {
                     ConnectionEvent::Packet { packet, .. }
                         if !is_frame(packet) && node.waiting.len() >= WAITING_MAX =>
@@ -315,7 +323,7 @@ impl World {
         }
     }
 
-    /// A packet whose connection or receiver is gone.
+    /// Traces a frame whose connection or recipient no longer exists.
     fn undelivered(&mut self, event: &ConnectionEvent) {
         let now = self.now();
         if let ConnectionEvent::Packet { packet: Packet::Frame(_, frame, _), .. } = event {
@@ -325,65 +333,66 @@ impl World {
 
     // Inputs and outputs.
 
-    /// Hands a running node an input. `number` is that of the message, where it is one.
+    /// Passes an input to a running node. For a peer message, `number` is its number.
     pub(super) fn input(&mut self, id: NodeId, input: Input, number: u64) {
-        if self.is_deaf(id) {
+        if self.ignores_input(id) {
             return;
         }
         let output = self.handle(id, input, number);
-        self.take(id, output);
-        self.end_if_left(id);
+        self.apply_output(id, output);
+        self.stop_if_retired(id);
     }
 
     fn handle(&mut self, id: NodeId, input: Input, number: u64) -> Box<Output> {
         let now = self.now();
         self.hash.input((now, self.sequence), id, &input, number);
-        let node = &mut self.nodes[place(id)];
+        let node = &mut self.nodes[node_index(id)];
         node.handled += 1;
         let clocks = node.clock.now(now);
         let replica = node.replica.as_mut().expect("only a process takes inputs");
         let mut output = self.output.take().unwrap_or_default();
-        if let Err(message) = guarded(|| replica.handle_into(clocks, input, &mut output)) {
-            // What the replica was about to do stays with it: its own output is here instead, and empty.
-            self.dies(id, message);
+        if let Err(message) = catch_panic(|| replica.handle_into(clocks, input, &mut output)) {
+            // The partial output stays inside the replica, so `output` is empty.
+            self.record_panic(id, message);
         }
         output
     }
 
-    /// A replica broke an invariant of its own: its process ends, and with it soon the run.
-    pub(super) fn dies(&mut self, id: NodeId, message: String) {
+    /// Records that a replica panicked, which ends the run.
+    pub(super) fn record_panic(&mut self, id: NodeId, message: String) {
         self.died.get_or_insert((id, message));
-        // What it was about to do stays undone; the run looks no further than this event.
-        self.nodes[place(id)].process = Process::Paused;
+        // Pausing prevents any further output. The run stops after this event.
+        self.nodes[node_index(id)].process = Process::Paused;
     }
 
-    /// Asks a node what it answers later, over a path that no fault touches; `None`: it does not run.
-    pub(super) fn examine(&mut self, id: NodeId, request: ClientRequest) -> Option<RequestId> {
-        let node = &mut self.nodes[place(id)];
+    /// Sends a request whose response comes later, bypassing the network and its faults. Returns
+    /// `None` if the node is not running.
+    pub(super) fn begin_direct_request(&mut self, id: NodeId, request: ClientRequest) -> Option<RequestId> {
+        let node = &mut self.nodes[node_index(id)];
         if !matches!(node.process, Process::Running) {
             return None;
         }
         node.last_request += 1;
         let request_id = RequestId(node.last_request);
-        self.examined.insert((id, request_id), None);
+        self.direct_requests.insert((id, request_id), None);
         let output = self.handle(id, Input::Client { request_id, request }, 0);
-        self.take(id, output);
+        self.apply_output(id, output);
         Some(request_id)
     }
 
-    /// The answer to what was asked, if it has come.
-    pub(super) fn take_examined(&mut self, id: NodeId, request: RequestId) -> Option<ClientResponse> {
-        let answered = self.examined.get(&(id, request)).is_some_and(Option::is_some);
-        if answered { self.examined.remove(&(id, request)).flatten() } else { None }
+    /// Removes and returns the response to a request from [`World::begin_direct_request`], if it has arrived.
+    pub(super) fn take_direct_response(&mut self, id: NodeId, request: RequestId) -> Option<ClientResponse> {
+        let answered = self.direct_requests.get(&(id, request)).is_some_and(Option::is_some);
+        if answered { self.direct_requests.remove(&(id, request)).flatten() } else { None }
     }
 
-    /// Asks a node over a path that no fault touches and that takes no time.
+    /// Sends a request and returns the response in zero time, bypassing the network and its faults.
     ///
     /// # Errors
-    /// It gives no answer, as a sentence.
+    /// Returns an error if the node is not running or does not respond immediately.
     pub(super) fn ask(&mut self, id: NodeId, request: ClientRequest) -> Result<ClientResponse, String> {
         self.running(id)?;
-        let node = &mut self.nodes[place(id)];
+        let node = &mut self.nodes[node_index(id)];
         node.last_request += 1;
         let request_id = RequestId(node.last_request);
         let mut output = self.handle(id, Input::Client { request_id, request }, 0);
@@ -392,7 +401,7 @@ impl World {
         if let Some(response) = &response {
             self.hash.reply(request_id.0, response);
         }
-        self.take(id, output);
+        self.apply_output(id, output);
         match response {
             Some(mut response) => {
                 self.add_driver_counters(id, &mut response);
@@ -402,25 +411,25 @@ impl World {
         }
     }
 
-    /// The status of a node without its Merkle roots. It is no input, so nothing of it is hashed.
+    /// Returns a node's status without its Merkle roots. This is not an input and is not hashed.
     ///
     /// # Errors
-    /// As [`World::running`].
+    /// Returns an error if the node is not running.
     pub(super) fn sample(&mut self, id: NodeId) -> Result<ClientResponse, String> {
         self.running(id)?;
-        let node = &mut *self.nodes[place(id)];
+        let node = &mut *self.nodes[node_index(id)];
         let replica = node.replica.as_mut().expect("it runs");
         let mut response = ClientResponse::Status(replica.sampled_status(node.clock.now(self.queue.now())));
         self.add_driver_counters(id, &mut response);
         Ok(response)
     }
 
-    /// The replica of a node that can be asked.
+    /// Returns the replica of a running node.
     ///
     /// # Errors
-    /// Why it can't, as a sentence.
+    /// Returns an error if the node is down, starting or paused.
     pub(super) fn running(&self, id: NodeId) -> Result<&Replica, String> {
-        let node = &self.nodes[place(id)];
+        let node = &self.nodes[node_index(id)];
         match node.process {
             Process::Running => Ok(node.replica.as_ref().expect("a process has a replica")),
             Process::Down | Process::Starting => Err("its process is not running".to_owned()),
@@ -428,36 +437,38 @@ impl World {
         }
     }
 
-    /// What the driver counts joins the replica's own counters in every status report.
+    /// Adds the driver's counters to a status response.
     fn add_driver_counters(&self, id: NodeId, response: &mut ClientResponse) {
         let ClientResponse::Status(report) = response else { return };
-        let node = &self.nodes[place(id)];
+        let node = &self.nodes[node_index(id)];
         let stored = node.replica.iter().flat_map(Replica::stored_counters);
         let own = node.counters.by_name().map(|(name, count)| (name.to_owned(), count));
         report.counters.extend(stored.chain(node.sent.by_name()).chain(own));
     }
 
-    pub(super) fn take(&mut self, id: NodeId, mut output: Box<Output>) {
+    /// Applies a replica's output. Messages and responses wait until all earlier writes are
+    /// durable.
+    pub(super) fn apply_output(&mut self, id: NodeId, mut output: Box<Output>) {
         let Output { durable, send, reply, hang_up, addresses, events } = &mut *output;
-        // Links lead everywhere here: nobody needs to be told where another is.
+        // Simulated links need no addresses.
         addresses.clear();
         for event in events.drain(..) {
             self.hash.event(&event);
             if self.log.len() < LOG_LINES_MAX {
                 self.log.push(LogLine { time: self.queue.now(), node: id, event });
             } else {
-                self.log_left_out += 1;
+                self.log_lines_omitted += 1;
             }
         }
-        // Nothing has been sent on these for long, so nothing that waits for the disk is for them.
+        // These links have long been idle, so no output that waits for the disk needs them.
         for peer in hang_up.drain(..) {
             self.hash.hang_up(peer);
             self.hang_up(id, peer);
         }
-        let node = &mut self.nodes[place(id)];
+        let node = &mut self.nodes[node_index(id)];
         if !durable.is_empty() {
             self.hash.durable(durable, node.disk.last() + 1);
-            node.disk.gather(std::mem::take(durable));
+            node.disk.append(std::mem::take(durable));
             self.begin_sync(id);
         }
         if !send.is_empty() || !reply.is_empty() {
@@ -473,10 +484,10 @@ impl World {
                 effects.reply.push((request_id, Box::new(response), bytes));
             }
             let releases_early = self.releases_early() || planted!(self.planted, AcknowledgeBeforeDurable);
-            let node = &mut self.nodes[place(id)];
+            let node = &mut self.nodes[node_index(id)];
             let ticket = node.disk.last();
             if releases_early || (node.unreleased.is_empty() && node.disk.is_durable(ticket)) {
-                self.carry_out(id, &mut effects);
+                self.release_effects(id, &mut effects);
                 self.spare = effects;
             } else {
                 node.unreleased.push_back((ticket, effects));
@@ -484,7 +495,7 @@ impl World {
             }
         }
         self.output = Some(output);
-        self.plan_deadline(id);
+        self.schedule_deadline(id);
     }
 
     #[cfg(test)]
@@ -496,38 +507,39 @@ impl World {
         false
     }
 
-    /// Lets everything of an output go, and leaves the effects empty.
-    pub(super) fn carry_out(&mut self, id: NodeId, effects: &mut Effects) {
+    /// Sends the messages and responses in `effects`, leaving it empty.
+    pub(super) fn release_effects(&mut self, id: NodeId, effects: &mut Effects) {
         let now = self.now();
         for message in effects.send.drain(..) {
             let kind = MessageKind::of(&message.message);
-            self.nodes[place(id)].sent.note_to(message.to, kind, u64::from(message.bytes));
+            self.nodes[node_index(id)].sent.note_to(message.to, kind, u64::from(message.bytes));
             self.hash.trace(|trace| trace.leaves(now, MessageRef::Message(message.number)));
             self.send_message(id, message);
         }
         for (request_id, mut response, bytes) in effects.reply.drain(..) {
-            if let Some(examined) = self.examined.get_mut(&(id, request_id)) {
-                *examined = Some(*response);
+            if let Some(direct_requests) = self.direct_requests.get_mut(&(id, request_id)) {
+                *direct_requests = Some(*response);
                 continue;
             }
             self.add_driver_counters(id, &mut response);
-            let asked = self.nodes[place(id)].asking.remove(&request_id);
-            let (connection, call) = asked.expect("the replica answers each request once");
+            let caller = self.nodes[node_index(id)].open_requests.remove(&request_id);
+            let (connection, call) = caller.expect("the replica answers each request once");
             self.hash.trace(|trace| trace.leaves(now, MessageRef::Response(call)));
             let frame = Frame::Response(call, response);
             self.send_frame(connection, Side::Acceptor, hearsay_core::Lane::Data, frame, bytes);
         }
     }
 
+    /// Accepts a client request, or rejects it if the node is stopping.
     pub(super) fn take_request(&mut self, connection: ConnectionId, id: NodeId, call: u64, request: ClientRequest) {
-        let node = &mut self.nodes[place(id)];
+        let node = &mut self.nodes[node_index(id)];
         if node.leaving.is_some() {
             return self.refuse_request(connection, id, call);
         }
         node.counters.requests += 1;
         node.last_request += 1;
         let request_id = RequestId(node.last_request);
-        node.asking.insert(request_id, (connection, call));
+        node.open_requests.insert(request_id, (connection, call));
         let now = self.queue.now();
         self.hash.trace(|trace| trace.taken(now, id, call, request_id));
         self.input(id, Input::Client { request_id, request }, 0);
@@ -535,8 +547,9 @@ impl World {
 
     // Timers.
 
-    pub(super) fn plan_deadline(&mut self, id: NodeId) {
-        let node = &mut self.nodes[place(id)];
+    /// Schedules the replica's next deadline, unless an earlier one is already scheduled.
+    pub(super) fn schedule_deadline(&mut self, id: NodeId) {
+        let node = &mut self.nodes[node_index(id)];
         let Some(next) = node.replica.as_ref().and_then(Replica::next_deadline) else { return };
         if node.deadline.is_none_or(|planned| next.0 < planned) {
             node.deadline = Some(next.0);
@@ -546,31 +559,31 @@ impl World {
 
     fn deadline(&mut self, id: NodeId, time: u64) {
         let now = self.now();
-        let node = &mut self.nodes[place(id)];
+        let node = &mut self.nodes[node_index(id)];
         if node.deadline != Some(time) {
             return;
         }
         node.deadline = None;
         if node.process != Process::Running || node.unreleased.len() >= UNRELEASED_MAX {
-            // Planned again when it goes on.
+            // The deadline is scheduled again when the process can take input.
             return;
         }
         let due = node.replica.as_ref().and_then(Replica::next_deadline).is_some_and(|next| next.0 <= now);
-        if due { self.input(id, Input::Deadline, 0) } else { self.plan_deadline(id) }
+        if due { self.input(id, Input::Deadline, 0) } else { self.schedule_deadline(id) }
     }
 
     // Clients.
 
-    pub(super) fn tell_client(&mut self, event: ClientEvent) {
+    pub(super) fn notify_client(&mut self, event: ClientEvent) {
         self.client_events.push_back(event);
     }
 
-    /// What clients heard since this was asked last.
+    /// Removes and returns the oldest pending client event.
     pub(super) fn next_client_event(&mut self) -> Option<ClientEvent> {
         self.client_events.pop_front()
     }
 
-    /// A client sends a request over its connection.
+    /// Sends a client request over `connection`.
     pub(super) fn send_request(&mut self, connection: ConnectionId, call: u64, request: ClientRequest) {
         let (now, bytes) = (self.now(), self.hash.request(&request));
         self.hash.trace(|trace| trace.leaves(now, MessageRef::Request(call)));
@@ -584,8 +597,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_words_of_a_replica_are_kept() {
-        assert_eq!(guarded(|| 7), Ok(7));
-        assert_eq!(guarded(|| -> u8 { panic!("{} is broken", "it") }), Err("it is broken".to_owned()));
+    fn a_panic_is_converted_to_its_message() {
+        assert_eq!(catch_panic(|| 7), Ok(7));
+        assert_eq!(catch_panic(|| -> u8 { panic!("{} is broken", "it") }), Err("it is broken".to_owned()));
     }
 }

@@ -1,4 +1,4 @@
-//! Bad links: what they add to the way, and that nothing on its way crosses a partition that began meanwhile.
+//! Tests of degraded links, and of partitions that start while packets are in flight.
 
 use hearsay_core::Lane;
 
@@ -7,12 +7,12 @@ use super::*;
 use crate::settings::{IDLE_TIMEOUT, MILLISECOND};
 use hearsay_plan::{Fault, LinkConditions, LinkScope, PlannedFault};
 
-fn bad(id: &str, impaired: &[Pair], conditions: LinkConditions) -> PlannedFault {
+fn link_fault(id: &str, impaired: &[Pair], conditions: LinkConditions) -> PlannedFault {
     let fault = Fault::Links { scope: LinkScope::Nodes, impaired: impaired.to_vec(), conditions };
     PlannedFault { id: id.to_owned(), at_ms: 0, duration_ms: 1, fault }
 }
 
-fn good() -> Settings {
+fn lossless() -> Settings {
     let mut settings = Settings::default();
     settings.link.loss_per_million = 0;
     settings
@@ -23,8 +23,8 @@ fn in_order(count: u64) -> Vec<(Lane, u64)> {
 }
 
 #[test]
-fn a_bad_link_holds_frames_and_keeps_their_order() {
-    let mut world = settled(3, good());
+fn a_degraded_link_delays_frames_and_keeps_their_order() {
+    let mut world = settled(3, lossless());
     let mut faults = Faults::new();
     let conditions = LinkConditions {
         latency_ms: 50,
@@ -34,17 +34,17 @@ fn a_bad_link_holds_frames_and_keeps_their_order() {
         reorder_per_million: 100_000,
         ..Default::default()
     };
-    let fault = bad("f1", &[pair(1, 2)], conditions);
+    let fault = link_fault("f1", &[pair(1, 2)], conditions);
     assert_eq!(faults.inject(&mut world, &fault).numbers["impaired_pairs"], 1);
-    // One of ten is not held at all, but all before it are.
+    // One frame in ten is not delayed, but it still waits for all earlier frames.
     send(&mut world, Lane::Data, NUMBERS..NUMBERS + 100, 100);
     assert_eq!(received(&mut world, 49 * MILLISECOND).len(), 0, "the first frame is held");
     let rest = received(&mut world, 10 * SECOND);
     assert_eq!(rest, in_order(100), "nothing is lost, doubled or overtaken on a stream");
     let healed = faults.heal(&mut world, &fault);
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
-    for what in ["packets_held", "packets_lost", "packets_duplicated", "packets_reordered"] {
-        assert!(healed.numbers[what] > 0, "{what}: {healed:?}");
+    for counter in ["packets_held", "packets_lost", "packets_duplicated", "packets_reordered"] {
+        assert!(healed.numbers[counter] > 0, "{counter}: {healed:?}");
     }
     assert!((50_000..=90_000).contains(&healed.numbers["delay_p50_us"]), "{healed:?}");
     send(&mut world, Lane::Data, NUMBERS..NUMBERS + 10, 100);
@@ -52,28 +52,28 @@ fn a_bad_link_holds_frames_and_keeps_their_order() {
 }
 
 #[test]
-fn the_way_back_and_other_pairs_stay_good() {
-    let mut world = settled(3, good());
-    world.wire.bad.impair(1, "f1", &[pair(2, 1)], LinkConditions { latency_ms: 500, ..Default::default() });
+fn degrading_one_direction_does_not_affect_the_other() {
+    let mut world = settled(3, lossless());
+    world.wire.degraded.impair(1, "f1", &[pair(2, 1)], LinkConditions { latency_ms: 500, ..Default::default() });
     send(&mut world, Lane::Data, NUMBERS..NUMBERS + 10, 100);
     assert_eq!(received(&mut world, 2 * MILLISECOND), in_order(10));
 }
 
 #[test]
-fn a_link_that_did_nothing_did_not_bite() {
-    let mut world = settled(3, good());
+fn a_link_fault_that_saw_no_packet_did_not_take_effect() {
+    let mut world = settled(3, lossless());
     let mut faults = Faults::new();
-    let fault = bad("f1", &[pair(1, 2)], LinkConditions { latency_ms: 5, ..Default::default() });
+    let fault = link_fault("f1", &[pair(1, 2)], LinkConditions { latency_ms: 5, ..Default::default() });
     faults.inject(&mut world, &fault);
     assert_eq!(faults.heal(&mut world, &fault).bit, Some(false), "no packet came by");
 }
 
 #[test]
-fn what_is_on_its_way_does_not_cross_a_partition_and_comes_in_order_afterwards() {
-    let mut world = settled(3, good());
+fn frames_in_flight_do_not_cross_a_partition_and_arrive_in_order_after_it() {
+    let mut world = settled(3, lossless());
     let before = link(&world, 1, 2);
     let slow = LinkConditions { latency_ms: 100, jitter_ms: 50, ..Default::default() };
-    world.wire.bad.impair(1, "f1", &[pair(1, 2)], slow);
+    world.wire.degraded.impair(1, "f1", &[pair(1, 2)], slow);
     send(&mut world, Lane::Data, NUMBERS..NUMBERS + 20, 100);
     assert_eq!(received(&mut world, 20 * MILLISECOND).len(), 0);
     world.wire.block([pair(1, 2)].into());
@@ -86,9 +86,9 @@ fn what_is_on_its_way_does_not_cross_a_partition_and_comes_in_order_afterwards()
 }
 
 #[test]
-fn a_partition_that_ends_while_frames_are_on_their_way_does_not_mix_them_up() {
-    let mut world = settled(3, good());
-    world.wire.bad.impair(1, "f1", &[pair(1, 2)], LinkConditions { latency_ms: 100, ..Default::default() });
+fn a_partition_that_heals_with_frames_in_flight_preserves_their_order() {
+    let mut world = settled(3, lossless());
+    world.wire.degraded.impair(1, "f1", &[pair(1, 2)], LinkConditions { latency_ms: 100, ..Default::default() });
     // The first half arrives during the partition, the second after it.
     send(&mut world, Lane::Data, NUMBERS..NUMBERS + 5, 100);
     pass(&mut world, 50 * MILLISECOND);
@@ -102,9 +102,9 @@ fn a_partition_that_ends_while_frames_are_on_their_way_does_not_mix_them_up() {
 }
 
 #[test]
-fn a_connection_that_breaks_loses_what_was_on_its_way() {
-    let mut world = settled(3, good());
-    world.wire.bad.impair(1, "f1", &[pair(1, 2)], LinkConditions { latency_ms: 200, ..Default::default() });
+fn a_broken_connection_loses_the_frames_in_flight() {
+    let mut world = settled(3, lossless());
+    world.wire.degraded.impair(1, "f1", &[pair(1, 2)], LinkConditions { latency_ms: 200, ..Default::default() });
     send(&mut world, Lane::Data, NUMBERS..NUMBERS + 10, 100);
     pass(&mut world, 50 * MILLISECOND);
     world.wire.block([pair(1, 2), pair(2, 1)].into());
@@ -116,10 +116,10 @@ fn a_connection_that_breaks_loses_what_was_on_its_way() {
 }
 
 #[test]
-fn control_goes_first_on_a_narrow_link_and_the_line_takes_its_time() {
-    let mut world = settled(3, good());
+fn a_bandwidth_limit_delays_bulk_frames_but_not_control_frames() {
+    let mut world = settled(3, lossless());
     let narrow = LinkConditions { bandwidth_bytes_per_s: 125_000, ..Default::default() };
-    world.wire.bad.impair(1, "f1", &[pair(1, 2)], narrow);
+    world.wire.degraded.impair(1, "f1", &[pair(1, 2)], narrow);
     // 100 kB take 0.8 s.
     send(&mut world, Lane::Bulk, NUMBERS..NUMBERS + 100, 1_000);
     send(&mut world, Lane::Control, NUMBERS..NUMBERS + 1, 100);
@@ -132,10 +132,10 @@ fn control_goes_first_on_a_narrow_link_and_the_line_takes_its_time() {
 
 #[test]
 fn handshakes_get_through_a_link_that_loses_half_of_everything() {
-    let mut world = settled(1, good());
+    let mut world = settled(1, lossless());
     let (client, node) = (Endpoint::Clients, Endpoint::Node(n(1)));
     let lossy = LinkConditions { loss_per_million: 500_000, duplicate_per_million: 500_000, ..Default::default() };
-    world.wire.bad.impair(1, "f1", &[(client, node), (node, client)], lossy);
+    world.wire.degraded.impair(1, "f1", &[(client, node), (node, client)], lossy);
     for slot in 0..50 {
         world.dial(Party::Client(slot), n(1));
     }
@@ -149,9 +149,9 @@ fn handshakes_get_through_a_link_that_loses_half_of_everything() {
 #[test]
 fn a_node_that_leaves_at_any_moment_of_a_handshake_is_linked_again() {
     for after_ms in (0..600).step_by(25) {
-        let mut world = settled(2, good());
+        let mut world = settled(2, lossless());
         let slow = LinkConditions { latency_ms: 100, ..Default::default() };
-        Faults::new().inject(&mut world, &bad("f1", &[pair(1, 2), pair(2, 1)], slow));
+        Faults::new().inject(&mut world, &link_fault("f1", &[pair(1, 2), pair(2, 1)], slow));
         world.hang_up(n(1), n(2));
         pass(&mut world, after_ms * MILLISECOND);
         assert!(world.leave(n(2)));

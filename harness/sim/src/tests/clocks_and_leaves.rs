@@ -1,8 +1,8 @@
-//! Wall clocks that are off, and processes that leave in order and join again.
+//! Tests of clock skew, and of processes that shut down gracefully and rejoin.
 
 use super::*;
 use crate::connection::Frame;
-use crate::leave::Left;
+use crate::leave::ShutdownResult;
 use crate::node::Process;
 use crate::settings::{ClockSettings, MILLISECOND};
 use crate::simulate;
@@ -33,7 +33,7 @@ fn churn_is_as_expected() {
 }
 
 #[test]
-fn a_clock_is_off_while_the_fault_lasts_and_stamps_grow_all_the_same() {
+fn timestamps_increase_while_a_fault_sets_the_clock_back() {
     let mut world = settled(1, Settings::default());
     let mut faults = Faults::new();
     let skew = ClockSkew { node: n(1), offset_ns: -5_000_000_000, drift_ppb: 1_000_000 };
@@ -62,32 +62,32 @@ fn a_clock_is_off_while_the_fault_lasts_and_stamps_grow_all_the_same() {
     assert!(write(&mut world) > second);
 }
 
-/// Asks n1 for a write at this level over a connection of a client's own; the answer comes as a client event.
+/// Sends a write at `level` over a client connection. The response arrives as a client event.
 fn begin_write(world: &mut World, connection: ConnectionId, call: u64, level: Level) {
     let key = Key(format!("k{call}").into_bytes());
     world.send_request(connection, call, ClientRequest::Put { key, value: Value(b"v".to_vec()), level });
 }
 
 #[test]
-fn who_leaves_answers_what_it_has_taken_and_refuses_the_rest() {
+fn a_stopping_node_answers_accepted_requests_and_rejects_new_ones() {
     let mut world = settled(3, Settings::default());
     let connection = world.dial(Party::Client(0), n(1));
     pass(&mut world, 50 * MILLISECOND);
     assert!(matches!(world.next_client_event(), Some(ClientEvent::Connected { .. })));
-    // The others stand still for a while, so that a write at quorum has to wait.
+    // Pause the other nodes so that a quorum write has to wait.
     assert!(world.pause(n(2)) && world.pause(n(3)));
     begin_write(&mut world, connection, 1, Level::Quorum);
     pass(&mut world, 10 * MILLISECOND);
     assert!(world.leave(n(1)) && !world.leave(n(1)));
     begin_write(&mut world, connection, 2, Level::One);
     pass(&mut world, 100 * MILLISECOND);
-    assert_eq!(world.nodes[place(n(1))].process, Process::Running, "it waits for its answer");
+    assert_eq!(world.nodes[node_index(n(1))].process, Process::Running, "it waits for its answer");
     let refused = world.next_client_event();
     let Some(ClientEvent::Response { call: 2, response: ClientResponse::Failed(error), .. }) = refused else {
         panic!("{refused:?}")
     };
     assert_eq!(error.kind, ClientErrorKind::Unavailable);
-    assert!(world.proceed(n(2)) && world.proceed(n(3)));
+    assert!(world.resume(n(2)) && world.resume(n(3)));
     pass(&mut world, 200 * MILLISECOND);
     let answered = world.next_client_event();
     let written = |event: &Option<ClientEvent>| {
@@ -95,14 +95,14 @@ fn who_leaves_answers_what_it_has_taken_and_refuses_the_rest() {
     };
     assert!(written(&answered), "{answered:?}");
     assert!(matches!(world.next_client_event(), Some(ClientEvent::Lost { reason: "closed by peer", .. })));
-    let node = &world.nodes[place(n(1))];
+    let node = &world.nodes[node_index(n(1))];
     assert_eq!(node.process, Process::Down);
-    assert!(matches!(node.left, Some(Left { unanswered: 0, .. })), "{:?}", node.left);
+    assert!(matches!(node.last_shutdown, Some(ShutdownResult { unanswered: 0, .. })), "{:?}", node.last_shutdown);
     assert!(!linked(&mut world, 2, 1) && !linked(&mut world, 3, 1), "its peers were told");
 }
 
 #[test]
-fn what_was_to_be_stored_is_on_the_disk_before_the_end() {
+fn a_stopping_node_syncs_pending_writes_before_it_exits() {
     let mut settings = Settings::default();
     settings.disk.sync_ns = 10 * SECOND;
     settings.disk.jitter_ns = 0;
@@ -117,15 +117,23 @@ fn what_was_to_be_stored_is_on_the_disk_before_the_end() {
     pass(&mut world, 50 * MILLISECOND);
     assert!(world.leave(n(1)));
     pass(&mut world, 5 * SECOND);
-    assert_eq!(world.nodes[place(n(1))].process, Process::Running, "what it was told to store is not on the disk yet");
+    assert_eq!(
+        world.nodes[node_index(n(1))].process,
+        Process::Running,
+        "what it was told to store is not on the disk yet"
+    );
     pass(&mut world, 7 * SECOND);
-    let node = &world.nodes[place(n(1))];
+    let node = &world.nodes[node_index(n(1))];
     assert_eq!((node.process, node.disk.entries() > 0), (Process::Down, true));
-    assert!(matches!(node.left, Some(Left { unanswered: 0, took }) if took > 9 * SECOND), "{:?}", node.left);
+    assert!(
+        matches!(node.last_shutdown, Some(ShutdownResult { unanswered: 0, took }) if took > 9 * SECOND),
+        "{:?}",
+        node.last_shutdown
+    );
 }
 
 #[test]
-fn one_that_joins_empty_catches_up() {
+fn a_node_that_rejoins_with_an_empty_disk_catches_up() {
     let mut world = settled(3, Settings::default());
     let mut faults = Faults::new();
     let leave = fault("f1", Fault::Leave { nodes: vec![n(2)], join: Disk::Empty });
@@ -163,18 +171,18 @@ fn a_crash_ends_a_process_that_is_leaving() {
 }
 
 #[test]
-fn who_leaves_in_the_middle_of_a_sync_has_a_disk_that_works_when_it_joins() {
+fn a_node_stopped_during_a_sync_has_a_working_disk_after_a_restart() {
     let mut world = settled(3, Settings::default());
     let connection = world.dial(Party::Client(0), n(2));
     pass(&mut world, 50 * MILLISECOND);
     assert!(world.leave(n(1)));
-    // Others keep it busy until its last moment.
+    // Writes through n2 keep n1 syncing until it exits.
     for call in 0..400 {
         begin_write(&mut world, connection, call, Level::Quorum);
         pass(&mut world, MILLISECOND / 4);
     }
-    assert_eq!(world.nodes[place(n(1))].process, Process::Down);
-    let disk = &world.nodes[place(n(1))].disk;
+    assert_eq!(world.nodes[node_index(n(1))].process, Process::Down);
+    let disk = &world.nodes[node_index(n(1))].disk;
     assert!(disk.is_durable(disk.last()), "nothing is left half done");
     assert!(world.start(n(1)));
     pass(&mut world, SECOND);

@@ -1,4 +1,4 @@
-//! Links: order, priority, stall and resume, breaks, resets, who is whose link.
+//! Tests of links: ordering, priority, stalls, broken connections, resets and duplicate dials.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::node::Outgoing;
 use crate::settings::{IDLE_TIMEOUT, MILLISECOND};
 use crate::world::{ClientEvent, ConnectionEvent, Event};
 
-/// Sends frames with these numbers over the link from n1 to n2.
+/// Sends frames with the given numbers over the link from n1 to n2.
 pub(super) fn send(world: &mut World, lane: Lane, numbers: impl IntoIterator<Item = u64>, bytes: u32) {
     let (connection, side) = link(world, 1, 2).expect("n1 has a link to n2");
     for number in numbers {
@@ -20,14 +20,16 @@ pub(super) fn send(world: &mut World, lane: Lane, numbers: impl IntoIterator<Ite
     }
 }
 
-/// Lets time pass, and tells which numbered frames above a thousand million came out at n2, by lane, in order.
+/// Advances time and returns the test frames that arrived, in order. Each is given as its lane and
+/// its number minus [`NUMBERS`].
 pub(super) fn received(world: &mut World, nanoseconds: u64) -> Vec<(Lane, u64)> {
     let until = world.now() + nanoseconds;
     let mut received = Vec::new();
     while world.queue.next_time().is_some_and(|next| next < until) {
         let (_, event) = world.queue.pop().unwrap();
         let Event::At(event) = event else {
-            // As it was, and at the same time: the place in the order of one moment does not matter here.
+            // Requeue the event at the same time. Its order among simultaneous events does not
+            // matter here.
             world.queue.push(world.now(), event);
             let at = world.now();
             while world.queue.next_time() == Some(at) {
@@ -35,25 +37,25 @@ pub(super) fn received(world: &mut World, nanoseconds: u64) -> Vec<(Lane, u64)> 
             }
             continue;
         };
-        let Some(event) = world.cross(event) else { continue };
+        let Some(event) = world.apply_partitions(event) else { continue };
         if let ConnectionEvent::Packet { packet: Packet::Frame(lane, Frame::Message(number, _), _), .. } = &event
             && *number >= NUMBERS
         {
             received.push((*lane, *number - NUMBERS));
         }
-        world.happen(event);
+        world.handle_connection_event(event);
     }
     world.queue.wait_until(until);
     received
 }
 
-/// Numbers from here on are those of the tests.
+/// The first message number of test frames, far above the numbers of real messages.
 pub(super) const NUMBERS: u64 = 1_000_000_000;
 
 #[test]
-fn lanes_keep_their_order_and_control_takes_the_line_first() {
+fn lanes_keep_their_order_and_control_transmits_first() {
     let mut world = settled(3, Settings::default());
-    // 3 MB are busy for 24 ms.
+    // Transmitting 3 MB takes 24 ms.
     send(&mut world, Lane::Bulk, NUMBERS..NUMBERS + 300, 10_000);
     send(&mut world, Lane::Data, NUMBERS..NUMBERS + 50, 100);
     send(&mut world, Lane::Control, NUMBERS..NUMBERS + 50, 100);
@@ -69,7 +71,7 @@ fn lanes_keep_their_order_and_control_takes_the_line_first() {
 }
 
 #[test]
-fn a_blocked_stream_keeps_what_it_has_and_goes_on_in_order() {
+fn a_blocked_stream_retains_its_frames_and_resumes_in_order() {
     let mut world = settled(3, Settings::default());
     let before = link(&world, 1, 2);
     world.wire.block([pair(1, 2)].into());
@@ -83,7 +85,7 @@ fn a_blocked_stream_keeps_what_it_has_and_goes_on_in_order() {
 }
 
 #[test]
-fn a_connection_that_breaks_loses_what_was_not_delivered() {
+fn a_broken_connection_loses_undelivered_frames() {
     let mut world = settled(3, Settings::default());
     let before = link(&world, 1, 2);
     world.wire.block([pair(1, 2), pair(2, 1)].into());
@@ -101,7 +103,7 @@ fn a_connection_that_breaks_loses_what_was_not_delivered() {
 }
 
 #[test]
-fn one_way_the_deaf_side_notices_first_and_the_other_is_reset() {
+fn in_a_one_way_partition_the_recipient_times_out_and_the_sender_is_reset() {
     let mut world = settled(3, Settings::default());
     world.wire.block([pair(1, 2)].into());
     pass(&mut world, IDLE_TIMEOUT + SECOND);
@@ -130,15 +132,15 @@ fn a_restarted_node_is_linked_again_long_before_the_idle_time_out() {
 #[test]
 fn a_node_that_dies_while_it_is_dialled_is_linked_again() {
     let mut world = settled(3, Settings::default());
-    // n2 got the first packet, and n1 waits for its hello.
+    // This is true when n2 has accepted the dial and n1 waits for its hello.
     let waits_for_hello = |world: &mut World| match world.nodes[0].peers.get(&n(2)).map(|peer| peer.state) {
         Some(LinkState::Dialling { connection }) => {
             world.connections.get_mut(connection).is_some_and(|dial| dial.answered)
         }
         _ => false,
     };
-    // Which of the two dials first depends on the moment at which n2 comes back.
-    let is_met = (0..20).any(|moment| {
+    // Which node dials first depends on when n2 restarts.
+    let n1_dialed = (0..20).any(|moment| {
         assert!(world.kill(n(2)).is_some());
         pass(&mut world, IDLE_TIMEOUT + SECOND + moment * 100 * MILLISECOND);
         assert!(world.start(n(2)));
@@ -147,7 +149,7 @@ fn a_node_that_dies_while_it_is_dialled_is_linked_again() {
         }
         waits_for_hello(&mut world)
     });
-    assert!(is_met, "n1 never dialled");
+    assert!(n1_dialed, "n1 never dialled");
     assert!(world.kill(n(2)).is_some());
     pass(&mut world, IDLE_TIMEOUT + SECOND);
     assert!(world.start(n(2)));
@@ -156,7 +158,7 @@ fn a_node_that_dies_while_it_is_dialled_is_linked_again() {
 }
 
 #[test]
-fn one_link_per_pair_though_all_dial_at_once() {
+fn simultaneous_dials_leave_one_link_per_pair() {
     let mut world = settled(7, Settings::default());
     for one in 1..=7 {
         for other in (1..=7).filter(|&other| other != one) {
@@ -192,11 +194,11 @@ fn a_handshake_takes_two_round_trips_and_tries_again() {
             break world.now() - began;
         }
     };
-    // Tried at 0, 60 and 180 ms; the last gets through.
+    // The attempts are at 0, 60 and 180 ms, and the last one gets through.
     assert_eq!(at, 200 * MILLISECOND);
 }
 
-/// A world whose nodes send next to nothing by themselves.
+/// Returns a world whose nodes send almost nothing on their own.
 fn silent(nodes: u16) -> World {
     let members = (1..=nodes).map(NodeId).collect();
     let config = ClusterConfig {
@@ -215,7 +217,7 @@ fn silent(nodes: u16) -> World {
 }
 
 #[test]
-fn a_silent_link_outlives_short_cuts_because_its_dialler_asks_again() {
+fn an_idle_link_survives_short_partitions_because_pings_are_retried() {
     let mut world = silent(2);
     let before = link(&world, 1, 2);
     assert!(before.is_some());
@@ -229,14 +231,14 @@ fn a_silent_link_outlives_short_cuts_because_its_dialler_asks_again() {
 }
 
 #[test]
-fn what_is_said_to_all_at_once_waits_until_each_has_been_dialled() {
+fn messages_to_many_unlinked_peers_wait_until_each_is_dialed() {
     let mut world = silent(40);
     for other in 2..=40 {
         world.hang_up(n(1), n(other));
     }
     pass(&mut world, SECOND);
     let dropped = |world: &World| {
-        let counters = world.nodes[place(n(1))].counters;
+        let counters = world.nodes[node_index(n(1))].counters;
         counters.dropped_unlinked + counters.dropped_full + counters.dropped_lost
     };
     let before = dropped(&world);
@@ -248,7 +250,7 @@ fn what_is_said_to_all_at_once_waits_until_each_has_been_dialled() {
         );
     }
     let dialling = |state: &&LinkState| matches!(state, LinkState::Dialling { .. });
-    let states = || world.nodes[place(n(1))].peers.values().map(|peer| &peer.state);
+    let states = || world.nodes[node_index(n(1))].peers.values().map(|peer| &peer.state);
     assert_eq!(states().filter(dialling).count(), DIALS_MAX);
     pass(&mut world, SECOND);
     assert_eq!((2..=40).filter(|&other| link(&world, 1, other).is_some()).count(), 39);

@@ -1,4 +1,4 @@
-//! CoverageCounts of rare branches: the faults of the campaigns get to them, and every process counts.
+//! Tests of coverage probes: campaign faults reach rare branches, and every process is counted.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ fn marks(campaign: &str, seed: u64) -> BTreeMap<String, u64> {
 }
 
 #[test]
-fn the_faults_of_quickstart_get_to_rare_branches() {
+fn the_faults_of_quickstart_reach_rare_branches() {
     let hits = marks("quickstart", 1);
     let expected = [
         "write_skips_dead",
@@ -27,17 +27,17 @@ fn the_faults_of_quickstart_get_to_rare_branches() {
         "peer_revived",
         "boot_with_data",
     ];
-    for mark in expected {
-        assert!(hits.contains_key(mark), "{mark} was never hit: {hits:?}");
+    for probe in expected {
+        assert!(hits.contains_key(probe), "{probe} was never hit: {hits:?}");
     }
     assert!(!hits.contains_key("repair_async") && !hits.contains_key("repair_left_out"), "{hits:?}");
     assert!(!never_hit(&hits).is_empty(), "a single run that gets everywhere would make marks useless");
-    // Reads of one replica meet no mismatch.
+    // A read from a single replica cannot have a digest mismatch.
     assert!(!marks("stale-reads", 1).contains_key("digest_mismatch"));
 }
 
 #[test]
-fn marks_of_a_process_that_was_killed_still_count() {
+fn the_coverage_of_a_killed_process_is_retained() {
     let mut world = settled(3, Settings::default());
     world.kill(n(2));
     pass(&mut world, 3 * SECOND);

@@ -1,4 +1,4 @@
-//! Tests of the simulated world: its links, its processes, and whole runs.
+//! Tests of the simulated links, processes and complete runs, and their shared helpers.
 
 mod bad_links;
 mod clocks_and_leaves;
@@ -25,13 +25,13 @@ use super::node::LinkState;
 use super::run_hash::Watch;
 use super::settings::{SECOND, Settings};
 use super::wire::Pair;
-use super::world::{Step, Wake, World, place};
+use super::world::{Step, Wake, World, node_index};
 
 fn n(number: u16) -> NodeId {
     NodeId(number)
 }
 
-/// A world of so many nodes that have been up for two seconds.
+/// Returns a world of `nodes` nodes that have run for two seconds.
 fn settled(nodes: u16, settings: Settings) -> World {
     let members = (1..=nodes).map(NodeId).collect();
     let replication = u8::try_from(nodes.min(3)).unwrap();
@@ -44,7 +44,7 @@ fn settled(nodes: u16, settings: Settings) -> World {
     world
 }
 
-/// Lets so much time pass.
+/// Advances virtual time by `nanoseconds`.
 fn pass(world: &mut World, nanoseconds: u64) {
     let until = world.now() + nanoseconds;
     while world.queue.next_time().is_some_and(|next| next < until) {
@@ -60,7 +60,7 @@ fn status(world: &mut World, node: u16) -> StatusReport {
     }
 }
 
-/// Whether the node says that it has a link to the other.
+/// Returns whether `node` reports a link to `other`.
 fn linked(world: &mut World, node: u16, other: u16) -> bool {
     status(world, node).peers.iter().any(|peer| peer.peer == n(other) && peer.linked)
 }
@@ -69,15 +69,15 @@ fn pair(from: u16, to: u16) -> Pair {
     (Endpoint::Node(n(from)), Endpoint::Node(n(to)))
 }
 
-/// The link of a node to another: the connection, and its side of it.
+/// Returns the connection and side of the link from `from` to `to`, if it is up.
 fn link(world: &World, from: u16, to: u16) -> Option<(ConnectionId, Side)> {
-    match world.nodes[place(n(from))].peers.get(&n(to))?.state {
+    match world.nodes[node_index(n(from))].peers.get(&n(to))?.state {
         LinkState::Up { connection, side, .. } => Some((connection, side)),
         _ => None,
     }
 }
 
-/// Connections between these two that at least one of them holds.
+/// Counts the connections between two nodes that are open on at least one side.
 fn connections(world: &mut World, one: u16, other: u16) -> usize {
     let parties = [Party::Node(n(one)), Party::Node(n(other))];
     let ids = world.connections.of_node(n(one));
@@ -85,7 +85,7 @@ fn connections(world: &mut World, one: u16, other: u16) -> usize {
     between.filter(|found| found.iter().all(|party| parties.contains(party))).count()
 }
 
-/// Makes and heals faults in a world that the test has in hand.
+/// Injects and heals faults in a world that the test controls directly.
 struct Faults(Injector);
 
 impl Faults {
@@ -105,7 +105,7 @@ impl Faults {
         Faults::act(world, async |simulation| self.0.heal(simulation, &planned.id).await)
     }
 
-    /// Time passes in the world as the fault needs it.
+    /// Runs an injection or heal to completion, advancing the world as needed.
     fn act(world: &mut World, act: impl AsyncFnOnce(&Simulation<'_>) -> Done<Evidence>) -> Evidence {
         let plan = any_plan();
         let simulation = Simulation::new(&plan, std::mem::replace(world, empty_world()));
@@ -120,7 +120,7 @@ fn empty_world() -> World {
     World::new(&config, 0, Settings::default(), Watch::default()).expect("a world")
 }
 
-/// Faults of a test need none of it.
+/// Returns a minimal plan. `Simulation` requires one, but the injected faults do not use it.
 fn any_plan() -> Plan {
     let text = "campaign: any\ncluster: {nodes: 1}\nworkload: {register: {keys: 1, clients: 1, rate: 1, mix: {read: 1}, \
                 read_level: one, write_level: one}}\nphases: {warmup: 1s}\nexpect: {convergence: any}\n";

@@ -1,4 +1,4 @@
-//! Processes: pauses, crashes, the disk under them, timers, clients, and faults that overlap.
+//! Tests of processes: pauses, crashes, disks, timers, clients and overlapping faults.
 
 use std::collections::VecDeque;
 
@@ -26,32 +26,32 @@ fn heartbeats_go_out_at_their_interval() {
 }
 
 #[test]
-fn a_paused_process_handles_nothing_and_then_what_waited() {
+fn a_paused_process_handles_queued_events_only_after_it_resumes() {
     let mut world = settled(3, Settings::default());
-    let handled = |world: &World| world.nodes[place(n(2))].handled;
+    let handled = |world: &World| world.nodes[node_index(n(2))].handled;
     assert!(world.pause(n(2)) && !world.pause(n(2)));
     let before = handled(&world);
     pass(&mut world, SECOND);
     assert_eq!(handled(&world), before);
     assert_eq!(world.ask(n(2), ClientRequest::Status).unwrap_err(), "it is paused");
-    let waiting = world.nodes[place(n(2))].waiting.len();
+    let waiting = world.nodes[node_index(n(2))].waiting.len();
     assert!(waiting >= 8, "{waiting}: two peers have sent four heartbeats each");
-    assert!(world.proceed(n(2)) && !world.proceed(n(2)));
+    assert!(world.resume(n(2)) && !world.resume(n(2)));
     assert!(handled(&world) >= before + 8);
     pass(&mut world, SECOND);
     assert!(linked(&mut world, 1, 2), "a second is too short to lose a link");
     assert!(world.pause(n(2)));
     pass(&mut world, 5 * SECOND);
     assert!(!linked(&mut world, 1, 2));
-    assert!(world.proceed(n(2)));
+    assert!(world.resume(n(2)));
     pass(&mut world, 2 * SECOND);
     assert!(linked(&mut world, 1, 2) && linked(&mut world, 2, 1));
 }
 
 #[test]
-fn what_waits_for_a_paused_process_is_bounded() {
+fn the_queue_of_a_paused_process_is_bounded() {
     let mut settings = Settings::default();
-    // What is lost on the way comes too late for this count.
+    // A lost packet would arrive too late to be counted.
     settings.link.loss_per_million = 0;
     let mut world = settled(1, settings);
     assert!(world.pause(n(1)));
@@ -59,9 +59,9 @@ fn what_waits_for_a_paused_process_is_bounded() {
         world.dial(Party::Client(slot), n(1));
     }
     pass(&mut world, 10 * MILLISECOND);
-    let waiting = world.nodes[place(n(1))].waiting.len();
+    let waiting = world.nodes[node_index(n(1))].waiting.len();
     assert_eq!(waiting, 16_384);
-    assert!(world.proceed(n(1)));
+    assert!(world.resume(n(1)));
     assert_eq!(status(&mut world, 1).counters["transport_dropped_waiting"], 20_000 - 16_384);
     pass(&mut world, SECOND);
     let connected = std::iter::from_fn(|| world.next_client_event()).count();
@@ -69,10 +69,10 @@ fn what_waits_for_a_paused_process_is_bounded() {
 }
 
 #[test]
-fn a_node_whose_replica_breaks_is_the_end_of_a_run() {
+fn the_first_replica_panic_is_reported() {
     let mut world = settled(3, Settings::default());
-    world.dies(n(2), "an invariant is broken".to_owned());
-    world.dies(n(3), "so is another".to_owned());
+    world.record_panic(n(2), "an invariant is broken".to_owned());
+    world.record_panic(n(3), "so is another".to_owned());
     pass(&mut world, 10 * MILLISECOND);
     assert_eq!(world.died(), Some(&(n(2), "an invariant is broken".to_owned())));
 }
@@ -112,7 +112,7 @@ fn a_power_cut_loses_what_was_not_synced_and_nothing_else() {
 }
 
 #[test]
-fn a_node_that_two_faults_hold_down_starts_with_the_last() {
+fn a_node_crashed_by_two_faults_restarts_when_both_are_healed() {
     let mut world = settled(3, Settings::default());
     let mut faults = Faults::new();
     let (one, both) =
@@ -121,7 +121,7 @@ fn a_node_that_two_faults_hold_down_starts_with_the_last() {
     let second = faults.inject(&mut world, &both);
     assert_eq!(second.bit, Some(false), "n1 was down already: {second:?}");
     faults.heal(&mut world, &one);
-    assert_eq!(world.nodes[place(n(1))].process, Process::Down);
+    assert_eq!(world.nodes[node_index(n(1))].process, Process::Down);
     let healed = faults.heal(&mut world, &both);
     assert_eq!(healed.healed, Some(true));
     pass(&mut world, SECOND);
@@ -129,7 +129,7 @@ fn a_node_that_two_faults_hold_down_starts_with_the_last() {
 }
 
 #[test]
-fn partitions_in_force_add_up_and_a_silent_one_did_not_bite() {
+fn active_partitions_combine_and_one_without_traffic_does_not_take_effect() {
     let mut world = settled(3, Settings::default());
     let mut faults = Faults::new();
     let cut = |id: &str, pairs: &[Pair]| {
@@ -165,8 +165,9 @@ fn a_wipe_leaves_an_empty_disk_and_a_paused_node_can_be_killed() {
     assert_eq!(status(&mut world, 3).counters["transport_links_down"], 0, "it is a new process");
 }
 
-/// What a client of n1 records for one write, while `trouble` happens to the node.
-fn outcome_of_a_write(trouble: impl Fn(&mut World, u64)) -> (EventType, String) {
+/// Returns the outcome and error that a client of n1 records for a write. `disturb` is called
+/// before each step with the elapsed time.
+fn outcome_of_a_write(disturb: impl Fn(&mut World, u64)) -> (EventType, String) {
     let mut world = settled(1, Settings::default());
     let mut recording = Recording::starting_at(world.now(), 0);
     let mut clients = Clients::new(2_000);
@@ -182,13 +183,13 @@ fn outcome_of_a_write(trouble: impl Fn(&mut World, u64)) -> (EventType, String) 
     };
     let action = |value| Action::Write { key: "k".to_owned(), value };
     let operation = |at_ms, value| PlannedOperation { at_ms, client: 0, node: n(1), action: action(value) };
-    // The first makes the connection, so that the second finds one.
+    // The first write establishes the connection that the second write uses.
     let operations: VecDeque<_> = [operation(0, 1), operation(100, 2)].into();
     clients.add(&mut world, (0, 1), settings, operations, None);
     let began = world.now();
     while !clients.are_done() {
         let passed = world.now() - began;
-        trouble(&mut world, passed);
+        disturb(&mut world, passed);
         match world.step() {
             Step::Wake(Wake::Client(slot)) => clients.act(&mut world, &mut recording, slot),
             Step::Wake(Wake::CallTimeout(slot, call)) => clients.call_timeout(&mut world, &mut recording, slot, call),
@@ -200,7 +201,7 @@ fn outcome_of_a_write(trouble: impl Fn(&mut World, u64)) -> (EventType, String) 
             Step::Nothing => panic!("nothing is to come"),
         }
         while let Some(event) = world.next_client_event() {
-            clients.hear(&mut world, &mut recording, event);
+            clients.handle_event(&mut world, &mut recording, event);
         }
     }
     let line = recording.lines.trim_ascii_end().rsplit(|byte| *byte == b'\n').next().unwrap();
@@ -210,10 +211,10 @@ fn outcome_of_a_write(trouble: impl Fn(&mut World, u64)) -> (EventType, String) 
 }
 
 #[test]
-fn a_client_knows_what_certainly_did_not_leave() {
+fn a_client_distinguishes_unsent_from_indeterminate_requests() {
     let (kind, _) = outcome_of_a_write(|_, _| {});
     assert_eq!(kind, EventType::Ok);
-    // Cut off before it asks, with a connection: it may have arrived.
+    // The client is cut off after it has connected, so the request may have arrived.
     let blocked = (Endpoint::Clients, Endpoint::Node(n(1)));
     let (kind, error) = outcome_of_a_write(|world, passed| {
         if passed >= 50 * MILLISECOND {
@@ -221,10 +222,10 @@ fn a_client_knows_what_certainly_did_not_leave() {
         }
     });
     assert!(kind == EventType::Info && error.contains("n1 did not answer within 2000 ms"), "{kind:?}: {error}");
-    // Without a connection it certainly did not.
+    // Without a connection, the request definitely did not arrive.
     let (kind, error) = outcome_of_a_write(|world, _| world.wire.block([blocked].into()));
     assert!(kind == EventType::Fail && error.contains("no connection to n1"), "{kind:?}: {error}");
-    // A process that came back knows nothing of the request, nor of the connection.
+    // A restarted process knows neither the request nor the connection.
     let (kind, error) = outcome_of_a_write(|world, passed| {
         if passed >= 300 * MILLISECOND {
             world.start(n(1));

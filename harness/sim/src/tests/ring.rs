@@ -1,4 +1,4 @@
-//! Changes of the ring in the simulated world, and the campaign of them.
+//! Tests of ring changes in the simulator, and of the `ring-changes` campaign.
 
 use hearsay_core::ring::topology::Phase;
 
@@ -12,7 +12,7 @@ use hearsay_plan::campaign;
 use hearsay_plan::{Fault, make_plan};
 use hearsay_report::render;
 
-/// Four members with a spare node, up for two seconds.
+/// Returns a world with four members that have run for two seconds, and one spare node.
 fn with_spare() -> World {
     let members = (1..=4).map(NodeId).collect();
     let config = ClusterConfig { members, replication: 3, ..ClusterConfig::default() };
@@ -24,7 +24,7 @@ fn with_spare() -> World {
     world
 }
 
-/// What is missing of a change as these nodes see it.
+/// Returns the reasons why `change` is incomplete according to `nodes`.
 fn missing(world: &mut World, change: &Fault, nodes: &[u16]) -> Vec<String> {
     let phases = phases_after(change.ring_change().expect("it is one"));
     let required = Requirements { phases, settled: true, ..Requirements::default() };
@@ -38,23 +38,23 @@ fn missing(world: &mut World, change: &Fault, nodes: &[u16]) -> Vec<String> {
 
 #[test]
 fn ring_changes_is_as_expected() {
-    let mut made = 0;
+    let mut completed = 0;
     let seeds = soak::seeds(6);
     for seed in 1..=seeds {
         let plan = make_plan(&campaign::load("ring-changes").unwrap(), seed);
         let report = simulate(&plan, Settings::default()).report(&plan, String::new(), String::new());
         assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
-        let in_order = |fault: &hearsay_engine::report::FaultReport| fault.left_out || (fault.bit && fault.healed);
-        assert!(report.faults.iter().all(in_order), "{}", render(&report));
+        let is_valid = |fault: &hearsay_engine::report::FaultReport| fault.left_out || (fault.bit && fault.healed);
+        assert!(report.faults.iter().all(is_valid), "{}", render(&report));
         let changes = report.faults.iter().filter(|fault| ["join", "retire", "replace"].contains(&fault.name.as_str()));
-        made += changes.filter(|fault| fault.healed).count();
+        completed += changes.filter(|fault| fault.healed).count();
     }
-    assert_eq!(made as u64, seeds * 4, "a join, a replacement and two that retire in each");
+    assert_eq!(completed as u64, seeds * 4, "a join, a replacement and two that retire in each");
 }
 
-/// A join whose planned end comes before any node can have heard of it.
+/// The join's planned duration ends before any node can have learned of it.
 #[test]
-fn a_change_of_the_ring_bit_when_nodes_hear_of_it_before_its_proof_is_given_up() {
+fn a_ring_change_takes_effect_if_nodes_learn_of_it_before_verification_times_out() {
     let mut plan = make_plan(&campaign::load("ring-changes").unwrap(), 1);
     plan.operations.clear();
     plan.faults.retain(|planned| planned.fault.kind() == "join");
@@ -64,7 +64,7 @@ fn a_change_of_the_ring_bit_when_nodes_hear_of_it_before_its_proof_is_given_up()
     assert!(ran.faults[0].bit && ran.faults[0].healed && ran.problems.is_empty(), "{ran:#?}");
     assert_eq!(ran.faults[0].bit_evidence, format!("{spare} normal according to 6 of 6 nodes"));
 
-    // It dies before it has said a word, and comes back too late.
+    // The joining node loses power before it sends anything, and restarts too late.
     let cut = Fault::PowerCut { nodes: vec![spare], hold_ms: 40, torn: false, seed: 0 };
     plan.faults.push(PlannedFault { at_ms: 3_001, duration_ms: 70_000, ..fault("cut", cut) });
     let ran = simulate(&plan, Settings::default()).ran;
@@ -73,9 +73,9 @@ fn a_change_of_the_ring_bit_when_nodes_hear_of_it_before_its_proof_is_given_up()
 }
 
 #[test]
-fn a_spare_node_joins_when_it_is_told_to() {
+fn a_spare_node_joins_on_request() {
     let mut world = with_spare();
-    assert_eq!(world.nodes[place(n(5))].process, Process::Down);
+    assert_eq!(world.nodes[node_index(n(5))].process, Process::Down);
     let (mut faults, join) = (Faults::new(), fault("f1", Fault::Join { node: n(5) }));
     assert_eq!(faults.inject(&mut world, &join).bit, Some(true));
     assert!(!missing(&mut world, &join.fault, &[1, 2, 3, 4]).is_empty(), "nobody has heard of it yet");
@@ -86,26 +86,26 @@ fn a_spare_node_joins_when_it_is_told_to() {
 }
 
 #[test]
-fn who_retires_hands_over_and_its_process_ends() {
+fn a_retiring_node_hands_over_its_ranges_and_exits() {
     let mut world = with_spare();
     let (mut faults, retire) = (Faults::new(), fault("f1", Fault::Retire { node: n(2) }));
     assert_eq!(faults.inject(&mut world, &retire).bit, Some(true));
     pass(&mut world, 6 * SECOND);
     assert_eq!(missing(&mut world, &retire.fault, &[1, 3, 4]), [""; 0]);
-    assert_eq!(world.nodes[place(n(2))].process, Process::Down);
-    assert!(world.nodes[place(n(2))].left.is_some(), "it ended in order");
-    // Three are left for three replicas of each key.
+    assert_eq!(world.nodes[node_index(n(2))].process, Process::Down);
+    assert!(world.nodes[node_index(n(2))].last_shutdown.is_some(), "it ended in order");
+    // Only three members remain, and each key needs three replicas.
     let refused = faults.inject(&mut world, &fault("f2", Fault::Retire { node: n(3) }));
     assert_eq!(refused.bit, Some(false));
     assert!(refused.sentences[0].contains("let another join first"), "{:?}", refused.sentences);
-    // Started again, it knows that it has left.
+    // After a restart, the node remembers that it has left and exits again.
     assert!(world.start(n(2)));
     pass(&mut world, 6 * SECOND);
-    assert_eq!(world.nodes[place(n(2))].process, Process::Down);
+    assert_eq!(world.nodes[node_index(n(2))].process, Process::Down);
 }
 
 #[test]
-fn a_spare_node_takes_the_place_of_a_dead_one() {
+fn a_spare_node_replaces_a_dead_node() {
     let mut world = with_spare();
     let (mut faults, replace) = (Faults::new(), fault("f1", Fault::Replace { node: n(3), by: n(5) }));
     let evidence = faults.inject(&mut world, &replace);

@@ -1,4 +1,5 @@
-//! Whole runs: repeatable, as expected, and able to catch what is broken on purpose.
+//! Tests of complete runs: they are reproducible, meet their expectations and detect deliberate
+//! bugs.
 
 use super::*;
 use crate::settings::MILLISECOND;
@@ -26,7 +27,7 @@ fn as_expected(campaign: &str, seeds: impl IntoIterator<Item = u64>) {
     }
 }
 
-/// `.ci/run` has a hundred seeds of it, by the release.
+/// `.ci/run` also runs 100 seeds of this campaign with the release build.
 #[test]
 fn quickstart_is_as_expected() {
     as_expected("quickstart", 1..=soak::seeds(5));
@@ -44,28 +45,29 @@ fn a_released_plan_keeps_its_run_hash() {
     );
 }
 
-/// With clocks that are off, no order of the versions by time has a delete for each read of `null` in these runs.
+/// Because of clock skew, the timestamp order in these runs lacks a delete for some read of `null`.
 #[test]
-fn reads_of_null_are_explained_where_clocks_were_off() {
+fn reads_of_null_are_explained_under_clock_skew() {
     as_expected("small-shapes", [82, 287, 444, 586, 1283]);
 }
 
-/// In this run a coordinator still holds the only replica of a key for dead when the final reads begin.
+/// In this run, a coordinator still suspects the only replica of a key when the final reads begin.
 #[test]
-fn what_a_fallback_replica_lacks_at_the_end_is_not_lost() {
+fn a_key_missing_from_a_fallback_replica_is_not_reported_as_lost() {
     let plan = hearsay_plan::make_swarm_plan(&campaign::load("sibling-shapes").unwrap(), 291);
     assert!(plan.cluster.sloppy && plan.cluster.replication == 1);
     let report = report(&plan, Settings::default());
     assert_eq!(report.outcome, Outcome::AsExpected, "{}", render(&report));
 }
 
-/// In this run no client asks across one of the partitions.
+/// In this run, no client request crosses one of the partitions.
 #[test]
-fn a_partition_of_unreplicated_nodes_that_meets_no_packet_is_left_out_unless_nothing_bit() {
+fn an_unreplicated_partition_without_traffic_is_skipped_if_another_fault_took_effect() {
     let mut plan = hearsay_plan::make_swarm_plan(&campaign::load("small-shapes").unwrap(), 1_001_949);
-    let whole = report(&plan, Settings::default());
-    assert_eq!(whole.outcome, Outcome::AsExpected, "{}", render(&whole));
-    let left_out: Vec<&str> = whole.faults.iter().filter(|it| it.left_out).map(|it| it.id.as_str()).collect();
+    let full_report = report(&plan, Settings::default());
+    assert_eq!(full_report.outcome, Outcome::AsExpected, "{}", render(&full_report));
+    let left_out: Vec<&str> =
+        full_report.faults.iter().filter(|entry| entry.left_out).map(|entry| entry.id.as_str()).collect();
     assert_eq!((plan.cluster.replication, left_out), (1, vec!["f4"]));
 
     plan.faults.retain(|fault| fault.id == "f4");
@@ -80,18 +82,18 @@ fn stale_reads_are_found() {
 }
 
 #[test]
-fn a_seed_gives_one_run_and_another_seed_another() {
+fn the_seed_determines_the_run_hash() {
     let hash = |seed| simulate(&plan("stale-reads", seed), Settings::default()).run_hash().to_owned();
     assert_eq!(hash(5), hash(5));
     assert_ne!(hash(5), hash(6));
 }
 
 #[test]
-fn a_fault_taken_out_leaves_the_run_before_it_as_it_was() {
-    let whole = plan("stale-reads", 4);
-    let mut without = whole.clone();
+fn removing_the_last_fault_leaves_earlier_faults_unchanged() {
+    let original = plan("stale-reads", 4);
+    let mut without = original.clone();
     let removed = without.faults.pop().unwrap();
-    let runs = [whole, without].map(|plan| report(&plan, Settings::default()));
+    let runs = [original, without].map(|plan| report(&plan, Settings::default()));
     let until = removed.at_ms * MILLISECOND;
     let faults = runs.each_ref().map(|run| {
         let before = run.faults.iter().filter(|fault| fault.to.is_some_and(|to| to + 2 * SECOND < until));
@@ -102,7 +104,7 @@ fn a_fault_taken_out_leaves_the_run_before_it_as_it_was() {
     assert_ne!(runs[0].simulation, runs[1].simulation);
 }
 
-/// What clients saw before `until_ms`, to the nanosecond.
+/// Returns the operations as clients had observed them by `until_ms`, with exact times.
 fn seen_before(run: &Simulated, until_ms: u64) -> Vec<String> {
     let case = run.case.as_ref().unwrap().as_ref().unwrap();
     let begun = case.history.operations.iter().filter(|operation| operation.invoked < until_ms * MILLISECOND);
@@ -118,21 +120,23 @@ fn seen_before(run: &Simulated, until_ms: u64) -> Vec<String> {
 }
 
 #[test]
-fn any_fault_taken_out_leaves_all_that_was_seen_before_and_the_times_of_the_others() {
+fn removing_a_fault_preserves_earlier_operations_and_the_times_of_other_faults() {
     let plan = plan("quickstart", 3);
-    let whole = simulate(&plan, Settings::default());
+    let original = simulate(&plan, Settings::default());
     for index in [1, plan.faults.len() / 2] {
         let mut without = plan.clone();
         let removed = without.faults.remove(index);
         let run = simulate(&without, Settings::default());
-        let before = seen_before(&whole, removed.at_ms);
+        let before = seen_before(&original, removed.at_ms);
         assert!(before.len() > 1_000, "{} begins too early to tell", removed.id);
         assert!(before == seen_before(&run, removed.at_ms), "{} was felt before it began", removed.id);
-        // A crash waits for an acknowledgement and a wipe for the others: those may differ.
+        // Crashes wait for an acknowledgment and wipes wait for other nodes, so their times may
+        // differ.
         let timed = |fault: &&FaultReport| ["partition", "pause"].iter().any(|kind| fault.name.starts_with(kind));
         for fault in run.ran.faults.iter().filter(timed) {
-            let known = whole.ran.faults.iter().find(|known| known.id == fault.id).unwrap();
-            assert_eq!(fault.from, known.from, "{} began at another time without {}", fault.id, removed.id);
+            let original_fault =
+                original.ran.faults.iter().find(|original_fault| original_fault.id == fault.id).unwrap();
+            assert_eq!(fault.from, original_fault.from, "{} began at another time without {}", fault.id, removed.id);
         }
     }
 }
@@ -140,18 +144,18 @@ fn any_fault_taken_out_leaves_all_that_was_seen_before_and_the_times_of_the_othe
 #[test]
 fn a_node_that_answers_before_it_is_durable_is_caught() {
     let broken = Settings { releases_early: true, ..Settings::default() };
-    // All nodes at once, and nothing is written afterwards: what is lost stays lost.
+    // All nodes lose power at once and nothing is written afterward, so lost writes stay lost.
     let mut plan = plan("quickstart", 1);
-    let everybody = Fault::Crash { nodes: plan.cluster.members.clone() };
-    plan.faults.retain(|planned| planned.fault == everybody);
+    let crash_all = Fault::Crash { nodes: plan.cluster.members.clone() };
+    plan.faults.retain(|planned| planned.fault == crash_all);
     plan.faults.truncate(1);
     let crash_ms = plan.faults[0].at_ms;
     plan.faults[0].fault = Fault::PowerCut { nodes: plan.cluster.members.clone(), hold_ms: 40, torn: false, seed: 0 };
     plan.operations.retain(|operation| operation.at_ms <= crash_ms + 30);
     let lost = |settings: Settings| {
         let report = report(&plan, settings);
-        let judged = report.verdicts.iter().find(|judged| judged.verdict.checker == "acknowledged-writes").unwrap();
-        (judged.verdict.violations, render(&report))
+        let checked = report.verdicts.iter().find(|checked| checked.verdict.checker == "acknowledged-writes").unwrap();
+        (checked.verdict.violations, render(&report))
     };
     let (violations, text) = lost(broken);
     assert!(violations > 0, "every node lost power at once, and no acknowledged write was lost:\n{text}");
@@ -160,10 +164,10 @@ fn a_node_that_answers_before_it_is_durable_is_caught() {
 }
 
 #[test]
-fn what_is_pending_is_said_when_the_replicas_do_not_become_equal() {
+fn pending_repairs_are_reported_when_replicas_do_not_converge() {
     let mut plan = plan("stale-reads", 4);
     plan.cluster.merkle_interval_ms = 0;
-    // Later writes would hide what one node missed.
+    // Later writes would overwrite the keys that one node missed.
     let healed_ms = plan.faults[0].until_ms();
     plan.operations.retain(|operation| operation.at_ms < healed_ms);
     plan.phases.converge_within_ms = 3_000;
@@ -177,7 +181,7 @@ fn what_is_pending_is_said_when_the_replicas_do_not_become_equal() {
 }
 
 #[test]
-fn a_cluster_that_can_not_work_is_said() {
+fn an_invalid_cluster_is_reported() {
     let mut plan = plan("stale-reads", 1);
     plan.cluster.members[0] = NodeId(9);
     let report = report(&plan, Settings::default());
@@ -185,26 +189,27 @@ fn a_cluster_that_can_not_work_is_said() {
     assert!(report.problems[0].message.contains("without gaps"), "{:?}", report.problems);
 }
 
-/// Clients are cut off again and again behind slow links, so that one proof still asks a node when the next begins.
-fn overlapping_proofs(seed: u64) -> Plan {
+/// Returns a plan that repeatedly cuts off clients behind slow links, so that the reachability
+/// probes of consecutive faults overlap.
+fn overlapping_probes(seed: u64) -> Plan {
     let text = "campaign: overlapping\ncluster: {nodes: 3}\nphases: {warmup: 1s, faults: 10s, healed: 2s}\n\
         workload: {register: {keys: 1, clients: 2, rate: 20, mix: {read: 1, write: 1}, read_level: one, write_level: one}}\n\
         faults: {between: 100ms, at_once: 3, kinds: [partition: {shapes: [clients], for: [100ms, 300ms]}, \
         links: {between: clients, latency: 150ms, for: 4s}]}\n";
-    make_plan(&campaign::parse("overlapping", text).unwrap_or_else(|mistakes| panic!("{mistakes}")), seed)
+    make_plan(&campaign::parse("overlapping", text).unwrap_or_else(|errors| panic!("{errors}")), seed)
 }
 
 #[test]
-fn several_proofs_ask_one_node_at_a_time() {
+fn several_probes_can_reach_one_node_concurrently() {
     for seed in 1..=3 {
-        let report = report(&overlapping_proofs(seed), Settings::default());
+        let report = report(&overlapping_probes(seed), Settings::default());
         assert!(report.faults.len() > 5 && report.faults.iter().all(|fault| fault.healed), "{}", render(&report));
     }
 }
 
 #[test]
-fn a_trace_takes_no_question_of_a_proof_for_a_request_of_a_client() {
+fn a_trace_does_not_confuse_probes_with_client_requests() {
     let watch = Watch { tape: Some(Trace::of(["k0".to_owned()])), ..Watch::default() };
-    let trace = simulate_with(&overlapping_proofs(1), Settings::default(), watch).tape.unwrap();
+    let trace = simulate_with(&overlapping_probes(1), Settings::default(), watch).tape.unwrap();
     assert_eq!(trace.notes().iter().filter(|note| note.what == What::Leaves(MessageRef::Request(1))).count(), 1);
 }

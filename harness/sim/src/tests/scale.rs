@@ -1,4 +1,4 @@
-//! Many nodes: what a node costs must not depend on how many others there are.
+//! Tests of large clusters. The cost of a node must not depend on the size of the cluster.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use hearsay_plan::campaign;
 use hearsay_plan::make_plan;
 use hearsay_report::render;
 
-/// A world of so many nodes that have been up for five seconds.
+/// Returns a world of `nodes` nodes that have run for five seconds.
 fn large(nodes: u16) -> World {
     let members = (1..=nodes).map(NodeId).collect();
     let config = ClusterConfig {
@@ -32,11 +32,11 @@ fn large(nodes: u16) -> World {
 }
 
 fn links(world: &World, node: u16) -> usize {
-    let states = world.nodes[place(n(node))].peers.values().map(|peer| &peer.state);
+    let states = world.nodes[node_index(n(node))].peers.values().map(|peer| &peer.state);
     states.filter(|state| matches!(state, LinkState::Up { .. })).count()
 }
 
-/// Reads that many keys through n1 over one connection; how many were answered.
+/// Reads `keys` keys through n1 over one connection and returns the number of successful reads.
 fn read(world: &mut World, keys: u64) -> usize {
     let connection = world.dial(Party::Client(1), n(1));
     pass(world, SECOND / 10);
@@ -55,7 +55,7 @@ fn read(world: &mut World, keys: u64) -> usize {
 
 #[test]
 fn an_idle_node_costs_the_same_in_a_cluster_of_ten_times_the_size() {
-    let [small, great] = [60, 600].map(|nodes| {
+    let [small, big] = [60, 600].map(|nodes| {
         let mut world = large(nodes);
         let neighbours: BTreeSet<usize> =
             (1..=nodes).map(|node| world.cluster.ring().neighbours(n(node)).len()).collect();
@@ -69,11 +69,11 @@ fn an_idle_node_costs_the_same_in_a_cluster_of_ten_times_the_size() {
         pass(&mut world, 10 * SECOND);
         (world.events() - before) as f64 / f64::from(nodes)
     });
-    assert!(great < 1.15 * small, "{great:.0} events for a node of 600, {small:.0} of 60");
+    assert!(big < 1.15 * small, "{big:.0} events for a node of 600, {small:.0} of 60");
 }
 
 #[test]
-fn a_coordinator_dials_whom_it_needs_and_gives_the_links_up_when_they_are_idle() {
+fn a_coordinator_dials_replicas_on_demand_and_closes_idle_links() {
     let mut world = large(200);
     let neighbours = world.cluster.ring().neighbours(n(1)).len();
     assert_eq!(read(&mut world, 300), 300);
@@ -87,7 +87,7 @@ fn a_coordinator_dials_whom_it_needs_and_gives_the_links_up_when_they_are_idle()
     for node in 1..=200 {
         let expected = world.cluster.ring().neighbours(n(node)).len();
         assert_eq!(links(&world, node), expected, "n{node} keeps links that nobody uses");
-        assert_eq!(world.nodes[place(n(node))].peers.len(), expected, "n{node} remembers peers that nobody uses");
+        assert_eq!(world.nodes[node_index(n(node))].peers.len(), expected, "n{node} remembers peers that nobody uses");
     }
     assert_eq!(events_down(&world), 0, "nobody is held for dead because its link was not needed");
     assert!(status(&mut world, 1).counters["links_given_up"] > 0);
@@ -95,7 +95,7 @@ fn a_coordinator_dials_whom_it_needs_and_gives_the_links_up_when_they_are_idle()
 }
 
 #[test]
-fn a_small_cluster_is_a_full_mesh_that_stays() {
+fn a_small_cluster_keeps_a_full_mesh() {
     let mut world = settled(8, Settings::default());
     assert_eq!(read(&mut world, 60), 60);
     pass(&mut world, 20 * SECOND);
@@ -110,7 +110,7 @@ fn the_large_campaign_is_as_expected_at_a_size_for_tests() {
     let mut campaign = campaign::load("ten-thousand").unwrap();
     campaign.cluster.members = (1..=300).map(NodeId).collect();
     let mut plan = make_plan(&campaign, 3);
-    // The final reads go through every node: fewer keys.
+    // The final reads query every node, so use fewer keys.
     plan.operations.retain(|operation| operation.action.key().ends_with('7'));
     let simulated = simulate(&plan, Settings::default());
     let report = simulated.report(&plan, String::new(), String::new());
