@@ -31,7 +31,7 @@ const NONSTANDARD: &[(&[&str], &str)] = &[
 ];
 
 /// This file lists the released wording of messages, which the hashes of simulated runs depend on.
-const RELEASED_WORDING: &str = "harness/sim/src/hashed_wording.rs";
+const RELEASED_WORDING: &str = "harness/sim/src/observe/hashed_wording.rs";
 
 /// Phrases that these files need for compatibility with earlier releases.
 const EXEMPT: &[(&str, &str)] = &[

@@ -10,29 +10,30 @@
 //! A side can end in three ways. It times out when idle, without notifying the peer. It is closed
 //! on purpose, which notifies the peer. Or it sends to a restarted peer and receives a reset.
 //!
-//! The behavior is in [`super::wire`] (packets and streams) and [`super::links`] (handshakes).
+//! The behavior is in [`crate::world::wire`] (packets and streams) and [`crate::world::links`]
+//! (handshakes).
 
 use std::collections::VecDeque;
 
-pub(super) use hearsay_core::links::Side;
+pub(crate) use hearsay_core::links::Side;
 use hearsay_core::links::limits::{LANES, has_room, lane_index};
 use hearsay_core::message::PeerMessage;
 use hearsay_core::{ClientRequest, ClientResponse, Lane, NodeId};
 
 use hearsay_plan::Endpoint;
 
-use super::noise::Noise;
+use crate::random::noise::Noise;
 
 /// Identifies a connection. An ID is never reused within a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct ConnectionId {
-    pub(super) index: u32,
-    pub(super) generation: u32,
+pub(crate) struct ConnectionId {
+    pub(crate) index: u32,
+    pub(crate) generation: u32,
 }
 
 /// A node or client at one end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Party {
+pub(crate) enum Party {
     Node(NodeId),
     /// A client, identified by its slot.
     Client(u32),
@@ -40,7 +41,7 @@ pub(super) enum Party {
 
 impl Party {
     /// Returns the endpoint to which network faults apply. All clients share one endpoint.
-    pub(super) fn endpoint(self) -> Endpoint {
+    pub(crate) fn endpoint(self) -> Endpoint {
         match self {
             Party::Node(node) => Endpoint::Node(node),
             Party::Client(_) => Endpoint::Clients,
@@ -51,7 +52,7 @@ impl Party {
 /// A unit of data on a stream. Payloads are boxed because every event is as large as the largest
 /// variant and is moved several times.
 #[derive(Clone, Debug)]
-pub(super) enum Frame {
+pub(crate) enum Frame {
     Hello,
     /// An empty frame that tests whether the connection is alive.
     Probe,
@@ -65,7 +66,7 @@ pub(super) enum Frame {
 
 /// A packet between the two sides of a connection.
 #[derive(Clone, Debug)]
-pub(super) enum Packet {
+pub(crate) enum Packet {
     /// The dialer's first packet.
     Initial,
     /// The acceptor's response to `Initial`.
@@ -84,14 +85,14 @@ pub(super) enum Packet {
 
 /// The state of a connection at one side.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct End {
+pub(crate) struct End {
     /// Whether this side has the connection open.
-    pub(super) open: bool,
+    pub(crate) open: bool,
     /// For a node, whether this connection is its link to the peer. For a client, whether the
     /// handshake is complete.
-    pub(super) up: bool,
+    pub(crate) up: bool,
     /// The time at which this side last received something from the peer.
-    pub(super) heard: u64,
+    pub(crate) heard: u64,
 }
 
 #[derive(Debug)]
@@ -103,7 +104,7 @@ struct PendingFrame {
 
 /// The send queues of the three lanes. They are usually empty and then need no allocation.
 #[derive(Debug, Default)]
-pub(super) struct LaneQueues(Option<Box<[LaneQueue; 3]>>);
+pub(crate) struct LaneQueues(Option<Box<[LaneQueue; 3]>>);
 
 #[derive(Debug, Default)]
 struct LaneQueue {
@@ -116,14 +117,14 @@ struct LaneQueue {
 
 /// A frame that was removed from its queue.
 #[derive(Debug)]
-pub(super) struct Queued {
-    pub(super) lane: Lane,
-    pub(super) frame: Frame,
-    pub(super) bytes: u32,
+pub(crate) struct Queued {
+    pub(crate) lane: Lane,
+    pub(crate) frame: Frame,
+    pub(crate) bytes: u32,
     /// The number of bytes not yet transmitted. The frame arrives with its last part.
-    pub(super) remaining: u32,
+    pub(crate) remaining: u32,
     /// Whether the frame is a retransmission.
-    pub(super) requeued: bool,
+    pub(crate) requeued: bool,
 }
 
 impl LaneQueues {
@@ -136,7 +137,7 @@ impl LaneQueues {
     }
 
     /// Queues a frame of size `bytes`. Returns false if the lane is full.
-    pub(super) fn push(&mut self, lane: Lane, frame: Frame, bytes: u32) -> bool {
+    pub(crate) fn push(&mut self, lane: Lane, frame: Frame, bytes: u32) -> bool {
         let queue = self.lane(lane);
         if !has_room(lane, queue.frames.len() - queue.requeued, queue.bytes, bytes as usize) {
             return false;
@@ -147,12 +148,12 @@ impl LaneQueues {
     }
 
     /// Returns the queued frames, lane by lane.
-    pub(super) fn frames(&self) -> impl Iterator<Item = &Frame> {
+    pub(crate) fn frames(&self) -> impl Iterator<Item = &Frame> {
         self.lanes().iter().flat_map(|queue| &queue.frames).map(|waiting| &waiting.frame)
     }
 
     /// Puts a frame that was just popped back at the front of its lane.
-    pub(super) fn put_back(&mut self, queued: Queued) {
+    pub(crate) fn put_back(&mut self, queued: Queued) {
         let Queued { lane, frame, bytes, remaining, requeued } = queued;
         let queue = self.lane(lane);
         if requeued {
@@ -165,24 +166,24 @@ impl LaneQueues {
 
     /// Requeues a frame that was in flight and did not arrive, after earlier retransmissions in its
     /// lane. The number of such frames is bounded by the number that were in flight.
-    pub(super) fn requeue(&mut self, lane: Lane, frame: Frame, bytes: u32) {
+    pub(crate) fn requeue(&mut self, lane: Lane, frame: Frame, bytes: u32) {
         let queue = self.lane(lane);
         queue.frames.insert(queue.requeued, PendingFrame { frame, bytes, remaining: bytes });
         queue.requeued += 1;
     }
 
     /// Returns whether `lane` has frames to retransmit.
-    pub(super) fn has_requeued(&self, lane: Lane) -> bool {
+    pub(crate) fn has_requeued(&self, lane: Lane) -> bool {
         self.lanes().get(lane_index(lane)).is_some_and(|queue| queue.requeued > 0)
     }
 
     /// Returns whether any lane has frames to retransmit.
-    pub(super) fn any_requeued(&self) -> bool {
+    pub(crate) fn any_requeued(&self) -> bool {
         self.lanes().iter().any(|queue| queue.requeued > 0)
     }
 
     /// Removes the first frame of the non-empty lane with the highest priority.
-    pub(super) fn pop(&mut self) -> Option<Queued> {
+    pub(crate) fn pop(&mut self) -> Option<Queued> {
         let lanes = self.0.as_mut()?;
         let lane = LANES.into_iter().find(|&lane| !lanes[lane_index(lane)].frames.is_empty())?;
         let queue = &mut lanes[lane_index(lane)];
@@ -199,44 +200,44 @@ impl LaneQueues {
         Some(Queued { lane, frame, bytes, remaining, requeued })
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.lanes().iter().map(|queue| queue.frames.len()).sum()
     }
 }
 
 /// The sending state of one direction of a connection.
 #[derive(Debug)]
-pub(super) struct Direction {
-    pub(super) queues: LaneQueues,
+pub(crate) struct Direction {
+    pub(crate) queues: LaneQueues,
     /// The arrival time of the last frame on each lane. Later frames must arrive after it.
-    pub(super) last_arrival: [u64; 3],
+    pub(crate) last_arrival: [u64; 3],
     /// The time until which the sender is busy transmitting.
-    pub(super) busy_until: u64,
+    pub(crate) busy_until: u64,
     /// Whether a `Drain` event is scheduled to send the queued frames.
-    pub(super) draining: bool,
+    pub(crate) draining: bool,
     /// Whether packets fail to get through. Queued frames are then retried with backoff.
-    pub(super) stalled: bool,
+    pub(crate) stalled: bool,
     /// The number of the current `Retry` event. Events with another number are stale.
-    pub(super) retry: u32,
+    pub(crate) retry: u32,
     /// The number of consecutive retries that failed.
-    pub(super) retries: u32,
+    pub(crate) retries: u32,
     /// Whether a new packet got through and an early retry is already scheduled.
-    pub(super) early_retry_scheduled: bool,
+    pub(crate) early_retry_scheduled: bool,
     /// The number of frames in flight.
-    pub(super) in_flight: u32,
+    pub(crate) in_flight: u32,
     /// The random source for stream frames.
-    pub(super) noise: Noise,
+    pub(crate) noise: Noise,
     /// The random source for packets outside the streams. It is separate so that a heartbeat does
     /// not shift the delays of stream frames.
-    pub(super) packet_noise: Noise,
+    pub(crate) packet_noise: Noise,
 }
 
 impl Direction {
-    pub(super) fn new(noise: Noise, packet_noise: Noise) -> Direction {
+    pub(crate) fn new(noise: Noise, packet_noise: Noise) -> Direction {
         Direction {
             queues: LaneQueues::default(),
             last_arrival: [0; 3],
@@ -255,41 +256,41 @@ impl Direction {
 
 /// A simulated connection, with the state of both sides.
 #[derive(Debug)]
-pub(super) struct Connection {
-    pub(super) id: ConnectionId,
+pub(crate) struct Connection {
+    pub(crate) id: ConnectionId,
     /// The two parties, indexed by [`Side`].
-    pub(super) parties: [Party; 2],
-    pub(super) ends: [End; 2],
+    pub(crate) parties: [Party; 2],
+    pub(crate) ends: [End; 2],
     /// The two directions, indexed by the sending side.
-    pub(super) directions: [Direction; 2],
+    pub(crate) directions: [Direction; 2],
     /// The start counts of the two processes, indexed by [`Side`]. A client has 0.
-    pub(super) incarnations: [u64; 2],
+    pub(crate) incarnations: [u64; 2],
     /// Whether the dialer is a node and its dial is still in progress.
-    pub(super) dialling: bool,
+    pub(crate) dialling: bool,
     /// Whether the dialer has received `Accepted`.
-    pub(super) answered: bool,
+    pub(crate) answered: bool,
     /// The number of consecutive unanswered pings from the dialer.
-    pub(super) pings: u32,
+    pub(crate) pings: u32,
     /// Frames that reached the dialer before the response to its hello.
-    pub(super) early: Vec<(Lane, Frame)>,
+    pub(crate) early: Vec<(Lane, Frame)>,
 }
 
 impl Connection {
-    pub(super) fn party(&self, side: Side) -> Party {
+    pub(crate) fn party(&self, side: Side) -> Party {
         self.parties[side as usize]
     }
-    pub(super) fn end(&mut self, side: Side) -> &mut End {
+    pub(crate) fn end(&mut self, side: Side) -> &mut End {
         &mut self.ends[side as usize]
     }
-    pub(super) fn is_open(&self, side: Side) -> bool {
+    pub(crate) fn is_open(&self, side: Side) -> bool {
         self.ends[side as usize].open
     }
     /// Returns the direction in which `side` sends.
-    pub(super) fn direction(&mut self, side: Side) -> &mut Direction {
+    pub(crate) fn direction(&mut self, side: Side) -> &mut Direction {
         &mut self.directions[side as usize]
     }
     /// Returns whether both parties are nodes.
-    pub(super) fn between_nodes(&self) -> bool {
+    pub(crate) fn between_nodes(&self) -> bool {
         matches!(self.parties, [Party::Node(_), Party::Node(_)])
     }
 }

@@ -15,20 +15,20 @@ use std::collections::BTreeMap;
 use hearsay_core::{RecoveredState, WriteBatch};
 
 /// The sequence number of a batch. Batches become durable in ticket order.
-pub(super) type Ticket = u64;
+pub(crate) type Ticket = u64;
 
 /// The fate of the unsynced batches when a process died.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct CrashLoss {
+pub(crate) struct CrashLoss {
     /// The number of batches that survived although their sync had not finished.
-    pub(super) kept: u64,
+    pub(crate) kept: u64,
     /// The number of batches that were lost.
-    pub(super) lost: u64,
+    pub(crate) lost: u64,
 }
 
 /// The disk of one node.
 #[derive(Debug, Default)]
-pub(super) struct Disk {
+pub(crate) struct Disk {
     content: BTreeMap<Vec<u8>, Vec<u8>>,
     in_flight: Vec<WriteBatch>,
     pending: Vec<WriteBatch>,
@@ -40,30 +40,30 @@ pub(super) struct Disk {
 
 impl Disk {
     /// Adds a batch to the next group and returns its ticket.
-    pub(super) fn append(&mut self, batch: WriteBatch) -> Ticket {
+    pub(crate) fn append(&mut self, batch: WriteBatch) -> Ticket {
         self.pending.push(batch);
         self.last += 1;
         self.last
     }
 
     /// Returns the ticket of the latest batch. An output without its own batch must wait for it.
-    pub(super) fn last(&self) -> Ticket {
+    pub(crate) fn last(&self) -> Ticket {
         self.last
     }
 
     /// Returns the highest durable ticket.
-    pub(super) fn durable(&self) -> Ticket {
+    pub(crate) fn durable(&self) -> Ticket {
         self.durable
     }
 
     /// Returns whether `ticket` and all earlier tickets are durable.
-    pub(super) fn is_durable(&self, ticket: Ticket) -> bool {
+    pub(crate) fn is_durable(&self, ticket: Ticket) -> bool {
         ticket <= self.durable
     }
 
     /// Starts to sync the pending batches. Returns false if there are none or a sync is in
     /// progress.
-    pub(super) fn begin_sync(&mut self) -> bool {
+    pub(crate) fn begin_sync(&mut self) -> bool {
         if !self.in_flight.is_empty() || self.pending.is_empty() {
             return false;
         }
@@ -72,7 +72,7 @@ impl Disk {
     }
 
     /// Completes the sync in progress and returns the number of batches that became durable.
-    pub(super) fn synced(&mut self) -> u64 {
+    pub(crate) fn synced(&mut self) -> u64 {
         let count = self.in_flight.len() as u64;
         assert!(count > 0, "no sync is in progress");
         for batch in std::mem::take(&mut self.in_flight) {
@@ -83,18 +83,18 @@ impl Disk {
     }
 
     /// Returns whether any batch is not yet synced.
-    pub(super) fn has_unsynced(&self) -> bool {
+    pub(crate) fn has_unsynced(&self) -> bool {
         !self.in_flight.is_empty() || !self.pending.is_empty()
     }
 
     /// Simulates a process crash. The operating system retains the batches in flight.
-    pub(super) fn crash(&mut self) -> CrashLoss {
+    pub(crate) fn crash(&mut self) -> CrashLoss {
         self.discard_unsynced(usize::MAX)
     }
 
     /// Simulates a power cut. For a torn write, `draw(n)` picks how many batches in flight survive,
     /// as a number below `n`.
-    pub(super) fn power_cut(&mut self, draw: Option<impl FnOnce(usize) -> usize>) -> CrashLoss {
+    pub(crate) fn power_cut(&mut self, draw: Option<impl FnOnce(usize) -> usize>) -> CrashLoss {
         let kept = draw.map_or(0, |draw| draw(self.in_flight.len() + 1));
         self.discard_unsynced(kept)
     }
@@ -114,7 +114,7 @@ impl Disk {
 
     /// Erases the disk and returns the numbers of entries and bytes removed. The process must be
     /// down.
-    pub(super) fn wipe(&mut self) -> (u64, u64) {
+    pub(crate) fn wipe(&mut self) -> (u64, u64) {
         assert!(self.in_flight.is_empty() && self.pending.is_empty(), "a disk is wiped after its process has died");
         let bytes = self.content.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum();
         let entries = self.content.len() as u64;
@@ -124,23 +124,23 @@ impl Disk {
     }
 
     /// Marks the stored data as corrupted, if there is any, and returns the number of entries.
-    pub(super) fn damage(&mut self) -> u64 {
+    pub(crate) fn damage(&mut self) -> u64 {
         self.is_damaged = !self.content.is_empty();
         self.entries()
     }
 
     /// Returns whether the stored data is corrupted.
-    pub(super) fn is_damaged(&self) -> bool {
+    pub(crate) fn is_damaged(&self) -> bool {
         self.is_damaged
     }
 
     /// Returns the number of durable entries.
-    pub(super) fn entries(&self) -> u64 {
+    pub(crate) fn entries(&self) -> u64 {
         self.content.len() as u64
     }
 
     /// Returns the state that a process reads when it starts.
-    pub(super) fn recover(&self) -> RecoveredState {
+    pub(crate) fn recover(&self) -> RecoveredState {
         RecoveredState { entries: self.content.iter().map(|(key, value)| (key.clone(), value.clone())).collect() }
     }
 

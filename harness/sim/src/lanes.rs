@@ -10,9 +10,9 @@ use hearsay_core::dissemination::{BroadcastKind, DisseminationConfig, Membership
 use hearsay_core::ring::{Ring, Token, TokenSet};
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Key, Level, NodeId, Value};
 
-use super::run_hash::Watch;
-use super::settings::{MILLISECOND, SECOND, Settings};
-use super::world::{Step, World};
+use crate::observe::run_hash::Watch;
+use crate::settings::{MILLISECOND, SECOND, Settings};
+use crate::world::{Step, World};
 
 /// The bandwidth of each directed pair, in bytes per second.
 pub const BANDWIDTH: u64 = 1_000_000;

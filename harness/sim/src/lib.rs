@@ -1,75 +1,81 @@
-//! The deterministic simulator: the same plan in one process on virtual time, bit-identical per seed.
+//! A deterministic simulator that runs a cluster of Hearsay nodes in one process, on virtual time.
 //!
-//! ```text
-//!       the engine's run: faults, proofs, convergence       (environment, primitives, clients)
-//!                              |
-//!   world: events by (time, sequence) -> nodes, links, disks -> rolling hash
-//!                              |
-//!     node = hearsay_core::Replica + disk + outputs that wait for the disk + its links
+//! The simulator runs the same plans, engine ([`hearsay_engine`]) and node logic
+//! ([`hearsay_core::Replica`]) as a real run. It replaces only the network, the disks, the clocks
+//! and the processes.
+//!
+//! # Example
+//!
+//! ```
+//! use hearsay_engine::exit::Outcome;
+//! use hearsay_plan::{campaign, make_plan};
+//! use hearsay_sim::{Settings, simulate};
+//!
+//! let campaign = campaign::load("stale-reads").expect("a shipped campaign");
+//! let plan = make_plan(&campaign, 1);
+//! let run = simulate(&plan, Settings::default());
+//!
+//! // Check the history against the campaign's expectations.
+//! let report = run.report(&plan, String::new(), String::new());
+//! assert_eq!(report.outcome, Outcome::AsExpected);
+//!
+//! // The same plan always produces the same run.
+//! assert_eq!(run.run_hash(), simulate(&plan, Settings::default()).run_hash());
 //! ```
 //!
-//! The run itself is the one of real processes ([`hearsay_engine`]). What stands in for the real thing is here: connections and streams
-//! (`connection`, `links`), bad links (`bad_links`), disks (`disk`), processes (`node`), the firewall and signals (`primitives`).
+//! Use [`simulate_with`] to trace keys or log every event, and [`SimulatedCluster`] to drive a
+//! cluster step by step without a plan.
 //!
-//! Invariants:
-//! - No clock, no thread, no ambient randomness: equal plans and settings give equal runs, to the bit.
-//! - Every random draw comes from a stream named by its purpose and its object (`streams`).
-//! - *Durable first* holds by construction: what an output sends waits until its batch is synced (`node`).
+//! # Modules
 //!
-//! Left out: the time that computing takes, congestion windows, limits on accepted connections, logs of
-//! transport refusals (certificates and configurations always fit here).
+//! Each module imports only from those listed after it.
+//!
+//! | Module | Purpose |
+//! |---|---|
+//! | `run` | Runs a plan: the executor, clients, history and fault primitives |
+//! | `cluster` | A cluster under the caller's direct control |
+//! | [`lanes`] | An experiment that measures stream priorities during a repair |
+//! | `world` | The event loop, processes, links and disk syncs |
+//! | `observe` | The run hash, event log and traces |
+//! | `connection`, `disk` | The state of a QUIC connection and of a disk |
+//! | `random`, `settings` | Seeded random sources and the simulation's parameters |
+//!
+//! # Invariants
+//!
+//! - There are no real clocks, threads or unseeded random numbers. Equal plans and settings produce
+//!   identical runs.
+//! - Every random number comes from a source that is named by its purpose and its object.
+//! - *Durable first*: a node's messages and responses wait until its earlier writes are synced.
+//!
+//! # Limits
+//!
+//! The simulator does not model CPU time, congestion windows or limits on accepted connections.
+//! Certificates and configurations always match, so no connection is rejected because of them.
 
-mod bad_links;
-mod clients;
+mod cluster;
+mod compat;
 mod connection;
 mod disk;
-mod environment;
-mod event_queue;
-mod events;
-mod hashed_wording;
 pub mod lanes;
-mod leave;
-mod links;
-mod node;
-mod noise;
-mod prefetch;
-mod primitives;
-mod processes;
-mod recording;
-mod ring;
-mod run_hash;
+mod observe;
+mod random;
+mod run;
 mod settings;
-mod simulate;
-mod stage;
-mod streams;
-mod syncs;
 #[cfg(test)]
 mod tests;
-mod trace;
-mod wire;
 mod world;
 
-pub use event_queue::turn_bare_queue;
-pub use events::{Events, LoggedEvent};
-pub use run_hash::Watch;
+pub use cluster::SimulatedCluster;
+#[allow(deprecated)]
+pub use compat::{Hindrance, Parcel, Tape};
+pub use observe::event_log::{Events, LoggedEvent};
+pub use observe::run_hash::Watch;
+pub use observe::trace::{DropReason, MessageRef, Note, Say, Trace, What};
+pub use run::simulate::{Simulated, simulate, simulate_with};
 pub use settings::{ClockSettings, DiskSettings, LinkSettings, Settings};
-pub use simulate::{Simulated, simulate, simulate_with};
-pub use stage::SimulatedCluster;
-pub use trace::{DropReason, MessageRef, Note, Say, Trace, What};
+pub use world::event_queue::turn_bare_queue;
 
-/// The name of earlier releases.
-#[deprecated(note = "use `Trace`")]
-pub type Tape = Trace;
-
-/// The name of earlier releases.
-#[deprecated(note = "use `MessageRef`")]
-pub type Parcel = MessageRef;
-
-/// The name of earlier releases.
-#[deprecated(note = "use `DropReason`")]
-pub type Hindrance = DropReason;
-
-// As in the program: simulated clusters allocate all the time.
+// Simulations allocate constantly, so the tests use the same allocator as the `hearsay` binary.
 #[cfg(test)]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -5,23 +5,23 @@ use hearsay_core::links::limits;
 use hearsay_core::{Now, Time, WallTime};
 
 /// One microsecond, in nanoseconds.
-pub(super) const MICROSECOND: u64 = 1_000;
+pub(crate) const MICROSECOND: u64 = 1_000;
 /// One millisecond, in nanoseconds.
-pub(super) const MILLISECOND: u64 = 1_000_000;
+pub(crate) const MILLISECOND: u64 = 1_000_000;
 /// One second, in nanoseconds.
-pub(super) const SECOND: u64 = 1_000_000_000;
+pub(crate) const SECOND: u64 = 1_000_000_000;
 
 /// The time without incoming packets after which a side drops its connection.
-pub(super) const IDLE_TIMEOUT: u64 = limits::IDLE_TIMEOUT_MS * MILLISECOND;
+pub(crate) const IDLE_TIMEOUT: u64 = limits::IDLE_TIMEOUT_MS * MILLISECOND;
 /// The first retransmission timeout of a handshake. It doubles with each retry.
-pub(super) const HANDSHAKE_RETRY: u64 = 3 * limits::ROUND_TRIP_MS * MILLISECOND;
+pub(crate) const HANDSHAKE_RETRY: u64 = 3 * limits::ROUND_TRIP_MS * MILLISECOND;
 /// The first retransmission timeout on an established connection. It is slightly longer than the
 /// maximum acknowledgment delay.
-pub(super) const PROBE_TIMEOUT: u64 = 27 * MILLISECOND;
+pub(crate) const PROBE_TIMEOUT: u64 = 27 * MILLISECOND;
 /// The maximum number of times that a retransmission timeout doubles.
-pub(super) const RETRY_DOUBLINGS_MAX: u32 = 6;
+pub(crate) const RETRY_DOUBLINGS_MAX: u32 = 6;
 /// The number of outputs waiting for the disk at which a node stops taking input.
-pub(super) const UNRELEASED_MAX: usize = 8_192;
+pub(crate) const UNRELEASED_MAX: usize = 8_192;
 
 /// The properties of a healthy directed link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +65,7 @@ impl ClockSettings {
     const EPOCH_NS: u64 = 1_767_225_600 * SECOND;
 
     /// Returns a node's monotonic and wall clocks at a virtual time. The monotonic clock is exact.
-    pub(super) fn now(&self, time: u64) -> Now {
+    pub(crate) fn now(&self, time: u64) -> Now {
         let since = i128::from(time.saturating_sub(self.since_ns));
         // 128-bit division is slow, and most clocks do not drift.
         let drifted =

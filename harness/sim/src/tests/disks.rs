@@ -1,8 +1,8 @@
 //! Tests of disk faults: power cuts, slow syncs and failing syncs.
 
 use super::*;
-use crate::node::Process;
 use crate::settings::MILLISECOND;
+use crate::world::node::Process;
 use hearsay_faults::DiskMode;
 use hearsay_plan::Fault;
 

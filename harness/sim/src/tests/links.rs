@@ -8,8 +8,8 @@ use hearsay_core::message::PeerMessage;
 
 use super::*;
 use crate::connection::{Frame, Packet};
-use crate::node::Outgoing;
 use crate::settings::{IDLE_TIMEOUT, MILLISECOND};
+use crate::world::node::Outgoing;
 use crate::world::{ClientEvent, ConnectionEvent, Event};
 
 /// Sends frames with the given numbers over the link from n1 to n2.

@@ -1,11 +1,11 @@
 //! Tests of the simulated links, processes and complete runs, and their shared helpers.
 
-mod bad_links;
-mod clocks_and_leaves;
+mod clocks_and_shutdown;
+mod coverage;
 mod datagrams;
+mod degraded_links;
 mod disks;
 mod links;
-mod marks;
 mod processes;
 mod ring;
 mod runs;
@@ -19,13 +19,13 @@ use hearsay_engine::settled::unsettled;
 use hearsay_faults::{ActiveFaults, Done, Evidence, Injector, Requirements, phases_after};
 use hearsay_plan::{Endpoint, Fault, Plan, PlannedFault, make_plan};
 
-use super::connection::{ConnectionId, Party, Side};
-use super::environment::Simulation;
-use super::node::LinkState;
-use super::run_hash::Watch;
-use super::settings::{SECOND, Settings};
-use super::wire::Pair;
-use super::world::{Step, Wake, World, node_index};
+use crate::connection::{ConnectionId, Party, Side};
+use crate::observe::run_hash::Watch;
+use crate::run::environment::Simulation;
+use crate::settings::{SECOND, Settings};
+use crate::world::node::LinkState;
+use crate::world::wire::Pair;
+use crate::world::{Step, Wake, World, node_index};
 
 fn n(number: u16) -> NodeId {
     NodeId(number)

@@ -7,11 +7,11 @@ use hearsay_core::{Key, Level};
 use hearsay_workloads::Action;
 
 use super::*;
-use crate::clients::Clients;
-use crate::node::Process;
-use crate::recording::Recording;
+use crate::run::clients::Clients;
+use crate::run::recording::Recording;
 use crate::settings::MILLISECOND;
 use crate::world::ClientEvent;
+use crate::world::node::Process;
 use hearsay_engine::client::{ClientSettings, encode_value};
 use hearsay_plan::{Fault, PlannedOperation};
 

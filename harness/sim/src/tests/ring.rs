@@ -3,8 +3,8 @@
 use hearsay_core::ring::topology::Phase;
 
 use super::*;
-use crate::node::Process;
 use crate::simulate;
+use crate::world::node::Process;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::ProblemKind;
 use hearsay_faults::RingChange;

@@ -1,7 +1,7 @@
 //! The state of a simulated node: its replica, its disk, and the outputs that wait for the disk.
 //!
 //! States: `Down` -> `Starting` -> `Running` <-> `Paused`. A crash leads from any state to `Down`,
-//! and a graceful shutdown ([`super::leave`]) leads from `Running` to `Down`.
+//! and a graceful shutdown ([`crate::world::shutdown`]) leads from `Running` to `Down`.
 //!
 //! Invariants:
 //! - Outputs are released in order, each after its batch and all earlier batches are synced.
@@ -14,17 +14,17 @@ use hearsay_core::links::Links;
 use hearsay_core::message::PeerMessage;
 use hearsay_core::{ClientResponse, Lane, NodeId, Replica, RequestId, SentTraffic};
 
-use super::connection::{ConnectionId, LaneQueues};
-use super::disk::{Disk, Ticket};
-use super::leave::{Leaving, ShutdownResult};
-use super::noise::Noise;
-use super::settings::ClockSettings;
-use super::world::ConnectionEvent;
+use crate::connection::{ConnectionId, LaneQueues};
+use crate::disk::{Disk, Ticket};
+use crate::random::noise::Noise;
+use crate::settings::ClockSettings;
+use crate::world::ConnectionEvent;
+use crate::world::shutdown::{Leaving, ShutdownResult};
 use hearsay_faults::{DiskMode, Syncs};
 
 /// The state of a node's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Process {
+pub(crate) enum Process {
     Down,
     Starting,
     Running,
@@ -33,47 +33,47 @@ pub(super) enum Process {
 
 /// An outgoing peer message.
 #[derive(Debug)]
-pub(super) struct Outgoing {
-    pub(super) to: NodeId,
-    pub(super) lane: Lane,
-    pub(super) number: u64,
-    pub(super) bytes: u32,
-    pub(super) message: Box<PeerMessage>,
+pub(crate) struct Outgoing {
+    pub(crate) to: NodeId,
+    pub(crate) lane: Lane,
+    pub(crate) number: u64,
+    pub(crate) bytes: u32,
+    pub(crate) message: Box<PeerMessage>,
 }
 
 /// The messages and responses of an output, which must wait until its batch is durable.
 #[derive(Debug, Default)]
-pub(super) struct Effects {
-    pub(super) send: Vec<Outgoing>,
-    pub(super) reply: Vec<(RequestId, Box<ClientResponse>, u32)>,
+pub(crate) struct Effects {
+    pub(crate) send: Vec<Outgoing>,
+    pub(crate) reply: Vec<(RequestId, Box<ClientResponse>, u32)>,
 }
 
 /// The state of a node's link to a peer.
 #[cfg(test)]
-pub(super) type LinkState = hearsay_core::links::State<ConnectionId>;
+pub(crate) type LinkState = hearsay_core::links::State<ConnectionId>;
 
 /// The counters of the simulated driver. They use the real driver's names where those exist.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct DriverCounters {
-    pub(super) commits: u64,
-    pub(super) batches: u64,
-    pub(super) backpressure: u64,
-    pub(super) dials: u64,
-    pub(super) dials_failed: u64,
-    pub(super) duplicates: u64,
-    pub(super) links_up: u64,
-    pub(super) links_down: u64,
-    pub(super) dropped_full: u64,
-    pub(super) dropped_unlinked: u64,
-    pub(super) dropped_lost: u64,
-    pub(super) dropped_waiting: u64,
-    pub(super) requests: u64,
-    pub(super) datagrams_sent: u64,
-    pub(super) datagrams_received: u64,
+pub(crate) struct DriverCounters {
+    pub(crate) commits: u64,
+    pub(crate) batches: u64,
+    pub(crate) backpressure: u64,
+    pub(crate) dials: u64,
+    pub(crate) dials_failed: u64,
+    pub(crate) duplicates: u64,
+    pub(crate) links_up: u64,
+    pub(crate) links_down: u64,
+    pub(crate) dropped_full: u64,
+    pub(crate) dropped_unlinked: u64,
+    pub(crate) dropped_lost: u64,
+    pub(crate) dropped_waiting: u64,
+    pub(crate) requests: u64,
+    pub(crate) datagrams_sent: u64,
+    pub(crate) datagrams_received: u64,
 }
 
 impl DriverCounters {
-    pub(super) fn by_name(&self) -> [(&'static str, u64); 15] {
+    pub(crate) fn by_name(&self) -> [(&'static str, u64); 15] {
         [
             ("store_commits", self.commits),
             ("store_batches", self.batches),
@@ -100,51 +100,51 @@ impl DriverCounters {
 /// packet fill the first cache line, followed by the fields that every input touches.
 #[derive(Debug)]
 #[repr(C)]
-pub(super) struct Node {
-    pub(super) process: Process,
+pub(crate) struct Node {
+    pub(crate) process: Process,
     /// The outputs that wait for the disk, each with the ticket that must become durable first.
-    pub(super) unreleased: VecDeque<(Ticket, Effects)>,
+    pub(crate) unreleased: VecDeque<(Ticket, Effects)>,
     /// The number of times that the process was started.
-    pub(super) starts: u64,
+    pub(crate) starts: u64,
     /// The number of inputs handled, across restarts.
-    pub(super) handled: u64,
+    pub(crate) handled: u64,
     /// The time of the earliest scheduled deadline event.
-    pub(super) deadline: Option<u64>,
-    pub(super) clock: ClockSettings,
+    pub(crate) deadline: Option<u64>,
+    pub(crate) clock: ClockSettings,
     /// The links to peers, managed by the same state machine as in the real node.
-    pub(super) peers: Links<ConnectionId>,
+    pub(crate) peers: Links<ConnectionId>,
     /// The graceful shutdown in progress, if any.
-    pub(super) leaving: Option<Leaving>,
-    pub(super) disk: Disk,
-    pub(super) counters: DriverCounters,
-    pub(super) replica: Option<Replica>,
-    pub(super) incarnation: u64,
-    pub(super) disk_noise: Noise,
+    pub(crate) leaving: Option<Leaving>,
+    pub(crate) disk: Disk,
+    pub(crate) counters: DriverCounters,
+    pub(crate) replica: Option<Replica>,
+    pub(crate) incarnation: u64,
+    pub(crate) disk_noise: Noise,
     /// The connection and call number of each unanswered client request.
-    pub(super) open_requests: BTreeMap<RequestId, (ConnectionId, u64)>,
-    pub(super) last_request: u64,
+    pub(crate) open_requests: BTreeMap<RequestId, (ConnectionId, u64)>,
+    pub(crate) last_request: u64,
     /// The frames that wait for a link to be established, by peer.
-    pub(super) unlinked: BTreeMap<NodeId, LaneQueues>,
+    pub(crate) unlinked: BTreeMap<NodeId, LaneQueues>,
     /// The events that arrived while the process was paused or blocked on its disk.
-    pub(super) waiting: VecDeque<ConnectionEvent>,
+    pub(crate) waiting: VecDeque<ConnectionEvent>,
     /// Whether a sync finished while the process was paused.
-    pub(super) synced_unseen: bool,
+    pub(crate) synced_unseen: bool,
     /// The fault mode of the disk.
-    pub(super) disk_mode: DiskMode,
+    pub(crate) disk_mode: DiskMode,
     /// The time at which `disk_mode` was last set.
-    pub(super) disk_mode_since: u64,
+    pub(crate) disk_mode_since: u64,
     /// The start time of the sync in progress.
-    pub(super) sync_began: u64,
+    pub(crate) sync_began: u64,
     /// Statistics of the syncs since `disk_mode` was last set.
-    pub(super) syncs: Syncs,
+    pub(crate) syncs: Syncs,
     /// The result of the last graceful shutdown.
-    pub(super) last_shutdown: Option<ShutdownResult>,
+    pub(crate) last_shutdown: Option<ShutdownResult>,
     /// The messages passed to the links, by kind.
-    pub(super) sent: SentTraffic,
+    pub(crate) sent: SentTraffic,
 }
 
 impl Node {
-    pub(super) fn new(clock: ClockSettings, disk_noise: Noise) -> Node {
+    pub(crate) fn new(clock: ClockSettings, disk_noise: Noise) -> Node {
         Node {
             process: Process::Down,
             starts: 0,
@@ -174,12 +174,12 @@ impl Node {
     }
 
     /// Returns whether the process has booted and is running or paused.
-    pub(super) fn exists(&self) -> bool {
+    pub(crate) fn exists(&self) -> bool {
         matches!(self.process, Process::Running | Process::Paused)
     }
 
     /// Discards the state of the process. The disk and the counts across restarts remain.
-    pub(super) fn reset_process(&mut self) {
+    pub(crate) fn reset_process(&mut self) {
         self.process = Process::Down;
         self.replica = None;
         self.unreleased.clear();

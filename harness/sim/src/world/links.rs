@@ -10,14 +10,14 @@ use hearsay_core::links::limits::{CLIENT_KEEP_ALIVE_MS, HANDSHAKE_TIMEOUT_MS, HE
 use hearsay_core::links::{Offer, Verdict, Wanted};
 use hearsay_core::{Input, Lane, Link, NodeId, Time};
 
-use super::connection::{Connection, ConnectionId, Direction, End, Frame, LaneQueues, Packet, Party, Queued, Side};
-use super::node::Outgoing;
-use super::noise::Noise;
-use super::prefetch::CacheAligned;
-use super::settings::{HANDSHAKE_RETRY, IDLE_TIMEOUT, MILLISECOND, PROBE_TIMEOUT, RETRY_DOUBLINGS_MAX};
-use super::trace::DropReason;
-use super::wire::directed_pair;
-use super::world::{ClientEvent, ConnectionEvent, Event, World, node_index};
+use crate::connection::{Connection, ConnectionId, Direction, End, Frame, LaneQueues, Packet, Party, Queued, Side};
+use crate::observe::trace::DropReason;
+use crate::random::noise::Noise;
+use crate::settings::{HANDSHAKE_RETRY, IDLE_TIMEOUT, MILLISECOND, PROBE_TIMEOUT, RETRY_DOUBLINGS_MAX};
+use crate::world::node::Outgoing;
+use crate::world::prefetch::CacheAligned;
+use crate::world::wire::directed_pair;
+use crate::world::{ClientEvent, ConnectionEvent, Event, World, node_index};
 
 /// The size of a hello frame.
 const HELLO_BYTES: u32 = 64;
@@ -26,7 +26,7 @@ const PROBE_BYTES: u32 = 4;
 
 /// A slab of all connections. Indices are reused, but a [`ConnectionId`] never is.
 #[derive(Debug)]
-pub(super) struct Connections {
+pub(crate) struct Connections {
     slab: Vec<CacheAligned<Option<Connection>>>,
     free: Vec<u32>,
     /// The number of connections created so far.
@@ -37,7 +37,7 @@ pub(super) struct Connections {
 
 impl Connections {
     /// Creates an empty table for `nodes` nodes and their clients.
-    pub(super) fn new(nodes: usize) -> Connections {
+    pub(crate) fn new(nodes: usize) -> Connections {
         // Unused capacity costs nothing, whereas growing the vector would copy every connection.
         Connections {
             slab: Vec::with_capacity(32 * nodes),
@@ -47,17 +47,17 @@ impl Connections {
         }
     }
 
-    pub(super) fn get_mut(&mut self, id: ConnectionId) -> Option<&mut Connection> {
+    pub(crate) fn get_mut(&mut self, id: ConnectionId) -> Option<&mut Connection> {
         self.slab[id.index as usize].as_mut().filter(|connection| connection.id == id)
     }
 
     /// Returns the slab entry for `id`, which may already hold a different connection.
-    pub(super) fn at(&self, id: ConnectionId) -> &CacheAligned<Option<Connection>> {
+    pub(crate) fn at(&self, id: ConnectionId) -> &CacheAligned<Option<Connection>> {
         &self.slab[id.index as usize]
     }
 
     /// Returns the connections of `node`, in slab order.
-    pub(super) fn of_node(&self, node: NodeId) -> Vec<ConnectionId> {
+    pub(crate) fn of_node(&self, node: NodeId) -> Vec<ConnectionId> {
         self.by_node[node_index(node)].iter().copied().collect()
     }
 
@@ -78,7 +78,7 @@ impl Connections {
         let id = ConnectionId { index, generation: self.created };
         let connection = make(id);
         for node in Connections::nodes(connection.parties) {
-            self.by_node[super::world::node_index(node)].insert(id);
+            self.by_node[node_index(node)].insert(id);
         }
         *self.slab[index as usize] = Some(connection);
         id
@@ -101,7 +101,7 @@ fn address(node: NodeId) -> SocketAddr {
 impl World {
     /// Sends a message over the link to its recipient. Without a link, the message is queued until
     /// a dial succeeds, or is dropped.
-    pub(super) fn send_message(&mut self, from: NodeId, message: Outgoing) {
+    pub(crate) fn send_message(&mut self, from: NodeId, message: Outgoing) {
         let now = self.now();
         let Outgoing { to, lane, number, bytes, message } = message;
         let node = &mut self.nodes[node_index(from)];
@@ -135,7 +135,7 @@ impl World {
     }
 
     /// Creates a connection and starts its handshake.
-    pub(super) fn dial(&mut self, dialler: Party, acceptor: NodeId) -> ConnectionId {
+    pub(crate) fn dial(&mut self, dialler: Party, acceptor: NodeId) -> ConnectionId {
         let now = self.now();
         let incarnation = match dialler {
             Party::Node(node) => self.nodes[node_index(node)].starts,
@@ -175,7 +175,7 @@ impl World {
     }
 
     /// Sends the `Initial` packet and schedules a retry, unless the acceptor has responded.
-    pub(super) fn try_dial(&mut self, id: ConnectionId, attempt: u32) {
+    pub(crate) fn try_dial(&mut self, id: ConnectionId, attempt: u32) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         if !connection.is_open(Side::Dialler) || connection.answered {
             return;
@@ -186,7 +186,7 @@ impl World {
     }
 
     /// Handles an `Initial` packet at the acceptor.
-    pub(super) fn accept(&mut self, id: ConnectionId) {
+    pub(crate) fn accept(&mut self, id: ConnectionId) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         if !connection.is_open(Side::Acceptor) {
@@ -199,7 +199,7 @@ impl World {
     }
 
     /// Handles an `Accepted` packet at the dialer.
-    pub(super) fn answered(&mut self, id: ConnectionId) {
+    pub(crate) fn answered(&mut self, id: ConnectionId) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         if connection.answered {
@@ -225,7 +225,7 @@ impl World {
 
     /// Handles the dialer's hello: the acceptor makes the connection its link or rejects a
     /// duplicate.
-    pub(super) fn offer_accepted(&mut self, id: ConnectionId) {
+    pub(crate) fn offer_accepted(&mut self, id: ConnectionId) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         let [Party::Node(dialler), Party::Node(own)] = connection.parties else {
             unreachable!("a hello is between nodes")
@@ -265,7 +265,7 @@ impl World {
 
     /// Handles the acceptor's hello: the dialer makes the connection its link or closes a
     /// duplicate.
-    pub(super) fn offer_dialled(&mut self, id: ConnectionId) {
+    pub(crate) fn offer_dialled(&mut self, id: ConnectionId) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         let [Party::Node(own), Party::Node(acceptor)] = connection.parties else {
             unreachable!("a hello is between nodes")
@@ -299,7 +299,7 @@ impl World {
     }
 
     /// Closes a link that the node no longer needs.
-    pub(super) fn hang_up(&mut self, from: NodeId, to: NodeId) {
+    pub(crate) fn hang_up(&mut self, from: NodeId, to: NodeId) {
         let node = &mut self.nodes[node_index(from)];
         if let Some((connection, side)) = node.peers.unneeded(to) {
             node.counters.links_down += 1;
@@ -308,7 +308,7 @@ impl World {
     }
 
     /// Fails a dial that timed out. `answered` is false for the handshake and true for the hello.
-    pub(super) fn dial_timeout(&mut self, id: ConnectionId, answered: bool) {
+    pub(crate) fn dial_timeout(&mut self, id: ConnectionId, answered: bool) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         let end = connection.ends[Side::Dialler as usize];
         if end.open && !end.up && connection.answered == answered {
@@ -317,13 +317,13 @@ impl World {
     }
 
     /// Closes one side of a connection and notifies the peer.
-    pub(super) fn close(&mut self, id: ConnectionId, side: Side, duplicate: bool) {
+    pub(crate) fn close(&mut self, id: ConnectionId, side: Side, duplicate: bool) {
         self.send_packet(id, side, Packet::Close { duplicate });
         self.end(id, side);
     }
 
     /// Ends one side of a connection without notifying the peer.
-    pub(super) fn end(&mut self, id: ConnectionId, side: Side) {
+    pub(crate) fn end(&mut self, id: ConnectionId, side: Side) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         *connection.end(side) = End::default();
         let queues = std::mem::take(&mut connection.direction(side).queues);
@@ -339,7 +339,7 @@ impl World {
     }
 
     /// Handles the loss of a connection at one side, and informs the client or replica there.
-    pub(super) fn lost(&mut self, id: ConnectionId, side: Side, reason: &'static str, duplicate: bool) {
+    pub(crate) fn lost(&mut self, id: ConnectionId, side: Side, reason: &'static str, duplicate: bool) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         let (own, other) = (connection.party(side), connection.party(side.other()));
@@ -386,7 +386,7 @@ impl World {
     }
 
     /// Ends a side whose idle timeout has expired, and otherwise schedules another check.
-    pub(super) fn check_idle(&mut self, id: ConnectionId, side: Side) {
+    pub(crate) fn check_idle(&mut self, id: ConnectionId, side: Side) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         let end = connection.ends[side as usize];
@@ -401,7 +401,7 @@ impl World {
     }
 
     /// Pings the acceptor after a quiet interval and retries with backoff, as QUIC does.
-    pub(super) fn keep_alive(&mut self, id: ConnectionId) {
+    pub(crate) fn keep_alive(&mut self, id: ConnectionId) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         let end = connection.ends[Side::Dialler as usize];

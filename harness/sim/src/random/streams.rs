@@ -10,7 +10,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
 /// Derives the seed for `purpose` and the object that the numbers in `object` identify.
-pub(super) fn sub_seed(seed: u64, purpose: &str, object: &[u64]) -> [u8; 32] {
+pub(crate) fn sub_seed(seed: u64, purpose: &str, object: &[u64]) -> [u8; 32] {
     static CONTEXT: LazyLock<ContextKey> =
         LazyLock::new(|| hash_derive_key_context("hearsay 2026-11 simulator stream"));
     let mut hasher = blake3::Hasher::new_from_context_key(&CONTEXT);
@@ -24,7 +24,7 @@ pub(super) fn sub_seed(seed: u64, purpose: &str, object: &[u64]) -> [u8; 32] {
 }
 
 /// Returns the stream for `purpose` and the object that the numbers in `object` identify.
-pub(super) fn stream(seed: u64, purpose: &str, object: &[u64]) -> ChaCha8Rng {
+pub(crate) fn stream(seed: u64, purpose: &str, object: &[u64]) -> ChaCha8Rng {
     ChaCha8Rng::from_seed(sub_seed(seed, purpose, object))
 }
 

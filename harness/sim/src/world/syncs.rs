@@ -3,14 +3,14 @@
 use hearsay_core::NodeId;
 use rand::Rng;
 
-use super::node::Process;
-use super::world::node_index;
-use super::world::{Event, World};
+use crate::world::node::Process;
+use crate::world::node_index;
+use crate::world::{Event, World};
 use hearsay_faults::{DiskMode, Syncs};
 
 impl World {
     /// Starts a sync, if batches are pending and the disk is idle, and schedules its completion.
-    pub(super) fn begin_sync(&mut self, id: NodeId) {
+    pub(crate) fn begin_sync(&mut self, id: NodeId) {
         let (now, disk) = (self.now(), self.settings.disk);
         let node = &mut self.nodes[node_index(id)];
         if !node.disk.begin_sync() {
@@ -31,7 +31,7 @@ impl World {
     }
 
     /// Handles the completion of a sync that the process with start number `starts` began.
-    pub(super) fn synced(&mut self, id: NodeId, starts: u64) {
+    pub(crate) fn synced(&mut self, id: NodeId, starts: u64) {
         let node = &mut self.nodes[node_index(id)];
         if node.starts != starts || !node.exists() {
             return;
@@ -58,7 +58,7 @@ impl World {
     }
 
     /// Makes the synced batches durable, starts the next sync and releases the waiting outputs.
-    pub(super) fn release_synced(&mut self, id: NodeId) {
+    pub(crate) fn release_synced(&mut self, id: NodeId) {
         let node = &mut self.nodes[node_index(id)];
         node.counters.batches += node.disk.synced();
         node.counters.commits += 1;

@@ -16,10 +16,10 @@ use async_trait::async_trait;
 use futures::future::select;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 
-use super::environment::{Condition, Simulation, Sleep};
-use super::node::Process;
-use super::settings::{ClockSettings, MILLISECOND};
-use super::world::{World, node_index};
+use crate::run::environment::{Condition, Simulation, Sleep};
+use crate::settings::{ClockSettings, MILLISECOND};
+use crate::world::node::Process;
+use crate::world::{World, node_index};
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{ClockSkew, DiskMode, Done, Evidence, KillTime, Pair, PausedProcess, Primitives, Reading, Syncs};
 

@@ -7,9 +7,9 @@ use std::ops::{Deref, DerefMut};
 
 use prefetch_index::prefetch_index;
 
-use super::connection::{Packet, Party};
-use super::node::Node;
-use super::world::{ConnectionEvent, Event, World, node_index};
+use crate::connection::{Packet, Party};
+use crate::world::node::Node;
+use crate::world::{ConnectionEvent, Event, World, node_index};
 
 /// The largest cluster that stays in the CPU cache without prefetching.
 const CACHED_NODES_MAX: usize = 64;
@@ -21,14 +21,14 @@ const HEARTBEAT_BYTES: usize = std::mem::offset_of!(Node, replica) + 8 * CACHE_L
 /// A value that is aligned to a cache line and can be prefetched.
 #[derive(Debug)]
 #[repr(C, align(64))]
-pub(super) struct CacheAligned<T> {
+pub(crate) struct CacheAligned<T> {
     /// A zero-sized marker that provides the value's address as a byte slice.
     start: [u8; 0],
     value: T,
 }
 
 impl<T> CacheAligned<T> {
-    pub(super) fn new(value: T) -> CacheAligned<T> {
+    pub(crate) fn new(value: T) -> CacheAligned<T> {
         CacheAligned { start: [], value }
     }
 
@@ -57,7 +57,7 @@ impl<T> DerefMut for CacheAligned<T> {
 impl World {
     /// Prefetches the nodes of the next event and the connections of the events after it. Two
     /// stages are needed because an event's node is known only from its connection.
-    pub(super) fn prefetch(&self) {
+    pub(crate) fn prefetch(&self) {
         if self.nodes.len() <= CACHED_NODES_MAX {
             return;
         }

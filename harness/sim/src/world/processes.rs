@@ -3,17 +3,17 @@
 use hearsay_core::{NodeId, Replica};
 use rand::Rng;
 
-use super::connection::{Party, Side};
-use super::disk::{CrashLoss, Disk};
-use super::node::Process;
-use super::streams::{stream, sub_seed};
-use super::trace::What;
-use super::wire::directed_pair;
-use super::world::{ConnectionEvent, Event, World, catch_panic, node_index};
+use crate::connection::{Party, Side};
+use crate::disk::{CrashLoss, Disk};
+use crate::observe::trace::What;
+use crate::random::streams::{stream, sub_seed};
+use crate::world::node::Process;
+use crate::world::wire::directed_pair;
+use crate::world::{ConnectionEvent, Event, World, catch_panic, node_index};
 
 impl World {
     /// Starts a process, which boots after a random delay. Returns false unless the node is down.
-    pub(super) fn start(&mut self, id: NodeId) -> bool {
+    pub(crate) fn start(&mut self, id: NodeId) -> bool {
         let (seed, now) = (self.seed, self.now());
         let node = &mut self.nodes[node_index(id)];
         if node.process != Process::Down {
@@ -29,7 +29,7 @@ impl World {
     }
 
     /// Boots the replica from its disk, unless the process was killed since start number `starts`.
-    pub(super) fn boot(&mut self, id: NodeId, starts: u64) {
+    pub(crate) fn boot(&mut self, id: NodeId, starts: u64) {
         let (seed, now) = (self.seed, self.now());
         let node = &mut self.nodes[node_index(id)];
         if node.process != Process::Starting || node.starts != starts {
@@ -61,13 +61,13 @@ impl World {
     }
 
     /// Kills a process. Returns the fate of its unsynced batches, or `None` if it was down.
-    pub(super) fn kill(&mut self, id: NodeId) -> Option<CrashLoss> {
+    pub(crate) fn kill(&mut self, id: NodeId) -> Option<CrashLoss> {
         self.end_process(id, Disk::crash)
     }
 
     /// Cuts a node's power. With `torn`, that seed decides how many batches in flight survive.
     /// Returns the fate of the unsynced batches, or `None` if the process was down.
-    pub(super) fn cut_power(&mut self, id: NodeId, torn: Option<u64>) -> Option<CrashLoss> {
+    pub(crate) fn cut_power(&mut self, id: NodeId, torn: Option<u64>) -> Option<CrashLoss> {
         let draw = torn.map(|seed| {
             move |below: usize| (stream(seed, "torn", &[u64::from(id.0)]).next_u64() % below as u64) as usize
         });
@@ -75,7 +75,7 @@ impl World {
     }
 
     /// Ends a process without notifying its peers. `lose` decides the fate of the unsynced batches.
-    pub(super) fn end_process(&mut self, id: NodeId, lose: impl FnOnce(&mut Disk) -> CrashLoss) -> Option<CrashLoss> {
+    pub(crate) fn end_process(&mut self, id: NodeId, lose: impl FnOnce(&mut Disk) -> CrashLoss) -> Option<CrashLoss> {
         let node = &mut self.nodes[node_index(id)];
         if node.process == Process::Down {
             return None;
@@ -102,7 +102,7 @@ impl World {
     }
 
     /// Pauses a process. Returns false if it is not running.
-    pub(super) fn pause(&mut self, id: NodeId) -> bool {
+    pub(crate) fn pause(&mut self, id: NodeId) -> bool {
         let node = &mut self.nodes[node_index(id)];
         let runs = node.process == Process::Running;
         if runs {
@@ -114,7 +114,7 @@ impl World {
     }
 
     /// Resumes a paused process. Returns false if it is not paused.
-    pub(super) fn resume(&mut self, id: NodeId) -> bool {
+    pub(crate) fn resume(&mut self, id: NodeId) -> bool {
         let node = &mut self.nodes[node_index(id)];
         if node.process != Process::Paused {
             return false;
@@ -153,7 +153,7 @@ impl World {
     }
 
     /// Handles, in order, the events that were queued while the process could not take input.
-    pub(super) fn handle_queued_events(&mut self, id: NodeId) {
+    pub(crate) fn handle_queued_events(&mut self, id: NodeId) {
         for event in std::mem::take(&mut self.nodes[node_index(id)].waiting) {
             self.handle_connection_event(event);
         }

@@ -2,48 +2,48 @@
 
 use hearsay_checkers::{Event as HistoryEvent, EventType, HistoryBuilder, HistoryError};
 
-use super::world::World;
+use crate::world::World;
 
 /// The approximate size of one operation's history lines. Preallocating halves the memory touched.
 const LINE_BYTES_PER_OPERATION: usize = 256;
 
 /// The history recorded so far, and the run's clock, which is zero at the start of the workload.
 #[derive(Debug)]
-pub(super) struct Recording {
+pub(crate) struct Recording {
     start: u64,
     events: u64,
     /// The history, or the error for the first event that made it malformed.
-    pub(super) history: Result<HistoryBuilder, HistoryError>,
-    pub(super) lines: Vec<u8>,
+    pub(crate) history: Result<HistoryBuilder, HistoryError>,
+    pub(crate) lines: Vec<u8>,
     acknowledged_writes: u64,
 }
 
 impl Recording {
     /// Creates an empty recording for a run that starts at world time `start` and has about
     /// `operations` operations.
-    pub(super) fn starting_at(start: u64, operations: usize) -> Recording {
+    pub(crate) fn starting_at(start: u64, operations: usize) -> Recording {
         let history = Ok(HistoryBuilder::with_capacity(operations));
         let lines = Vec::with_capacity(LINE_BYTES_PER_OPERATION * operations);
         Recording { start, events: 0, history, lines, acknowledged_writes: 0 }
     }
 
     /// Returns the number of writes and deletes acknowledged so far.
-    pub(super) fn acknowledged_writes(&self) -> u64 {
+    pub(crate) fn acknowledged_writes(&self) -> u64 {
         self.acknowledged_writes
     }
 
     /// Converts a world time to nanoseconds since the start of the run.
-    pub(super) fn time(&self, world_time: u64) -> u64 {
+    pub(crate) fn time(&self, world_time: u64) -> u64 {
         world_time - self.start
     }
 
     /// Converts a time since the start of the run to a world time.
-    pub(super) fn world_time(&self, time: u64) -> u64 {
+    pub(crate) fn world_time(&self, time: u64) -> u64 {
         self.start.saturating_add(time)
     }
 
     /// Assigns an index and a time to `event`, and adds it to the history and the run hash.
-    pub(super) fn record(&mut self, world: &mut World, mut event: HistoryEvent) {
+    pub(crate) fn record(&mut self, world: &mut World, mut event: HistoryEvent) {
         event.index = self.events;
         self.events += 1;
         event.time = self.time(world.now());

@@ -2,11 +2,11 @@
 
 use super::*;
 use crate::connection::Frame;
-use crate::leave::ShutdownResult;
-use crate::node::Process;
 use crate::settings::{ClockSettings, MILLISECOND};
 use crate::simulate;
 use crate::world::ClientEvent;
+use crate::world::node::Process;
+use crate::world::shutdown::ShutdownResult;
 use hearsay_core::{ClientErrorKind, Key, Level, Value, WallTime};
 use hearsay_engine::exit::Outcome;
 use hearsay_plan::campaign;

@@ -18,11 +18,11 @@ use futures::future::{Either, select};
 use hearsay_checkers::FinalState;
 use hearsay_core::{ClientRequest, NodeId};
 
-use super::clients::Clients;
-use super::connection::{ConnectionId, Party, Side};
-use super::recording::Recording;
-use super::settings::{MICROSECOND, MILLISECOND, SECOND};
-use super::world::{ClientEvent, Event, Step, Wake, World};
+use crate::connection::{ConnectionId, Party, Side};
+use crate::run::clients::Clients;
+use crate::run::recording::Recording;
+use crate::settings::{MICROSECOND, MILLISECOND, SECOND};
+use crate::world::{ClientEvent, Event, Step, Wake, World};
 use hearsay_engine::final_reads::reads;
 use hearsay_engine::load::{Load, keys_of, operations_by_client};
 use hearsay_engine::metrics::Sample;
@@ -50,7 +50,7 @@ const PROBE_CALL: u64 = 0;
 
 /// A condition for which a future can wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Condition {
+pub(crate) enum Condition {
     /// More than this number of writes have been acknowledged.
     Acknowledged(u64),
     /// Every client is done.
@@ -61,12 +61,12 @@ pub(super) enum Condition {
 
 /// The mutable state of a simulated run.
 #[derive(Debug)]
-pub(super) struct State {
-    pub(super) world: World,
-    pub(super) recording: Recording,
-    pub(super) clients: Clients,
-    pub(super) fault_lines: Vec<u8>,
-    pub(super) metrics: Vec<u8>,
+pub(crate) struct State {
+    pub(crate) world: World,
+    pub(crate) recording: Recording,
+    pub(crate) clients: Clients,
+    pub(crate) fault_lines: Vec<u8>,
+    pub(crate) metrics: Vec<u8>,
     /// The wakers of futures that wait for a time, by wait ID.
     timers: BTreeMap<u64, Waker>,
     /// The wakers of futures that wait for a condition, by wait ID.
@@ -145,10 +145,10 @@ impl State {
 }
 
 /// The environment of a simulated run.
-pub(super) struct Simulation<'a> {
+pub(crate) struct Simulation<'a> {
     plan: &'a Plan,
     load: Load,
-    pub(super) state: RefCell<State>,
+    pub(crate) state: RefCell<State>,
 }
 
 /// A flag that is set when the run's future must be polled.
@@ -162,7 +162,7 @@ impl TaskWake for Woken {
 
 impl<'a> Simulation<'a> {
     /// Creates the environment for a world whose nodes have been started.
-    pub(super) fn new(plan: &'a Plan, world: World) -> Simulation<'a> {
+    pub(crate) fn new(plan: &'a Plan, world: World) -> Simulation<'a> {
         let load = Load::of(plan);
         let timeout_ms = u64::try_from(load.timeout().as_millis()).unwrap_or(u64::MAX);
         let state = State {
@@ -180,7 +180,7 @@ impl<'a> Simulation<'a> {
     }
 
     /// Runs a future to completion, advancing the world whenever the future waits.
-    pub(super) fn drive<T>(&self, run: impl Future<Output = T>) -> T {
+    pub(crate) fn drive<T>(&self, run: impl Future<Output = T>) -> T {
         let woken = Arc::new(Woken(AtomicBool::new(true)));
         let waker = Waker::from(Arc::clone(&woken));
         let mut context = Context::from_waker(&waker);
@@ -199,7 +199,7 @@ impl<'a> Simulation<'a> {
     }
 
     /// Returns a future that completes when `condition` holds.
-    pub(super) fn until(&self, condition: Condition) -> Wait<'_> {
+    pub(crate) fn until(&self, condition: Condition) -> Wait<'_> {
         Wait { state: &self.state, condition, wait: None }
     }
 
@@ -209,7 +209,7 @@ impl<'a> Simulation<'a> {
 }
 
 /// A future that waits for a condition. Dropping it cancels the wait.
-pub(super) struct Wait<'a> {
+pub(crate) struct Wait<'a> {
     state: &'a RefCell<State>,
     condition: Condition,
     wait: Option<u64>,
@@ -241,7 +241,7 @@ impl Drop for Wait<'_> {
 }
 
 /// A future that waits for a virtual time.
-pub(super) struct Sleep<'a> {
+pub(crate) struct Sleep<'a> {
     state: &'a RefCell<State>,
     until: u64,
     wait: Option<u64>,
@@ -249,7 +249,7 @@ pub(super) struct Sleep<'a> {
 
 impl<'a> Sleep<'a> {
     /// Sleeps until `time`, which is measured from the start of the workload.
-    pub(super) fn until(simulation: &'a Simulation<'_>, time: u64) -> Sleep<'a> {
+    pub(crate) fn until(simulation: &'a Simulation<'_>, time: u64) -> Sleep<'a> {
         let until = simulation.state.borrow().recording.world_time(time);
         Sleep { state: &simulation.state, until, wait: None }
     }
@@ -319,7 +319,7 @@ impl Drop for ReachNode<'_> {
 
 impl Simulation<'_> {
     /// Checks that `node` responds over the network that clients use.
-    pub(super) async fn reach_node(&self, node: NodeId) -> Result<(), String> {
+    pub(crate) async fn reach_node(&self, node: NodeId) -> Result<(), String> {
         let slot = PROBE_SLOTS + u32::from(node.0);
         let connection = self.state.borrow_mut().world.dial(Party::Client(slot), node);
         self.state.borrow_mut().probes.insert(connection, Probe { answer: None, waker: None });

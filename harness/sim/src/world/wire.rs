@@ -21,13 +21,13 @@ use rand::Rng;
 
 use hearsay_plan::Endpoint;
 
-use super::bad_links::DegradedLinks;
-use super::connection::{Connection, ConnectionId, Frame, Packet, Party, Queued, Side};
-use super::node::Node;
-use super::prefetch::CacheAligned;
-use super::settings::{LinkSettings, PROBE_TIMEOUT, RETRY_DOUBLINGS_MAX, SECOND};
-use super::trace::DropReason;
-use super::world::{ConnectionEvent, Event, World, node_index};
+use crate::connection::{Connection, ConnectionId, Frame, Packet, Party, Queued, Side};
+use crate::observe::trace::DropReason;
+use crate::settings::{LinkSettings, PROBE_TIMEOUT, RETRY_DOUBLINGS_MAX, SECOND};
+use crate::world::degraded_links::DegradedLinks;
+use crate::world::node::Node;
+use crate::world::prefetch::CacheAligned;
+use crate::world::{ConnectionEvent, Event, World, node_index};
 
 /// The maximum number of frames that a dialer buffers before its link is up.
 const EARLY_MAX: usize = 1_024;
@@ -42,13 +42,13 @@ const STREAM_PACKET_BYTES: u32 = 1_452;
 const PART_BYTES: u32 = 16 << 10;
 
 /// A sender and a recipient.
-pub(super) type Pair = (Endpoint, Endpoint);
+pub(crate) type Pair = (Endpoint, Endpoint);
 
 /// The network between all nodes and clients.
 #[derive(Debug)]
-pub(super) struct Wire {
-    pub(super) link: LinkSettings,
-    pub(super) degraded: DegradedLinks,
+pub(crate) struct Wire {
+    pub(crate) link: LinkSettings,
+    pub(crate) degraded: DegradedLinks,
     /// The blocked pairs, encoded by [`pair_code`].
     blocked: BTreeSet<u32>,
     dropped: BTreeMap<Pair, u64>,
@@ -65,18 +65,18 @@ enum Route {
 }
 
 impl Wire {
-    pub(super) fn new(link: LinkSettings) -> Wire {
+    pub(crate) fn new(link: LinkSettings) -> Wire {
         assert!(link.bandwidth > 0, "a link without bandwidth carries nothing");
         Wire { link, degraded: DegradedLinks::default(), blocked: BTreeSet::new(), dropped: BTreeMap::new() }
     }
 
     /// Replaces the set of blocked pairs.
-    pub(super) fn block(&mut self, pairs: BTreeSet<Pair>) {
+    pub(crate) fn block(&mut self, pairs: BTreeSet<Pair>) {
         self.blocked = pairs.iter().map(pair_code).collect();
     }
 
     /// Returns the number of packets dropped so far for each pair.
-    pub(super) fn dropped(&self) -> &BTreeMap<Pair, u64> {
+    pub(crate) fn dropped(&self) -> &BTreeMap<Pair, u64> {
         &self.dropped
     }
 
@@ -118,7 +118,7 @@ impl Wire {
     }
 
     /// Returns the approximate round-trip time of `pair`.
-    pub(super) fn round_trip(&self, pair: Pair) -> u64 {
+    pub(crate) fn round_trip(&self, pair: Pair) -> u64 {
         self.healthy_round_trip() + self.degraded.median_delay(&pair) + self.degraded.median_delay(&(pair.1, pair.0))
     }
 
@@ -129,7 +129,7 @@ impl Wire {
 }
 
 /// Encodes a pair as one integer, which makes the lookup for every packet cheap.
-pub(super) fn pair_code((from, to): &Pair) -> u32 {
+pub(crate) fn pair_code((from, to): &Pair) -> u32 {
     let code = |end: &Endpoint| match end {
         Endpoint::Clients => 0,
         Endpoint::Node(node) => u32::from(node.0),
@@ -138,13 +138,13 @@ pub(super) fn pair_code((from, to): &Pair) -> u32 {
 }
 
 /// Returns the sender and recipient of packets that side `from` sends.
-pub(super) fn directed_pair(connection: &Connection, from: Side) -> Pair {
+pub(crate) fn directed_pair(connection: &Connection, from: Side) -> Pair {
     (connection.party(from).endpoint(), connection.party(from.other()).endpoint())
 }
 
 impl World {
     /// Sends a packet outside the streams. The caller is responsible for any retry.
-    pub(super) fn send_packet(&mut self, id: ConnectionId, from: Side, packet: Packet) {
+    pub(crate) fn send_packet(&mut self, id: ConnectionId, from: Side, packet: Packet) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         match self.wire.route(&self.nodes, connection, from) {
@@ -166,7 +166,7 @@ impl World {
     }
 
     /// Sends a message as an unreliable datagram. A closed side sends nothing.
-    pub(super) fn send_datagram(&mut self, id: ConnectionId, from: Side, message: (u64, Box<PeerMessage>), bytes: u32) {
+    pub(crate) fn send_datagram(&mut self, id: ConnectionId, from: Side, message: (u64, Box<PeerMessage>), bytes: u32) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id).filter(|connection| connection.is_open(from)) else {
             return;
@@ -210,7 +210,7 @@ impl World {
     }
 
     /// Sends a frame on a stream, or queues it if the link is busy. A closed side sends nothing.
-    pub(super) fn send_frame(&mut self, id: ConnectionId, from: Side, lane: Lane, frame: Frame, bytes: u32) {
+    pub(crate) fn send_frame(&mut self, id: ConnectionId, from: Side, lane: Lane, frame: Frame, bytes: u32) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id).filter(|connection| connection.is_open(from)) else {
             return;
@@ -242,7 +242,7 @@ impl World {
 
     /// Retries a stalled stream after one round trip if a new packet gets through, because the
     /// acknowledgment of that packet reveals the earlier losses.
-    pub(super) fn retry_early(&mut self, id: ConnectionId, from: Side) {
+    pub(crate) fn retry_early(&mut self, id: ConnectionId, from: Side) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         if !connection.direction(from).stalled {
@@ -320,7 +320,7 @@ impl World {
     }
 
     /// Applies the current partitions to an arriving packet. Returns `None` if it does not arrive.
-    pub(super) fn apply_partitions(&mut self, event: ConnectionEvent) -> Option<ConnectionEvent> {
+    pub(crate) fn apply_partitions(&mut self, event: ConnectionEvent) -> Option<ConnectionEvent> {
         let ConnectionEvent::Packet { connection: id, to, packet } = event else { return Some(event) };
         let from = to.other();
         let connection = self.connections.get_mut(id)?;
@@ -351,7 +351,7 @@ impl World {
     }
 
     /// Transmits queued frames until the link is busy or the queues are empty.
-    pub(super) fn drain(&mut self, id: ConnectionId, from: Side) {
+    pub(crate) fn drain(&mut self, id: ConnectionId, from: Side) {
         let now = self.now();
         loop {
             let Some(connection) = self.connections.get_mut(id).filter(|connection| connection.is_open(from)) else {
@@ -378,7 +378,7 @@ impl World {
     }
 
     /// Retries a stalled stream.
-    pub(super) fn retry(&mut self, id: ConnectionId, from: Side, retry: u32) {
+    pub(crate) fn retry(&mut self, id: ConnectionId, from: Side, retry: u32) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id).filter(|connection| connection.is_open(from)) else {
             return;
@@ -429,7 +429,7 @@ impl World {
     }
 
     /// Handles a packet at a side whose process can take input.
-    pub(super) fn arrive(&mut self, id: ConnectionId, to: Side, packet: Packet) {
+    pub(crate) fn arrive(&mut self, id: ConnectionId, to: Side, packet: Packet) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         let open = connection.is_open(to);
@@ -459,7 +459,7 @@ impl World {
     }
 
     /// Passes a received frame to the handshake, the replica or the client.
-    pub(super) fn take_frame(&mut self, id: ConnectionId, to: Side, lane: Lane, frame: Frame) {
+    pub(crate) fn take_frame(&mut self, id: ConnectionId, to: Side, lane: Lane, frame: Frame) {
         let Some(connection) = self.connections.get_mut(id) else { return };
         let (receiver, sender) = (connection.party(to), connection.party(to.other()));
         let up = connection.ends[to as usize].up;
@@ -476,7 +476,7 @@ impl World {
             }
             (Frame::Request(call, request), Party::Node(node), _) => self.take_request(id, node, call, *request),
             (Frame::Response(call, response), Party::Client(slot), _) => {
-                self.notify_client(super::world::ClientEvent::Response {
+                self.notify_client(crate::world::ClientEvent::Response {
                     slot,
                     connection: id,
                     call,

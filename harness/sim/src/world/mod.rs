@@ -4,6 +4,18 @@
 //! events and passes inputs and outputs between the replicas and the world. The submodules add the
 //! behavior of processes, disks and links.
 
+mod degraded_links;
+mod event;
+pub(crate) mod event_queue;
+pub(crate) mod links;
+pub(crate) mod node;
+mod prefetch;
+mod processes;
+mod ring;
+pub(crate) mod shutdown;
+mod syncs;
+pub(crate) mod wire;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -12,165 +24,70 @@ use hearsay_core::{
     NodeId, Output, Planted, Replica, RequestId, Send, planted,
 };
 
-use super::connection::{ConnectionId, Frame, Packet, Party, Side};
-use super::event_queue::EventQueue;
-use super::links::Connections;
-use super::node::{Effects, Node, Outgoing, Process};
-use super::noise::Noise;
-use super::prefetch::CacheAligned;
-use super::run_hash::{RunHash, Watch};
-use super::settings::{Settings, UNRELEASED_MAX};
-use super::trace::{DropReason, MessageRef};
-use super::wire::Wire;
+use crate::connection::{ConnectionId, Frame, Packet, Party, Side};
+use crate::observe::run_hash::{RunHash, Watch};
+use crate::observe::trace::{DropReason, MessageRef};
+use crate::random::noise::Noise;
+use crate::settings::{Settings, UNRELEASED_MAX};
+use crate::world::event_queue::EventQueue;
+use crate::world::links::Connections;
+use crate::world::node::{Effects, Node, Outgoing, Process};
+use crate::world::prefetch::CacheAligned;
+use crate::world::wire::Wire;
+
+pub(crate) use event::{ClientEvent, ConnectionEvent, Event, Step, Wake};
 
 /// The maximum number of log lines stored for all nodes together.
 const LOG_LINES_MAX: usize = 200_000;
 /// The queue length at which a paused process drops packets that are not stream frames.
 const WAITING_MAX: usize = 16_384;
 
-/// An event at one side of a connection. It is deferred while that side's process is blocked.
-#[derive(Debug)]
-pub(super) enum ConnectionEvent {
-    Packet { connection: ConnectionId, to: Side, packet: Packet },
-    Dial { connection: ConnectionId, attempt: u32 },
-    HandshakeTimeout { connection: ConnectionId },
-    HelloTimeout { connection: ConnectionId },
-    KeepAlive { connection: ConnectionId },
-    Idle { connection: ConnectionId, side: Side },
-    Drain { connection: ConnectionId, from: Side },
-    Retry { connection: ConnectionId, from: Side, retry: u32 },
-}
-
-impl ConnectionEvent {
-    /// Returns the connection and side at which the event happens.
-    pub(super) fn target(&self) -> (ConnectionId, Side) {
-        match *self {
-            ConnectionEvent::Packet { connection, to, .. } => (connection, to),
-            ConnectionEvent::Dial { connection, .. }
-            | ConnectionEvent::HandshakeTimeout { connection }
-            | ConnectionEvent::HelloTimeout { connection }
-            | ConnectionEvent::KeepAlive { connection } => (connection, Side::Dialler),
-            ConnectionEvent::Idle { connection, side } => (connection, side),
-            ConnectionEvent::Drain { connection, from } | ConnectionEvent::Retry { connection, from, .. } => {
-                (connection, from)
-            }
-        }
-    }
-}
-
-/// A scheduled event. `starts` identifies the process, so events from before a restart are ignored.
-#[derive(Debug)]
-pub(super) enum Event {
-    At(ConnectionEvent),
-    Boot {
-        node: NodeId,
-        starts: u64,
-    },
-    Deadline {
-        node: NodeId,
-        time: u64,
-    },
-    Synced {
-        node: NodeId,
-        starts: u64,
-    },
-    /// A stopping process checks whether it can exit.
-    Leaving {
-        node: NodeId,
-        starts: u64,
-    },
-    /// A wake-up for the code that drives the world.
-    Wake(Wake),
-}
-
-/// The reason for waking the code that drives the world.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wake {
-    /// The next operation of the client in this slot is due.
-    Client(u32),
-    /// The connection timeout of a call expires. The fields are the slot and the call number.
-    ConnectTimeout(u32, u64),
-    /// The request timeout of a call expires. The fields are the slot and the call number.
-    CallTimeout(u32, u64),
-    /// The timer with this wait ID expires.
-    Timer(u64),
-}
-
-/// The result of [`World::step`].
-#[derive(Debug)]
-pub(super) enum Step {
-    /// The event queue is empty.
-    Nothing,
-    /// The world handled the event itself.
-    World,
-    /// The caller must handle a wake-up.
-    Wake(Wake),
-}
-
-/// A network event for a client.
-#[derive(Debug)]
-pub(super) enum ClientEvent {
-    Connected { slot: u32, connection: ConnectionId },
-    Response { slot: u32, connection: ConnectionId, call: u64, response: ClientResponse },
-    Lost { slot: u32, connection: ConnectionId, reason: &'static str },
-}
-
-impl ClientEvent {
-    /// Returns the slot of the client that receives the event.
-    pub(super) fn slot(&self) -> u32 {
-        match self {
-            ClientEvent::Connected { slot, .. }
-            | ClientEvent::Response { slot, .. }
-            | ClientEvent::Lost { slot, .. } => *slot,
-        }
-    }
-}
-
 /// A line of a node's log.
 #[derive(Debug)]
-pub(super) struct LogLine {
-    pub(super) time: u64,
-    pub(super) node: NodeId,
-    pub(super) event: hearsay_core::Event,
+pub(crate) struct LogLine {
+    pub(crate) time: u64,
+    pub(crate) node: NodeId,
+    pub(crate) event: hearsay_core::Event,
 }
 
 /// The complete state of a simulated cluster and its network.
 #[derive(Debug)]
-pub(super) struct World {
-    pub(super) seed: u64,
-    pub(super) settings: Settings,
+pub(crate) struct World {
+    pub(crate) seed: u64,
+    pub(crate) settings: Settings,
     /// The configuration and ring that all nodes share.
-    pub(super) cluster: Cluster,
+    pub(crate) cluster: Cluster,
     request_timeout_ms: u64,
-    pub(super) planted: Planted,
+    pub(crate) planted: Planted,
     /// The join configuration of each node that is not an initial member.
-    pub(super) joining: BTreeMap<NodeId, Joining>,
-    pub(super) queue: EventQueue<Event>,
-    pub(super) nodes: Vec<CacheAligned<Node>>,
-    pub(super) connections: Connections,
+    pub(crate) joining: BTreeMap<NodeId, Joining>,
+    pub(crate) queue: EventQueue<Event>,
+    pub(crate) nodes: Vec<CacheAligned<Node>>,
+    pub(crate) connections: Connections,
     /// The number of dials so far for each pair.
-    pub(super) dialled: BTreeMap<(Party, NodeId), u64>,
-    pub(super) wire: Wire,
-    pub(super) hash: RunHash,
-    pub(super) sequence: u64,
+    pub(crate) dialled: BTreeMap<(Party, NodeId), u64>,
+    pub(crate) wire: Wire,
+    pub(crate) hash: RunHash,
+    pub(crate) sequence: u64,
     events: u64,
     messages: u64,
     client_events: VecDeque<ClientEvent>,
     /// Empty buffers that are reused for outputs that need not wait for the disk.
-    pub(super) spare: Effects,
+    pub(crate) spare: Effects,
     /// An empty output that is reused for each input.
     output: Option<Box<Output>>,
-    pub(super) log: Vec<LogLine>,
-    pub(super) log_lines_omitted: u64,
+    pub(crate) log: Vec<LogLine>,
+    pub(crate) log_lines_omitted: u64,
     died: Option<(NodeId, String)>,
-    /// The requests sent by [`World::begin_direct_request`] that were not collected, with any response.
+    /// The requests sent by [`World::begin_direct_request`] that were not collected, with any
+    /// response.
     direct_requests: BTreeMap<(NodeId, RequestId), Option<ClientResponse>>,
     /// The coverage counts of processes that have exited.
-    pub(super) marks: CoverageCounts,
+    pub(crate) marks: CoverageCounts,
 }
 
 /// Runs replica code and converts a panic into its message.
-pub(super) fn catch_panic<T>(act: impl FnOnce() -> T) -> Result<T, String> {
+pub(crate) fn catch_panic<T>(act: impl FnOnce() -> T) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(act)).map_err(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
         text.or_else(|| panic.downcast_ref::<&str>().map(|&text| text.to_owned())).unwrap_or_default()
@@ -178,7 +95,7 @@ pub(super) fn catch_panic<T>(act: impl FnOnce() -> T) -> Result<T, String> {
 }
 
 /// Returns the index of a node in `World::nodes`. Nodes are numbered n1, n2, ...
-pub(super) fn node_index(node: NodeId) -> usize {
+pub(crate) fn node_index(node: NodeId) -> usize {
     usize::from(node.0) - 1
 }
 
@@ -188,7 +105,7 @@ impl World {
     /// # Errors
     /// Returns an error if the configuration is invalid or the members are not numbered from n1
     /// without gaps.
-    pub(super) fn new(
+    pub(crate) fn new(
         config: &ClusterConfig,
         seed: u64,
         settings: Settings,
@@ -232,27 +149,27 @@ impl World {
     }
 
     /// Plants a bug in every node.
-    pub(super) fn with(self, planted: Planted) -> World {
+    pub(crate) fn with(self, planted: Planted) -> World {
         World { planted, ..self }
     }
 
     /// Returns the virtual time in nanoseconds.
-    pub(super) fn now(&self) -> u64 {
+    pub(crate) fn now(&self) -> u64 {
         self.queue.now()
     }
 
     /// Returns a coordinator's request timeout in nanoseconds.
-    pub(super) fn request_timeout(&self) -> u64 {
+    pub(crate) fn request_timeout(&self) -> u64 {
         self.request_timeout_ms.saturating_mul(1_000_000)
     }
 
     /// Returns the number of events processed so far.
-    pub(super) fn events(&self) -> u64 {
+    pub(crate) fn events(&self) -> u64 {
         self.events
     }
 
     /// Returns the coverage counts of all past and current processes.
-    pub(super) fn marks(&self) -> CoverageCounts {
+    pub(crate) fn marks(&self) -> CoverageCounts {
         let mut marks = self.marks.clone();
         for replica in self.nodes.iter().filter_map(|node| node.replica.as_ref()) {
             marks.add(&replica.marks());
@@ -261,12 +178,12 @@ impl World {
     }
 
     /// Returns the first node whose replica panicked, and the panic message.
-    pub(super) fn died(&self) -> Option<&(NodeId, String)> {
+    pub(crate) fn died(&self) -> Option<&(NodeId, String)> {
         self.died.as_ref()
     }
 
     /// Processes the next event.
-    pub(super) fn step(&mut self) -> Step {
+    pub(crate) fn step(&mut self) -> Step {
         let Some((sequence, event)) = self.queue.pop() else { return Step::Nothing };
         self.sequence = sequence;
         self.events += 1;
@@ -287,7 +204,7 @@ impl World {
     }
 
     /// Handles a connection event, or queues it if the process is paused or blocked on its disk.
-    pub(super) fn handle_connection_event(&mut self, event: ConnectionEvent) {
+    pub(crate) fn handle_connection_event(&mut self, event: ConnectionEvent) {
         let (id, side) = event.target();
         let Some(connection) = self.connections.get_mut(id) else { return self.undelivered(&event) };
         if let Party::Node(node) = connection.party(side) {
@@ -334,7 +251,7 @@ impl World {
     // Inputs and outputs.
 
     /// Passes an input to a running node. For a peer message, `number` is its number.
-    pub(super) fn input(&mut self, id: NodeId, input: Input, number: u64) {
+    pub(crate) fn input(&mut self, id: NodeId, input: Input, number: u64) {
         if self.ignores_input(id) {
             return;
         }
@@ -359,7 +276,7 @@ impl World {
     }
 
     /// Records that a replica panicked, which ends the run.
-    pub(super) fn record_panic(&mut self, id: NodeId, message: String) {
+    pub(crate) fn record_panic(&mut self, id: NodeId, message: String) {
         self.died.get_or_insert((id, message));
         // Pausing prevents any further output. The run stops after this event.
         self.nodes[node_index(id)].process = Process::Paused;
@@ -367,7 +284,7 @@ impl World {
 
     /// Sends a request whose response comes later, bypassing the network and its faults. Returns
     /// `None` if the node is not running.
-    pub(super) fn begin_direct_request(&mut self, id: NodeId, request: ClientRequest) -> Option<RequestId> {
+    pub(crate) fn begin_direct_request(&mut self, id: NodeId, request: ClientRequest) -> Option<RequestId> {
         let node = &mut self.nodes[node_index(id)];
         if !matches!(node.process, Process::Running) {
             return None;
@@ -380,8 +297,9 @@ impl World {
         Some(request_id)
     }
 
-    /// Removes and returns the response to a request from [`World::begin_direct_request`], if it has arrived.
-    pub(super) fn take_direct_response(&mut self, id: NodeId, request: RequestId) -> Option<ClientResponse> {
+    /// Removes and returns the response to a request from [`World::begin_direct_request`], if it
+    /// has arrived.
+    pub(crate) fn take_direct_response(&mut self, id: NodeId, request: RequestId) -> Option<ClientResponse> {
         let answered = self.direct_requests.get(&(id, request)).is_some_and(Option::is_some);
         if answered { self.direct_requests.remove(&(id, request)).flatten() } else { None }
     }
@@ -390,7 +308,7 @@ impl World {
     ///
     /// # Errors
     /// Returns an error if the node is not running or does not respond immediately.
-    pub(super) fn ask(&mut self, id: NodeId, request: ClientRequest) -> Result<ClientResponse, String> {
+    pub(crate) fn ask(&mut self, id: NodeId, request: ClientRequest) -> Result<ClientResponse, String> {
         self.running(id)?;
         let node = &mut self.nodes[node_index(id)];
         node.last_request += 1;
@@ -415,7 +333,7 @@ impl World {
     ///
     /// # Errors
     /// Returns an error if the node is not running.
-    pub(super) fn sample(&mut self, id: NodeId) -> Result<ClientResponse, String> {
+    pub(crate) fn sample(&mut self, id: NodeId) -> Result<ClientResponse, String> {
         self.running(id)?;
         let node = &mut *self.nodes[node_index(id)];
         let replica = node.replica.as_mut().expect("it runs");
@@ -428,7 +346,7 @@ impl World {
     ///
     /// # Errors
     /// Returns an error if the node is down, starting or paused.
-    pub(super) fn running(&self, id: NodeId) -> Result<&Replica, String> {
+    pub(crate) fn running(&self, id: NodeId) -> Result<&Replica, String> {
         let node = &self.nodes[node_index(id)];
         match node.process {
             Process::Running => Ok(node.replica.as_ref().expect("a process has a replica")),
@@ -448,7 +366,7 @@ impl World {
 
     /// Applies a replica's output. Messages and responses wait until all earlier writes are
     /// durable.
-    pub(super) fn apply_output(&mut self, id: NodeId, mut output: Box<Output>) {
+    pub(crate) fn apply_output(&mut self, id: NodeId, mut output: Box<Output>) {
         let Output { durable, send, reply, hang_up, addresses, events } = &mut *output;
         // Simulated links need no addresses.
         addresses.clear();
@@ -508,7 +426,7 @@ impl World {
     }
 
     /// Sends the messages and responses in `effects`, leaving it empty.
-    pub(super) fn release_effects(&mut self, id: NodeId, effects: &mut Effects) {
+    pub(crate) fn release_effects(&mut self, id: NodeId, effects: &mut Effects) {
         let now = self.now();
         for message in effects.send.drain(..) {
             let kind = MessageKind::of(&message.message);
@@ -531,7 +449,7 @@ impl World {
     }
 
     /// Accepts a client request, or rejects it if the node is stopping.
-    pub(super) fn take_request(&mut self, connection: ConnectionId, id: NodeId, call: u64, request: ClientRequest) {
+    pub(crate) fn take_request(&mut self, connection: ConnectionId, id: NodeId, call: u64, request: ClientRequest) {
         let node = &mut self.nodes[node_index(id)];
         if node.leaving.is_some() {
             return self.refuse_request(connection, id, call);
@@ -548,7 +466,7 @@ impl World {
     // Timers.
 
     /// Schedules the replica's next deadline, unless an earlier one is already scheduled.
-    pub(super) fn schedule_deadline(&mut self, id: NodeId) {
+    pub(crate) fn schedule_deadline(&mut self, id: NodeId) {
         let node = &mut self.nodes[node_index(id)];
         let Some(next) = node.replica.as_ref().and_then(Replica::next_deadline) else { return };
         if node.deadline.is_none_or(|planned| next.0 < planned) {
@@ -574,17 +492,17 @@ impl World {
 
     // Clients.
 
-    pub(super) fn notify_client(&mut self, event: ClientEvent) {
+    pub(crate) fn notify_client(&mut self, event: ClientEvent) {
         self.client_events.push_back(event);
     }
 
     /// Removes and returns the oldest pending client event.
-    pub(super) fn next_client_event(&mut self) -> Option<ClientEvent> {
+    pub(crate) fn next_client_event(&mut self) -> Option<ClientEvent> {
         self.client_events.pop_front()
     }
 
     /// Sends a client request over `connection`.
-    pub(super) fn send_request(&mut self, connection: ConnectionId, call: u64, request: ClientRequest) {
+    pub(crate) fn send_request(&mut self, connection: ConnectionId, call: u64, request: ClientRequest) {
         let (now, bytes) = (self.now(), self.hash.request(&request));
         self.hash.trace(|trace| trace.leaves(now, MessageRef::Request(call)));
         let frame = Frame::Request(call, Box::new(request));

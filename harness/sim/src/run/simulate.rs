@@ -6,11 +6,11 @@ use std::fmt::Write as _;
 use hearsay_checkers::{Case, FinalState, HistoryBuilder};
 use hearsay_core::{Event as NodeEvent, Joining, NodeId};
 
-use super::environment::{Simulation, State};
-use super::run_hash::Watch;
-use super::settings::{SECOND, Settings};
-use super::trace::Trace;
-use super::world::{LogLine, World};
+use crate::observe::run_hash::Watch;
+use crate::observe::trace::Trace;
+use crate::run::environment::{Simulation, State};
+use crate::settings::{SECOND, Settings};
+use crate::world::{LogLine, World};
 use hearsay_engine::RunOutcome;
 use hearsay_engine::judge::judged_report;
 use hearsay_engine::metrics::sampled_counters;

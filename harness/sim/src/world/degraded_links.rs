@@ -13,13 +13,13 @@ use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use hearsay_faults::link::{Line, LinkConditions, Tally};
 
-use super::noise::Noise;
-use super::settings::{PROBE_TIMEOUT, RETRY_DOUBLINGS_MAX};
-use super::wire::{Pair, pair_code};
+use crate::random::noise::Noise;
+use crate::settings::{PROBE_TIMEOUT, RETRY_DOUBLINGS_MAX};
+use crate::world::wire::{Pair, pair_code};
 
 /// All degraded links, and packet statistics for each fault.
 #[derive(Debug, Default)]
-pub(super) struct DegradedLinks {
+pub(crate) struct DegradedLinks {
     /// The links, keyed by [`pair_code`].
     pairs: BTreeMap<u32, DegradedLink>,
     /// The ID, statistics and conditions of each fault. `None` means that the fault was healed.
@@ -35,18 +35,18 @@ struct DegradedLink {
 
 /// The effect of a degraded link on one packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct PacketEffect {
+pub(crate) struct PacketEffect {
     /// The extra delay in nanoseconds, or `None` if the packet is lost.
-    pub(super) delay: Option<u64>,
+    pub(crate) delay: Option<u64>,
     /// The extra delay of a duplicate, if there is one.
-    pub(super) duplicate_delay: Option<u64>,
+    pub(crate) duplicate_delay: Option<u64>,
     /// The time until which the link is busy with this packet and earlier ones.
-    pub(super) busy_until: u64,
+    pub(crate) busy_until: u64,
 }
 
 impl DegradedLinks {
     /// Degrades `pairs`. Plan validation guarantees that no other fault currently degrades them.
-    pub(super) fn impair(&mut self, seed: u64, fault: &str, pairs: &[Pair], conditions: LinkConditions) {
+    pub(crate) fn impair(&mut self, seed: u64, fault: &str, pairs: &[Pair], conditions: LinkConditions) {
         let index = self.faults.len();
         self.faults.push(Some((fault.to_owned(), Tally::default(), conditions)));
         let endpoint_code = |end| match end {
@@ -63,7 +63,7 @@ impl DegradedLinks {
     }
 
     /// Restores the links of `fault` and returns its statistics and planned conditions.
-    pub(super) fn restore(&mut self, fault: &str) -> (Tally, LinkConditions) {
+    pub(crate) fn restore(&mut self, fault: &str) -> (Tally, LinkConditions) {
         let index = self.faults.iter().rposition(|entry| entry.as_ref().is_some_and(|(name, ..)| name == fault));
         let index = index.expect("it was impaired before");
         self.pairs.retain(|_, link| link.fault != index);
@@ -73,7 +73,7 @@ impl DegradedLinks {
 
     /// Returns, for each sender, when the packets held for a paused `node` arrive after it resumes.
     /// Links that are not in the result deliver their packets immediately.
-    pub(super) fn arrivals_after_resume(&mut self, node: NodeId, now: u64) -> BTreeMap<Endpoint, u64> {
+    pub(crate) fn arrivals_after_resume(&mut self, node: NodeId, now: u64) -> BTreeMap<Endpoint, u64> {
         let mut arrivals = BTreeMap::new();
         for (code, link) in &mut self.pairs {
             if code & 0xffff == u32::from(node.0) && link.line.waits_for_paused() {
@@ -87,12 +87,12 @@ impl DegradedLinks {
     }
 
     /// Returns the number of degraded pairs.
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.pairs.len()
     }
 
     /// Returns the approximate median of the extra delay on `pair`, in nanoseconds.
-    pub(super) fn median_delay(&self, pair: &Pair) -> u64 {
+    pub(crate) fn median_delay(&self, pair: &Pair) -> u64 {
         match self.pairs.get(&pair_code(pair)) {
             Some(link) => link.line.conditions().usual_ns(),
             None => 0,
@@ -100,7 +100,7 @@ impl DegradedLinks {
     }
 
     /// Returns the effect on a packet outside the streams, or `None` if the link is healthy.
-    pub(super) fn packet(&mut self, pair: &Pair, now: u64, bytes: u32) -> Option<PacketEffect> {
+    pub(crate) fn packet(&mut self, pair: &Pair, now: u64, bytes: u32) -> Option<PacketEffect> {
         let (link, tally) = self.link(pair)?;
         let (delay, duplicated) = link.transmit(tally, now, bytes);
         let duplicate_delay = if duplicated { link.transmit(tally, now, bytes).0 } else { None };
@@ -109,7 +109,7 @@ impl DegradedLinks {
 
     /// Returns the effect on a stream frame, or `None` if the link is healthy. A lost frame is
     /// retransmitted, so it always arrives. `round_trip` is the round-trip time of a healthy link.
-    pub(super) fn frame(&mut self, pair: &Pair, now: u64, bytes: u32, round_trip: u64) -> Option<PacketEffect> {
+    pub(crate) fn frame(&mut self, pair: &Pair, now: u64, bytes: u32, round_trip: u64) -> Option<PacketEffect> {
         let (mut waited, mut busy_until) = (0, 0);
         for doublings in 0..=RETRY_DOUBLINGS_MAX {
             let (link, tally) = self.link(pair)?;

@@ -9,10 +9,10 @@ use hearsay_core::{ClientRequest, ClientResponse, Event, Input, Lane, Link, Node
 use serde::Serialize;
 use twox_hash::XxHash3_128;
 
-use super::disk::Ticket;
-use super::events::{self as event_log, Events};
-use super::hashed_wording::released_wording;
-use super::trace::Trace;
+use crate::disk::Ticket;
+use crate::observe::event_log::{self, Events};
+use crate::observe::hashed_wording::released_wording;
+use crate::observe::trace::Trace;
 
 /// The number of bytes to buffer before hashing. One large update is cheaper than many small ones.
 const BUFFER_BYTES: usize = 8 << 10;
@@ -27,7 +27,7 @@ pub struct Watch {
 }
 
 /// The state of the run hash. It also forwards everything that it hashes to the observers.
-pub(super) struct RunHash {
+pub(crate) struct RunHash {
     hasher: XxHash3_128,
     buffer: Vec<u8>,
     trace: Option<Box<Trace>>,
@@ -43,7 +43,7 @@ impl std::fmt::Debug for RunHash {
 }
 
 impl RunHash {
-    pub(super) fn new(watch: Watch) -> RunHash {
+    pub(crate) fn new(watch: Watch) -> RunHash {
         let buffer = Vec::with_capacity(2 * BUFFER_BYTES);
         let (trace, events) = (watch.tape.map(Box::new), watch.events.map(Box::new));
         RunHash { hasher: XxHash3_128::new(), buffer, trace, events, at: (0, 0) }
@@ -51,7 +51,7 @@ impl RunHash {
 
     /// Calls `note` with the trace, if there is one.
     #[inline]
-    pub(super) fn trace(&mut self, note: impl FnOnce(&mut Trace)) {
+    pub(crate) fn trace(&mut self, note: impl FnOnce(&mut Trace)) {
         if let Some(trace) = &mut self.trace {
             note(trace);
         }
@@ -83,12 +83,12 @@ impl RunHash {
     }
 
     /// Removes and returns the trace.
-    pub(super) fn take_trace(&mut self) -> Option<Trace> {
+    pub(crate) fn take_trace(&mut self) -> Option<Trace> {
         self.trace.take().map(|trace| *trace)
     }
 
     /// Hashes an input that a node is about to handle. For a peer message, `number` is its number.
-    pub(super) fn input(&mut self, (time, sequence): (u64, u64), node: NodeId, input: &Input, number: u64) {
+    pub(crate) fn input(&mut self, (time, sequence): (u64, u64), node: NodeId, input: &Input, number: u64) {
         self.begin((time, sequence), Some(node));
         if self.buffer.len() >= BUFFER_BYTES {
             self.flush();
@@ -117,7 +117,7 @@ impl RunHash {
     }
 
     /// Hashes the boot of a node.
-    pub(super) fn boot(&mut self, (time, sequence): (u64, u64), node: NodeId, incarnation: u64, entries: u64) {
+    pub(crate) fn boot(&mut self, (time, sequence): (u64, u64), node: NodeId, incarnation: u64, entries: u64) {
         self.begin((time, sequence), Some(node));
         self.trace(|trace| trace.boots(time, node, entries == 0));
         self.describe(|| format!("starts as incarnation {incarnation:x} with {entries} entries on its disk"));
@@ -125,7 +125,7 @@ impl RunHash {
     }
 
     /// Hashes a write batch. `ticket` is the ticket that the disk will assign to it.
-    pub(super) fn durable(&mut self, batch: &WriteBatch, ticket: Ticket) {
+    pub(crate) fn durable(&mut self, batch: &WriteBatch, ticket: Ticket) {
         self.trace(|trace| trace.durable(batch, ticket));
         self.describe(|| event_log::durable(batch));
         self.tag(8, &[batch.puts.len() as u64, batch.deletes.len() as u64]);
@@ -135,7 +135,7 @@ impl RunHash {
     }
 
     /// Hashes an outgoing message with its number, and returns its size on the wire in bytes.
-    pub(super) fn send(&mut self, to: NodeId, lane: Lane, number: u64, message: &PeerMessage) -> u32 {
+    pub(crate) fn send(&mut self, to: NodeId, lane: Lane, number: u64, message: &PeerMessage) -> u32 {
         self.trace(|trace| trace.send(to, number, message));
         self.describe(|| event_log::send(to, lane, number, message));
         let lane = match lane {
@@ -148,7 +148,7 @@ impl RunHash {
     }
 
     /// Hashes a response and returns its size on the wire in bytes.
-    pub(super) fn reply(&mut self, request: u64, response: &ClientResponse) -> u32 {
+    pub(crate) fn reply(&mut self, request: u64, response: &ClientResponse) -> u32 {
         self.trace(|trace| trace.reply(RequestId(request), response));
         self.describe(|| event_log::reply(request, response));
         self.tag(10, &[request]);
@@ -156,7 +156,7 @@ impl RunHash {
     }
 
     /// Hashes a log event of a node.
-    pub(super) fn event(&mut self, event: &Event) {
+    pub(crate) fn event(&mut self, event: &Event) {
         self.trace(|trace| trace.event(event));
         self.describe(|| event_log::event(event));
         match event {
@@ -176,17 +176,17 @@ impl RunHash {
     }
 
     /// Hashes a node's decision to close its link to `peer`.
-    pub(super) fn hang_up(&mut self, peer: NodeId) {
+    pub(crate) fn hang_up(&mut self, peer: NodeId) {
         self.tag(18, &[u64::from(peer.0)]);
     }
 
     /// Hashes a line of the history.
-    pub(super) fn line(&mut self, time: u64, line: &[u8]) {
+    pub(crate) fn line(&mut self, time: u64, line: &[u8]) {
         self.line_as(time, line, line);
     }
 
     /// Hashes a line of `faults.jsonl` in its released wording.
-    pub(super) fn fault_line(&mut self, time: u64, line: &[u8]) {
+    pub(crate) fn fault_line(&mut self, time: u64, line: &[u8]) {
         self.line_as(time, line, released_wording(&String::from_utf8_lossy(line)).as_bytes());
     }
 
@@ -199,12 +199,12 @@ impl RunHash {
     }
 
     /// Hashes a request and returns its size on the wire in bytes.
-    pub(super) fn request(&mut self, request: &ClientRequest) -> u32 {
+    pub(crate) fn request(&mut self, request: &ClientRequest) -> u32 {
         self.encode(request)
     }
 
     /// Returns the final hash as 64 hexadecimal digits.
-    pub(super) fn finish(mut self) -> String {
+    pub(crate) fn finish(mut self) -> String {
         if let Some(events) = self.events.take() {
             events.finish(&self.buffer);
         }

@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId, Planted};
 
-use super::connection::{ConnectionId, Party, Side};
-use super::run_hash::Watch;
-use super::settings::{MILLISECOND, SECOND, Settings};
-use super::world::{ClientEvent, Step, World};
+use crate::connection::{ConnectionId, Party, Side};
+use crate::observe::run_hash::Watch;
+use crate::settings::{MILLISECOND, SECOND, Settings};
+use crate::world::{ClientEvent, Step, World};
 
 /// The connection timeout, equal to that of real clients.
 const CONNECT_TIMEOUT: u64 = SECOND;

@@ -26,7 +26,7 @@ type Slot<E> = Vec<([u64; 2], E)>;
 
 /// A priority queue of future events. It also holds the virtual clock.
 #[derive(Debug)]
-pub(super) struct EventQueue<E> {
+pub(crate) struct EventQueue<E> {
     /// Keys with the time in the upper half, and the sequence number and index in the lower half.
     heap: BinaryHeap<Reverse<u128>>,
     /// The events to which the heap's keys refer.
@@ -47,18 +47,18 @@ pub(super) struct EventQueue<E> {
 }
 
 impl<E> EventQueue<E> {
-    pub(super) fn new() -> EventQueue<E> {
+    pub(crate) fn new() -> EventQueue<E> {
         let (heap, events, free, sorted, wheel, emptied) = Default::default();
         EventQueue { heap, events, free, sorted, wheel, emptied, first_slot: 0, scheduled: 0, now: 0 }
     }
 
     /// Returns the current virtual time, which `pop` and `wait_until` advance.
-    pub(super) fn now(&self) -> u64 {
+    pub(crate) fn now(&self) -> u64 {
         self.now
     }
 
     /// Schedules an event at `time`, or at the current time if `time` has passed.
-    pub(super) fn push(&mut self, time: u64, event: E) {
+    pub(crate) fn push(&mut self, time: u64, event: E) {
         assert!(self.scheduled >> (64 - INDEX_BITS) == 0, "more events than a run can have");
         let (time, order) = (time.max(self.now), self.scheduled << INDEX_BITS);
         self.scheduled += 1;
@@ -108,13 +108,13 @@ impl<E> EventQueue<E> {
     }
 
     /// Returns the time of the next event.
-    pub(super) fn next_time(&self) -> Option<u64> {
+    pub(crate) fn next_time(&self) -> Option<u64> {
         let [sorted, heap] = self.earliest_keys();
         (sorted != heap).then_some((sorted.min(heap) >> 64) as u64)
     }
 
     /// Returns the next event and three candidates for the event after it, for prefetching.
-    pub(super) fn upcoming(&self) -> [Option<&E>; 4] {
+    pub(crate) fn upcoming(&self) -> [Option<&E>; 4] {
         let sorted = |offset| self.sorted.iter().nth_back(offset).map(|(_, event)| event);
         let heap = |at| self.events[index_of(self.heap.as_slice().get::<usize>(at)?.0) as usize].as_ref();
         match self.earliest_keys() {
@@ -125,7 +125,7 @@ impl<E> EventQueue<E> {
 
     /// Removes the next event and returns it with its sequence number.
     #[inline]
-    pub(super) fn pop(&mut self) -> Option<(u64, E)> {
+    pub(crate) fn pop(&mut self) -> Option<(u64, E)> {
         let [sorted, heap] = self.earliest_keys();
         let event = if sorted < heap {
             self.sorted.pop()?.1
@@ -142,7 +142,7 @@ impl<E> EventQueue<E> {
     }
 
     /// Advances the clock to `time`. No event may be due earlier.
-    pub(super) fn wait_until(&mut self, time: u64) {
+    pub(crate) fn wait_until(&mut self, time: u64) {
         assert!(self.next_time().is_none_or(|next| next >= time), "an event is due first");
         self.now = self.now.max(time);
     }
@@ -187,7 +187,7 @@ mod tests {
     #[test]
     fn near_and_distant_events_pop_in_the_same_order_as_from_a_sorted_set() {
         use rand::Rng;
-        let mut noise = crate::noise::Noise::new(1, "test", &[]);
+        let mut noise = crate::random::noise::Noise::new(1, "test", &[]);
         let (mut queue, mut sorted) = (EventQueue::new(), std::collections::BTreeSet::new());
         for number in 0..50_000 {
             if noise.next_u64() % 100 < 49 {

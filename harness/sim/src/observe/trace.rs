@@ -17,8 +17,8 @@ use hearsay_core::{
     stored_key, stored_version,
 };
 
-use super::connection::Frame;
-use super::disk::{CrashLoss, Ticket};
+use crate::connection::Frame;
+use crate::disk::{CrashLoss, Ticket};
 
 /// The maximum number of notes in a trace.
 const NOTES_MAX: usize = 1_000_000;
@@ -260,11 +260,11 @@ impl Trace {
         Trace { notes, ..Trace::of([]) }
     }
 
-    pub(super) fn load_starts(&mut self, time: u64) {
+    pub(crate) fn load_starts(&mut self, time: u64) {
         self.start = time;
     }
 
-    pub(super) fn note(&mut self, time: u64, what: What) {
+    pub(crate) fn note(&mut self, time: u64, what: What) {
         if self.notes.len() < NOTES_MAX {
             self.notes.push(Note { time, what });
         } else {
@@ -274,7 +274,7 @@ impl Trace {
 
     // Hooks that the run hash calls for inputs and outputs.
 
-    pub(super) fn input(&mut self, time: u64, node: NodeId, input: &Input, message: u64) {
+    pub(crate) fn input(&mut self, time: u64, node: NodeId, input: &Input, message: u64) {
         let number = self.step.number + 1;
         self.step = Step { time, node, number, silent_deadline: matches!(input, Input::Deadline) };
         match input {
@@ -316,12 +316,12 @@ impl Trace {
         }
     }
 
-    pub(super) fn boots(&mut self, time: u64, node: NodeId, empty: bool) {
+    pub(crate) fn boots(&mut self, time: u64, node: NodeId, empty: bool) {
         self.step = Step { time, node, number: self.step.number + 1, silent_deadline: false };
         self.note(time, What::Boots { node, empty });
     }
 
-    pub(super) fn durable(&mut self, batch: &WriteBatch, ticket: Ticket) {
+    pub(crate) fn durable(&mut self, batch: &WriteBatch, ticket: Ticket) {
         let puts = batch.puts.iter().filter_map(|(key, value)| stored_version(key, value));
         let puts: Vec<_> = puts.map(|(key, version)| (key, Some(version))).collect();
         let deletes = batch.deletes.iter().filter_map(|key| Some((stored_key(key)?, None)));
@@ -334,7 +334,7 @@ impl Trace {
         }
     }
 
-    pub(super) fn send(&mut self, to: NodeId, number: u64, message: &PeerMessage) {
+    pub(crate) fn send(&mut self, to: NodeId, number: u64, message: &PeerMessage) {
         let from = self.step.node;
         let says = self.traced_parts(from, to, message);
         if !says.is_empty() {
@@ -345,7 +345,7 @@ impl Trace {
         }
     }
 
-    pub(super) fn reply(&mut self, request: RequestId, response: &ClientResponse) {
+    pub(crate) fn reply(&mut self, request: RequestId, response: &ClientResponse) {
         let Step { time, node, number: step, .. } = self.step;
         if self.requests.contains(&(node, request)) {
             self.note_deadline();
@@ -353,7 +353,7 @@ impl Trace {
         }
     }
 
-    pub(super) fn event(&mut self, event: &NodeEvent) {
+    pub(crate) fn event(&mut self, event: &NodeEvent) {
         let Step { time, node, .. } = self.step;
         self.note(time, What::Says(node, event.clone()));
     }
@@ -440,14 +440,14 @@ impl Trace {
 
     // Hooks that the world and the clients call directly.
 
-    pub(super) fn history(&mut self, time: u64, event: &HistoryEvent) {
+    pub(crate) fn history(&mut self, time: u64, event: &HistoryEvent) {
         if self.keys.contains(&Key(event.key.clone().into_bytes())) {
             self.note(time, What::History(event.clone()));
         }
     }
 
     /// Records the call for the most recently recorded operation, if its key is traced.
-    pub(super) fn call(&mut self, time: u64, call: u64, slot: u32, node: NodeId) {
+    pub(crate) fn call(&mut self, time: u64, call: u64, slot: u32, node: NodeId) {
         let last = self.notes.last().map(|note| &note.what);
         if let Some(What::History(event)) = last {
             let operation = event.index;
@@ -457,25 +457,25 @@ impl Trace {
         }
     }
 
-    pub(super) fn taken(&mut self, time: u64, node: NodeId, call: u64, request: RequestId) {
+    pub(crate) fn taken(&mut self, time: u64, node: NodeId, call: u64, request: RequestId) {
         if self.followed.contains(&MessageRef::Request(call)) {
             self.note(time, What::Taken { node, call, request });
         }
     }
 
-    pub(super) fn answered(&mut self, time: u64, call: u64) {
+    pub(crate) fn answered(&mut self, time: u64, call: u64) {
         if self.followed.contains(&MessageRef::Response(call)) {
             self.note(time, What::Answered(call));
         }
     }
 
-    pub(super) fn leaves(&mut self, time: u64, message_ref: MessageRef) {
+    pub(crate) fn leaves(&mut self, time: u64, message_ref: MessageRef) {
         if self.followed.contains(&message_ref) {
             self.note(time, What::Leaves(message_ref));
         }
     }
 
-    pub(super) fn dropped(&mut self, time: u64, frame: &Frame, reason: DropReason) {
+    pub(crate) fn dropped(&mut self, time: u64, frame: &Frame, reason: DropReason) {
         let message_ref = match frame {
             Frame::Hello | Frame::Probe => return,
             Frame::Message(number, _) => MessageRef::Message(*number),
@@ -487,7 +487,7 @@ impl Trace {
         }
     }
 
-    pub(super) fn synced(&mut self, time: u64, node: NodeId, durable: Ticket) {
+    pub(crate) fn synced(&mut self, time: u64, node: NodeId, durable: Ticket) {
         let done: Vec<_> = self.unsynced.range((node, 0)..=(node, durable)).copied().collect();
         if !done.is_empty() {
             done.iter().for_each(|batch| {
@@ -497,7 +497,7 @@ impl Trace {
         }
     }
 
-    pub(super) fn killed(&mut self, time: u64, node: NodeId, last: Ticket, loss: CrashLoss) {
+    pub(crate) fn killed(&mut self, time: u64, node: NodeId, last: Ticket, loss: CrashLoss) {
         self.unsynced.retain(|(owner, _)| *owner != node);
         self.note(time, What::Killed { node, kept: last - loss.lost });
     }

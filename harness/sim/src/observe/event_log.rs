@@ -59,7 +59,7 @@ impl Events {
     }
 
     /// Starts a new event, whose bytes start at offset `begin` of the run hash's buffer.
-    pub(super) fn begin(&mut self, (time, sequence): (u64, u64), node: Option<NodeId>, begin: usize) {
+    pub(crate) fn begin(&mut self, (time, sequence): (u64, u64), node: Option<NodeId>, begin: usize) {
         self.chunk.push(LoggedEvent { time, sequence, node, digest: 0, words: Vec::new() });
         self.count += 1;
         self.description_bytes = 0;
@@ -67,12 +67,12 @@ impl Events {
     }
 
     /// Updates the offset of the current event after the buffer was flushed.
-    pub(super) fn moved_to(&mut self, begin: usize) {
+    pub(crate) fn moved_to(&mut self, begin: usize) {
         self.begin = begin;
     }
 
     /// Ends the current event. Returns false if the receiver has disconnected.
-    pub(super) fn end(&mut self, buffer: &[u8]) -> bool {
+    pub(crate) fn end(&mut self, buffer: &[u8]) -> bool {
         let Some(last) = self.chunk.last_mut().filter(|_| self.begin <= buffer.len()) else { return true };
         let hash = blake3::hash(&buffer[self.begin..]);
         last.digest = u64::from_le_bytes(hash.as_bytes()[..8].try_into().expect("eight bytes"));
@@ -81,7 +81,7 @@ impl Events {
     }
 
     /// Sends the remaining events at the end of the run.
-    pub(super) fn finish(mut self, buffer: &[u8]) {
+    pub(crate) fn finish(mut self, buffer: &[u8]) {
         if self.end(buffer) {
             // A disconnected receiver does not need them.
             let _ = self.sender.send(self.chunk);
@@ -89,7 +89,7 @@ impl Events {
     }
 
     /// Adds a description to the current event, if descriptions were requested for it.
-    pub(super) fn describe(&mut self, description: impl FnOnce() -> String) {
+    pub(crate) fn describe(&mut self, description: impl FnOnce() -> String) {
         if self.count == 0
             || !self.described.contains(&(self.count - 1))
             || self.description_bytes > DESCRIPTION_BYTES_MAX
@@ -109,7 +109,7 @@ impl Events {
 }
 
 /// Describes a node's input. The functions below describe outputs and their parts.
-pub(super) fn input(input: &Input, number: u64) -> String {
+pub(crate) fn input(input: &Input, number: u64) -> String {
     match input {
         Input::Peer { from, message: peer_message } => {
             format!("receives message {number} from {from}: {}", message(peer_message))
@@ -123,12 +123,12 @@ pub(super) fn input(input: &Input, number: u64) -> String {
     }
 }
 
-pub(super) fn send(to: NodeId, lane: Lane, number: u64, peer_message: &PeerMessage) -> String {
+pub(crate) fn send(to: NodeId, lane: Lane, number: u64, peer_message: &PeerMessage) -> String {
     let lane = format!("{lane:?}").to_lowercase();
     format!("sends message {number} to {to} on the {lane} lane: {}", message(peer_message))
 }
 
-pub(super) fn durable(batch: &WriteBatch) -> String {
+pub(crate) fn durable(batch: &WriteBatch) -> String {
     let puts = batch.puts.iter().map(|(key, value)| match stored_version(key, value) {
         Some((key, stored)) => version(&key, &stored),
         None => format!("\"{}\"", key.escape_ascii()),
@@ -140,7 +140,7 @@ pub(super) fn durable(batch: &WriteBatch) -> String {
     format!("stores {}", puts.chain(deletes).collect::<Vec<_>>().join(", "))
 }
 
-pub(super) fn reply(request: u64, response: &ClientResponse) -> String {
+pub(crate) fn reply(request: u64, response: &ClientResponse) -> String {
     let summary = match response {
         ClientResponse::Written { stamp } => format!("written, stamp {}", stamp.0),
         ClientResponse::Read { value: read, stamp } => {
@@ -170,7 +170,7 @@ pub(super) fn reply(request: u64, response: &ClientResponse) -> String {
     format!("answers request {request}: {summary}")
 }
 
-pub(super) fn event(event: &NodeEvent) -> String {
+pub(crate) fn event(event: &NodeEvent) -> String {
     match event {
         NodeEvent::PeerUp(peer) => format!("marks {peer} as up"),
         NodeEvent::PeerDown(peer) => format!("marks {peer} as down"),

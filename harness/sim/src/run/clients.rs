@@ -11,17 +11,17 @@ use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_engine::client::{CallError, ClientProcess, ClientSettings, Next};
 use hearsay_plan::PlannedOperation;
 
-use super::connection::{ConnectionId, Party, Side};
-use super::recording::Recording;
-use super::settings::SECOND;
-use super::world::{ClientEvent, Event, Wake, World};
+use crate::connection::{ConnectionId, Party, Side};
+use crate::run::recording::Recording;
+use crate::settings::SECOND;
+use crate::world::{ClientEvent, Event, Wake, World};
 
 /// The connection timeout, equal to that of real clients.
 const CONNECT_TIMEOUT: u64 = SECOND;
 
 /// The workload clients, and later the clients that perform the final reads.
 #[derive(Debug)]
-pub(super) struct Clients {
+pub(crate) struct Clients {
     clients: BTreeMap<u32, Client>,
     /// The request timeout in nanoseconds.
     timeout: u64,
@@ -56,13 +56,13 @@ struct Call {
 
 impl Clients {
     /// Creates an empty set of clients with the given request timeout.
-    pub(super) fn new(timeout_ms: u64) -> Clients {
+    pub(crate) fn new(timeout_ms: u64) -> Clients {
         Clients { clients: BTreeMap::new(), timeout: timeout_ms * 1_000_000, calls: 0, stopping: false, busy: 0 }
     }
 
     /// Adds a client in `slot`, out of `slots` in total. With `keys`, the client is a final reader,
     /// which is done when it has read every key.
-    pub(super) fn add(
+    pub(crate) fn add(
         &mut self,
         world: &mut World,
         (slot, slots): (u32, u64),
@@ -81,12 +81,12 @@ impl Clients {
     }
 
     /// Returns whether every client is done.
-    pub(super) fn are_done(&self) -> bool {
+    pub(crate) fn are_done(&self) -> bool {
         self.busy == 0
     }
 
     /// Stops clients from starting new operations. Operations in flight still complete.
-    pub(super) fn stop(&mut self) {
+    pub(crate) fn stop(&mut self) {
         self.stopping = true;
         let idle = self.clients.values_mut().filter(|client| !client.done && client.call.is_none());
         for client in idle {
@@ -97,7 +97,7 @@ impl Clients {
 
     /// Removes all clients, so that the final readers can be added. Returns the numbers of
     /// operations that were skipped and that were not yet started.
-    pub(super) fn clear(&mut self, world: &mut World) -> (u64, u64) {
+    pub(crate) fn clear(&mut self, world: &mut World) -> (u64, u64) {
         assert!(self.are_done(), "clients leave when they are done");
         let mut undone = (0, 0);
         for client in std::mem::take(&mut self.clients).into_values() {
@@ -111,7 +111,7 @@ impl Clients {
     }
 
     /// Starts the next operation of an idle client, or schedules a wake-up for when it is due.
-    pub(super) fn act(&mut self, world: &mut World, recording: &mut Recording, slot: u32) {
+    pub(crate) fn act(&mut self, world: &mut World, recording: &mut Recording, slot: u32) {
         let Some(client) = self.clients.get_mut(&slot) else { return };
         if client.done || client.call.is_some() {
             return;
@@ -161,7 +161,7 @@ impl Clients {
     }
 
     /// Handles a network event for a client.
-    pub(super) fn handle_event(&mut self, world: &mut World, recording: &mut Recording, event: ClientEvent) {
+    pub(crate) fn handle_event(&mut self, world: &mut World, recording: &mut Recording, event: ClientEvent) {
         match event {
             ClientEvent::Connected { slot, connection } => {
                 let Some(client) = self.clients.get_mut(&slot) else { return };
@@ -193,7 +193,7 @@ impl Clients {
     }
 
     /// Fails a call whose connection was not established in time.
-    pub(super) fn connect_timeout(&mut self, world: &mut World, recording: &mut Recording, slot: u32, number: u64) {
+    pub(crate) fn connect_timeout(&mut self, world: &mut World, recording: &mut Recording, slot: u32, number: u64) {
         let Some(call) = self.open_call(slot, number).filter(|call| call.unsent.is_some()) else { return };
         let (connection, node, waited) = (call.connection, call.node, (world.now() - call.began) / 1_000_000);
         world.close(connection, Side::Dialler, false);
@@ -202,7 +202,7 @@ impl Clients {
     }
 
     /// Completes a call that received no response in time. Its outcome is unknown.
-    pub(super) fn call_timeout(&mut self, world: &mut World, recording: &mut Recording, slot: u32, number: u64) {
+    pub(crate) fn call_timeout(&mut self, world: &mut World, recording: &mut Recording, slot: u32, number: u64) {
         let timeout_ms = self.timeout / 1_000_000;
         let Some(call) = self.open_call(slot, number) else { return };
         let (connection, node) = (call.connection, call.node);

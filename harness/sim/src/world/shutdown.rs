@@ -6,10 +6,10 @@
 
 use hearsay_core::{ClientError, ClientErrorKind, ClientResponse, Lane, NodeId};
 
-use super::connection::{ConnectionId, Frame, Party, Side};
-use super::node::Process;
-use super::settings::MILLISECOND;
-use super::world::{Event, World, node_index};
+use crate::connection::{ConnectionId, Frame, Party, Side};
+use crate::settings::MILLISECOND;
+use crate::world::node::Process;
+use crate::world::{Event, World, node_index};
 
 /// The interval between two checks of whether all requests are answered.
 const POLL_INTERVAL: u64 = MILLISECOND;
@@ -20,7 +20,7 @@ const ACKNOWLEDGED_WITHIN: u64 = 30 * MILLISECOND;
 
 /// The state of a graceful shutdown in progress.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Leaving {
+pub(crate) struct Leaving {
     /// The time at which the shutdown was requested.
     since: u64,
     /// The time at which unanswered requests are abandoned.
@@ -32,16 +32,16 @@ pub(super) struct Leaving {
 
 /// The result of a graceful shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ShutdownResult {
+pub(crate) struct ShutdownResult {
     /// The time from the request to the exit, in nanoseconds.
-    pub(super) took: u64,
+    pub(crate) took: u64,
     /// The number of accepted requests that were not answered. Zero corresponds to exit code 0.
-    pub(super) unanswered: u64,
+    pub(crate) unanswered: u64,
 }
 
 impl World {
     /// Starts a graceful shutdown. Returns false if the process is not running or already stopping.
-    pub(super) fn leave(&mut self, id: NodeId) -> bool {
+    pub(crate) fn leave(&mut self, id: NodeId) -> bool {
         let now = self.now();
         let until = now + self.request_timeout() + DRAIN_MARGIN;
         let node = &mut self.nodes[node_index(id)];
@@ -56,7 +56,7 @@ impl World {
     }
 
     /// Finishes the shutdown if the process has drained, and otherwise schedules another check.
-    pub(super) fn poll_shutdown(&mut self, id: NodeId, starts: u64) {
+    pub(crate) fn poll_shutdown(&mut self, id: NodeId, starts: u64) {
         let now = self.now();
         let node = &mut *self.nodes[node_index(id)];
         let Some(leaving) = node.leaving.as_mut().filter(|_| node.starts == starts) else { return };
@@ -94,12 +94,12 @@ impl World {
     }
 
     /// Returns whether a stopping process ignores input and only waits for its disk.
-    pub(super) fn ignores_input(&self, id: NodeId) -> bool {
+    pub(crate) fn ignores_input(&self, id: NodeId) -> bool {
         self.nodes[node_index(id)].leaving.is_some_and(|leaving| leaving.exit_at.is_some())
     }
 
     /// Responds to a client that the node is stopping and did not accept the request.
-    pub(super) fn refuse_request(&mut self, connection: ConnectionId, id: NodeId, call: u64) {
+    pub(crate) fn refuse_request(&mut self, connection: ConnectionId, id: NodeId, call: u64) {
         let message = format!("{id} is stopping and takes no further requests: ask another node");
         let response = ClientResponse::Failed(ClientError { kind: ClientErrorKind::Unavailable, message });
         let bytes = self.hash.reply(call, &response);

@@ -89,7 +89,7 @@ const REWORDED: &[(&str, &str)] = &[
 ];
 
 /// Returns a line of `faults.jsonl` in the wording that is hashed.
-pub(super) fn released_wording(line: &str) -> Cow<'_, str> {
+pub(crate) fn released_wording(line: &str) -> Cow<'_, str> {
     let mut line = Cow::Borrowed(line);
     for (current, released) in REWORDED {
         if line.contains(current) {

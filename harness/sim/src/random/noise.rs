@@ -14,13 +14,13 @@ use std::convert::Infallible;
 
 use rand::rand_core::TryRng;
 
-use super::streams::sub_seed;
+use crate::random::streams::sub_seed;
 
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// A time-keyed random number generator for one object and one purpose.
 #[derive(Debug)]
-pub(super) struct Noise {
+pub(crate) struct Noise {
     key: u64,
     moment: u64,
     /// The number of earlier uses at `moment`.
@@ -37,14 +37,14 @@ fn mix(bits: u64) -> u64 {
 
 impl Noise {
     /// Creates the generator for `purpose` and the object that the numbers in `object` identify.
-    pub(super) fn new(seed: u64, purpose: &str, object: &[u64]) -> Noise {
+    pub(crate) fn new(seed: u64, purpose: &str, object: &[u64]) -> Noise {
         let sub_seed = sub_seed(seed, purpose, object);
         let key = u64::from_le_bytes(*sub_seed.first_chunk().expect("32 bytes"));
         Noise { key, moment: u64::MAX, repeats: 0, state: key }
     }
 
     /// Reseeds the generator for the virtual time `moment`.
-    pub(super) fn at(&mut self, moment: u64) -> &mut Noise {
+    pub(crate) fn at(&mut self, moment: u64) -> &mut Noise {
         self.repeats = if self.moment == moment { self.repeats + 1 } else { 0 };
         self.moment = moment;
         self.state = mix(self.key ^ mix(moment.wrapping_add(GOLDEN))) ^ mix(self.repeats);
