@@ -1,37 +1,74 @@
-//! The real node: drives `hearsay-core` with tokio, quinn, rustls and a store on disk. Also the client library, the
-//! certificates of a cluster, and the command line around them.
+//! The Hearsay node, a replicated key-value store, with its client library and command line.
 //!
-//! ```text
-//! cli -> config, certificates -> node -> driver -> Replica (hearsay-core)
-//!                                          |  \-> commit -> store (redb)
-//!                                          \----> transport: links, lanes, requests (quinn, rustls)
-//! client -> transport's other side
+//! The protocols are a pure state machine in [`hearsay_core`]. This crate connects that state
+//! machine to the network (QUIC with mutual TLS), the disk and the clocks.
+//!
+//! # Example
+//!
+//! This program writes a key to a running cluster. `hearsay certificates` generates the files that
+//! it reads. To embed a node instead, see [`node::run`].
+//!
+//! ```no_run
+//! use std::net::UdpSocket;
+//! use std::path::Path;
+//! use std::time::Duration;
+//!
+//! use hearsay_core::{ClientRequest, ClientResponse, Key, Level, NodeId, Value};
+//! use hearsay_node::certificates::Identity;
+//! use hearsay_node::client::ClientEndpoint;
+//!
+//! #[tokio::main(flavor = "current_thread")]
+//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     let identity = Identity::read(Path::new("client.pem"), Path::new("client.key"))?;
+//!     let authority = std::fs::read_to_string("ca.pem")?;
+//!     let socket = UdpSocket::bind("127.0.0.1:0")?;
+//!     let endpoint = ClientEndpoint::new(socket, &identity, &authority, "demo")?;
+//!
+//!     let timeout = Duration::from_secs(5);
+//!     let connection = endpoint.connect(NodeId(1), "127.0.0.1:7101".parse()?, timeout).await?;
+//!     let (key, value) = (Key(b"greeting".to_vec()), Value(b"hello".to_vec()));
+//!     let put = ClientRequest::Put { key, value, level: Level::Quorum };
+//!     let response = connection.request(&put, timeout).await?;
+//!     assert!(matches!(response, ClientResponse::Written { .. }));
+//!     endpoint.close().await;
+//!     Ok(())
+//! }
 //! ```
 //!
-//! Invariants:
-//! - *Durable first*: nothing that states a fact leaves before that fact is on the disk (`driver`, `commit`, `release`).
-//! - Who speaks is proven by its certificate, and refused before it can open a stream (`tls`, `names`, `transport`).
-//! - Everything that waits has a bound, and everything dropped or refused has a counter.
-//! - One current-thread runtime and two commit threads, and now and then one that brings a full journal into the table.
+//! # Modules
+//!
+//! | Module | Purpose |
+//! |---|---|
+//! | [`cli`] | The commands of `hearsay-node` |
+//! | [`client`] | The client library |
+//! | [`node`] | Starts and stops a node |
+//! | `driver` | The event loop around the state machine |
+//! | `transport` | QUIC links to peers, and the server side of the client protocol |
+//! | `storage` | Group commit, write-ahead journals and the redb table |
+//! | [`certificates`], [`names`], [`tls`] | Identities and authentication |
+//! | [`config`], [`clock_correction`] | Configuration files |
+//! | [`counters`], [`logs`] | Metrics and logging |
+//!
+//! # Invariants
+//!
+//! - *Durable first*: no message or response is sent before the state that it reports is on disk.
+//! - Every peer and client is authenticated by its certificate before it can open a stream.
+//! - Every queue and wait is bounded, and everything that is dropped or rejected is counted.
+//! - A node uses one current-thread Tokio runtime, two commit threads and, at times, a checkpoint
+//!   thread.
 
 pub mod certificates;
 pub mod cli;
 pub mod client;
-mod clock;
 pub mod clock_correction;
-mod commit;
 pub mod counters;
 mod driver;
-mod group;
-mod journal;
 pub mod logs;
 pub mod names;
 pub mod node;
-mod release;
-mod store;
-mod table;
+mod storage;
 pub mod tls;
 mod transport;
 
 pub use hearsay_node_config as config;
-pub use store::StoreError;
+pub use storage::store::StoreError;

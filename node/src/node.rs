@@ -10,15 +10,15 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
 
 use crate::certificates::{CertificateError, Identity};
-use crate::clock::Clock;
 use crate::clock_correction::{CorrectionError, CorrectionFile};
-use crate::commit::Committer;
 use crate::config::NodeConfig;
 use crate::counters::Counters;
+use crate::driver::clock::Clock;
 use crate::driver::{Driver, DriverError, INBOX_MAX};
 use crate::logs::LogRateLimiter;
 use crate::names::{self, Subject};
-use crate::store::{Store, StoreError};
+use crate::storage::commit::Committer;
+use crate::storage::store::{Store, StoreError};
 use crate::tls::{self, TlsError};
 use crate::transport::hello::{Hello, config_digest};
 use crate::transport::links::Links;

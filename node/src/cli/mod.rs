@@ -1,19 +1,19 @@
 //! The commands of `hearsay-node`, which `hearsay` also offers under the same names.
 
-mod asked;
 mod certificates;
 mod kv;
 mod node;
 mod ring;
+mod target;
 mod time;
 
-pub use asked::{AskedNode, RepairArgs};
 pub use certificates::CertificatesArgs;
 pub use kv::{KvArgs, KvCommand};
 pub use node::NodeArgs;
 #[cfg(feature = "planted-bugs")]
 pub use node::bug_name;
 pub use ring::{RingArgs, RingCommand};
+pub use target::{AskedNode, RepairArgs};
 pub use time::parse_time;
 
 use std::process::ExitCode;

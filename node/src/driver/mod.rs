@@ -16,6 +16,9 @@
 //! - When asked to stop, the driver rejects new requests and answers the accepted ones, subject to
 //!   a timeout.
 
+pub(crate) mod clock;
+mod release;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -28,25 +31,20 @@ use hearsay_core::{
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep_until;
 
-use crate::clock::Clock;
-use crate::commit::Committer;
 use crate::counters::Counters;
-use crate::release::ReleaseQueue;
-use crate::store::StoreError;
+use crate::driver::clock::Clock;
+use crate::driver::release::ReleaseQueue;
+use crate::storage::commit::Committer;
+use crate::storage::store::StoreError;
 use crate::transport::contest::Contest;
 use crate::transport::frames::LENGTH_BYTES;
 use crate::transport::links::{Links, Offer, Verdict};
 use crate::transport::requests::Responder;
+use crate::transport::settings::TURN_MAX;
 use crate::transport::{Arrival, Context, DialFailure, LinkChange, link};
 
 /// The capacity of the driver's inbox. Senders wait while it is full.
 pub(crate) const INBOX_MAX: usize = 1_024;
-/// The maximum number of arrivals in one driver turn, whose batches are committed together.
-///
-/// The network is served between turns, so the other side can process the first responses while
-/// this node produces the next. With 64 requests in flight, 32 uses 33% less CPU time per read than
-/// 8, and 64 delays the first responses too much.
-pub(crate) const TURN_MAX: usize = 32;
 /// The number of outputs waiting for the disk at which the driver stops taking input.
 const UNRELEASED_MAX: usize = 8_192;
 
@@ -378,5 +376,4 @@ fn log(event: Event) {
 }
 
 #[cfg(test)]
-#[path = "driver_tests.rs"]
 mod tests;

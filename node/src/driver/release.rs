@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use crate::commit::Ticket;
+use crate::storage::commit::Ticket;
 
 /// A queue of outputs in the order of their tickets.
 #[derive(Debug)]

@@ -10,9 +10,9 @@ use tokio::task::JoinHandle;
 
 use super::*;
 use crate::certificates::Authority;
-use crate::commit::SerialDisk;
-use crate::group::Group;
 use crate::logs::LogRateLimiter;
+use crate::storage::commit::SerialDisk;
+use crate::storage::group::Group;
 use crate::tls;
 use crate::transport::hello::{Hello, config_digest};
 use crate::transport::settings;

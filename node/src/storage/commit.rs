@@ -23,8 +23,8 @@ use hearsay_core::WriteBatch;
 use tokio::sync::Notify;
 
 use crate::counters::Counters;
-use crate::group::Group;
-use crate::store::{IN_FLIGHT_MAX, Store, StoreError};
+use crate::storage::group::Group;
+use crate::storage::store::{IN_FLIGHT_MAX, Store, StoreError};
 
 /// The CPU time slice that a commit thread requests, in nanoseconds. This is the kernel's minimum.
 const SLICE_NS: u64 = 100_000;

@@ -2,8 +2,8 @@
 //!
 //! The file is a header followed by a `wal-db` log with a checksum on every record. A record
 //! contains the group's number, the number of the first group that was not durable when it was
-//! written (8 bytes each, little-endian), and the [encoded group](crate::group). A group costs one
-//! write and one sync, whereas a redb commit writes and frees at least seven pages.
+//! written (8 bytes each, little-endian), and the [encoded group](crate::storage::group). A group
+//! costs one write and one sync, whereas a redb commit writes and frees at least seven pages.
 //!
 //! The file is never truncated. Once its groups are in the table, the journal starts a new
 //! *segment* that overwrites the previous one. Overwriting changes no file system metadata, and the

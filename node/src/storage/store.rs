@@ -1,8 +1,9 @@
 //! The on-disk store: a table with four write-ahead journals in front of it.
 //!
-//! Appending a group to a [journal](crate::journal) (`store.journal-0` to `-3`) costs one write and
-//! one sync. A commit of the [table](crate::table) (`store.redb`) writes one page per key and takes
-//! three to four times the CPU time, measured with groups of 8 and 32 writes.
+//! Appending a group to a [journal](crate::storage::journal) (`store.journal-0` to `-3`) costs one
+//! write and one sync. A commit of the [table](crate::storage::table) (`store.redb`) writes one
+//! page per key and takes three to four times the CPU time, measured with groups of 8 and 32
+//! writes.
 //!
 //! # Two groups in flight
 //!
@@ -49,11 +50,11 @@ use std::thread::JoinHandle;
 use hearsay_core::RecoveredState;
 use redb::DatabaseError;
 
-use crate::commit::{Disk, Place};
 use crate::counters::Counters;
-use crate::group::{Change, Group, decode};
-use crate::journal::{Journal, record_bytes};
-use crate::table::{Entries, Latest, Table, damaged, yield_cpu};
+use crate::storage::commit::{Disk, Place};
+use crate::storage::group::{Change, Group, decode};
+use crate::storage::journal::{Journal, record_bytes};
+use crate::storage::table::{Entries, Latest, Table, damaged, yield_cpu};
 
 /// The maximum number of groups in flight. Each uses its own journal.
 pub(crate) const IN_FLIGHT_MAX: usize = 2;

@@ -4,8 +4,8 @@ use hearsay_core::WriteBatch;
 use proptest::prelude::*;
 
 use super::*;
-use crate::journal::LOG_OFFSET;
-use crate::table::Table;
+use crate::storage::journal::LOG_OFFSET;
+use crate::storage::table::Table;
 
 fn put(key: &str, value: &str) -> WriteBatch {
     WriteBatch { puts: vec![(key.into(), value.into())], deletes: vec![] }

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `replica` | the replica's key | checksum, value |
 //! | `meta` | `next` | checksum, number of the first group that is not in the table |
-//! | `meta` | `lap` | checksum, number of the [segment](crate::store) that starts with that group |
+//! | `meta` | `lap` | checksum, number of the segment that starts with that group |
 //!
 //! redb detects a partly written commit and falls back to the previous one. Later corruption is
 //! detected when the table is read, by checksums and by counting the entries.
@@ -18,7 +18,7 @@ use redb::{
     TableError,
 };
 
-use crate::group::{Change, encode};
+use crate::storage::group::{Change, encode};
 
 /// The first 8 bytes of a BLAKE3 hash.
 type Checksum = u64;

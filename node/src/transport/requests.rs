@@ -15,9 +15,8 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::error::SendError;
 use tokio::time::timeout;
 
-use super::settings::{CLIENT_STREAMS_MAX, STREAM_TIMEOUT, code};
+use super::settings::{CLIENT_STREAMS_MAX, STREAM_TIMEOUT, TURN_MAX, code};
 use super::{Arrival, Context, frames};
-use crate::driver::TURN_MAX;
 use crate::names::Subject;
 
 /// The maximum size of a request frame. It is generous so that a slightly oversized value reaches

@@ -47,6 +47,12 @@ pub(crate) const CLIENTS_MAX: usize = 1_024;
 pub(crate) const REQUESTS_MAX: usize = 8_192;
 /// The maximum number of concurrent incoming handshakes per node.
 pub(crate) const HANDSHAKES_MAX: usize = 512;
+/// The maximum number of arrivals in one driver turn, whose batches are committed together.
+///
+/// The network is served between turns, so the other side can process the first responses while
+/// this node produces the next. With 64 requests in flight, 32 uses 33% less CPU time per read than
+/// 8, and 64 delays the first responses too much.
+pub(crate) const TURN_MAX: usize = 32;
 
 /// The application error codes for closing connections and resetting streams.
 pub(crate) mod code {
