@@ -68,7 +68,7 @@ fn a_power_cut_of_idle_nodes_does_not_take_effect() {
     let evidence = Faults::new()
         .inject(&mut world, &fault("f1", Fault::PowerCut { nodes: vec![n(1)], hold_ms: 0, torn: false, seed: 0 }));
     assert_eq!(evidence.bit, Some(false));
-    assert!(evidence.sentences.iter().any(|sentence| sentence == "Nothing was unsynced."), "{evidence:?}");
+    assert!(evidence.sentences.iter().any(|line| line == "Nothing was unsynced."), "{evidence:?}");
 }
 
 #[test]

@@ -175,8 +175,8 @@ fn pending_repairs_are_reported_when_replicas_do_not_converge() {
     assert_eq!(report.outcome, Outcome::NotConverged, "{}", render(&report));
     let pending = &report.pending;
     assert!(pending[0].contains(" behind ") && pending[0].contains("newest: "), "{pending:#?}");
-    assert!(pending.iter().any(|sentence| sentence.contains("merkle_interval is 0")), "{pending:#?}");
-    assert!(pending.iter().any(|sentence| sentence.contains(" s: 0 exchanges started")), "{pending:#?}");
+    assert!(pending.iter().any(|line| line.contains("merkle_interval is 0")), "{pending:#?}");
+    assert!(pending.iter().any(|line| line.contains(" s: 0 exchanges started")), "{pending:#?}");
     assert!(render(&report).contains("Still pending at the convergence deadline\n  n"), "{}", render(&report));
 }
 
