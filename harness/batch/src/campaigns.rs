@@ -4,53 +4,50 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use crate::campaign;
-use crate::plan::Plan;
+use hearsay_engine::non_members::all_nodes;
+use hearsay_plan::Plan;
+use hearsay_plan::campaign::{self, Campaign, PROCESSES_MAX};
 
-use super::super::run_args::{RunArgs, fits_processes};
+use crate::BatchError;
 
 /// Campaigns of one command.
 const CAMPAIGNS_MAX: usize = 1_000;
 
 /// A campaign that can be run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Chosen {
+#[non_exhaustive]
+pub struct Chosen {
     /// As it was typed or found in a folder; empty: it is that of the plan.
-    pub(super) typed: String,
+    pub typed: String,
     /// As it calls itself.
-    pub(super) name: String,
+    pub name: String,
 }
 
-/// Every campaign that is meant, in order, folders taken apart; or that of the plan. All of them are read now, so that a mistake in the last one does not
-/// show after hours.
-pub(super) fn choose(args: &RunArgs) -> Result<Vec<Chosen>, String> {
-    if let Some(path) = &args.plan {
-        let plan = Plan::load(path).map_err(|error| error.to_string())?;
-        return Ok(vec![Chosen { typed: String::new(), name: plan.campaign }]);
-    }
+/// Returns the campaign that a plan file belongs to.
+pub fn of_plan(path: &Path) -> Result<Chosen, BatchError> {
+    Ok(Chosen { typed: String::new(), name: Plan::load(path)?.campaign })
+}
+
+/// Expands directories, loads every campaign and passes it to `check`. This happens before the first
+/// run, so that an error in the last campaign does not appear hours later.
+pub fn choose<'a>(
+    arguments: impl IntoIterator<Item = &'a String>,
+    check: impl Fn(&Campaign) -> Result<(), BatchError>,
+) -> Result<Vec<Chosen>, BatchError> {
     let mut typed = Vec::new();
-    for given in args.campaign.iter().chain(&args.more) {
-        if is_folder(given) { typed.extend(files_in(given)?) } else { typed.push(given.clone()) }
+    for given in arguments {
+        if is_directory(given) { typed.extend(files_in(given)?) } else { typed.push(given.clone()) }
     }
     if typed.len() > CAMPAIGNS_MAX {
-        let count = typed.len();
-        return Err(format!(
-            "{count} campaigns are too many for one command\nhelp: run at most {CAMPAIGNS_MAX} at a time"
-        ));
+        return Err(BatchError::TooManyCampaigns(typed.len(), CAMPAIGNS_MAX));
     }
     let mut known: BTreeMap<String, String> = BTreeMap::new();
     let mut chosen = Vec::new();
     for typed in typed {
-        let campaign = campaign::load(&typed).map_err(|error| error.to_string())?;
-        if !args.sim {
-            fits_processes(&args.plan_of(&campaign, args.seed.unwrap_or_default()))?;
-        }
+        let campaign = campaign::load(&typed)?;
+        check(&campaign)?;
         if let Some(other) = known.insert(campaign.name.clone(), typed.clone()) {
-            return Err(format!(
-                "{other} and {typed} are both named `{}`, so their results could not be distinguished\n\
-                 help: list each campaign once, and give each a unique name in its `campaign` key",
-                campaign.name
-            ));
+            return Err(BatchError::DuplicateName(other, typed, campaign.name));
         }
         chosen.push(Chosen { typed, name: campaign.name });
     }
@@ -58,28 +55,34 @@ pub(super) fn choose(args: &RunArgs) -> Result<Vec<Chosen>, String> {
 }
 
 /// Whether a folder is meant. A campaign that ships is meant by its name whatever lies around.
-pub(super) fn is_folder(given: &str) -> bool {
+pub fn is_directory(given: &str) -> bool {
     hearsay_workloads::campaign(given).is_none() && Path::new(given).is_dir()
 }
 
 /// Campaign files that stand in a folder itself, by name.
-fn files_in(folder: &str) -> Result<Vec<String>, String> {
-    let unreadable = |error| format!("cannot read the directory {folder}: {error}");
+fn files_in(folder: &str) -> Result<Vec<String>, BatchError> {
+    let unreadable = |error| BatchError::ReadDirectory(folder.to_owned(), error);
     let mut files = Vec::new();
     for entry in fs::read_dir(folder).map_err(unreadable)? {
         let path = entry.map_err(unreadable)?.path();
         let is_campaign = path.extension().is_some_and(|ending| ending == "yaml" || ending == "yml") && path.is_file();
         if is_campaign {
-            let name = path.to_str().ok_or_else(|| format!("the file name {} is not valid UTF-8", path.display()))?;
+            let name = path.to_str().ok_or_else(|| BatchError::FileName(path.clone()))?;
             files.push(name.to_owned());
         }
     }
     files.sort();
     if files.is_empty() {
-        return Err(format!(
-            "the directory {folder} contains no campaign\n\
-             help: name a directory that contains .yaml or .yml files"
-        ));
+        return Err(BatchError::EmptyDirectory(folder.to_owned()));
     }
     Ok(files)
+}
+
+/// Checks that the plan has few enough nodes to run each as a process.
+pub fn fits_processes(plan: &Plan) -> Result<(), BatchError> {
+    let nodes = all_nodes(plan).len();
+    if nodes > usize::from(PROCESSES_MAX) {
+        return Err(BatchError::TooManyNodes(plan.campaign.clone(), nodes));
+    }
+    Ok(())
 }

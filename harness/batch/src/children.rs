@@ -1,14 +1,16 @@
-//! Processes of this program, one after the other, to which signals are passed on.
+//! Children of this program, one after the other, to which signals are passed on.
 
-use std::fmt;
 use std::io::Read;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitStatus};
 use std::sync::mpsc;
-use std::thread;
+use std::{fmt, thread};
 
-use nix::sys::signal::{SigSet, Signal, kill};
+use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+
+use crate::BatchError;
+use crate::signals::block_signals;
 
 enum Heard {
     Signal(Signal),
@@ -16,12 +18,12 @@ enum Heard {
 }
 
 /// A process that has ended.
-pub(super) struct Ended {
+pub(crate) struct Ended {
     /// `None`: a signal ended it.
-    pub(super) code: Option<u8>,
+    pub(crate) code: Option<u8>,
     status: Option<ExitStatus>,
     /// What it printed, where that was asked for.
-    pub(super) printed: Vec<u8>,
+    pub(crate) printed: Vec<u8>,
 }
 
 impl fmt::Display for Ended {
@@ -35,18 +37,17 @@ impl fmt::Display for Ended {
 }
 
 /// Starts processes and waits for them.
-pub(super) struct Processes {
+pub struct Children {
     sender: mpsc::Sender<Heard>,
     heard: mpsc::Receiver<Heard>,
     /// Whether a signal came.
-    pub(super) interrupted: bool,
+    pub(crate) interrupted: bool,
 }
 
-impl Processes {
+impl Children {
     /// Blocks the signals that end a run, for good.
-    pub(super) fn new() -> nix::Result<Processes> {
-        let signals: SigSet = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP].into_iter().collect();
-        signals.thread_block()?;
+    pub fn new() -> Result<Children, BatchError> {
+        let signals = block_signals()?;
         let (sender, heard) = mpsc::channel();
         let for_signals = sender.clone();
         // Lives as long as this process.
@@ -57,14 +58,14 @@ impl Processes {
                 }
             }
         });
-        Ok(Processes { sender, heard, interrupted: false })
+        Ok(Children { sender, heard, interrupted: false })
     }
 
     /// Runs the command to its end. It ends with this process, whatever ends that.
-    pub(super) fn run(&mut self, mut command: Command) -> std::io::Result<Ended> {
+    pub(crate) fn run(&mut self, mut command: Command) -> Result<Ended, BatchError> {
         command.arg("--end-with").arg(std::process::id().to_string());
         // Ctrl-C reaches this process alone, which passes it on.
-        let mut child = command.process_group(0).spawn()?;
+        let mut child = command.process_group(0).spawn().map_err(BatchError::Spawn)?;
         let pid = Pid::from_raw(i32::try_from(child.id()).expect("a process ID fits in an i32"));
         let sender = self.sender.clone();
         thread::spawn(move || {

@@ -1,28 +1,31 @@
-//! Many runs for a team that reads the result in the morning: reports that continuous integration knows, several campaigns in one go,
-//! shards on many machines, and their results joined again.
+//! Batches: many seeds of a campaign, several campaigns in one command, and shards on several
+//! machines.
 //!
 //! ```text
-//! hearsay run A B --junit F         command: checks all, then starts a process for each campaign
-//!   hearsay run A --hand-over T     recorder: counts the runs, leaves the tally in T
+//! hearsay run A B --junit F       runner: starts one child process per campaign
+//!   hearsay run A --hand-over T   seeds: runs the seeds; Recorder: writes their tally to T
 //!   hearsay run B --hand-over T
-//!                                   outputs: JUnit, summary, results, annotations, known findings
-//! hearsay merge DIR                 merge: the same outputs from the results of many machines
+//!                                 reports: JUnit, summary, results file, known findings
+//! hearsay merge DIR               reports::merge: the same reports from several machines
 //! ```
+//!
+//! This crate prints nothing and does not parse arguments. The caller supplies the commands of
+//! child processes and receives progress through callbacks.
 
-mod campaigns;
-mod command;
-mod hand_over;
-mod heartbeat;
-mod known;
-mod merge;
-mod outputs;
-mod process;
+pub mod campaigns;
+mod children;
+mod error;
 mod recorder;
-mod results;
-mod words;
+pub mod reports;
+pub mod runner;
+pub mod seeds;
+mod shard;
+mod signals;
+mod tally_file;
 
-pub(super) use command::{run, wanted};
-pub(super) use hand_over::{expect_tally, tell_failure};
-pub(super) use heartbeat::Heartbeat;
-pub(super) use merge::{MergeArgs, run as merge};
-pub(super) use recorder::Recorder;
+pub use children::Children;
+pub use error::{BatchError, FormatError};
+pub use recorder::Recorder;
+pub use shard::{SHARDS_MAX, Seeds, Shard, ShardError};
+pub use signals::{block_signals, watch_signals};
+pub use tally_file::{record_failure, set_tally_file};

@@ -6,20 +6,21 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 /// Most shards of a night.
-pub(super) const SHARDS_MAX: u64 = 1_000;
+pub const SHARDS_MAX: u64 = 1_000;
 
 /// Part `number` of `of`, the first being 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Shard {
+#[non_exhaustive]
+pub struct Shard {
     /// How many there are.
-    pub(super) of: u64,
+    pub of: u64,
     /// Which this is.
-    pub(super) number: u64,
+    pub number: u64,
 }
 
 impl Shard {
     /// All there is.
-    pub(super) const WHOLE: Shard = Shard { of: 1, number: 1 };
+    pub const WHOLE: Shard = Shard { of: 1, number: 1 };
 }
 
 impl fmt::Display for Shard {
@@ -28,21 +29,27 @@ impl fmt::Display for Shard {
     }
 }
 
-impl FromStr for Shard {
-    type Err = String;
+/// The text does not name a shard.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected K/N, such as 2/3, where K is from 1 to N and N is at most {SHARDS_MAX}")]
+#[non_exhaustive]
+pub struct ShardError;
 
-    fn from_str(text: &str) -> Result<Shard, String> {
+impl FromStr for Shard {
+    type Err = ShardError;
+
+    fn from_str(text: &str) -> Result<Shard, ShardError> {
         let parts = text.split_once('/').and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
         match parts {
             Some((number, of)) if (1..=of).contains(&number) && of <= SHARDS_MAX => Ok(Shard { of, number }),
-            _ => Err(format!("expected K/N, such as 2/3, where K is from 1 to N and N is at most {SHARDS_MAX}")),
+            _ => Err(ShardError),
         }
     }
 }
 
 /// Seeds at equal distances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Seeds {
+pub struct Seeds {
     first: Option<u64>,
     step: u64,
     count: u64,
@@ -50,7 +57,7 @@ pub(super) struct Seeds {
 
 impl Seeds {
     /// Those of `first`, `first + 1`, ... (`count` in all) that belong to the shard.
-    pub(super) fn new(first: u64, count: u64, shard: Option<Shard>) -> Seeds {
+    pub fn new(first: u64, count: u64, shard: Option<Shard>) -> Seeds {
         let Shard { of, number } = shard.unwrap_or(Shard::WHOLE);
         // A seed belongs to the shard that its remainder names.
         let skipped = (number % of + of - first % of) % of;
@@ -59,12 +66,12 @@ impl Seeds {
     }
 
     /// How many there are, those beyond the largest number included.
-    pub(super) fn count(&self) -> u64 {
+    pub fn count(&self) -> u64 {
         self.count
     }
 
     /// The one at `index`, from 0; `None` behind the last.
-    pub(super) fn get(&self, index: u64) -> Option<u64> {
+    pub fn get(&self, index: u64) -> Option<u64> {
         let offset = index.checked_mul(self.step).filter(|_| index < self.count)?;
         self.first?.checked_add(offset)
     }

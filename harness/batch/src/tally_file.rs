@@ -5,16 +5,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::store::{StoreError, load_json, write_json};
+use hearsay_report::night::CampaignTally;
 use serde::{Deserialize, Serialize};
-
-use crate::exit::Outcome;
-use crate::report::night::CampaignTally;
-use crate::store::{StoreError, load_json, write_json};
 
 /// What is in the file.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum HandOver {
+pub(crate) enum HandOver {
     /// The runs came to their end.
     Tally(CampaignTally),
     /// Why they did not.
@@ -25,17 +24,17 @@ pub(super) enum HandOver {
 static EXPECTED: OnceLock<PathBuf> = OnceLock::new();
 
 /// From now on a failure of this process is told there.
-pub(in crate::cli) fn expect_tally(path: &Path) {
+pub fn set_tally_file(path: &Path) {
     EXPECTED.get_or_init(|| path.to_owned());
 }
 
 /// Leaves the tally, if anybody waits for one.
-pub(super) fn leave(tally: &CampaignTally) -> Result<(), StoreError> {
+pub(crate) fn leave(tally: &CampaignTally) -> Result<(), StoreError> {
     EXPECTED.get().map_or(Ok(()), |path| write_json(path, &HandOver::Tally(tally.clone())))
 }
 
 /// Leaves the reason why there is no tally, if anybody waits for one and there is none.
-pub(in crate::cli) fn tell_failure(error: &dyn std::fmt::Display) {
+pub fn record_failure(error: &dyn std::fmt::Display) {
     if let Some(path) = EXPECTED.get().filter(|path| !path.exists()) {
         // The exit code tells the same in fewer words.
         let _ = write_json(path, &HandOver::Failed(error.to_string()));
@@ -43,7 +42,7 @@ pub(in crate::cli) fn tell_failure(error: &dyn std::fmt::Display) {
 }
 
 /// Leaves a tally that ends with the failure that was told.
-pub(super) fn leave_rest(tally: &mut CampaignTally) {
+pub(crate) fn leave_rest(tally: &mut CampaignTally) {
     let failure = EXPECTED.get().and_then(|path| load_json(path).ok().flatten());
     if let Some(HandOver::Failed(error)) = failure {
         tally.fall_short("the harness failed", Outcome::HarnessFailed, &error);
@@ -52,7 +51,7 @@ pub(super) fn leave_rest(tally: &mut CampaignTally) {
 }
 
 /// What was left, and nothing is left of it.
-pub(super) fn take(path: &Path) -> Option<HandOver> {
+pub(crate) fn take(path: &Path) -> Option<HandOver> {
     let left = load_json(path).ok().flatten();
     let _ = fs::remove_file(path);
     left

@@ -9,7 +9,7 @@ use std::fmt::Write;
 /// Escapes control characters other than newline, and disarms GitHub workflow commands.
 ///
 /// The runner recognizes `::` at the start of a line, after any white space, and `##[` anywhere.
-pub(super) fn text(text: &str) -> String {
+pub fn text(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     let mut only_blanks_so_far = true;
     for (at, c) in text.char_indices() {
@@ -31,7 +31,7 @@ pub(super) fn text(text: &str) -> String {
 /// Escapes the same characters in one line of JSON, without changing the value that it encodes.
 ///
 /// In compact JSON, all of them can occur only inside strings, where `\uXXXX` is valid.
-pub(super) fn json(json: &str) -> String {
+pub fn json(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
     for c in json.chars() {
         if is_unsafe(c) || c == '[' && escaped.ends_with("##") {

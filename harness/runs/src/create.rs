@@ -3,21 +3,21 @@
 use std::os::unix::fs::lchown;
 use std::path::Path;
 
+use hearsay_engine::store::RunDirectory;
+use hearsay_plan::Plan;
 use nix::unistd::Uid;
 
-use crate::plan::Plan;
-use crate::store::RunDirectory;
+use crate::RunsError;
 
 /// Makes the directory of a run, and gives what was made for it to the user that called sudo. Folders are enough: who owns them may also
 /// replace what is in them.
 ///
 /// # Errors
 /// The store can't be written, with the mend.
-pub(super) fn make_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, String> {
+pub fn make_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, RunsError> {
     let is_new = !store.exists();
     let time = jiff::Zoned::now().strftime("%Y%m%dT%H%M%S").to_string();
-    let directory = RunDirectory::create(store, &plan.campaign, &time, plan.seed)
-        .map_err(|error| format!("{error}\nhelp: choose a writable directory with --store"))?;
+    let directory = RunDirectory::create(store, &plan.campaign, &time, plan.seed).map_err(RunsError::Create)?;
     give_back(is_new.then_some(store), &store.join("latest"), &directory);
     Ok(directory)
 }

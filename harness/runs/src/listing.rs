@@ -1,73 +1,49 @@
-//! `hearsay runs`: what is in the store, and what of it may go.
+//! Lists the runs in a store, and deletes old runs.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::time::Duration;
+use std::{fs, io};
 
-use clap::Args;
 use comfy_table::{CellAlignment, Table, presets};
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::RunReport;
+use hearsay_engine::store::{RunDirectory, load_json};
+use hearsay_report::counted;
 use serde::Serialize;
 
-use crate::exit::Outcome;
-use crate::report::RunReport;
-use crate::store::{RunDirectory, load_json};
-
-use super::directory::StoreArgs;
-use super::{counted, failed, misused, print, print_json};
-
-/// Which runs, and what becomes of them.
-#[derive(Clone, Debug, Args)]
-pub(super) struct RunsArgs {
-    #[command(flatten)]
-    store: StoreArgs,
-    /// Select only the runs of this campaign
-    #[arg(long, value_name = "NAME")]
-    campaign: Option<String>,
-    /// Select only the runs that had an unexpected result or did not finish
-    #[arg(long)]
-    failures: bool,
-    /// Delete all selected runs except the newest N
-    #[arg(long, value_name = "N")]
-    keep: Option<usize>,
-    /// With --keep: never delete a run that had an unexpected result or did not finish
-    #[arg(long, requires = "keep", conflicts_with = "failures")]
-    keep_failures: bool,
-    /// Print the runs as one JSON object
-    #[arg(long)]
-    json: bool,
-}
+use crate::RunsError;
 
 /// A run that wrote nothing for so long has ended: metrics are written every second.
 const UNDER_WAY_WITHIN: Duration = Duration::from_secs(60);
 
 /// A stored run.
 #[derive(Debug, Serialize)]
-pub(super) struct Stored {
-    pub(super) campaign: String,
+pub struct Stored {
+    /// The name of its campaign.
+    pub campaign: String,
     /// When it began, as local time: `20261123T171103`.
-    pub(super) time: String,
+    pub(crate) time: String,
     /// Unknown of a run that did not end.
-    pub(super) seed: Option<u64>,
-    pub(super) simulated: bool,
+    pub(crate) seed: Option<u64>,
+    pub(crate) simulated: bool,
     /// `None`: it did not end, or is still under way.
-    pub(super) outcome: Option<Outcome>,
+    pub(crate) outcome: Option<Outcome>,
     /// How long its cluster ran, simulated or real.
-    pub(super) seconds: Option<u64>,
-    pub(super) bytes: u64,
-    pub(super) directory: PathBuf,
+    pub(crate) seconds: Option<u64>,
+    pub(crate) bytes: u64,
+    pub(crate) directory: PathBuf,
 }
 
 impl Stored {
     /// When it began, for people: `2026-11-23 17:11:03`.
-    pub(super) fn began(&self) -> String {
+    pub(crate) fn began(&self) -> String {
         let (date, time) = self.time.split_at(8);
         let time = &time[1..];
         format!("{}-{}-{} {}:{}:{}", &date[..4], &date[4..6], &date[6..], &time[..2], &time[2..4], &time[4..])
     }
 
-    pub(super) fn is_failure(&self) -> bool {
+    /// Whether the run had an unexpected result or did not finish.
+    pub fn is_failure(&self) -> bool {
         self.outcome != Some(Outcome::AsExpected)
     }
 
@@ -82,60 +58,40 @@ impl Stored {
 
 /// What `--json` prints.
 #[derive(Debug, Serialize)]
-struct Runs {
+pub struct Listing {
     runs: Vec<Stored>,
     /// Those that were removed.
     removed: Vec<Stored>,
 }
 
-/// Lists the runs, the newest first, and removes what is not to be kept.
-pub(super) fn run(args: &RunsArgs) -> ExitCode {
-    let found = match stored(args.store.path()) {
-        Ok(found) => found,
-        Err(error) => {
-            return misused(&format!(
-                "cannot read the store {}: {error}\n\
-             help: name the directory in which `hearsay run` stored its runs",
-                args.store.path().display()
-            ));
-        }
-    };
-    let is_meant = |run: &Stored| {
-        args.campaign.as_ref().is_none_or(|name| *name == run.campaign) && (!args.failures || run.is_failure())
-    };
+/// Deletes all of the `selected` runs except the first `keep`. Runs that are still in progress are
+/// never deleted, and neither are failures if `keep_failures` is set.
+pub fn prune(
+    store: &Path,
+    selected: Vec<Stored>,
+    keep: Option<usize>,
+    keep_failures: bool,
+) -> Result<Listing, RunsError> {
     let (mut runs, mut removed) = (Vec::new(), Vec::new());
-    for run in found.into_iter().filter(is_meant) {
-        let is_kept = args.keep.is_none_or(|most| runs.len() < most)
-            || args.keep_failures && run.is_failure()
-            || run.may_be_under_way();
+    for run in selected {
+        let is_kept =
+            keep.is_none_or(|most| runs.len() < most) || keep_failures && run.is_failure() || run.may_be_under_way();
         if is_kept {
             runs.push(run);
             continue;
         }
-        if let Err(error) = fs::remove_dir_all(&run.directory) {
-            return failed(&format!("cannot delete {}: {error}", run.directory.display()));
-        }
+        fs::remove_dir_all(&run.directory).map_err(|error| RunsError::Delete(run.directory.clone(), error))?;
         removed.push(run);
     }
-    if !removed.is_empty()
-        && let Err(error) = mend_latest(args.store.path())
-    {
-        return failed(&format!(
-            "cannot link {} to the newest run: {error}",
-            args.store.path().join("latest").display()
-        ));
+    if !removed.is_empty() {
+        mend_latest(store).map_err(|error| RunsError::LinkLatest(store.join("latest"), error))?;
     }
-    let all = Runs { runs, removed };
-    if args.json {
-        print_json(&all);
-    } else {
-        print(&all.text());
-    }
-    ExitCode::SUCCESS
+    Ok(Listing { runs, removed })
 }
 
-impl Runs {
-    fn text(&self) -> String {
+impl Listing {
+    /// Renders the listing as a table.
+    pub fn text(&self) -> String {
         let mut table = Table::new();
         table.load_style(presets::NOTHING);
         table.set_header(["started", "campaign", "seed", "", "verdict", "MB", "run"]);
@@ -172,12 +128,17 @@ fn begun_at(name: &str) -> Option<&str> {
     is_time.then_some(time)
 }
 
-pub(super) fn megabytes(bytes: u64) -> String {
+pub(crate) fn megabytes(bytes: u64) -> String {
     format!("{:.1}", bytes as f64 / 1e6)
 }
 
+/// Returns all runs in the store, newest first.
+pub fn stored(store: &Path) -> Result<Vec<Stored>, RunsError> {
+    read_store(store).map_err(|error| RunsError::ReadStore(store.to_owned(), error))
+}
+
 /// All runs, the newest first. A folder without a plan is none, and is left alone.
-pub(super) fn stored(store: &Path) -> io::Result<Vec<Stored>> {
+pub(crate) fn read_store(store: &Path) -> io::Result<Vec<Stored>> {
     let mut runs = Vec::new();
     for campaign in folders(store)? {
         for directory in folders(&campaign)? {
@@ -231,7 +192,7 @@ fn mend_latest(store: &Path) -> io::Result<()> {
         return Ok(());
     }
     fs::remove_file(&latest)?;
-    let Some(newest) = stored(store)?.into_iter().next() else { return Ok(()) };
+    let Some(newest) = read_store(store)?.into_iter().next() else { return Ok(()) };
     let target = newest.directory.strip_prefix(store).expect("runs are in the store");
     std::os::unix::fs::symlink(target, latest)
 }

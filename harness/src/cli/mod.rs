@@ -1,60 +1,36 @@
-//! The command line: one definition per flag. Results go to stdout, progress and errors to stderr.
+//! The command line: its definition, and the dispatch to each command.
 //!
-//! Exit codes: those of [`crate::exit::Outcome`], and 64 for bad usage or a bad campaign, plan or history file.
+//! Results go to stdout, and progress and errors go to stderr. The exit codes are those of
+//! [`Outcome`], and 64 for invalid usage or an invalid input file.
 
-mod check;
-mod check_history;
-mod claims;
-mod compare;
-mod convert;
-mod directory;
-mod doctor;
-mod escape;
-mod findings;
+mod analysis;
 mod history;
 mod init;
-mod inspect;
-mod list;
-mod maelstrom;
-mod manual;
-mod models;
-mod night;
-mod overlay;
-mod owner;
-#[cfg(feature = "planted-bugs")]
-mod planted;
-#[cfg(feature = "planted-bugs")]
-mod planted_shrink;
-mod promises;
-mod report;
+mod lab;
+mod output;
+mod paths;
+#[cfg_attr(not(sandbox), path = "platform/portable.rs")]
+mod platform;
+mod reference;
 mod run;
-mod run_args;
-mod runs;
-mod runs_page;
-mod schema;
-mod seeds;
-mod serve;
-mod shard;
-mod shrink;
-mod shrink_real;
-mod sim;
-mod strongest;
-mod subject;
-mod trace;
+#[cfg_attr(not(sandbox), path = "sandboxed/unsupported.rs")]
+mod sandboxed;
+mod store;
 
 use std::ffi::OsString;
-use std::io::{ErrorKind, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::{Parser, Subcommand};
+use hearsay_engine::exit::Outcome;
 
-use crate::bench;
-use crate::exit::{EXIT_USAGE, Outcome};
-use crate::report::{Layout, RunReport, verdict_line};
-use crate::sandbox::{self, Role};
+use analysis::{shrink, trace};
+use history::{check, convert, inspect};
+use lab::{overlay, promises};
+use output::{Verbosity, failed};
+use reference::{list, manual, schema};
+use sandboxed::{bench, claims, doctor, maelstrom, subject};
+use store::{report, runs, serve};
 
 /// Hearsay is a Jepsen-style chaos testing harness. It runs a cluster, injects network, process,
 /// clock and disk faults, and checks the operations that clients observed.
@@ -133,9 +109,9 @@ enum Command {
     /// Create an example server, client, subject and campaign to start from
     Init(init::InitArgs),
     /// Run a campaign or a saved plan, on real processes in a sandbox or in the simulator
-    Run(Box<run_args::RunArgs>),
+    Run(Box<run::RunArgs>),
     /// Combine the results of `run --results` from several machines into one report
-    Merge(night::MergeArgs),
+    Merge(run::merge::MergeArgs),
     /// Check a stored run again, or check a history from any system
     Check(Box<check::CheckArgs>),
     /// Convert a history to JSON Lines, Jepsen's EDN or text
@@ -164,7 +140,7 @@ enum Command {
     Promises(Box<promises::PromisesArgs>),
     /// Check that the campaigns detect every planted (deliberately injected) bug
     #[cfg(feature = "planted-bugs")]
-    Planted(planted::PlantedArgs),
+    Planted(lab::planted::PlantedArgs),
     /// Read and write keys in a running cluster
     Kv(hearsay_node::cli::KvArgs),
     /// Show the ring of a running cluster, or remove a member from it
@@ -202,31 +178,24 @@ enum Command {
 pub fn main() -> ExitCode {
     // A panic is the harness's own failure, whatever code the runtime would give it.
     match catch_unwind(AssertUnwindSafe(dispatch)) {
-        Ok(_) if RESULTS_LOST.load(Ordering::Relaxed) => ExitCode::from(Outcome::HarnessFailed.exit_code()),
+        Ok(_) if output::results_lost() => ExitCode::from(Outcome::HarnessFailed.exit_code()),
         Ok(code) => code,
         Err(_) => ExitCode::from(Outcome::HarnessFailed.exit_code()),
     }
 }
 
 fn dispatch() -> ExitCode {
-    let inside = match sandbox::resume() {
+    let inside = match platform::resume() {
         Ok(inside) => inside,
         Err(error) => return failed(&error),
     };
     // Told before the arguments are understood: a mistake in them is an answer for a program, too.
-    JSON.store(std::env::args_os().any(|argument| argument == "--json"), Ordering::Relaxed);
+    output::set_json(std::env::args_os().any(|argument| argument == "--json"));
     let cli = match parse() {
         Ok(cli) => cli,
-        Err(error) => {
-            print_usage_error(&error);
-            if !error.use_stderr() {
-                return ExitCode::SUCCESS;
-            }
-            tell_programs("bad-usage", &error, EXIT_USAGE);
-            return ExitCode::from(EXIT_USAGE);
-        }
+        Err(error) => return output::usage_error(&error),
     };
-    let _ = VERBOSITY.set(match (cli.quiet, cli.verbose) {
+    output::set_verbosity(match (cli.quiet, cli.verbose) {
         (true, _) => Verbosity::Quiet,
         (false, false) => Verbosity::Normal,
         (false, true) => Verbosity::Verbose,
@@ -234,7 +203,7 @@ fn dispatch() -> ExitCode {
     match cli.command {
         Command::Init(args) => init::run(&args),
         Command::Run(args) => run::run(&args, inside),
-        Command::Merge(args) => night::merge(&args),
+        Command::Merge(args) => run::merge::run(&args),
         Command::Check(args) => check::run(&args),
         Command::Convert(args) => convert::run(&args),
         Command::Inspect(args) => inspect::run(&args),
@@ -249,204 +218,30 @@ fn dispatch() -> ExitCode {
         Command::List(args) => list::run(&args),
         Command::Promises(args) => promises::run(&args),
         #[cfg(feature = "planted-bugs")]
-        Command::Planted(args) => planted::run(&args),
+        Command::Planted(args) => lab::planted::run(&args),
         Command::Kv(args) => args.run(),
         Command::Ring(args) => args.run(),
         Command::Repair(args) => args.run(),
         Command::Node(args) => {
-            // The allocator asks for huge pages for the simulator's sake. A node only grows by them, and serves as well if this fails.
-            let _ = nix::sys::prctl::set_thp_disable(true);
+            platform::disable_huge_pages();
             args.run()
         }
         Command::Certificates(args) => args.run(),
-        Command::Bench(args) => bench::run(&args).unwrap_or_else(|error| failed(&format!("{error:#}"))),
+        Command::Bench(args) => bench::run(&args),
         Command::Claims(args) => claims::run(&args),
         Command::Overlay(args) => overlay::run(&args),
         Command::Schema(args) => schema::run(&args),
         Command::Completions(args) => manual::completions(&args),
         Command::Manual(args) => manual::manual(&args),
-        Command::BenchInside(args) => {
-            let enter = || {
-                run::end_with(nix::unistd::getppid().as_raw())?;
-                sandbox::enter().map_err(|error| error.to_string())
-            };
-            match inside.map_or_else(enter, |sandbox| Ok(Role::Inside(sandbox))) {
-                Ok(Role::Inside(sandbox)) => {
-                    bench::run_inside(&args, &sandbox).unwrap_or_else(|error| failed(&format!("{error:#}")))
-                }
-                Ok(Role::Supervisor(code)) => code,
-                Err(error) => failed(&error),
-            }
-        }
-        Command::BenchSimulated(args) => match bench::measure_size(&args) {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => failed(&format!("{error:#}")),
-        },
-        Command::BenchEchoServer(args) => match bench::serve_echo(&args) {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => failed(&format!("{error:#}")),
-        },
+        Command::BenchInside(args) => bench::run_inside(&args, inside),
+        Command::BenchSimulated(args) => bench::run_simulated(&args),
+        Command::BenchEchoServer(args) => bench::run_echo_server(&args),
     }
 }
 
-/// Prints clap's help or error. Colors are omitted if the message may quote an unsafe argument.
-fn print_usage_error(error: &clap::Error) {
-    let is_unsafe = |argument: &str| argument.contains('\n') || escape::text(argument) != argument;
-    if error.use_stderr() && std::env::args_os().any(|argument| is_unsafe(&argument.to_string_lossy())) {
-        print_stderr(error.to_string().trim_end());
-    } else {
-        // If printing fails, there is no other channel to report that on.
-        let _ = error.print();
-    }
-}
-
-/// Results went nowhere: the run must not look green.
-static RESULTS_LOST: AtomicBool = AtomicBool::new(false);
-
-/// How much is said.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verbosity {
-    Quiet,
-    Normal,
-    Verbose,
-}
-
-static VERBOSITY: OnceLock<Verbosity> = OnceLock::new();
-
-fn verbosity() -> Verbosity {
-    VERBOSITY.get().copied().unwrap_or(Verbosity::Normal)
-}
-
-/// The flag that gives a child process the verbosity of this one.
-fn verbosity_flag() -> Option<&'static str> {
-    match verbosity() {
-        Verbosity::Quiet => Some("--quiet"),
-        Verbosity::Normal => None,
-        Verbosity::Verbose => Some("--verbose"),
-    }
-}
-
-/// Prints text that accompanies a result, unless `--quiet` or `--json` is given.
-fn announce(text: &str) {
-    if verbosity() != Verbosity::Quiet && !JSON.load(Ordering::Relaxed) {
-        print(text);
-    }
-}
-
-/// A result whose last line is the verdict.
-fn print_result(text: &str) {
-    match verbosity() {
-        Verbosity::Quiet => print(&format!("{}\n", text.trim_end().lines().last().unwrap_or_default())),
-        Verbosity::Normal | Verbosity::Verbose => print(text),
-    }
-}
-
-/// A count with its noun, such as `1 run` or `2 runs`.
-fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
-/// Like [`announce`], for prose that is wrapped to the width of the terminal.
-fn announce_wrapped(text: &str) {
-    announce(&Layout::terminal().wrap(text));
-}
-
-/// Prints a summary at the width of the terminal, or as one line with `--quiet`.
-fn print_summary(text: &str) {
-    match verbosity() {
-        Verbosity::Quiet => print(&one_line(text)),
-        Verbosity::Normal | Verbosity::Verbose => print(&Layout::terminal().wrap(text)),
-    }
-}
-
-/// The last line of a summary, followed by the `evidence:` and `replay:` lines that precede it.
-fn one_line(summary: &str) -> String {
-    let mut lines = summary.trim_end().lines().rev();
-    let last = lines.next().unwrap_or_default();
-    let mut parts: Vec<&str> =
-        lines.take_while(|line| line.starts_with("evidence: ") || line.starts_with("replay: ")).collect();
-    parts.push(last);
-    parts.reverse();
-    parts.join("; ") + "\n"
-}
-
-/// Prints the report of a run whose heading was already announced.
-fn print_report(report: &RunReport) {
-    print(&match verbosity() {
-        Verbosity::Quiet => verdict_line(report),
-        level => Layout::terminal().run_details(report, level == Verbosity::Verbose),
-    });
-}
-
-/// Prints to stdout, with control characters and workflow commands escaped.
-fn print(text: &str) {
-    print_verbatim(&escape::text(text));
-}
-
-/// Prints text that is already safe, such as an annotation. A closed pipe (`| head`) is not an error.
-fn print_verbatim(text: &str) {
-    let mut out = std::io::stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
-        Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-            print_error(&format!("cannot write the results to standard output: {error}"));
-            RESULTS_LOST.store(true, Ordering::Relaxed);
-        }
-        _ => {}
-    }
-}
-
-fn print_json<T: serde::Serialize>(value: &T) {
-    let json = serde_json::to_string(value).expect("reports always serialize");
-    print_verbatim(&(escape::json(&json) + "\n"));
-}
-
-/// Prints a line to stderr, with control characters and workflow commands escaped.
-fn print_stderr(line: &str) {
-    // If stderr is closed, there is no other channel to report that on.
-    let _ = std::io::stderr().write_all((escape::text(line) + "\n").as_bytes());
-}
-
-/// Prints an error to stderr. The caller chooses the exit code.
-fn print_error(error: &dyn std::fmt::Display) {
-    print_stderr(&format!("error: {error}"));
-}
-
-/// Prints a warning to stderr.
-fn warn(warning: &dyn std::fmt::Display) {
-    print_stderr(&format!("warning: {warning}"));
-}
-
-/// Whether results are for a program.
-static JSON: AtomicBool = AtomicBool::new(false);
-
-/// What ended the command before it had a result of its own, as the one JSON object that `--json` promises.
-#[derive(serde::Serialize)]
-struct Ended<'a> {
-    outcome: &'a str,
-    exit_code: u8,
-    error: String,
-}
-
-fn tell_programs(outcome: &str, error: &dyn std::fmt::Display, exit_code: u8) {
-    if JSON.load(Ordering::Relaxed) {
-        print_json(&Ended { outcome, exit_code, error: error.to_string() });
-    }
-}
-
-/// Reports an error in the command line or in an input file, and returns exit code 64.
-fn misused(error: &dyn std::fmt::Display) -> ExitCode {
-    print_error(error);
-    tell_programs("bad-usage", error, EXIT_USAGE);
-    ExitCode::from(EXIT_USAGE)
-}
-
-/// Reports a failure of Hearsay itself, and returns exit code 70.
-fn failed(error: &dyn std::fmt::Display) -> ExitCode {
-    print_error(error);
-    night::tell_failure(error);
-    let exit_code = Outcome::HarnessFailed.exit_code();
-    tell_programs("harness-failed", error, exit_code);
-    ExitCode::from(exit_code)
+/// The number of CPU cores that this process may use, which is the default of `--jobs`.
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 #[cfg(test)]
@@ -456,12 +251,6 @@ mod tests {
     #[test]
     fn the_definitions_fit_together() {
         <Cli as clap::CommandFactory>::command().debug_assert();
-    }
-
-    #[test]
-    fn a_quiet_summary_is_its_verdict_with_the_evidence_and_the_replay_command() {
-        assert_eq!(one_line("2 runs\nevidence: a\nreplay: b\nverdict: c\n"), "verdict: c; evidence: a; replay: b\n");
-        assert_eq!(one_line("replay: b\n2 runs\nverdict: c\n"), "verdict: c\n");
     }
 
     #[test]

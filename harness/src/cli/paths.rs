@@ -4,8 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-
-use crate::store::plain_or_packed;
+use hearsay_engine::store::plain_or_packed;
 
 /// Names that a message lists.
 const NAMED_MAX: usize = 5;

@@ -39,12 +39,12 @@ impl Mistake {
     }
 
     /// A range that does not have exactly two elements.
-    pub(crate) fn range_length(place: Place, key: &str, length: usize) -> Mistake {
+    pub fn range_length(place: Place, key: &str, length: usize) -> Mistake {
         Mistake::new(place, format!("the range `{key}` needs 2 elements, but has {length}"))
     }
 
     /// A range whose bounds are reversed.
-    pub(crate) fn range_order(place: Place, key: &str) -> Mistake {
+    pub fn range_order(place: Place, key: &str) -> Mistake {
         Mistake::new(place, format!("the minimum of `{key}` is greater than its maximum")).mend("swap the two values")
     }
 

@@ -123,13 +123,13 @@ impl KeySpec {
     }
 }
 
-/// Builds a [`KeySpec`](crate::reading::KeySpec) from a name, a shape, the behavior if omitted, and a description.
+/// Builds a [`KeySpec`](crate::KeySpec) from a name, a shape, the behavior if omitted, and a description.
 ///
 /// The third argument is `required`, `default "YAML"`, `derived "text"` or `unset "text"`.
 #[macro_export]
 macro_rules! key {
     ($name:literal, $shape:expr, required, $text:literal $(,)?) => {
-        $crate::reading::KeySpec::new($name, $shape, $crate::reading::Omitted::Required, $text, $text)
+        $crate::KeySpec::new($name, $shape, $crate::Omitted::Required, $text, $text)
     };
     ($name:literal, $shape:expr, default $value:literal, $text:literal $(,)?) => {
         $crate::key!(@optional $name, $shape, Default $value, $text)
@@ -141,21 +141,21 @@ macro_rules! key {
         $crate::key!(@optional $name, $shape, Unset $value, $text)
     };
     (@optional $name:literal, $shape:expr, $omitted:ident $value:literal, $text:literal) => {
-        $crate::reading::KeySpec::new(
+        $crate::KeySpec::new(
             $name,
             $shape,
-            $crate::reading::Omitted::$omitted($value),
+            $crate::Omitted::$omitted($value),
             $text,
             concat!($text, " Default: ", $value, "."),
         )
     };
 }
 
-/// Converts a constant slice of [`KeySpec`](crate::reading::KeySpec) to a constant slice of [`KeyDoc`](crate::reading::KeyDoc).
+/// Converts a constant slice of [`KeySpec`](crate::KeySpec) to a constant slice of [`KeyDoc`](crate::KeyDoc).
 #[macro_export]
 macro_rules! key_docs {
     ($keys:expr) => {
-        &const { $crate::reading::KeySpec::docs::<{ $keys.len() }>($keys) }
+        &const { $crate::KeySpec::docs::<{ $keys.len() }>($keys) }
     };
 }
 

@@ -3,11 +3,10 @@
 use std::fmt;
 
 use hearsay_checkers::Judgement;
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::{ProblemKind, RunReport};
 use hearsay_workloads::Expectation;
 use serde::Serialize;
-
-use crate::exit::Outcome;
-use crate::report::{ProblemKind, RunReport};
 
 /// Something a run showed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

@@ -6,9 +6,8 @@
 use std::ops::Range;
 
 use hearsay_core::NodeId;
+use hearsay_plan::Fault;
 use serde_json::Value;
-
-use crate::plan::Fault;
 
 /// Lengths of all lists in a fault, such as its nodes or its pairs.
 pub(super) fn lists(fault: &Fault) -> Vec<usize> {
@@ -91,7 +90,7 @@ fn renumbered(data: Value, removed: NodeId) -> Option<Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Endpoint, PartitionShape};
+    use hearsay_plan::{Endpoint, PartitionShape};
 
     fn n(number: u16) -> NodeId {
         NodeId(number)

@@ -4,7 +4,7 @@
 //! show only now and then is found quicker than what thousands show every time is taken apart. Operations begin when they
 //! really began, not when they were planned: a client is not kept busy any more by what is gone.
 
-use crate::plan::{Plan, PlannedOperation};
+use hearsay_plan::{Plan, PlannedOperation};
 
 use super::times::{gaps, with_fitting_phases, with_gaps};
 use super::{Focus, Search, Witness};

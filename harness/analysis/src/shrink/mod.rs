@@ -11,7 +11,7 @@
 //!
 //! Invariants:
 //! - A step is kept only when the same checker finds the same kind of violation ([`Anomaly`]) in a run of the smaller plan.
-//! - What is tried is a valid plan ([`crate::plan::Plan::validate`]), and nothing that a verdict could blame on the plan gets
+//! - What is tried is a valid plan ([`hearsay_plan::Plan::validate`]), and nothing that a verdict could blame on the plan gets
 //!   smaller: replication, levels, time-outs and the time to converge stay.
 //! - Of several candidates the first in order that shows the anomaly is kept, however many are tried at once. Only a budget
 //!   that ends makes the result depend on the machine.

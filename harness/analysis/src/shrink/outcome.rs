@@ -2,10 +2,9 @@
 
 use std::fmt::Write;
 
+use hearsay_engine::timeline::targets;
+use hearsay_plan::Plan;
 use serde::Serialize;
-
-use crate::engine::timeline::targets;
-use crate::plan::Plan;
 
 use super::passes::with_other_expectations_open;
 use super::{Anomaly, PlanSize, Search};

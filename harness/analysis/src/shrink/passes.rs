@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
+use hearsay_plan::{Plan, PlannedFault, PlannedOperation};
 use hearsay_workloads::Expectation;
-
-use crate::plan::{Plan, PlannedFault, PlannedOperation};
 
 use super::fault_parts::{lists, renumber, without, without_node};
 use super::sweep::sweep;

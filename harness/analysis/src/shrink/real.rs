@@ -4,17 +4,16 @@
 //! several go on at once, and end when it is decided. A run that could not be carried out shows nothing; why is kept for whoever finds
 //! that no run shows anything.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
-use crate::plan::Plan;
-use crate::report::{Problem, ProblemKind, RunReport};
-use crate::store::{RunDirectory, load_case, load_json};
+use hearsay_engine::report::{Problem, ProblemKind, RunReport};
+use hearsay_engine::store::{RunDirectory, load_case, load_json};
+use hearsay_plan::Plan;
 
 use super::witness::{is_of_limits, reported, witness_of};
 use super::{Anomaly, Trial, Witness};
@@ -191,8 +190,8 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use crate::plan::make_plan;
-    use crate::sim::{Settings, simulate};
+    use hearsay_plan::make_plan;
+    use hearsay_sim::{Settings, simulate};
 
     /// A program that stands in for runs on real processes: it copies what a simulated run left, in as many of its runs as
     /// `shows` says, and counts them.
@@ -201,7 +200,7 @@ mod tests {
         let simulated = simulate(plan, Settings::default());
         simulated.write(&directory).unwrap();
         let report = simulated.report(plan, String::new(), String::new());
-        crate::store::write_json(&directory.verdict(), &report).unwrap();
+        hearsay_engine::store::write_json(&directory.verdict(), &report).unwrap();
         let program = here.join("program");
         let head = "#!/bin/sh\ncd \"$(dirname \"$0\")\"\nfor last; do :; done\necho >> runs\nruns=$(wc -l < runs)\n";
         fs::write(&program, format!("{head}{script}\n")).unwrap();
@@ -219,7 +218,7 @@ mod tests {
 
     #[test]
     fn enough_of_the_runs_have_to_show_it() {
-        let plan = make_plan(&crate::campaign::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         // Every second run leaves something.
         let script = "mkdir -p \"$last\"; [ $((runs % 2)) = 1 ] || cp -r made/. \"$last\"";
         for (repeats, needed, shown, made) in [(3, 1, true, 2), (3, 2, false, 3), (4, 2, true, 4), (5, 3, false, 5)] {
@@ -233,7 +232,7 @@ mod tests {
 
     #[test]
     fn a_stored_run_speaks_for_its_own_plan_alone() {
-        let plan = make_plan(&crate::campaign::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         let here = tempfile::tempdir().unwrap();
         let real = RealProcesses::new(stand_in(here.path(), &plan, ""), (1, 1), None, here.path().to_owned());
         let real = real.with_stored(plan.clone(), here.path().join("made/latest"));
@@ -244,7 +243,7 @@ mod tests {
 
     #[test]
     fn runs_go_on_at_once_and_end_when_it_is_decided() {
-        let plan = make_plan(&crate::campaign::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         let here = tempfile::tempdir().unwrap();
         // One run leaves something once all are there; the others would never end.
         let script = "if mkdir first 2> /dev/null\nthen until [ \"$(wc -l < runs)\" = 3 ]; do sleep 0.01; done\n\
@@ -257,7 +256,7 @@ mod tests {
 
     #[test]
     fn what_keeps_runs_from_being_made_is_told() {
-        let plan = make_plan(&crate::campaign::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         let here = tempfile::tempdir().unwrap();
         let program = stand_in(here.path(), &plan, "echo no sandbox here >&2; exit 70");
         let real = RealProcesses::new(program, (1, 1), None, here.path().to_owned());
@@ -270,7 +269,7 @@ mod tests {
 
     #[test]
     fn a_run_ends_with_the_budget() {
-        let plan = make_plan(&crate::campaign::load("stale-reads").unwrap(), 4);
+        let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         let here = tempfile::tempdir().unwrap();
         let program = stand_in(here.path(), &plan, "exec tail -f /dev/null");
         let until = Instant::now().checked_add(Duration::from_secs(1));

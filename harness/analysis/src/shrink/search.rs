@@ -6,9 +6,8 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hearsay_plan::Plan;
 use nix::time::{ClockId, clock_gettime};
-
-use crate::plan::Plan;
 
 use super::vary::varied;
 use super::{Anomaly, Trial, Witness};

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use hearsay_plan::Plan;
 use serde::Serialize;
-
-use crate::plan::Plan;
 
 /// What is counted of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]

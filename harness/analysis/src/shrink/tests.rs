@@ -4,14 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::RunReport;
+use hearsay_plan::{Plan, campaign, make_plan};
+use hearsay_sim::simulate;
 use hearsay_workloads::Expectation;
 
 use super::*;
-use crate::campaign;
-use crate::exit::Outcome;
-use crate::plan::{Plan, make_plan};
-use crate::report::RunReport;
-use crate::sim::simulate;
 
 const NO_LIMIT: Budget = Budget { until: None, processor: None, trials_max: u64::MAX };
 
@@ -152,7 +151,9 @@ fn what_to_shrink_is_what_nobody_expected_or_what_is_asked_for() {
     assert!(matches!(first, Anomaly::Violation { .. }), "{first}");
     // A death comes first.
     let message = "n2 ended by itself: row 7 is missing".to_owned();
-    report.problems.push(crate::report::Problem { kind: crate::report::ProblemKind::NodeDied, message });
+    report
+        .problems
+        .push(hearsay_engine::report::Problem { kind: hearsay_engine::report::ProblemKind::NodeDied, message });
     let first = choose("a run", &report, &Choice::default()).unwrap();
     assert_eq!(first.to_string(), "a node died: row # is missing");
 }

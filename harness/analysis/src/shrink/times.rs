@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::plan::Plan;
+use hearsay_plan::Plan;
 
 /// Every time that the plan names, in order, its begin included.
 pub(super) fn instants(plan: &Plan) -> Vec<u64> {

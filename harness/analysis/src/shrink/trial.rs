@@ -1,7 +1,7 @@
 //! Whether a plan still shows the anomaly: a run of it, judged by the one checker that matters.
 
-use crate::plan::Plan;
-use crate::sim::{Settings, simulate};
+use hearsay_plan::Plan;
+use hearsay_sim::{Settings, simulate};
 
 use super::witness::{is_of_limits, reported, witness_of};
 use super::{Anomaly, Witness};

@@ -3,7 +3,7 @@
 //!
 //! Pure: the number of the variation decides.
 
-use crate::plan::Plan;
+use hearsay_plan::Plan;
 
 /// Operations are moved by up to so much either way, milliseconds; one of these by the number of the variation. Zero: only
 /// the world's seed is another.
@@ -46,7 +46,7 @@ fn draw(state: &mut u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{campaign, plan::make_plan};
+    use hearsay_plan::{campaign, make_plan};
 
     #[test]
     fn a_variation_is_a_plan_that_moves_operations_and_changes_nothing_else() {

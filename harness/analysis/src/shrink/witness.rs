@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hearsay_checkers::{Case, FinalEntry, Function, Judgement, KindCount, Operation, Verdict};
+use hearsay_engine::judge::{judge_case, options_of};
+use hearsay_engine::load::Load;
+use hearsay_engine::report::{Problem, ProblemKind, RunReport};
+use hearsay_plan::{Plan, PlannedOperation};
 use hearsay_workloads::{Action, Expectation, LIMITS};
-
-use crate::engine::judge::{judge_case, options_of};
-use crate::engine::load::Load;
-use crate::plan::{Plan, PlannedOperation};
-use crate::report::{Problem, ProblemKind, RunReport};
 
 use super::Anomaly;
 use super::anomaly::{anomalies_of, last_words};

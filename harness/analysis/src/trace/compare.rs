@@ -9,11 +9,11 @@ use std::path::Path;
 use std::sync::mpsc::Receiver;
 use std::thread;
 
-use crate::plan::Plan;
-use crate::sim::{Events, LoggedEvent, Settings, Simulated, Watch, simulate_with};
+use hearsay_plan::Plan;
+use hearsay_sim::{Events, LoggedEvent, Settings, Simulated, Watch, simulate_with};
 
 use super::event_file::{EventFile, EventsError, EventsHeader, write_events};
-use super::words::seconds;
+use super::labels::seconds;
 
 /// Lines of an event that are shown.
 const LINES_MAX: usize = 12;

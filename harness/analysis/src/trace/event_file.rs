@@ -12,9 +12,8 @@ use std::io::{BufRead, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 
 use hearsay_core::NodeId;
+use hearsay_sim::LoggedEvent;
 use serde::{Deserialize, Serialize};
-
-use crate::sim::LoggedEvent;
 
 const FORMAT: &str = "hearsay events 1";
 /// Longest first line.
@@ -37,7 +36,7 @@ pub struct EventsHeader {
 impl EventsHeader {
     /// Of a run with this plan, by this program.
     pub fn new(campaign: &str, seed: u64, plan: PathBuf) -> EventsHeader {
-        let (format, commit) = (FORMAT.to_owned(), crate::COMMIT.to_owned());
+        let (format, commit) = (FORMAT.to_owned(), hearsay_engine::COMMIT.to_owned());
         EventsHeader { format, campaign: campaign.to_owned(), seed, commit, plan }
     }
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use hearsay_checkers::{Case, Function, History, Judgement, OpIndex, Operation};
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::{JudgedVerdict, RunReport};
 use hearsay_workloads::Expectation;
 
-use super::words::seconds;
-use crate::exit::Outcome;
-use crate::report::{JudgedVerdict, RunReport};
+use super::labels::seconds;
 
 /// Operations of one violation that are shown at most.
 const OPERATIONS_MAX: usize = 16;

@@ -3,9 +3,8 @@
 use hearsay_checkers::{Event as HistoryEvent, EventType, Function, Operation, Outcome};
 use hearsay_core::message::ReadAnswer;
 use hearsay_core::{ClientResponse, Event as NodeEvent, Key, Value, Version};
-
-use crate::engine::client::decode_value;
-use crate::sim::{DropReason, Say};
+use hearsay_engine::client::decode_value;
+use hearsay_sim::{DropReason, Say};
 
 /// Such as `k7`.
 pub(super) fn key(key: &Key) -> String {

@@ -13,12 +13,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_checkers::{Event as HistoryEvent, EventType, Function, History, OpIndex};
 use hearsay_core::message::OperationId;
 use hearsay_core::{Key, Link, NodeId, Version};
+use hearsay_engine::report::FaultReport;
+use hearsay_sim::{DropReason, MessageRef, Note, Say, Trace, What};
 
 use super::chart::{Chart, Life, Row, Shape, Tone};
 use super::focus::Focus;
-use super::words;
-use crate::report::FaultReport;
-use crate::sim::{DropReason, MessageRef, Note, Say, Trace, What};
+use super::labels;
 
 /// An arrival later than this gets a row of its own, nanoseconds.
 const SLOW_NS: u64 = 3_000_000;
@@ -141,7 +141,7 @@ impl Index {
                 }
                 What::Replies { node, request, response, .. } => {
                     if let Some(&(operation, call)) = requests.get(&(*node, request.0)) {
-                        let text = words::response(index.key(operation), response);
+                        let text = labels::response(index.key(operation), response);
                         index.replies.insert(call, text);
                     }
                 }
@@ -191,7 +191,7 @@ pub fn tell(trace: &Trace, focus: &Focus, history: &History, faults: &[FaultRepo
     add_gaps(&mut rows, focus, history);
     let mut title = focus.why.clone();
     let shown = history.operations.iter().filter(|operation| focus.operations.contains(&operation.index));
-    title.extend(shown.take(24).map(words::operation));
+    title.extend(shown.take(24).map(labels::operation));
     let begins = rows.first().map_or(focus.span.0, |row| row.time);
     for fault in faults.iter().filter(|fault| fault.from.is_some_and(|from| from < begins)) {
         if fault.to.is_none_or(|to| to > begins) {
@@ -303,8 +303,8 @@ impl<'a> Teller<'a> {
                 held.unsynced.push((*batch, version.clone()));
                 if self.shows_step(*step, time) {
                     let text = match version {
-                        Some(version) => format!("stores {} (not yet synced)", words::version(key, version)),
-                        None => format!("removes {} (not yet synced)", words::key(key)),
+                        Some(version) => format!("stores {} (not yet synced)", labels::version(key, version)),
+                        None => format!("removes {} (not yet synced)", labels::key(key)),
                     };
                     self.point(time, *node, Tone::Disk, &text);
                 }
@@ -328,7 +328,7 @@ impl<'a> Teller<'a> {
                 self.point(time, *node, Tone::Around, &text);
             }
             What::Says(node, event) if self.is_in_span(time) => {
-                self.point(time, *node, Tone::Around, &words::event(event));
+                self.point(time, *node, Tone::Around, &labels::event(event));
             }
             _ => {}
         }
@@ -357,7 +357,7 @@ impl<'a> Teller<'a> {
     fn request_leaves(&mut self, time: u64, call: u64) {
         let Some((operation, client, node)) = self.columns_of(call) else { return };
         let arrives = self.index.taken.get(&call).copied();
-        let asked = self.index.invocations.get(&operation).map(words::invocation).unwrap_or_default();
+        let asked = self.index.invocations.get(&operation).map(labels::invocation).unwrap_or_default();
         self.arrow(time, (client, node), arrives, (MessageRef::Request(call), Tone::Client), &asked);
     }
 
@@ -378,9 +378,9 @@ impl<'a> Teller<'a> {
     ) {
         let dropped = self.index.dropped.get(&message_ref).copied();
         let (tone, text) = match arrives {
-            None => (Tone::Trouble, format!("{text} ({})", words::lost(dropped))),
+            None => (Tone::Trouble, format!("{text} ({})", labels::lost(dropped))),
             Some(at) if at.saturating_sub(time) > SLOW_NS => {
-                (tone, format!("{text} ({})", words::late(dropped, at - time)))
+                (tone, format!("{text} ({})", labels::late(dropped, at - time)))
             }
             Some(_) => (tone, text.to_owned()),
         };
@@ -405,7 +405,7 @@ impl<'a> Teller<'a> {
             Some(Owner::Operation(operation)) => self.index.key(operation),
             Some(Owner::Sync) | None => "",
         };
-        let texts: Vec<String> = message.says.iter().map(|say| words::say(say, key, repair)).collect();
+        let texts: Vec<String> = message.says.iter().map(|say| labels::say(say, key, repair)).collect();
         texts.join(", ")
     }
 
@@ -426,7 +426,7 @@ impl<'a> Teller<'a> {
         let late = message.left.filter(|left| time - left > SLOW_NS);
         if let (Some(left), Some(&from), Some(&to)) = (late, self.nodes.get(&message.from), self.nodes.get(&message.to))
         {
-            let text = format!("{} arrives, {} after it left", self.text_of(message), words::length(time - left));
+            let text = format!("{} arrives, {} after it left", self.text_of(message), labels::length(time - left));
             self.row(time, Shape::Arrival { from, to }, self.tone_of(message), text);
         }
         for say in &message.says {
@@ -434,8 +434,8 @@ impl<'a> Teller<'a> {
             let held = self.held.get(&(node, key.clone())).and_then(Held::now);
             if let Some(held) = held.filter(|held| *held >= version) {
                 let text = match held == version {
-                    true => format!("already has {}", words::version(key, version)),
-                    false => format!("keeps {}, which is newer", words::version(key, held)),
+                    true => format!("already has {}", labels::version(key, version)),
+                    false => format!("keeps {}, which is newer", labels::version(key, held)),
                 };
                 self.point(time, node, Tone::Disk, &text);
             }
@@ -451,8 +451,8 @@ impl<'a> Teller<'a> {
             let done = held.unsynced.iter().take_while(|(of, _)| *of <= batch).count();
             for (_, version) in held.unsynced.drain(..done) {
                 told.push(match &version {
-                    Some(version) => words::version(key, version),
-                    None => format!("the removal of {}", words::key(key)),
+                    Some(version) => labels::version(key, version),
+                    None => format!("the removal of {}", labels::key(key)),
                 });
                 held.durable = version;
             }
@@ -479,7 +479,7 @@ impl<'a> Teller<'a> {
                     if batch <= kept {
                         held.durable = version;
                     } else if let Some(version) = version {
-                        lost.push(words::version(key, &version));
+                        lost.push(labels::version(key, &version));
                     }
                 }
             }
@@ -563,7 +563,7 @@ fn add_gaps(rows: &mut Vec<Row>, focus: &Focus, history: &History) {
                 0 => String::new(),
                 count => format!(", {count} other {operations} on {}", keys.join(", ")),
             };
-            let text = format!("{} later{others}", words::length(row.time - last.time));
+            let text = format!("{} later{others}", labels::length(row.time - last.time));
             let (time, lives) = (row.time, last.lives.clone());
             with_gaps.push(Row { time, shape: Shape::Gap, text, tone: Tone::Around, lives });
         }

@@ -7,7 +7,7 @@ use hearsay_checkers::svg::{LETTER, LINE, MARGIN, Panel, SOFT, WRONG, arrow, hea
 use maud::{Markup, html};
 
 use super::chart::{Chart, Life, Row, Shape, Tone};
-use super::words::seconds;
+use super::labels::seconds;
 
 const ROW: f64 = 20.0;
 const COLUMN: f64 = 84.0;

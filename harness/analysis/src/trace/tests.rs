@@ -5,14 +5,13 @@ use std::collections::BTreeSet;
 use hearsay_checkers::{Event as HistoryEvent, EventType, Function, History, OpIndex, ProcessId};
 use hearsay_core::message::OperationId;
 use hearsay_core::{ClientResponse, Key, NodeId, RequestId, Value, Version, WallTime};
-
-use super::*;
-use crate::campaign;
-use crate::engine::load::Load;
-use crate::plan::make_plan;
-use crate::sim::{
+use hearsay_engine::load::Load;
+use hearsay_plan::{campaign, make_plan};
+use hearsay_sim::{
     ClockSettings, DropReason, MessageRef, Note, Say, Settings, Trace, Watch, What, simulate, simulate_with,
 };
+
+use super::*;
 
 fn n(number: u16) -> NodeId {
     NodeId(number)

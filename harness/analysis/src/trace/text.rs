@@ -6,7 +6,7 @@
 use std::fmt::Write;
 
 use super::chart::{Chart, Life, Row, Shape, Tone};
-use super::words::seconds;
+use super::labels::seconds;
 
 /// Width of a column, characters.
 const COLUMN: usize = 8;

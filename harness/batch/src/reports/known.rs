@@ -1,15 +1,15 @@
 //! `--known FILE`: what earlier nights found, kept by the user from night to night. Nothing that is in such a file is lost: one that can't be
 //! understood is refused before anything runs, and what was added to it meanwhile stays.
 
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+use hearsay_report::night::{KnownFindings, Night};
 use serde::{Deserialize, Serialize};
-
-use crate::report::night::{KnownFindings, Night};
 
 use super::outputs::write_file;
 use super::results::read_versioned;
+use crate::BatchError;
 
 /// What the file calls itself.
 const FORMAT: &str = "hearsay-known-findings";
@@ -40,17 +40,15 @@ impl KnownFile {
     ///
     /// # Errors
     /// It is damaged, no such file, or can't be written: what to do about it.
-    pub(super) fn open(path: &Path, is_part: bool) -> Result<KnownFile, String> {
+    pub(super) fn open(path: &Path, is_part: bool) -> Result<KnownFile, BatchError> {
         let date = jiff::Zoned::now().strftime("%Y-%m-%d").to_string();
         let mut file = KnownFile { path: path.to_owned(), known: KnownFindings::default(), date, is_part };
-        let named = |problem: String| format!("--known {}: {problem}", path.display());
         if path.exists() {
-            file.known = read(path).map_err(named)?;
+            file.known = read(path)?;
         } else if !is_part {
             let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-            let made = folder.map_or(Ok(()), fs::create_dir_all).map_err(|error| error.to_string());
-            made.and_then(|()| file.write())
-                .map_err(|error| named(format!("{error}\nhelp: choose a file in a writable directory")))?;
+            let made = folder.map_or(Ok(()), fs::create_dir_all);
+            made.and_then(|()| file.write()).map_err(|error| BatchError::CreateKnown(path.to_owned(), error))?;
         }
         Ok(file)
     }
@@ -61,20 +59,19 @@ impl KnownFile {
     }
 
     /// Adds what the night found.
-    pub(super) fn add(&mut self, night: &Night) -> Result<(), String> {
+    pub(super) fn add(&mut self, night: &Night) -> Result<(), BatchError> {
         if self.is_part {
             return Ok(());
         }
-        let named = |problem: String| format!("--known {}: {problem}", self.path.display());
         if self.path.exists() {
             // Another night may have ended meanwhile.
-            self.known = read(&self.path).map_err(named)?;
+            self.known = read(&self.path)?;
         }
         self.known.add(night, &self.date);
-        self.write().map_err(named)
+        self.write().map_err(|error| BatchError::WriteKnown(self.path.clone(), error))
     }
 
-    fn write(&self) -> Result<(), String> {
+    fn write(&self) -> io::Result<()> {
         let content = Content { format: FORMAT.to_owned(), version: VERSION, known: self.known.clone() };
         let mut text = serde_json::to_vec_pretty(&content).expect("plain data always serializes");
         text.push(b'\n');
@@ -82,20 +79,15 @@ impl KnownFile {
     }
 }
 
-fn read(path: &Path) -> Result<KnownFindings, String> {
-    let content: Result<Content, String> = read_versioned(path, (FORMAT, VERSION), "known findings");
-    content.map(|content| content.known).map_err(|problem| {
-        format!(
-            "{problem}; the file was not changed\n\
-             help: repair the file, restore it from a copy, or name a new file to start over"
-        )
-    })
+fn read(path: &Path) -> Result<KnownFindings, BatchError> {
+    let content = read_versioned::<Content>(path, (FORMAT, VERSION), "known findings");
+    content.map(|content| content.known).map_err(|error| BatchError::ReadKnown(path.to_owned(), error))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::exit::Outcome;
-    use crate::report::night::CampaignTally;
+    use hearsay_engine::exit::Outcome;
+    use hearsay_report::night::CampaignTally;
 
     use super::*;
 
@@ -147,7 +139,7 @@ mod tests {
             ("{\"name\":\"some-package\"}", "the file is damaged"),
         ] {
             fs::write(&path, content).expect("it is written");
-            let error = KnownFile::open(&path, false).err().expect("it is refused");
+            let error = KnownFile::open(&path, false).err().expect("it is refused").to_string();
             assert!(error.contains(words) && error.contains("known.json") && error.contains("help: "), "{error}");
             assert_eq!(fs::read_to_string(&path).expect("it is there"), content);
         }

@@ -3,78 +3,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 
-use clap::Args;
-use serde::Serialize;
+use hearsay_report::night::Night;
 
-use crate::exit::Outcome;
-use crate::report::night::Night;
-
-use super::super::run_args::OutputArgs;
-use super::super::shard::{SHARDS_MAX, Shard};
-use super::super::{counted, misused, print_error, print_json, print_summary};
-use super::command::night_text;
-use super::outputs::Outputs;
 use super::results::{Results, find, read};
-
-/// Whose results, and where to report them.
-#[derive(Clone, Debug, Args)]
-pub(in crate::cli) struct MergeArgs {
-    /// Directories that contain the files written by `hearsay run --results`. Subdirectories are
-    /// searched too
-    #[arg(value_name = "DIR", required = true)]
-    places: Vec<PathBuf>,
-    #[command(flatten)]
-    outputs: OutputArgs,
-    /// The number of shards that must be present. By default, the number is taken from the results
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SHARDS_MAX))]
-    shards: Option<u64>,
-    /// Print the merged results as one JSON object
-    #[arg(long)]
-    json: bool,
-}
-
-/// What `--json` prints.
-#[derive(Debug, Serialize)]
-struct Merged<'a> {
-    outcome: Outcome,
-    exit_code: u8,
-    #[serde(flatten)]
-    night: &'a Night,
-}
+use crate::Shard;
 
 /// Results with the place they are from.
 type Found = (PathBuf, Results);
 
-/// Joins the results.
-pub(in crate::cli) fn run(args: &MergeArgs) -> ExitCode {
-    let mut outputs = match Outputs::open(&args.outputs, args.json, false) {
-        Ok(outputs) => outputs,
-        Err(error) => return misused(&error),
-    };
+/// Merges the results files at or below `places`, and returns the batch and the number of files.
+/// `shards` is the number of shards that must be present; by default the files state it.
+pub fn merge(places: &[PathBuf], shards: Option<u64>) -> (Night, usize) {
     let mut night = Night::default();
-    let found = collect(&args.places, &mut night.problems);
-    join(&found, args.shards, &mut night);
-    outputs.mark_known(&mut night);
-    let outcome = night.outcome();
-    let exit_code = outcome.exit_code();
-    if args.json {
-        print_json(&Merged { outcome, exit_code, night: &night });
-    } else {
-        print_summary(&format!(
-            "hearsay merge, {}\n{}",
-            counted(found.len() as u64, "results file"),
-            night_text(&night)
-        ));
-    }
-    match outputs.end(&night) {
-        Ok(()) => ExitCode::from(exit_code),
-        Err(error) => {
-            print_error(&error);
-            ExitCode::from(outcome.max(Outcome::HarnessFailed).exit_code())
-        }
-    }
+    let found = collect(places, &mut night.problems);
+    join(&found, shards, &mut night);
+    (night, found.len())
 }
 
 /// Reads every file of results once.
@@ -104,7 +48,7 @@ fn collect(places: &[PathBuf], problems: &mut BTreeMap<String, String>) -> Vec<F
         match read(&path) {
             Ok(results) => all.push((path, results)),
             Err(error) => {
-                problems.insert(format!("{} cannot be used", path.display()), error);
+                problems.insert(format!("{} cannot be used", path.display()), error.to_string());
             }
         }
     }
@@ -180,7 +124,8 @@ fn differing(parts: &[&Found], what: &str, value: impl Fn(&Results) -> String) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::night::CampaignTally;
+    use hearsay_engine::exit::Outcome;
+    use hearsay_report::night::CampaignTally;
 
     /// Results of a shard that ran these campaigns, all as expected.
     fn part(number: u64, of: u64, campaigns: &[&str]) -> Found {

@@ -2,18 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use hearsay_engine::store::{StoreError, write_json};
+use hearsay_report::night::Night;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::report::night::Night;
-use crate::store::write_json;
-
-use super::super::run_args::RunArgs;
-use super::super::shard::Shard;
-use super::campaigns::Chosen;
+use crate::campaigns::Chosen;
+use crate::shard::Shard;
+use crate::{BatchError, FormatError};
 
 /// Names of such files begin and end with this.
 const NAME: (&str, &str) = ("hearsay-", ".json");
@@ -46,7 +45,7 @@ pub(super) struct Results {
 impl Results {
     /// Of a part of the seeds, without what only a command line knows.
     pub(super) fn of(shard: Shard, night: Night) -> Results {
-        let (format, commit) = (FORMAT.to_owned(), crate::COMMIT.to_owned());
+        let (format, commit) = (FORMAT.to_owned(), hearsay_engine::COMMIT.to_owned());
         Results { format, version: VERSION, commit, shard, seeds: None, campaigns: BTreeMap::new(), night }
     }
 }
@@ -59,42 +58,45 @@ struct Head {
 }
 
 /// A file that is written as the night goes on.
-pub(super) struct ResultsFile {
+pub struct ResultsFile {
     path: PathBuf,
     results: Results,
 }
 
 impl ResultsFile {
-    /// In the folder that was asked for, if one was.
-    ///
-    /// # Errors
-    /// It can't be written.
-    pub(super) fn create(args: &RunArgs, chosen: &[Chosen]) -> Result<Option<ResultsFile>, String> {
-        let Some(folder) = &args.night.results else { return Ok(None) };
-        let shard = args.night.shard.unwrap_or(Shard::WHOLE);
+    /// Creates the file in `folder`. `seeds` describes the seeds of all shards together, and `plan` is
+    /// the plan file if the command replays one.
+    pub fn create(
+        folder: &Path,
+        shard: Option<Shard>,
+        seeds: Option<String>,
+        chosen: &[Chosen],
+        plan: Option<&Path>,
+    ) -> Result<ResultsFile, BatchError> {
+        let shard = shard.unwrap_or(Shard::WHOLE);
         let time = jiff::Zoned::now().strftime("%Y%m%dT%H%M%S").to_string();
         let (begin, end) = NAME;
         let name = format!("{begin}{}-of-{}-{time}-{}{end}", shard.number, shard.of, std::process::id());
-        let campaigns = chosen.iter().map(|it| (it.name.clone(), hash_of(args, it))).collect();
-        let seeds = args.seed.filter(|_| args.runs_max().is_some()).map(|first| args.seeds_asked(first));
+        let campaigns = chosen.iter().map(|it| (it.name.clone(), hash_of(plan, it))).collect();
         let results = Results { seeds, campaigns, ..Results::of(shard, Night::default()) };
         let mut file = ResultsFile { path: folder.join(name), results };
-        let made = fs::create_dir_all(folder).map_err(|error| format!("cannot create the directory: {error}"));
-        made.and_then(|()| file.write(&Night::default()))
-            .map_err(|error| format!("--results {}: {error}\nhelp: choose a writable directory", folder.display()))?;
-        Ok(Some(file))
+        let failed = |error| BatchError::CreateResults(folder.to_owned(), error);
+        fs::create_dir_all(folder)
+            .map_err(|error| failed(io::Error::other(format!("cannot create the directory: {error}"))))?;
+        file.write(&Night::default()).map_err(|error| failed(io::Error::other(error)))?;
+        Ok(file)
     }
 
     /// Writes the night as far as it is.
-    pub(super) fn write(&mut self, night: &Night) -> Result<(), String> {
+    pub(super) fn write(&mut self, night: &Night) -> Result<(), StoreError> {
         self.results.night = night.clone();
-        write_json(&self.path, &self.results).map_err(|error| error.to_string())
+        write_json(&self.path, &self.results)
     }
 }
 
 /// Of a campaign's text: a name alone does not say that two machines ran the same.
-fn hash_of(args: &RunArgs, chosen: &Chosen) -> String {
-    let file = args.plan.clone().unwrap_or_else(|| PathBuf::from(&chosen.typed));
+fn hash_of(plan: Option<&Path>, chosen: &Chosen) -> String {
+    let file = plan.unwrap_or(Path::new(&chosen.typed));
     let text = hearsay_workloads::campaign(&chosen.typed).map(|text| text.as_bytes().to_vec());
     // It was read a moment ago; what has gone since has the hash of nothing.
     let text = text.unwrap_or_else(|| fs::read(file).unwrap_or_default());
@@ -105,7 +107,7 @@ fn hash_of(args: &RunArgs, chosen: &Chosen) -> String {
 ///
 /// # Errors
 /// It is damaged, of another version, or none of these files.
-pub(super) fn read(path: &Path) -> Result<Results, String> {
+pub(super) fn read(path: &Path) -> Result<Results, FormatError> {
     read_versioned(path, (FORMAT, VERSION), "results")
 }
 
@@ -116,34 +118,29 @@ pub(super) fn read(path: &Path) -> Result<Results, String> {
 pub(super) fn read_versioned<T: DeserializeOwned>(
     path: &Path,
     (format, known): (&str, u32),
-    what: &str,
-) -> Result<T, String> {
+    what: &'static str,
+) -> Result<T, FormatError> {
     let mut text = Vec::new();
     let read = fs::File::open(path).and_then(|file| file.take(FILE_SIZE_MAX + 1).read_to_end(&mut text));
-    read.map_err(|error| format!("cannot read the file: {error}"))?;
+    read.map_err(FormatError::Read)?;
     if text.len() as u64 > FILE_SIZE_MAX {
-        return Err(format!("the file is damaged: it is larger than {FILE_SIZE_MAX} bytes"));
+        return Err(FormatError::TooLarge(FILE_SIZE_MAX));
     }
-    let damaged = |error: serde_json::Error| format!("the file is damaged: {error}");
-    let head: Head = serde_json::from_slice(&text).map_err(damaged)?;
+    let head: Head = serde_json::from_slice(&text)?;
     if head.format != format {
-        return Err(format!("the file does not contain {what}: its format is `{}`", head.format));
+        return Err(FormatError::Format(what, head.format));
     }
     if head.version != known {
-        let version = head.version;
-        return Err(format!(
-            "the file has format version {version}, but this release reads version {known}; use the \
-             release that wrote it"
-        ));
+        return Err(FormatError::Version(head.version, known));
     }
-    serde_json::from_slice(&text).map_err(damaged)
+    Ok(serde_json::from_slice(&text)?)
 }
 
 /// Files of results at or below a path, in order of their names.
 ///
 /// # Errors
 /// It can't be read.
-pub(super) fn find(path: &Path) -> std::io::Result<Vec<PathBuf>> {
+pub(super) fn find(path: &Path) -> io::Result<Vec<PathBuf>> {
     if fs::metadata(path)?.is_file() {
         return Ok(vec![path.to_owned()]);
     }

@@ -4,13 +4,12 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use hearsay_analysis::shrink::{Anomaly, anomalies_of};
 use hearsay_checkers::Judgement;
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::{ProblemKind, RunReport};
+use hearsay_plan::Plan;
 use serde::Serialize;
-
-use crate::exit::Outcome;
-use crate::plan::Plan;
-use crate::report::{ProblemKind, RunReport};
-use crate::shrink::{Anomaly, anomalies_of};
 
 /// Seeds named for each finding.
 const SEEDS_NAMED_MAX: usize = 5;
@@ -159,9 +158,9 @@ fn is_called(name: &str, awaited: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign;
-    use crate::plan::make_plan;
-    use crate::sim::{Settings, simulate};
+    use hearsay_plan::campaign;
+    use hearsay_plan::make_plan;
+    use hearsay_sim::{Settings, simulate};
 
     #[test]
     fn a_finding_keeps_its_released_name_and_also_answers_to_its_title() {

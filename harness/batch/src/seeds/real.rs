@@ -1,41 +1,33 @@
-//! `hearsay run --seeds N`: one run after the other, each in a process and a sandbox of its own, and one summary.
+//! Runs the seeds of a campaign on real processes, one after another. Each run has its own child
+//! process and sandbox.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::io::Read;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitCode, Stdio};
-use std::sync::mpsc;
-use std::thread;
+use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use nix::sys::signal::{SigSet, Signal, kill};
-use nix::unistd::Pid;
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::RunReport;
+use hearsay_engine::store::RunDirectory;
+use hearsay_plan::Plan;
+use hearsay_report::counted;
+use hearsay_report::night::Retries;
 use serde::Serialize;
 
-use crate::exit::Outcome;
-use crate::plan::Plan;
-use crate::report::RunReport;
-use crate::report::night::Retries;
-use crate::sandbox::FirewallKind;
-use crate::store::RunDirectory;
-
 use super::findings::{Findings, Shortest, names};
-use super::night::{Heartbeat, Recorder};
-use super::run_args::RunArgs;
-use super::{announce_wrapped, counted, failed, print_json, print_summary, verbosity_flag};
-
-/// Letters of a reason in a summary.
-const REASON_LETTERS_MAX: usize = 300;
+use super::{SeedLoop, why};
+use crate::{BatchError, Children, Recorder};
 
 /// The summary of all runs, as `--json` prints it.
 #[derive(Debug, Serialize)]
-struct Summary {
+pub struct Summary {
     campaign: String,
-    outcome: Outcome,
+    /// The worst outcome of all runs.
+    pub outcome: Outcome,
     exit_code: u8,
-    interrupted: bool,
+    /// Whether a signal interrupted the loop.
+    pub interrupted: bool,
     /// What was found, by kind.
     findings: Findings,
     /// Why no further run was started, though more were asked for.
@@ -52,6 +44,11 @@ struct Summary {
 }
 
 impl Summary {
+    /// Renders the summary as text.
+    pub fn text(&self, seed_loop: &SeedLoop) -> String {
+        text(self, seed_loop.seeds.count(), &seed_loop.replay)
+    }
+
     /// What follows from the runs.
     fn count(&mut self) {
         self.finished = self.runs.len() as u64;
@@ -74,39 +71,31 @@ struct Line {
     again: Option<Retries>,
 }
 
-/// What a process of its own is to run.
-enum Subject<'a> {
-    Seed { campaign: &'a str, seed: u64 },
-    Plan { path: PathBuf, seed: u64 },
+/// The run that a child process executes.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Job {
+    /// The seed of the run.
+    pub seed: u64,
+    /// The stored plan, if this job replays a failed run.
+    pub plan: Option<PathBuf>,
 }
 
-enum Heard {
-    Signal(Signal),
-    Ended(u8, Option<Box<RunReport>>),
-}
-
-/// Runs the campaign with `first`, `first + 1`, ... The worst outcome is the outcome.
-pub(super) fn run(args: &RunArgs, first: u64) -> ExitCode {
-    let seeds = args.seed_range(first);
+/// Runs every seed, and replays each failed run `retry` times.
+///
+/// `command` builds the child process of a job, which must print its report as JSON. `on_run`
+/// receives the number of finished runs and a line that describes the latest.
+pub fn run(
+    seed_loop: &SeedLoop,
+    retry: Option<u64>,
+    children: &mut Children,
+    recorder: &mut Recorder,
+    command: impl Fn(&Job) -> Command,
+    on_run: impl Fn(usize, &str),
+) -> Result<Summary, BatchError> {
     let began = Instant::now();
-    let campaign = args.campaign.clone().expect("--seeds requires a campaign");
-    let signals: SigSet = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP].into_iter().collect();
-    if let Err(error) = signals.thread_block() {
-        return failed(&format!("cannot block signals: {error}"));
-    }
-    let (heard_sender, heard) = mpsc::channel();
-    let for_signals = heard_sender.clone();
-    // Lives as long as the process; inherits the blocked signals, as the other threads do.
-    thread::spawn(move || {
-        while let Ok(signal) = signals.wait() {
-            if for_signals.send(Heard::Signal(signal)).is_err() {
-                return;
-            }
-        }
-    });
-    announce_wrapped(&format!("hearsay run {campaign}, {}, commit {}\n\n", args.seeds_words(first), crate::COMMIT));
     let mut summary = Summary {
-        campaign: campaign.clone(),
+        campaign: seed_loop.campaign.clone(),
         outcome: Outcome::AsExpected,
         exit_code: 0,
         interrupted: false,
@@ -118,39 +107,29 @@ pub(super) fn run(args: &RunArgs, first: u64) -> ExitCode {
         by_outcome: BTreeMap::new(),
         failing: Vec::new(),
     };
-    let mut recorder = Recorder::new(args);
-    let heartbeat = Heartbeat::new(&campaign);
-    for seed in (0..).map_while(|index| seeds.get(index)) {
-        if let Some(time) = args.time.filter(|time| began.elapsed() >= *time) {
-            summary.stopped = Some(format!("the time limit of {:.0} s expired", time.as_secs_f64()));
+    for seed in (0..).map_while(|index| seed_loop.seeds.get(index)) {
+        summary.stopped = seed_loop.expired(began);
+        if summary.stopped.is_some() {
             break;
         }
-        let mut run = |subject: &Subject<'_>| run_one(args, subject, &heard_sender, &heard, &mut summary.interrupted);
-        let (mut line, report) = match run(&Subject::Seed { campaign: &campaign, seed }) {
-            Ok(ran) => ran,
-            Err(error) => return failed(&error),
-        };
+        let mut run = |job: &Job| run_one(children, command(job), job.seed);
+        let (mut line, report) = run(&Job { seed, plan: None })?;
         match &report {
             Some(report) => recorder.add(report),
             None => recorder.add_crash(seed, line.why.trim()),
         }
-        if let (Some(times), Some(report)) = (args.retry, &report) {
-            match try_again(report, times, &mut recorder, |subject| Ok(run(subject)?.1)) {
-                Ok(again) => line.tried_again(again),
-                Err(error) => return failed(&error),
-            }
+        if let (Some(times), Some(report)) = (retry, &report) {
+            line.tried_again(try_again(report, times, recorder, |job| Ok(run(job)?.1))?);
         }
-        let is_awaited = report.is_some_and(|report| note(&mut summary.findings, &report, args.stop_on.as_deref()));
-        announce_wrapped(&format!("seed {}: {}  {}{}\n", line.seed, line.outcome.words(), line.directory, line.why));
+        summary.interrupted = children.interrupted;
+        let is_awaited =
+            report.is_some_and(|report| note(&mut summary.findings, &report, seed_loop.stop_on.as_deref()));
+        let text = format!("seed {}: {}  {}{}\n", line.seed, line.outcome.words(), line.directory, line.why);
         summary.outcome = summary.outcome.max(line.outcome);
-        heartbeat.set(format!("{} of {} runs", summary.runs.len() + 1, seeds.count()));
         summary.runs.push(line);
-        let unexpected = summary.runs.iter().filter(|run| run.outcome != Outcome::AsExpected).count() as u64;
-        if is_awaited {
-            summary.stopped = Some(format!("seed {seed} found {}", args.stop_on.as_deref().unwrap_or_default()));
-        } else if args.stop_after.is_some_and(|most| unexpected >= most) {
-            summary.stopped = Some(format!("{} had an unexpected result", counted(unexpected, "run")));
-        }
+        on_run(summary.runs.len(), &text);
+        let unexpected = summary.runs.iter().filter(|run| run.outcome != Outcome::AsExpected).count();
+        summary.stopped = seed_loop.reason_to_stop(seed, is_awaited, unexpected);
         if summary.interrupted || summary.stopped.is_some() {
             break;
         }
@@ -165,12 +144,7 @@ pub(super) fn run(args: &RunArgs, first: u64) -> ExitCode {
     }
     summary.exit_code = summary.outcome.exit_code();
     summary.count();
-    if args.json {
-        print_json(&summary);
-    } else {
-        print_summary(&text(&summary, seeds.count(), &args.again(&campaign)));
-    }
-    ExitCode::from(recorder.end(summary.outcome, summary.interrupted))
+    Ok(summary)
 }
 
 impl Line {
@@ -188,8 +162,8 @@ fn try_again(
     report: &RunReport,
     times: u64,
     recorder: &mut Recorder,
-    mut run: impl FnMut(&Subject<'_>) -> Result<Option<Box<RunReport>>, String>,
-) -> Result<Option<Retries>, String> {
+    mut run: impl FnMut(&Job) -> Result<Option<RunReport>, BatchError>,
+) -> Result<Option<Retries>, BatchError> {
     let first = names(report);
     if report.outcome == Outcome::AsExpected || report.interrupted {
         return Ok(None);
@@ -197,7 +171,7 @@ fn try_again(
     let path = RunDirectory::open(Path::new(&report.directory)).plan();
     let mut again = Retries { times: 0, found: 0 };
     while again.times < times {
-        let retried = run(&Subject::Plan { path: path.clone(), seed: report.seed })?;
+        let retried = run(&Job { seed: report.seed, plan: Some(path.clone()) })?;
         if retried.as_ref().is_some_and(|report| report.interrupted) {
             break;
         }
@@ -208,79 +182,22 @@ fn try_again(
     Ok((again.times > 0).then_some(again))
 }
 
-fn run_one(
-    args: &RunArgs,
-    subject: &Subject<'_>,
-    ended: &mpsc::Sender<Heard>,
-    heard: &mpsc::Receiver<Heard>,
-    interrupted: &mut bool,
-) -> Result<(Line, Option<Box<RunReport>>), String> {
-    let child = start(args, subject).map_err(|error| format!("cannot start a Hearsay child process: {error}"))?;
-    let pid = Pid::from_raw(i32::try_from(child.id()).expect("a process ID fits in an i32"));
-    let (Subject::Seed { seed, .. } | Subject::Plan { seed, .. }) = *subject;
-    let sender = ended.clone();
-    thread::spawn(move || {
-        let (code, report) = wait(child);
-        let _ = sender.send(Heard::Ended(code, report));
-    });
-    loop {
-        match heard.recv().expect("this function holds a sender") {
-            Heard::Signal(signal) => {
-                *interrupted = true;
-                // It may have ended already; its end is then the next thing heard.
-                let _ = kill(pid, signal);
-            }
-            Heard::Ended(_, Some(report)) => {
-                let why = why(&report);
-                let directory = report.directory.clone();
-                let line = Line { seed, outcome: report.outcome, directory, why, again: None };
-                return Ok((line, Some(report)));
-            }
-            Heard::Ended(code, None) => {
-                let why = format!("\n    the process exited with code {code} without a verdict");
-                let directory = String::new();
-                let line = Line { seed, outcome: Outcome::HarnessFailed, directory, why, again: None };
-                return Ok((line, None));
-            }
+fn run_one(children: &mut Children, mut command: Command, seed: u64) -> Result<(Line, Option<RunReport>), BatchError> {
+    command.stdout(Stdio::piped());
+    let ended = children.run(command)?;
+    let report: Option<RunReport> = serde_json::from_slice(&ended.printed).ok();
+    let (outcome, directory, why) = match &report {
+        Some(report) => (report.outcome, report.directory.clone(), why(report)),
+        None => {
+            let code = ended.code.unwrap_or(Outcome::HarnessFailed.exit_code());
+            (
+                Outcome::HarnessFailed,
+                String::new(),
+                format!("\n    the process exited with code {code} without a verdict"),
+            )
         }
-    }
-}
-
-fn start(args: &RunArgs, subject: &Subject<'_>) -> std::io::Result<Child> {
-    let mut command = Command::new("/proc/self/exe");
-    command.args(["run", "--json"]).args(verbosity_flag());
-    match subject {
-        Subject::Seed { campaign, seed } => command.args([campaign, "--seed", &seed.to_string()]),
-        Subject::Plan { path, .. } => command.arg("--plan").arg(path),
     };
-    command.arg("--end-with").arg(std::process::id().to_string());
-    command.arg("--store").arg(&args.store);
-    let firewall = match args.firewall {
-        FirewallKind::Auto => "auto",
-        FirewallKind::Nftables => "nftables",
-        FirewallKind::Iptables => "iptables",
-    };
-    command.args(["--firewall", firewall, "--disks", &args.disks.to_string()]);
-    if args.swarm && matches!(subject, Subject::Seed { .. }) {
-        command.arg("--swarm");
-    }
-    if args.keep_data {
-        command.arg("--keep-data");
-    }
-    if let Some(bug) = args.planted() {
-        command.arg("--plant").arg(bug);
-    }
-    // Ctrl-C reaches this process alone, which passes it on.
-    command.stdout(Stdio::piped()).process_group(0).spawn()
-}
-
-fn wait(mut child: Child) -> (u8, Option<Box<RunReport>>) {
-    let mut printed = Vec::new();
-    let read = child.stdout.take().expect("stdout is piped").read_to_end(&mut printed);
-    let code = child.wait().ok().and_then(|status| status.code());
-    let code = code.and_then(|code| u8::try_from(code).ok()).unwrap_or(Outcome::HarnessFailed.exit_code());
-    let report = read.ok().and_then(|_| serde_json::from_slice(&printed).ok());
-    (code, report)
+    Ok((Line { seed, outcome, directory, why, again: None }, report))
 }
 
 /// Notes what a run found; whether it is what is waited for.
@@ -293,32 +210,6 @@ fn note(findings: &mut Findings, report: &RunReport, stop_on: Option<&str>) -> b
     let (faults, operations) = plan.map_or((0, 0), |plan| (plan.faults.len(), plan.operations.len()));
     let shortest = Shortest { faults, operations, seed: report.seed, directory: report.directory.clone() };
     findings.add(report, &shortest, stop_on)
-}
-
-/// The first reason for an outcome that was not expected.
-pub(super) fn why(report: &RunReport) -> String {
-    if report.outcome == Outcome::AsExpected {
-        return String::new();
-    }
-    let verdict = report.verdicts.iter().find(|judged| judged.outcome == report.outcome);
-    let problem = report.problems.iter().find(|problem| problem.kind.outcome() == report.outcome);
-    let reason = match (verdict, problem) {
-        (Some(judged), _) => {
-            let explained = judged.verdict.explanation.join(" ");
-            format!("{} {}: {}", judged.verdict.checker, judged.verdict.judgement, shortened(&explained))
-        }
-        (None, Some(problem)) => problem.message.lines().next().unwrap_or_default().to_owned(),
-        (None, None) => String::new(),
-    };
-    format!("\n    {reason}")
-}
-
-/// As much as stands on a few lines of a terminal; the run's report has all of it.
-fn shortened(text: &str) -> String {
-    match text.char_indices().nth(REASON_LETTERS_MAX) {
-        Some((end, _)) => format!("{}...", &text[..end]),
-        None => text.to_owned(),
-    }
 }
 
 fn text(summary: &Summary, asked: u64, command: &str) -> String {
@@ -349,9 +240,9 @@ fn text(summary: &Summary, asked: u64, command: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign;
-    use crate::plan::make_plan;
-    use crate::sim::{Settings, simulate};
+    use hearsay_plan::campaign;
+    use hearsay_plan::make_plan;
+    use hearsay_sim::{Settings, simulate};
 
     #[test]
     fn what_is_expected_can_be_waited_for() {

@@ -11,13 +11,12 @@
 //! own size. What can't be a history is refused here, with an error that says how to fix it. Left out: archives of several files,
 //! and legacy code pages, which nothing in a file marks.
 
+mod decompress;
 mod encoding;
-mod memory;
 mod refusal;
 #[cfg(test)]
 mod tests;
 mod text;
-mod unpack;
 
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek};
@@ -25,12 +24,11 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use crate::store::plain_or_packed;
-
 use encoding::Encoding;
-pub(crate) use memory::default_memory_bytes;
+use hearsay_engine::store::plain_or_packed;
+
+use decompress::{Counted, Packing};
 use text::{Kept, Writer};
-use unpack::{Counted, Packing};
 
 /// Bytes at the beginning that tell what a file is.
 const BEGINNING_BYTES: u64 = 128 << 10;
@@ -96,10 +94,10 @@ impl HistoryFile {
         if is_plain {
             let all =
                 HistoryReader { place: Place::File { file: &file, at: from, to: about.len() }, ends_in_returns: false };
-            notes.extend(unpack::unpack(packing, BufReader::new(Counted::new(all)), &mut text)?);
+            notes.extend(decompress::unpack(packing, BufReader::new(Counted::new(all)), &mut text)?);
         } else {
             let all = beginning.as_slice().chain(&file);
-            notes.extend(unpack::unpack(packing, BufReader::new(Counted::new(all)), &mut text)?);
+            notes.extend(decompress::unpack(packing, BufReader::new(Counted::new(all)), &mut text)?);
         }
         let (kept, to) = text.finish()?;
         let mut opened = HistoryFile { kept, from: 0, to, beginning: Vec::new(), notes, ends_in_returns: false };

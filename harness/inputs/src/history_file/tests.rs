@@ -79,7 +79,7 @@ fn a_pipe_is_read_once_and_given_as_often_as_wanted() {
         for content in [long.as_bytes().to_vec(), gzip(long.as_bytes())] {
             let (out, mut into) = std::io::pipe().expect("a pipe");
             let writer = std::thread::spawn(move || into.write_all(&content));
-            let path = format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&out));
+            let path = format!("/dev/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&out));
             let opened = HistoryFile::open(path.as_ref(), memory_max).expect("it is read");
             writer.join().expect("it does not panic").expect("all is written");
             assert!(read(&opened) == long && read(&opened) == long);

@@ -13,7 +13,7 @@ use hearsay_checkers::record::Process;
 use hearsay_checkers::{Budget, Case, Outcome};
 use serde_json::Value;
 
-use super::talk::{Silence, Talk};
+use super::process::{Silence, Talk};
 
 /// Operations asked for at once, beside the one that is needed.
 const BESIDE_MAX: usize = 24;

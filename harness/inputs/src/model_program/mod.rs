@@ -36,7 +36,7 @@
 //! It ends with the check: its process group is killed, also when this process is.
 
 mod answers;
-mod talk;
+mod process;
 
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ use hearsay_checkers::model::{AnyOf, judge_model};
 use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict};
 
 use answers::ProgramModel;
-use talk::Talk;
+use process::Talk;
 
 /// What verdicts call the model.
 pub const NAME: &str = "model-program";

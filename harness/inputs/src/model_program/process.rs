@@ -13,9 +13,10 @@ use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{Signal, killpg};
-use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
 use thiserror::Error;
+
+use crate::platform::peek_exit_status;
 
 /// Between two questions whether the time is over.
 const LOOK_MS: u16 = 50;
@@ -159,11 +160,9 @@ impl Talk {
     /// How a program that talks no more has ended. It is not waited for in a way that would free its number.
     fn end(&mut self) -> Silence {
         let began = Instant::now();
-        let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT | WaitPidFlag::WNOHANG;
         loop {
-            match waitid(Id::Pid(self.pid()), flags) {
-                Ok(WaitStatus::Exited(_, code)) => return Silence::Ended(format!("exit code {code}")),
-                Ok(WaitStatus::Signaled(_, signal, _)) => return Silence::Ended(format!("killed by {signal}")),
+            match peek_exit_status(self.pid()) {
+                Some(status) => return Silence::Ended(status),
                 _ if began.elapsed() > Duration::from_millis(END_MS_MAX) => return Silence::Closed,
                 _ => std::thread::sleep(Duration::from_millis(2)),
             }

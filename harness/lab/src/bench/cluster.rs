@@ -6,16 +6,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use hearsay_core::NodeId;
+use hearsay_engine::store::RunDirectory;
+use hearsay_plan::{campaign, make_plan};
+use hearsay_sandbox::Sandbox;
+use hearsay_sandbox::cluster::Cluster;
+use hearsay_sandbox::disk::DiskKind;
+use hearsay_sandbox::enter::MARKER;
 
 use super::measure::median;
 use super::{Figure, Options};
-use crate::campaign;
-use crate::plan::make_plan;
-use crate::sandbox::Sandbox;
-use crate::sandbox::cluster::Cluster;
-use crate::sandbox::disk::DiskKind;
-use crate::sandbox::enter::MARKER;
-use crate::store::RunDirectory;
 
 /// Program starts that are timed for the reference.
 const STARTS: usize = 20;

@@ -12,20 +12,19 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::ValueEnum;
 use hearsay_core::dissemination::{DisseminationConfig, MembershipKind, MessageId};
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId, OverlayReport, StatusReport, Value};
+use hearsay_engine::store::RunDirectory;
 use hearsay_node::client::ClientConnection;
 use hearsay_overlay::components_of;
+use hearsay_plan::{campaign, make_plan};
+use hearsay_sandbox::Sandbox;
+use hearsay_sandbox::cluster::Cluster;
+use hearsay_sandbox::disk::DiskKind;
+use hearsay_sandbox::firewall::{AddressPair, FirewallKind, pairs_max};
 use serde::{Deserialize, Serialize};
 
 use super::Figure;
 use super::idle::Sent;
 use super::measure::median;
-use crate::campaign;
-use crate::plan::make_plan;
-use crate::sandbox::Sandbox;
-use crate::sandbox::cluster::Cluster;
-use crate::sandbox::disk::DiskKind;
-use crate::sandbox::firewall::{AddressPair, FirewallKind, pairs_max};
-use crate::store::RunDirectory;
 
 /// Broadcasts that are timed; no more than an overlay report holds.
 const BROADCASTS: usize = 20;
@@ -512,7 +511,7 @@ mod tests {
     use hearsay_core::dissemination::{BroadcastKind, MembershipKind};
 
     use super::*;
-    use crate::campaign::Variant;
+    use hearsay_plan::campaign::Variant;
 
     #[test]
     fn the_campaigns_of_the_claims_say_how_simulated_and_real_clusters_spread_news() {

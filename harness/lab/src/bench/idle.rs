@@ -9,11 +9,11 @@ use std::{fmt, fs};
 use anyhow::{Context, Result, anyhow};
 use hearsay_core::dissemination::{DisseminationConfig, MembershipKind};
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId, Planted};
+use hearsay_sim::SimulatedCluster;
 use serde::{Deserialize, Serialize};
 
 use super::Figure;
 use super::gossip::{Scope, gossiped};
-use crate::sim::SimulatedCluster;
 
 /// Simulated nodes.
 const SIMULATED: [u16; 4] = [10, 50, 200, 1_000];

@@ -21,10 +21,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use clap::{Args, ValueEnum};
+use hearsay_sandbox::Sandbox;
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Runtime;
-
-use crate::sandbox::Sandbox;
 
 pub(crate) use gossip::configuration;
 pub use gossip::{Gossiped, Scope, gossiped};

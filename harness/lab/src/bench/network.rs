@@ -10,11 +10,11 @@ use std::time::Instant;
 
 use anyhow::{Result, ensure};
 use hearsay_core::NodeId;
+use hearsay_sandbox::firewall::{AddressPair, Firewall, FirewallKind, pairs_max};
+use hearsay_sandbox::{Network, Sandbox};
 
 use super::measure::median;
 use super::{Figure, Options};
-use crate::sandbox::firewall::{AddressPair, Firewall, FirewallKind, pairs_max};
-use crate::sandbox::{Network, Sandbox};
 
 /// Every node sees a majority, itself included, of a ring that begins at `shift`.
 fn majorities_ring(network: &Network, nodes: u16, shift: u16) -> BTreeSet<AddressPair> {

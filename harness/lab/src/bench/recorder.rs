@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use hdrhistogram::Histogram;
 use hearsay_checkers::{Event, EventType, Function, ProcessId};
+use hearsay_sandbox::recorder::Recorder;
 
 use super::{Figure, Options};
-use crate::recorder::Recorder;
 
 /// Operations a second that are offered, evenly, by all clients together.
 const OFFERED_PER_S: u64 = 200_000;

@@ -10,16 +10,15 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
+use hearsay_engine::exit::Outcome;
+use hearsay_plan::{campaign, make_plan};
+use hearsay_sim::{Settings, simulate, turn_bare_queue};
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike;
 use serde::{Deserialize, Serialize};
 
 use super::measure::median;
 use super::{Figure, Options};
-use crate::campaign;
-use crate::exit::Outcome;
-use crate::plan::make_plan;
-use crate::sim::{Settings, simulate, turn_bare_queue};
 
 /// Simulated events per second and core, at least.
 const EVENTS_GOAL_PER_S: f64 = 500e3;

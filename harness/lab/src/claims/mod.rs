@@ -4,28 +4,8 @@
 //! A claim is a file here and a line in [`CLAIMS`]. It measures, prints what it measured, and compares that with what the
 //! chapter says: *agrees* or *DIFFERS*. Whatever can't be judged by a number has no verdict.
 
-mod any_level;
-mod broadcasts;
-mod campaign_runs;
-mod convergence;
-mod digest_reads;
-mod hinted_handoff;
-mod hyparview;
-mod lanes;
-mod lanes_real;
-mod merge_listener;
-mod merkle;
-mod monotonic_reads;
-mod notification;
-mod plumtree;
-mod quiet;
-mod read_repair;
-mod rumors;
-mod sloppy_quorum;
-mod spanning_tree;
-mod stage;
-mod three_ways;
-mod version_vectors;
+mod gossip;
+mod replication;
 
 use std::fmt;
 use std::path::PathBuf;
@@ -36,24 +16,24 @@ use serde::Serialize;
 
 /// Every claim, by number.
 pub const CLAIMS: &[Claim] = &[
-    lanes::CLAIM,
-    notification::CLAIM,
-    three_ways::CLAIM,
-    convergence::CLAIM,
-    read_repair::CLAIM,
-    monotonic_reads::CLAIM,
-    merge_listener::CLAIM,
-    digest_reads::CLAIM,
-    hinted_handoff::CLAIM,
-    any_level::CLAIM,
-    sloppy_quorum::CLAIM,
-    merkle::CLAIM,
-    version_vectors::CLAIM,
-    rumors::CLAIM,
-    quiet::CLAIM,
-    spanning_tree::CLAIM,
-    plumtree::CLAIM,
-    hyparview::CLAIM,
+    gossip::lanes::CLAIM,
+    gossip::notification::CLAIM,
+    gossip::three_ways::CLAIM,
+    replication::convergence::CLAIM,
+    replication::read_repair::CLAIM,
+    replication::monotonic_reads::CLAIM,
+    replication::merge_listener::CLAIM,
+    replication::digest_reads::CLAIM,
+    replication::hinted_handoff::CLAIM,
+    replication::any_level::CLAIM,
+    replication::sloppy_quorum::CLAIM,
+    replication::merkle::CLAIM,
+    replication::version_vectors::CLAIM,
+    gossip::rumors::CLAIM,
+    gossip::quiet::CLAIM,
+    gossip::spanning_tree::CLAIM,
+    gossip::plumtree::CLAIM,
+    gossip::hyparview::CLAIM,
 ];
 
 /// A claim and what measures it.

@@ -8,10 +8,9 @@ use std::path::Path;
 
 use hearsay_core::dissemination::MessageId;
 use hearsay_core::{NodeId, OverlayReport};
+use hearsay_engine::store::open_lines;
 use hearsay_overlay::pictures::{Moment, Views, moment_of, places_of, strip};
 use serde::Deserialize;
-
-use crate::store::open_lines;
 
 /// What the nodes reported at one time.
 #[derive(Clone, Debug, Default)]

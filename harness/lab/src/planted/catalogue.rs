@@ -347,7 +347,7 @@ mod tests {
             let cases = CASES.iter().filter(|case| case.bug == bug).count();
             assert_eq!(cases, 1, "{}", bug.name());
             let Some(&Case { campaign, checker, within, .. }) = case(bug) else { continue };
-            let campaign = crate::campaign::load(campaign).expect("a campaign that ships");
+            let campaign = hearsay_plan::campaign::load(campaign).expect("a campaign that ships");
             let is_limited = checker == hearsay_workloads::LIMITS && !campaign.limits.is_empty();
             assert!(
                 is_limited || campaign.expect.contains_key(checker),

@@ -3,12 +3,11 @@
 use std::ops::RangeInclusive;
 
 use hearsay_core::Bug;
-
-use crate::campaign::{self, CampaignError};
-use crate::exit::Outcome;
-use crate::plan::{Plan, make_plan};
-use crate::report::RunReport;
-use crate::sim::{Settings, simulate};
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::RunReport;
+use hearsay_plan::campaign::{self, CampaignError};
+use hearsay_plan::{Plan, make_plan};
+use hearsay_sim::{Settings, simulate};
 
 use super::Case;
 

@@ -7,6 +7,8 @@
 mod catalogue;
 mod hunt;
 mod shrink;
+pub mod shrink_survey;
+pub mod survey;
 
 pub use catalogue::{CASES, Case, case};
 pub use hunt::{FIRST_SEED, Found, hunt, is_as_expected, seeds};

@@ -1,14 +1,13 @@
 //! Shrinking what a hunt found: how little of its campaign shows a bug.
 
-use hearsay_core::Bug;
-use thiserror::Error;
-
-use crate::campaign::{self, CampaignError};
-use crate::plan::{Plan, make_plan};
-use crate::shrink::{
+use hearsay_analysis::shrink::{
     Anomaly, Budget, Choice, Ended, NothingToShrink, PlanSize, Search, Simulator, Trial, Witness, choose,
 };
-use crate::sim::simulate;
+use hearsay_core::Bug;
+use hearsay_plan::campaign::{self, CampaignError};
+use hearsay_plan::{Plan, make_plan};
+use hearsay_sim::simulate;
+use thiserror::Error;
 
 use super::Case;
 

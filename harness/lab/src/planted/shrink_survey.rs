@@ -1,21 +1,17 @@
-//! `hearsay planted --shrink`: the failing plan of every planted bug, shrunk; one table.
+//! Shrinks the failing plan of every planted bug, and compares the sizes with their goals.
 
-use std::path::Path;
-use std::process::ExitCode;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use comfy_table::{Table, presets};
-use indicatif::ProgressStyle;
+use hearsay_analysis::shrink::{Anomaly, Budget, PlanSize, processor_time};
+use hearsay_engine::exit::Outcome;
+use hearsay_plan::PlanError;
+use hearsay_plan::campaign::CampaignError;
 use serde::Serialize;
 
-use crate::exit::Outcome;
-use crate::planted::{Case, ShrunkBug, hunt, shrink_planted};
-use crate::shrink::{Anomaly, Budget, PlanSize, processor_time};
-
-use super::sim::{progress_bar, watch_signals};
-use super::{failed, print, print_json};
+use super::{Case, ShrinkBugError, ShrunkBug, hunt, shrink_planted};
 
 /// A shrunk plan is to have so many faults at most.
 const FAULTS_GOAL: usize = 5;
@@ -24,8 +20,9 @@ const OPERATIONS_GOAL: usize = 20;
 
 /// The table, as `--json` prints it.
 #[derive(Debug, Serialize)]
-struct Summary {
-    exit_code: u8,
+pub struct Summary {
+    /// 0 if every plan met the goals, 1 if any did not, and 2 if the survey was interrupted.
+    pub exit_code: u8,
     bugs: Vec<Line>,
     /// Bugs that were asked for; with fewer lines than these it was interrupted.
     asked: usize,
@@ -53,38 +50,48 @@ struct Line {
     good: bool,
 }
 
-/// Hunts and shrinks each of them, so many at once, each with one core.
-pub(super) fn run(cases: &[&'static Case], jobs: usize, budget: Duration, out: Option<&Path>, json: bool) -> ExitCode {
+/// The survey could not be completed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SurveyError {
+    /// The output directory cannot be created.
+    #[error("cannot create {0}: {1}\nhelp: choose a writable directory with --out")]
+    CreateDirectory(PathBuf, std::io::Error),
+    /// The campaign of a bug is invalid.
+    #[error(transparent)]
+    Campaign(#[from] CampaignError),
+    /// A plan cannot be shrunk.
+    #[error(transparent)]
+    Shrink(#[from] ShrinkBugError),
+    /// A shrunk plan cannot be saved.
+    #[error(transparent)]
+    Plan(#[from] PlanError),
+}
+
+/// Hunts and shrinks `jobs` bugs at a time, each on one core for at most `budget`, and saves the plans
+/// in `out`. No further bug starts once `interrupted` is set. `on_start` receives the name of each bug.
+pub fn run(
+    cases: &[&'static Case],
+    jobs: usize,
+    budget: Duration,
+    out: Option<&Path>,
+    interrupted: &AtomicBool,
+    on_start: impl Fn(&'static str) + Sync,
+    on_end: impl Fn() + Sync,
+) -> Result<Summary, SurveyError> {
     let began = Instant::now();
-    if let Some(out) = out
-        && let Err(error) = std::fs::create_dir_all(out)
-    {
-        return failed(&format!(
-            "cannot create {}: {error}\nhelp: choose a writable directory with --out",
-            out.display()
-        ));
+    if let Some(out) = out {
+        std::fs::create_dir_all(out).map_err(|error| SurveyError::CreateDirectory(out.to_owned(), error))?;
     }
-    let stop = Arc::new(AtomicBool::new(false));
-    let interrupted = match watch_signals(Arc::clone(&stop)) {
-        Ok(interrupted) => interrupted,
-        Err(error) => return failed(&format!("cannot block signals: {error}")),
-    };
-    let bar = progress_bar(Some(cases.len() as u64));
-    bar.set_style(ProgressStyle::with_template("{spinner} {pos} of {len} bugs, {msg}").expect("a constant template"));
     let done = hearsay_checkers::parallel::map(cases, jobs as u64, |case| {
-        (!stop.load(Ordering::Relaxed)).then(|| {
-            bar.set_message(case.bug.name());
+        (!interrupted.load(Ordering::Relaxed)).then(|| {
+            on_start(case.bug.name());
             let line = shrink_one(case, budget, out);
-            bar.inc(1);
+            on_end();
             line
         })
     });
-    bar.finish_and_clear();
-    let lines: Result<Vec<Line>, String> = done.into_iter().flatten().collect();
-    let bugs = match lines {
-        Ok(bugs) => bugs,
-        Err(error) => return failed(&error),
-    };
+    let bugs: Vec<Line> = done.into_iter().flatten().collect::<Result<_, _>>()?;
     // Interrupted: nothing is known of the rest.
     let outcome = match interrupted.load(Ordering::Relaxed) {
         _ if !bugs.iter().all(|line| line.good) => Outcome::Violation,
@@ -92,17 +99,11 @@ pub(super) fn run(cases: &[&'static Case], jobs: usize, budget: Duration, out: O
         false => Outcome::AsExpected,
     };
     let exit_code = outcome.exit_code();
-    let summary = Summary { exit_code, bugs, asked: cases.len(), seconds: began.elapsed().as_secs_f64() };
-    if json {
-        print_json(&summary);
-    } else {
-        print(&text(&summary));
-    }
-    ExitCode::from(exit_code)
+    Ok(Summary { exit_code, bugs, asked: cases.len(), seconds: began.elapsed().as_secs_f64() })
 }
 
-fn shrink_one(case: &'static Case, budget: Duration, out: Option<&Path>) -> Result<Line, String> {
-    let found = hunt(case).map_err(|error| error.to_string())?;
+fn shrink_one(case: &'static Case, budget: Duration, out: Option<&Path>) -> Result<Line, SurveyError> {
+    let found = hunt(case)?;
     let mut line = Line {
         bug: case.bug.name(),
         campaign: case.campaign,
@@ -119,7 +120,7 @@ fn shrink_one(case: &'static Case, budget: Duration, out: Option<&Path>) -> Resu
     let Some(seed) = line.seed else { return Ok(line) };
     let began = processor_time();
     let budget = Budget { until: None, processor: Some(budget), trials_max: u64::MAX };
-    let shrunk = shrink_planted(case, seed, 1, budget).map_err(|error| error.to_string())?;
+    let shrunk = shrink_planted(case, seed, 1, budget)?;
     line.seconds = processor_time().saturating_sub(began).as_secs_f64();
     let ShrunkBug { anomaly, before, after, tried, plan, replays, needs_bug, ended: _ } = shrunk;
     line.good = replays && needs_bug && after.faults <= FAULTS_GOAL && after.operations <= OPERATIONS_GOAL;
@@ -127,12 +128,13 @@ fn shrink_one(case: &'static Case, budget: Duration, out: Option<&Path>) -> Resu
     (line.tried, line.replays, line.needs_bug) = (tried, replays, needs_bug);
     if let Some(out) = out {
         let file = out.join(format!("{}.yaml", case.bug.name()));
-        plan.save(&file).map_err(|error| error.to_string())?;
+        plan.save(&file)?;
     }
     Ok(line)
 }
 
-fn text(summary: &Summary) -> String {
+/// Renders the summary as a table.
+pub fn text(summary: &Summary) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_header([

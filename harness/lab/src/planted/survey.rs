@@ -1,49 +1,21 @@
-//! `hearsay planted`: every planted bug is hunted, and its campaign is run without it; one table.
+//! Hunts planted bugs, and runs their campaigns without any bug as a control.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
-use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use clap::Args;
 use comfy_table::{Table, presets};
 use hearsay_checkers::parallel;
-use hearsay_core::Bug;
-use hearsay_node::cli::parse_time;
+use hearsay_plan::campaign::CampaignError;
 use serde::Serialize;
 
-use crate::planted::{CASES, Case, FIRST_SEED, Found, case, hunt, is_as_expected, seeds};
-
-use super::{failed, planted_shrink, print, print_json};
-
-/// Which bugs.
-#[derive(Clone, Debug, Args)]
-pub(super) struct PlantedArgs {
-    /// The bugs to test. The default is all planted bugs
-    #[arg(value_name = "BUG", value_parser = hearsay_node::cli::bug_name)]
-    bugs: Vec<String>,
-    /// Print the table as one JSON object
-    #[arg(long)]
-    json: bool,
-    /// The number of runs to execute in parallel. The default is one per CPU core
-    #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
-    jobs: Option<u16>,
-    /// Shrink the failing plan of each bug, on one core per bug, and show the resulting sizes
-    #[arg(long)]
-    shrink: bool,
-    /// With --shrink: the CPU time limit per bug
-    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = parse_time, requires = "shrink")]
-    budget: Duration,
-    /// With --shrink: save each shrunk plan as DIR/BUG.yaml
-    #[arg(long, value_name = "DIR", requires = "shrink")]
-    out: Option<PathBuf>,
-}
+use super::{CASES, Case, FIRST_SEED, Found, hunt, is_as_expected, seeds};
 
 /// The table, as `--json` prints it.
 #[derive(Debug, Serialize)]
-struct Summary {
-    exit_code: u8,
+pub struct Summary {
+    /// 0 if every bug was found and every control run was as expected, and 1 otherwise.
+    pub exit_code: u8,
     bugs: Vec<Line>,
     without: Vec<Without>,
     seconds: f64,
@@ -87,30 +59,11 @@ enum Done {
     Without(&'static str, u64, bool),
 }
 
-pub(super) fn run(args: &PlantedArgs) -> ExitCode {
-    let cases: Vec<&Case> = match args.bugs.as_slice() {
-        [] => CASES.iter().collect(),
-        some => {
-            Bug::ALL.into_iter().filter(|bug| some.iter().any(|name| name == bug.name())).filter_map(case).collect()
-        }
-    };
+/// Runs the hunts and the control runs on `jobs` threads.
+pub fn run(cases: &[&'static Case], jobs: usize) -> Result<Summary, CampaignError> {
     let began = Instant::now();
-    let jobs = args.jobs.map_or_else(crate::cores::cores, usize::from);
-    if args.shrink {
-        return planted_shrink::run(&cases, jobs, args.budget, args.out.as_deref(), args.json);
-    }
-    let tasks = tasks(&cases);
-    let done = match carry_out(&tasks, jobs) {
-        Ok(done) => done,
-        Err(error) => return failed(&error),
-    };
-    let summary = summary(done, began.elapsed().as_secs_f64());
-    if args.json {
-        print_json(&summary);
-    } else {
-        print(&text(&summary));
-    }
-    ExitCode::from(summary.exit_code)
+    let done = carry_out(&tasks(cases), jobs)?;
+    Ok(summary(done, began.elapsed().as_secs_f64()))
 }
 
 /// The hunts, and each campaign without a bug with all seeds that any hunt in it may need.
@@ -127,7 +80,7 @@ fn tasks(cases: &[&'static Case]) -> Vec<Task> {
     hunts.chain(without).collect()
 }
 
-fn carry_out(tasks: &[Task], jobs: usize) -> Result<Vec<Done>, String> {
+fn carry_out(tasks: &[Task], jobs: usize) -> Result<Vec<Done>, CampaignError> {
     let failed = AtomicBool::new(false);
     let unless_failed = |task: &Task| {
         let done = (!failed.load(Ordering::Relaxed)).then(|| carry_out_one(task))?;
@@ -137,15 +90,15 @@ fn carry_out(tasks: &[Task], jobs: usize) -> Result<Vec<Done>, String> {
     parallel::map(tasks, jobs as u64, unless_failed).into_iter().flatten().collect()
 }
 
-fn carry_out_one(task: &Task) -> Result<Done, String> {
+fn carry_out_one(task: &Task) -> Result<Done, CampaignError> {
     match task {
         Task::Hunt(case) => {
             let began = Instant::now();
-            let found = hunt(case).map_err(|error| error.to_string())?;
+            let found = hunt(case)?;
             Ok(Done::Hunted(case, found, began.elapsed().as_secs_f64()))
         }
         Task::Without(campaign, seed) => {
-            let good = is_as_expected(campaign, *seed).map_err(|error| error.to_string())?;
+            let good = is_as_expected(campaign, *seed)?;
             Ok(Done::Without(campaign, *seed, good))
         }
     }
@@ -194,7 +147,8 @@ fn line(case: &'static Case, found: Option<Found>, seconds: f64) -> Line {
     }
 }
 
-fn text(summary: &Summary) -> String {
+/// Renders the summary as a table.
+pub fn text(summary: &Summary) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_header(["bug", "seen in", "campaign", "checker", "seeds", "seed limit", "seconds"]);

@@ -6,18 +6,18 @@
 
 use std::ops::Add;
 
+use hearsay_analysis::shrink::{Anomaly, Budget, Search, Simulator};
 use hearsay_checkers::Judgement;
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::{Problem, RunReport};
+use hearsay_plan::promise_trials::{PromiseTrial, trials};
+use hearsay_plan::promises::{Configuration, Promise, Standing, promises};
+use hearsay_plan::{Plan, make_plan};
+use hearsay_sim::{Settings, simulate};
 use hearsay_workloads::Expectation;
 use serde::Serialize;
 
 use crate::cores::on_all_cores;
-use crate::exit::Outcome;
-use crate::plan::promise_trials::{PromiseTrial, trials};
-use crate::plan::promises::{Configuration, Promise, Standing, promises};
-use crate::plan::{Plan, make_plan};
-use crate::report::{Problem, RunReport};
-use crate::shrink::{Anomaly, Budget, Search, Simulator};
-use crate::sim::{Settings, simulate};
 
 /// How often a model was judged so, in runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use hearsay_core::{ClusterConfig, NodeId, ReadRepair};
+use hearsay_plan::promises::{Configuration, Standing, promises};
 use hearsay_workloads::Level;
 
 use super::Measurement;
-use crate::plan::promises::{Configuration, Standing, promises};
 
 /// Replicas of each key of the clusters on the page.
 const REPLICATIONS: [u8; 3] = [3, 4, 5];
@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn the_reference_page_on_consistency_levels_is_up_to_date() {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/consistency-levels.md");
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/consistency-levels.md");
         let page = super::page(&[], 0);
         if std::env::var_os("UPDATE_REFERENCE").is_some() {
             fs::write(&path, &page).expect("the page can be written");

@@ -5,12 +5,11 @@ use std::io::{BufRead, ErrorKind};
 use std::path::Path;
 
 use hearsay_checkers::{Event, EventType, Items, Outcome};
+use hearsay_engine::report::FaultReport;
+use hearsay_engine::store::{RunDirectory, StoreError, load_json, open_lines};
+use hearsay_report::page::{Drawing, PageOperation, SmallerPlan};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-
-use crate::report::FaultReport;
-use crate::report::page::{Drawing, PageOperation, SmallerPlan};
-use crate::store::{RunDirectory, StoreError, load_json, open_lines};
 
 /// A value of the lines of a file, one after the other; a last line that was cut off is none. No file, no lines.
 pub(super) fn each_line<T: DeserializeOwned>(path: &Path, mut take: impl FnMut(T)) -> Result<(), StoreError> {

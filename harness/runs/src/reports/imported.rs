@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use hearsay_checkers::record::{Datum, Process, RecordedOperation, Recording};
+use hearsay_report::page::PageOperation;
 
-use crate::report::page::PageOperation;
+use crate::RunsError;
 
 /// Nanoseconds between two events where the file has no times.
 const STEP: u64 = 1_000_000;
@@ -14,8 +15,8 @@ const STEP: u64 = 1_000_000;
 ///
 /// # Errors
 /// Records that do not fit together.
-pub(super) fn operations(recording: &Recording) -> Result<(Vec<PageOperation>, bool), String> {
-    let recorded = recording.operations().map_err(|error| error.to_string())?;
+pub(super) fn operations(recording: &Recording) -> Result<(Vec<PageOperation>, bool), RunsError> {
+    let recorded = recording.operations().map_err(|error| RunsError::History(error.into()))?;
     let has_times = recording.has_times() && recording.client_records().is_sorted_by_key(|record| record.time);
     let start = recording.client_records().find_map(|record| record.time).unwrap_or(0);
     let mut clients = Clients::default();

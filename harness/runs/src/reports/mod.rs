@@ -1,84 +1,38 @@
-//! `hearsay report`, and the three files that every run ends with: `verdict.json`, `report.txt` and `report.html`.
+//! Writes the reports of a run: `verdict.json`, `report.txt` and `report.html`.
 
 mod evidence;
-mod foreign;
+mod imported;
 mod samples;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::path::Path;
 
-use clap::Args;
+use hearsay_analysis::trace;
 use hearsay_checkers::record::Recording;
 use hearsay_checkers::{Judgement, Phase, Verdict};
+use hearsay_engine::RunOutcome;
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::judge::report_of;
+use hearsay_engine::load::Load;
+use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport};
+use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_case, load_json, write_json, write_whole};
+use hearsay_plan::Plan;
+use hearsay_report::page::{Page, render_page};
+use hearsay_report::{escape, render};
 use hearsay_workloads::Expectation;
 
-use crate::engine::RunOutcome;
-use crate::engine::judge::report_of;
-use crate::engine::load::Load;
-use crate::exit::Outcome;
-use crate::plan::Plan;
-use crate::report::page::{Page, render_page};
-use crate::report::{JudgedVerdict, Problem, ProblemKind, RunReport, render};
-use crate::store::{
-    Observed, RunDirectory, StoreError, load_case, load_json, plain_or_packed, write_json, write_whole,
-};
-
-use super::{directory, escape, failed, misused, print, trace, warn};
+use crate::RunsError;
 
 /// A drawing takes two more simulations of the run: about a second at this length.
 const DRAWN_EVENTS_MAX: u64 = 500_000;
 
-/// Which pages to make again.
-#[derive(Clone, Debug, Args)]
-pub(super) struct ReportArgs {
-    /// Stored runs, such as `latest`
-    #[arg(value_name = "RUN", required = true, value_parser = directory::named_or_planned)]
-    runs: Vec<PathBuf>,
-    /// Write the report of a single run to this file. The default is report.html in each run's
-    /// directory
-    #[arg(long, value_name = "FILE")]
-    out: Option<PathBuf>,
-}
-
-/// Makes the pages and prints where they are.
-pub(super) fn run(args: &ReportArgs) -> ExitCode {
-    if args.out.is_some() && args.runs.len() > 1 {
-        return misused(&"--out can hold the report of only one run\nhelp: name a single run, or remove --out");
-    }
-    for path in &args.runs {
-        let run = RunDirectory::open(path);
-        if !plain_or_packed(&run.history()).exists() && !run.verdict().exists() {
-            return misused(&format!("{}: {}", path.display(), directory::meant(path)));
-        }
-        let html = match page_of(&run) {
-            Ok(html) => html,
-            Err(error) => return misused(&error),
-        };
-        let file = args.out.clone().unwrap_or_else(|| run.page());
-        if let Err(error) = write_whole(&file, html.as_bytes()) {
-            return failed(&format!("{error}\nhelp: choose a writable file with --out"));
-        }
-        print(&format!("{}\n", file.display()));
-    }
-    ExitCode::SUCCESS
-}
-
 /// Writes what a run ended with: for programs, for people, and as a page. A page that can't be made is a note in the other two:
-/// it takes nothing from the verdict. Then the run's large files are packed.
+/// it takes nothing from the verdict.
 ///
 /// # Errors
 /// `verdict.json` or `report.txt` can't be written.
-pub(super) fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Result<(), StoreError> {
-    let written = write_three(run, plan, report);
-    if let Err(error) = run.pack() {
-        warn(&format!("could not compress the run's files: {error}. The results are complete."));
-    }
-    written
-}
-
-fn write_three(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Result<(), StoreError> {
+pub fn write_reports(run: &RunDirectory, plan: &Plan, report: &mut RunReport) -> Result<(), StoreError> {
     let write = |report: &RunReport| {
         write_json(&run.verdict(), report)
             .and_then(|()| write_whole(&run.report(), escape::text(&render(report)).as_bytes()))
@@ -113,40 +67,26 @@ fn draw_violation(run: &RunDirectory, report: &RunReport) {
     }
 }
 
-/// Makes the page of a run again, as something was added to its directory. Whoever did that has results of their own, so a page that
-/// can't be made is only told.
-pub(super) fn refresh(folder: &Path) {
-    let run = RunDirectory::open(folder);
-    if !run.page().exists() {
-        return;
-    }
-    let write = |html: String| write_whole(&run.page(), html.as_bytes()).map_err(|error| error.to_string());
-    if let Err(error) = page_of(&run).and_then(write) {
-        warn(&format!("could not update {}: {error}", run.page().display()));
-    }
-}
-
 /// The page of a stored run.
-fn page_of(run: &RunDirectory) -> Result<String, String> {
+pub fn page_of(run: &RunDirectory) -> Result<String, RunsError> {
     let plan = if run.plan().exists() { Plan::load(&run.plan()).map(Some) } else { Ok(None) };
-    let plan = plan.map_err(|error| error.to_string());
-    let report: Option<RunReport> = load_json(&run.verdict()).map_err(|error| error.to_string())?;
+    let report: Option<RunReport> = load_json(&run.verdict())?;
     let (report, plan) = match report {
         // The plan only says which processes are of one client: a page is made without, too.
         Some(report) => (report, plan.unwrap_or_default()),
         None => {
             let plan = plan?;
-            (unended(run, plan.as_ref()).map_err(|error| error.to_string())?, plan)
+            (unended(run, plan.as_ref())?, plan)
         }
     };
-    html_of(run, &report, plan.map(|plan| Load::of(&plan).slots())).map_err(|error| error.to_string())
+    html_of(run, &report, plan.map(|plan| Load::of(&plan).slots())).map_err(RunsError::Store)
 }
 
 fn html_of(run: &RunDirectory, report: &RunReport, slots: Option<u64>) -> Result<String, StoreError> {
     let operations = match evidence::operations(run) {
         // Of other data than our own nodes have.
         Err(error @ StoreError::Damaged { .. }) => match load_case(run.path())?.recording {
-            Some(recording) => foreign::operations(&recording).map_err(|_| error)?.0,
+            Some(recording) => imported::operations(&recording).map_err(|_| error)?.0,
             None => return Err(error),
         },
         operations => operations?,
@@ -186,7 +126,7 @@ fn bare_report(name: String, about: String, outcome: Outcome) -> RunReport {
         directory: name.clone(),
         campaign: name,
         seed: 0,
-        commit: crate::COMMIT.to_owned(),
+        commit: hearsay_engine::COMMIT.to_owned(),
         planted: None,
         about,
         replay: String::new(),
@@ -209,13 +149,13 @@ fn bare_report(name: String, about: String, outcome: Outcome) -> RunReport {
 ///
 /// # Errors
 /// Its records do not fit together, or the page can't be written.
-pub(super) fn write_history_page(
+pub fn write_history_page(
     page: &Path,
     (file, replay): (&Path, String),
     recording: &Recording,
     (verdicts, outcome): (&[Verdict], Outcome),
-) -> Result<(), String> {
-    let (operations, has_times) = foreign::operations(recording)?;
+) -> Result<(), RunsError> {
+    let (operations, has_times) = imported::operations(recording)?;
     let about = format!(
         "{} operations; {}",
         operations.len(),
@@ -240,5 +180,5 @@ pub(super) fn write_history_page(
         smaller: None,
         drawing: None,
     });
-    write_whole(page, html.as_bytes()).map_err(|error| error.to_string())
+    write_whole(page, html.as_bytes()).map_err(RunsError::Store)
 }

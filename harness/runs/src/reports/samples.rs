@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::{FinalEntry, FinalState};
+use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_json};
+use hearsay_report::page::Sample;
 use serde::Deserialize;
 
 use super::evidence::each_line;
-use crate::report::page::Sample;
-use crate::store::{Observed, RunDirectory, StoreError, load_json};
 
 /// Links of a node that have a row each on the page: of eight nodes these are 56.
 const LINKS_SHOWN_MAX: usize = 7;

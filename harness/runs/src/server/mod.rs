@@ -3,14 +3,15 @@
 //! Invariants: it listens on 127.0.0.1 alone, answers to its own host name only (a page elsewhere could otherwise have a browser read the
 //! store under a name that it points here), reads and never writes, and gives nothing that lies outside the store.
 
+mod pages;
+
 use std::convert::Infallible;
 use std::io::Read;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::Arc;
 
-use clap::Args;
+use hearsay_engine::store::{open_lines, plain_or_packed};
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, X_CONTENT_TYPE_OPTIONS};
@@ -19,62 +20,25 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpListener;
 
-use crate::store::{open_lines, plain_or_packed};
+use crate::RunsError;
 
-use super::directory::StoreArgs;
-use super::{announce, failed, misused, runs_page};
-
-/// What to serve, and where.
-#[derive(Clone, Debug, Args)]
-pub(super) struct ServeArgs {
-    #[command(flatten)]
-    store: StoreArgs,
-    /// The port to listen on at 127.0.0.1. Use 0 for any free port
-    #[arg(long, value_name = "PORT", default_value_t = 7300)]
-    port: u16,
-}
-
-/// Serves until it is interrupted.
-pub(super) fn run(args: &ServeArgs) -> ExitCode {
-    let store = match args.store.path().canonicalize() {
-        Ok(store) => Arc::new(store),
-        Err(error) => {
-            return misused(&format!(
-                "cannot read the store {}: {error}\n\
-             help: name the directory in which `hearsay run` stored its runs",
-                args.store.path().display()
-            ));
-        }
-    };
-    let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-        Ok(runtime) => runtime,
-        Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
-    };
+/// Serves the store at 127.0.0.1 until Ctrl-C. `on_ready` receives the address once the server listens.
+pub fn serve(store: &Path, port: u16, on_ready: impl FnOnce(SocketAddr)) -> Result<(), RunsError> {
+    let store = Arc::new(store.canonicalize().map_err(|error| RunsError::ReadStore(store.to_owned(), error))?);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(RunsError::Runtime)?;
     runtime.block_on(async {
-        let listener = match TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).await {
-            Ok(listener) => listener,
-            Err(error) => {
-                return misused(&format!(
-                    "cannot listen on port {}: {error}\nhelp: choose another port with --port",
-                    args.port
-                ));
-            }
-        };
-        let Ok(address) = listener.local_addr() else {
-            return failed(&"cannot determine the address of the listening socket");
-        };
-        announce(&format!(
-            "http://{address}/ serves the runs in {}. Press Ctrl-C to stop.\n",
-            args.store.path().display()
-        ));
+        let listener =
+            TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(|error| RunsError::Listen(port, error))?;
+        let address = listener.local_addr().map_err(|_| RunsError::Address)?;
+        on_ready(address);
         tokio::select! {
-            () = serve(&listener, address, &store) => ExitCode::SUCCESS,
-            _ = tokio::signal::ctrl_c() => ExitCode::SUCCESS,
+            () = accept(&listener, address, &store) => Ok(()),
+            _ = tokio::signal::ctrl_c() => Ok(()),
         }
     })
 }
 
-async fn serve(listener: &TcpListener, address: SocketAddr, store: &Arc<PathBuf>) {
+async fn accept(listener: &TcpListener, address: SocketAddr, store: &Arc<PathBuf>) {
     loop {
         // A connection that fails is the browser's to make again.
         let Ok((stream, _)) = listener.accept().await else { continue };
@@ -106,11 +70,11 @@ fn answer<B>(request: &Request<B>, address: SocketAddr, store: &Path) -> Answer 
     }
     let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
     match path {
-        "/" => match runs_page::list(store, query) {
+        "/" => match pages::list(store, query) {
             Ok(page) => page_of(page, "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'"),
             Err(error) => told(StatusCode::INTERNAL_SERVER_ERROR, format!("Cannot read the store: {error}\n")),
         },
-        "/compare" => match runs_page::compare(query) {
+        "/compare" => match pages::compare(query) {
             Ok(page) => page_of(page, "default-src 'none'; style-src 'unsafe-inline'; frame-src 'self'"),
             Err(mend) => told(StatusCode::BAD_REQUEST, format!("{mend}\n")),
         },
@@ -135,7 +99,7 @@ fn page_of(page: String, policy: &'static str) -> Answer {
 /// A file of a run, such as `/quickstart/20261123T171103-7/report.html`, unpacked. Links are followed as long as they stay in the store.
 fn file(store: &Path, path: &str) -> Answer {
     let nothing = || told(StatusCode::NOT_FOUND, format!("{path} was not found in the store.\n"));
-    let Some(name) = runs_page::decoded(path.trim_start_matches('/')) else { return nothing() };
+    let Some(name) = pages::decoded(path.trim_start_matches('/')) else { return nothing() };
     let found = plain_or_packed(&store.join(name)).canonicalize().ok();
     let Some(found) = found.filter(|found| found.starts_with(store) && found.is_file()) else { return nothing() };
     let mut content = Vec::new();
@@ -173,7 +137,7 @@ mod tests {
             answer(&request, address, &store).status().as_u16()
         };
         let get = |path: &str| status(Method::GET, "localhost:7300", path);
-        let run = crate::store::RunDirectory::open(&store.join("a b"));
+        let run = hearsay_engine::store::RunDirectory::open(&store.join("a b"));
         std::fs::write(run.history(), "{}\n".repeat(5_000)).unwrap();
         run.pack().unwrap();
         assert_eq!((run.history().exists(), get("/a%20b/history.jsonl")), (false, 200), "a packed file has its name");

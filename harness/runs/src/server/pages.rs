@@ -3,13 +3,12 @@
 use std::io;
 use std::path::Path;
 
+use hearsay_engine::exit::Outcome;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use crate::exit::Outcome;
+use crate::listing::{Stored, megabytes, read_store};
 
-use super::runs::{Stored, megabytes, stored};
-
-const STYLE: &str = include_str!("runs_page.css");
+const STYLE: &str = include_str!("pages.css");
 
 /// What the address asks for.
 #[derive(Default)]
@@ -71,7 +70,7 @@ fn encoded(text: &str) -> String {
 /// The store can't be read.
 pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
     let query = Query::parse(query);
-    let all = stored(store)?;
+    let all = read_store(store)?;
     let mut campaigns: Vec<&str> = all.iter().map(|run| run.campaign.as_str()).collect();
     campaigns.sort_unstable();
     campaigns.dedup();

@@ -6,13 +6,13 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use crate::exit::Outcome;
-use crate::plan::Plan;
-use crate::sim::{LoggedEvent, Settings};
-use crate::store::RunDirectory;
-use crate::trace::{Difference, EventFile, both_files, run_both, words_at};
+use hearsay_analysis::trace::{Difference, EventFile, both_files, run_both, words_at};
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::store::RunDirectory;
+use hearsay_plan::Plan;
+use hearsay_sim::{LoggedEvent, Settings};
 
-use super::{failed, misused, print};
+use crate::cli::output::{failed, misused, print};
 
 /// One of the two.
 struct Side {
@@ -40,7 +40,7 @@ impl Side {
 }
 
 /// Exit codes: 0 they are equal, 1 they are not, 64 there is no such run, 70 the simulator does not repeat itself.
-pub(super) fn run(first: &Path, second: &Path) -> ExitCode {
+pub(crate) fn run(first: &Path, second: &Path) -> ExitCode {
     let (mut first, mut second) = match (Side::load(first), Side::load(second)) {
         (Ok(first), Ok(second)) => (first, second),
         (Err(error), _) | (_, Err(error)) => return misused(&error),
@@ -71,11 +71,11 @@ pub(super) fn run(first: &Path, second: &Path) -> ExitCode {
     let (_, now) = run_both((&first.plan, settings), (&second.plan, settings));
     match (recorded.flatten(), now) {
         (None, None) => {
-            print(&format!("at commit {}, both plans give identical runs\n", crate::COMMIT));
+            print(&format!("at commit {}, both plans give identical runs\n", hearsay_engine::COMMIT));
             ExitCode::SUCCESS
         }
         (_, Some(now)) => {
-            print(&format!("Replayed at commit {}\n{}", crate::COMMIT, now.render(names)));
+            print(&format!("Replayed at commit {}\n{}", hearsay_engine::COMMIT, now.render(names)));
             if first.plan == second.plan {
                 return failed(&"the simulator is not deterministic: two runs of the same plan differ");
             }
@@ -90,7 +90,7 @@ pub(super) fn run(first: &Path, second: &Path) -> ExitCode {
 
 /// Both plans give one run here: whose event is it?
 fn as_repeated(plan: &Plan, recorded: &Difference, names: [&str; 2]) -> String {
-    let commit = crate::COMMIT;
+    let commit = hearsay_engine::COMMIT;
     let Some(event) = words_at(plan, Settings::default(), recorded.position) else {
         return format!("at commit {commit}, both plans give the same run, which ends before that event\n");
     };

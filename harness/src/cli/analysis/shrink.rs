@@ -1,6 +1,5 @@
 //! `hearsay shrink`: from a run that was not as expected to the few faults and operations that matter.
 
-use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -8,29 +7,30 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use hearsay_node::cli::parse_time;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-
-use crate::engine::judge::shell_word;
-use crate::exit::Outcome;
-use crate::plan::Plan;
-use crate::report::RunReport;
-use crate::shrink::{Anomaly, Budget, Choice, Ended, PlanSize, Search, Shrunk, Simulator, Trial, choose, render};
-use crate::sim::simulate;
-use crate::store::{RunDirectory, load_json, write_json, write_whole};
-
-use super::report::{refresh, write_reports};
-use super::sim::watch_signals;
-use super::{
-    Verbosity, announce_wrapped, directory, escape, failed, misused, print_error, print_json, print_summary,
-    shrink_real, verbosity,
+use hearsay_analysis::shrink::{
+    Anomaly, Budget, Choice, Ended, PlanSize, Search, Shrunk, Simulator, Trial, choose, render,
 };
+use hearsay_batch::watch_signals;
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::judge::shell_word;
+use hearsay_engine::report::RunReport;
+use hearsay_engine::store::{RunDirectory, load_json, write_json, write_whole};
+use hearsay_node::cli::parse_time;
+use hearsay_plan::Plan;
+use hearsay_report::escape;
+use hearsay_sim::simulate;
+use indicatif::{ProgressBar, ProgressStyle};
+
+use super::shrink_real;
+use crate::cli::output::{announce_wrapped, failed, misused, print_error, print_json, print_summary, progress_target};
+use crate::cli::paths;
+use crate::cli::store::report::{refresh, write_reports};
 
 /// What to shrink, and for how long.
 #[derive(Clone, Debug, Args)]
-pub(super) struct ShrinkArgs {
+pub(crate) struct ShrinkArgs {
     /// A stored run, such as `latest`, or a plan file
-    #[arg(value_name = "RUN", value_parser = directory::named_or_planned)]
+    #[arg(value_name = "RUN", value_parser = paths::named_or_planned)]
     run: PathBuf,
     /// Preserve a violation of this checker, even if the campaign expects it. The default is the
     /// first unexpected failure
@@ -42,31 +42,31 @@ pub(super) struct ShrinkArgs {
     /// Stop trying candidate plans after this time. The default is 60s in the simulator and 10m on
     /// real processes
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
-    pub(super) budget: Option<Duration>,
+    pub(crate) budget: Option<Duration>,
     /// Accept only plans that reproduce the failure on real processes, starting from the
     /// simulator's smallest such plan. Subjects are always shrunk on real processes
     #[arg(long)]
-    pub(super) real: bool,
+    pub(crate) real: bool,
     /// With --real: the maximum number of runs per candidate plan. Raise it for intermittent
     /// failures
     #[arg(long, value_name = "K", default_value_t = 3, requires = "real", value_parser = clap::value_parser!(u32).range(1..=1_000))]
-    pub(super) repeats: u32,
+    pub(crate) repeats: u32,
     /// With --real: how many of those runs must reproduce the failure
     #[arg(long, value_name = "R", default_value_t = 1, requires = "real", value_parser = clap::value_parser!(u32).range(1..=1_000))]
-    pub(super) needed: u32,
+    pub(crate) needed: u32,
     /// The number of plans to simulate in parallel, or of parallel runs of one plan on real
     /// processes. The default is one per CPU core
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
     /// The number of simulator seeds to try until the plan reproduces the failure
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u64).range(1..=100_000))]
-    pub(super) seeds: u64,
+    pub(crate) seeds: u64,
     /// The directory for the shrunk plan. The default is `shrunk`, next to the original plan
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Print the result as one JSON object
     #[arg(long)]
-    pub(super) json: bool,
+    pub(crate) json: bool,
 }
 
 /// How long the simulator tries, when nobody says.
@@ -74,29 +74,29 @@ const SIMULATED_BUDGET: Duration = Duration::from_secs(60);
 
 impl ShrinkArgs {
     /// Plans tried at once in the simulator.
-    pub(super) fn jobs(&self) -> usize {
-        self.jobs.map_or_else(crate::cores::cores, usize::from)
+    pub(crate) fn jobs(&self) -> usize {
+        self.jobs.map_or_else(crate::cli::cores, usize::from)
     }
 
     /// Where the smaller plan goes.
-    pub(super) fn place(&self, subject: &Subject) -> PathBuf {
+    pub(crate) fn place(&self, subject: &Subject) -> PathBuf {
         self.out.clone().unwrap_or_else(|| subject.folder.join("shrunk"))
     }
 }
 
 /// What is to be shrunk.
-pub(super) struct Subject {
-    pub(super) name: String,
+pub(crate) struct Subject {
+    pub(crate) name: String,
     /// Where its plan is.
-    pub(super) folder: PathBuf,
-    pub(super) plan: Plan,
-    pub(super) anomaly: Anomaly,
+    pub(crate) folder: PathBuf,
+    pub(crate) plan: Plan,
+    pub(crate) anomaly: Anomaly,
     /// It came from a run on real processes.
-    pub(super) real: bool,
+    pub(crate) real: bool,
 }
 
 /// Shrinks and prints.
-pub(super) fn run(args: &ShrinkArgs) -> ExitCode {
+pub(crate) fn run(args: &ShrinkArgs) -> ExitCode {
     let began = Instant::now();
     let simulator = Simulator::default();
     let subject = match load(args, &simulator) {
@@ -104,7 +104,10 @@ pub(super) fn run(args: &ShrinkArgs) -> ExitCode {
         Err(error) => return misused(&error),
     };
     let Subject { name, anomaly, .. } = &subject;
-    announce_wrapped(&format!("hearsay shrink {name}, commit {}\nfailure to reproduce: {anomaly}\n", crate::COMMIT));
+    announce_wrapped(&format!(
+        "hearsay shrink {name}, commit {}\nfailure to reproduce: {anomaly}\n",
+        hearsay_engine::COMMIT
+    ));
     // What can't be simulated is tried on real processes alone.
     if args.real || subject.plan.can_be_simulated().is_err() {
         return shrink_real::run(args, &subject, &simulator, began);
@@ -113,22 +116,22 @@ pub(super) fn run(args: &ShrinkArgs) -> ExitCode {
 }
 
 /// A smaller plan and how it was found.
-pub(super) struct Found {
-    pub(super) plan: Plan,
-    pub(super) ended: Ended,
-    pub(super) tried: u64,
-    pub(super) kept: u64,
-    pub(super) real_s: f64,
+pub(crate) struct Found {
+    pub(crate) plan: Plan,
+    pub(crate) ended: Ended,
+    pub(crate) tried: u64,
+    pub(crate) kept: u64,
+    pub(crate) real_s: f64,
     /// `simulated` or `real`.
-    pub(super) world: &'static str,
-    pub(super) notes: Vec<String>,
+    pub(crate) world: &'static str,
+    pub(crate) notes: Vec<String>,
 }
 
 fn shrink_simulated(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator, began: Instant) -> ExitCode {
     // Before the first thread is there: what was found so far is kept when somebody has no more patience.
     let stop = Arc::new(AtomicBool::new(false));
     if let Err(error) = watch_signals(Arc::clone(&stop)) {
-        return failed(&format!("cannot block signals: {error}"));
+        return failed(&error);
     }
     let progress = Progress::new(&subject.plan);
     let on_kept = |plan: &Plan, tried: u64| progress.kept(plan, tried);
@@ -160,7 +163,7 @@ fn shrink_simulated(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator,
 }
 
 /// Writes and prints what was found, of which `report` is a run.
-pub(super) fn tell(
+pub(crate) fn tell(
     args: &ShrinkArgs,
     subject: &Subject,
     directory: &RunDirectory,
@@ -292,8 +295,12 @@ fn keep(
 
 fn write_result(directory: &RunDirectory, shrunk: &Shrunk, plan: &Plan) -> Result<(), String> {
     let path = |name: &str| directory.path().join(name);
-    let title =
-        format!("hearsay shrink {}, commit {}\nfailure to reproduce: {}\n", shrunk.run, crate::COMMIT, shrunk.anomaly);
+    let title = format!(
+        "hearsay shrink {}, commit {}\nfailure to reproduce: {}\n",
+        shrunk.run,
+        hearsay_engine::COMMIT,
+        shrunk.anomaly
+    );
     let sim = if shrunk.world == "simulated" { " --sim" } else { "" };
     let script = format!(
         "#!/bin/sh\n# Replays the shrunk plan of {} to reproduce `{}`; exit code {}.\nexec \"${{HEARSAY:-hearsay}}\" run{sim} --plan \
@@ -321,19 +328,14 @@ fn explanation(anomaly: &Anomaly, report: &RunReport) -> Vec<String> {
 }
 
 /// A live line on a terminal, on stderr.
-pub(super) struct Progress {
+pub(crate) struct Progress {
     bar: ProgressBar,
     began: Instant,
 }
 
 impl Progress {
-    pub(super) fn new(plan: &Plan) -> Progress {
-        let target = if std::io::stderr().is_terminal() && verbosity() != Verbosity::Quiet {
-            ProgressDrawTarget::stderr()
-        } else {
-            ProgressDrawTarget::hidden()
-        };
-        let bar = ProgressBar::with_draw_target(None, target);
+    pub(crate) fn new(plan: &Plan) -> Progress {
+        let bar = ProgressBar::with_draw_target(None, progress_target());
         bar.set_style(ProgressStyle::with_template("{spinner} {wide_msg}").expect("a constant template"));
         bar.enable_steady_tick(Duration::from_millis(200));
         let progress = Progress { bar, began: Instant::now() };
@@ -341,14 +343,14 @@ impl Progress {
         progress
     }
 
-    pub(super) fn kept(&self, plan: &Plan, tried: u64) {
+    pub(crate) fn kept(&self, plan: &Plan, tried: u64) {
         let PlanSize { faults, operations, nodes, seconds, .. } = PlanSize::of(plan);
         let size = format!("{faults} faults, {operations} operations, {nodes} nodes, {seconds:.1} s");
         let passed = self.began.elapsed().as_secs_f64();
         self.bar.set_message(format!("{size}; tried {tried} plans in {passed:.0} s"));
     }
 
-    pub(super) fn clear(&self) {
+    pub(crate) fn clear(&self) {
         self.bar.finish_and_clear();
     }
 }

@@ -8,14 +8,15 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use crate::exit::Outcome;
-use crate::plan::Plan;
-use crate::report::RunReport;
-use crate::shrink::{Budget, RealProcesses, Search, Simulator, anomalies_of, with_more_time};
-use crate::store::RunDirectory;
+use hearsay_analysis::shrink::{Budget, RealProcesses, Search, Simulator, anomalies_of, with_more_time};
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::RunReport;
+use hearsay_engine::store::RunDirectory;
+use hearsay_plan::Plan;
 
 use super::shrink::{Found, Progress, ShrinkArgs, Subject, tell};
-use super::{failed, misused, print_error};
+use crate::cli::output::{failed, misused, print_error};
+use crate::cli::platform;
 
 /// How long it tries, when nobody says.
 const REAL_BUDGET: Duration = Duration::from_secs(600);
@@ -24,7 +25,10 @@ const SLOWER_MS: [u64; 2] = [60, 400];
 /// The simulator gets this part of the budget at most.
 const SIMULATED_PART: u32 = 4;
 
-pub(super) fn run(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator, began: Instant) -> ExitCode {
+pub(crate) fn run(args: &ShrinkArgs, subject: &Subject, simulator: &Simulator, began: Instant) -> ExitCode {
+    if let Err(error) = platform::require_sandbox("shrinking on real processes") {
+        return failed(&error);
+    }
     if args.needed > args.repeats {
         let (needed, repeats) = (args.needed, args.repeats);
         return misused(&format!(
@@ -190,5 +194,5 @@ fn keep(args: &ShrinkArgs, subject: &Subject, real: &RealProcesses, plan: &Plan)
 }
 
 fn replay(file: &Path) -> String {
-    format!("hearsay run --plan {}", crate::engine::judge::shell_word(file))
+    format!("hearsay run --plan {}", hearsay_engine::judge::shell_word(file))
 }

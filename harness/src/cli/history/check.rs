@@ -1,5 +1,5 @@
 //! `hearsay check`: judges again what was recorded, by the expectations of its plan or by models of one's choice.
-//! Histories by themselves are [`super::check_history`].
+//! Histories by themselves are [`super::check_file`].
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -7,45 +7,47 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_checkers::{Case, Verdict};
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::judge::{judge_case, options_of};
+use hearsay_engine::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of};
+use hearsay_engine::store::{RunDirectory, load_case, load_json, plain_or_packed};
+use hearsay_plan::Plan;
+use hearsay_report::render_judgement;
 use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 use serde::Serialize;
 
-use crate::engine::judge::{judge_case, options_of};
-use crate::exit::Outcome;
-use crate::plan::Plan;
-use crate::report::{JudgedVerdict, Problem, ProblemKind, RunReport, outcome_of, render_judgement};
-use crate::store::{RunDirectory, load_case, load_json, plain_or_packed};
-
-use super::history::HistoryArgs;
+use super::input::HistoryArgs;
 use super::models::ModelArgs;
-use super::{check_history, directory, misused, print_json, print_result, strongest};
+use super::{check_file, strongest};
+use crate::cli::output::{misused, print_json, print_result};
+use crate::cli::paths;
 
 /// What to judge.
 #[derive(Clone, Debug, Args)]
-pub(super) struct CheckArgs {
+pub(crate) struct CheckArgs {
     /// A run directory such as store/latest, or a history of any system: a file (plain, gzip or zstd), several files (one
     /// per client), a Jepsen store directory, or - for standard input
-    #[arg(value_name = "PATH", required = true, value_parser = directory::named_or_planned)]
-    pub(super) paths: Vec<PathBuf>,
+    #[arg(value_name = "PATH", required = true, value_parser = paths::named_or_planned)]
+    pub(crate) paths: Vec<PathBuf>,
     #[command(flatten)]
-    pub(super) history: HistoryArgs,
+    pub(crate) history: HistoryArgs,
     #[command(flatten)]
-    pub(super) models: ModelArgs,
+    pub(crate) models: ModelArgs,
     /// Check only these models. Each is expected to hold, unless the run's plan expects a violation
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
-    pub(super) model: Vec<String>,
+    pub(crate) model: Vec<String>,
     /// File with the true outcomes of failed and indeterminate operations, in lines such as `op 12 took effect`
     #[arg(long, value_name = "FILE")]
-    pub(super) known: Option<PathBuf>,
+    pub(crate) known: Option<PathBuf>,
     /// Check against your own model, a program that exchanges JSON lines, such as 'python3 harness/models/stack.py'
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["model", "strongest"])]
-    pub(super) model_program: Option<String>,
+    pub(crate) model_program: Option<String>,
     /// Write the verdicts and a timeline to this HTML file
     #[arg(long, value_name = "FILE", conflicts_with = "strongest")]
-    pub(super) html: Option<PathBuf>,
+    pub(crate) html: Option<PathBuf>,
     /// Print the result as one JSON object
     #[arg(long)]
-    pub(super) json: bool,
+    pub(crate) json: bool,
 }
 
 /// A judgement, as `--json` prints it.
@@ -60,9 +62,9 @@ struct Judged {
 }
 
 /// Judges and prints.
-pub(super) fn run(args: &CheckArgs) -> ExitCode {
+pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     let is_run = |path: &&PathBuf| path.is_dir() && plain_or_packed(&RunDirectory::open(path).history()).exists();
-    let Some(path) = args.paths.iter().find(is_run) else { return check_history::run(args) };
+    let Some(path) = args.paths.iter().find(is_run) else { return check_file::run(args) };
     if args.paths.len() > 1 {
         return misused(&format!("{} is a complete run\nhelp: check each run separately", path.display()));
     }
@@ -84,7 +86,7 @@ pub(super) fn run(args: &CheckArgs) -> ExitCode {
     if args.models.strongest {
         return match load_case(path) {
             Ok(case) => {
-                let title = format!("hearsay check {}, commit {}", path.display(), crate::COMMIT);
+                let title = format!("hearsay check {}, commit {}", path.display(), hearsay_engine::COMMIT);
                 let (notes, options, svg) = (&case.history.notes, args.models.options(), args.models.svg.as_deref());
                 strongest::check(&title, notes, &case, &options, svg, args.json)
             }
@@ -98,7 +100,7 @@ pub(super) fn run(args: &CheckArgs) -> ExitCode {
     if args.json {
         print_json(&judged);
     } else {
-        let title = format!("hearsay check {}, commit {}", judged.path, crate::COMMIT);
+        let title = format!("hearsay check {}, commit {}", judged.path, hearsay_engine::COMMIT);
         print_result(&render_judgement(&title, &judged.notes, &judged.verdicts, &judged.problems, judged.outcome));
     }
     ExitCode::from(judged.exit_code)

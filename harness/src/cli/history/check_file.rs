@@ -11,18 +11,19 @@ use hearsay_checkers::{
     Case, CheckOptions, Judgement, Lattice, Linearization, REGISTER_MODELS, ReadError, Reason, Verdict, closest_model,
     judge, linearizations, models_for, strongest_by,
 };
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::judge::shell_word;
+use hearsay_engine::report::{JudgedVerdict, Problem, required_outcome};
+use hearsay_inputs::history_file::HistoryFile;
+use hearsay_inputs::model_program::{ProgramLimits, judge_by_program};
+use hearsay_report::{render_digest, render_verdicts, worst_of};
+use hearsay_runs::write_history_page;
 use serde::Serialize;
 
-use crate::engine::judge::shell_word;
-use crate::exit::Outcome;
-use crate::history_file::HistoryFile;
-use crate::model_program::{ProgramLimits, judge_by_program};
-use crate::report::{JudgedVerdict, Problem, render_digest, render_verdicts, required_outcome, worst_of};
-
 use super::check::CheckArgs;
-use super::history::{self, Input, Loaded};
-use super::report::write_history_page;
-use super::{Verbosity, misused, print_json, print_result, strongest, verbosity};
+use super::input::{self, Input, Loaded};
+use super::strongest;
+use crate::cli::output::{Verbosity, misused, print_json, print_result, verbosity};
 
 /// Files of this program from this size on are not held in memory as a whole if the models asked for allow it.
 const STREAM_BYTES_MIN: u64 = 32 << 20;
@@ -112,7 +113,7 @@ impl Judged {
             print_json(self);
             return ExitCode::from(self.exit_code);
         }
-        let title = format!("hearsay check {}, commit {}", self.path, crate::COMMIT);
+        let title = format!("hearsay check {}, commit {}", self.path, hearsay_engine::COMMIT);
         let verdicts: Vec<Verdict> = match &self.verdicts {
             Verdicts::Found(found) => found.iter().map(|found| found.verdict.clone()).collect(),
             Verdicts::Expected(judged) => judged.iter().map(|told| told.judged.verdict.clone()).collect(),
@@ -127,7 +128,7 @@ impl Judged {
 }
 
 /// Judges and prints.
-pub(super) fn run(args: &CheckArgs) -> ExitCode {
+pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     match judge_file(args) {
         Ok(code) => code,
         Err(error) => misused(&error),
@@ -160,7 +161,7 @@ fn judge_file(args: &CheckArgs) -> Result<ExitCode, String> {
         if let Some(doubt) = doubt {
             return Err(input.error(&format!("{}\nhelp: {}", doubt.reason, Doubt::HELP.to_lowercase())));
         }
-        let title = format!("hearsay check {}, commit {}", input.name(), crate::COMMIT);
+        let title = format!("hearsay check {}, commit {}", input.name(), hearsay_engine::COMMIT);
         let (options, svg) = (args.models.options(), args.models.svg.as_deref());
         return Ok(strongest::check(&title, &loaded.notes, &loaded.case, &options, svg, args.json));
     }
@@ -236,7 +237,7 @@ fn model_names(args: &CheckArgs, input: &Input, case: &Case) -> Result<Vec<Strin
 }
 
 /// The error for a history that no model fits.
-pub(super) fn no_model(case: &Case) -> String {
+pub(crate) fn no_model(case: &Case) -> String {
     let recording = case.recording.as_ref();
     let why = match recording.map(|recording| recording.operations().map(|_| closest_model(recording))) {
         Some(Err(error)) => return error.to_string(),
@@ -287,7 +288,8 @@ fn judge_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&
         let recording = case.recording.as_ref().or(read.as_ref()).expect("it was read if it was not there");
         let words = std::env::args_os().skip(1).map(|word| shell_word(Path::new(&word)));
         let again = format!("hearsay {}", words.collect::<Vec<_>>().join(" "));
-        write_history_page(page, (&args.paths[0], again), recording, (&verdicts, outcome_of(worst_of(&verdicts))))?;
+        write_history_page(page, (&args.paths[0], again), recording, (&verdicts, outcome_of(worst_of(&verdicts))))
+            .map_err(|error| error.to_string())?;
     }
     let orders: Vec<Vec<Linearization>> = match args.json {
         true if args.model_program.is_some() => vec![by_program.take()],
@@ -305,7 +307,7 @@ fn judge_loaded(args: &CheckArgs, input: &Input, loaded: Loaded, doubt: Option<&
 }
 
 /// Whether all models that a history is about stand in one order of strength.
-pub(super) fn is_of_lattice(case: &Case, options: &CheckOptions) -> bool {
+pub(crate) fn is_of_lattice(case: &Case, options: &CheckOptions) -> bool {
     if !case.history.operations.is_empty() {
         return true;
     }
@@ -344,7 +346,7 @@ fn stream_own(args: &CheckArgs, input: &Input, file: &HistoryFile) -> Result<Opt
     if !is_asked || models.is_empty() || !(is_limited || models.iter().all(|model| stream::can_judge(model))) {
         return Ok(None);
     }
-    let judged = match judge_jsonl(|| Ok(history::lines(file)), &models, &args.models.options()) {
+    let judged = match judge_jsonl(|| Ok(input::lines(file)), &models, &args.models.options()) {
         // Somebody changed it: all of it is needed to read it as any other history.
         Err(JudgeFileError::Read(ReadError::History { .. } | ReadError::Malformed { .. })) => return Ok(None),
         judged => judged.map_err(|error| wrong(&error))?,

@@ -6,15 +6,14 @@ use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_checkers::export::{ExportFormat, write_recording};
+use hearsay_inputs::default_memory_bytes;
 
-use super::history::{HistoryArgs, Input};
-use super::{failed, misused, print_stderr};
-
-use crate::history_file::default_memory_bytes;
+use super::input::{HistoryArgs, Input};
+use crate::cli::output::{failed, misused, print_stderr};
 
 /// What to write.
 #[derive(Clone, Debug, Args)]
-pub(super) struct ConvertArgs {
+pub(crate) struct ConvertArgs {
     /// The history: a file, several files (one per client), a Jepsen store directory, or - for standard input
     #[arg(value_name = "PATH", required = true)]
     paths: Vec<PathBuf>,
@@ -33,7 +32,7 @@ fn export_format(name: &str) -> Result<ExportFormat, String> {
 }
 
 /// Writes the history to standard output, and notes about it to standard error.
-pub(super) fn run(args: &ConvertArgs) -> ExitCode {
+pub(crate) fn run(args: &ConvertArgs) -> ExitCode {
     let read = Input::open(&args.paths, &args.history, default_memory_bytes()).and_then(|input| {
         let (description, recording) = input.read();
         let recording = recording?;

@@ -9,11 +9,11 @@ use hearsay_checkers::import::{
 };
 use hearsay_checkers::record::{Datum, Known, Process, Record, Recording};
 use hearsay_checkers::{Case, Function, History, Outcome, ReadError, read_jsonl};
+use hearsay_engine::store::{needs_recording, plain_or_packed};
+use hearsay_inputs::history_file::{HistoryFile, HistoryReader};
+use hearsay_yaml::read_text;
 
-use super::directory;
-use crate::history_file::{HistoryFile, HistoryReader};
-use crate::reading::read_text;
-use crate::store::{needs_recording, plain_or_packed};
+use crate::cli::paths;
 
 /// Bytes of a file that are in memory while it is read.
 const READ_BUFFER_BYTES: usize = 1 << 18;
@@ -24,10 +24,10 @@ const KNOWN_BYTES_MAX: u64 = 256 << 20;
 
 /// How to read a history.
 #[derive(Clone, Debug, Default, Args)]
-pub(super) struct HistoryArgs {
+pub(crate) struct HistoryArgs {
     /// Format of the history: json, edn, csv, log, plume, awdit or dbcop [default: detected]
     #[arg(long, value_name = "FORMAT", value_parser = format)]
-    pub(super) format: Option<Format>,
+    pub(crate) format: Option<Format>,
     /// Assign fields to roles, such as process=client,start=t0,result=body. The roles are process, function, outcome,
     /// error, key, value, input, expected, result, time, start, end, duration, index, node and version. `key=` leaves a
     /// role empty [default: inferred from the field names]
@@ -38,12 +38,12 @@ pub(super) struct HistoryArgs {
     time_unit: Option<TimeUnit>,
     /// Whether each value is a pair of a key and a value, so that each key is checked separately [default: detected]
     #[arg(long, value_name = "yes|no", num_args = 0..=1, require_equals = true, default_missing_value = "yes", value_parser = yes_or_no)]
-    pub(super) keyed: Option<bool>,
+    pub(crate) keyed: Option<bool>,
 }
 
 impl HistoryArgs {
     /// Whether any flag is given. The fast reader for Hearsay's own histories supports none of them.
-    pub(super) fn is_any(&self) -> bool {
+    pub(crate) fn is_any(&self) -> bool {
         self.format.is_some() || self.keyed.is_some() || !self.map.is_empty() || self.time_unit.is_some()
     }
 
@@ -109,32 +109,32 @@ fn history_in(path: &Path) -> Result<PathBuf, String> {
                 path.display(),
                 path.join("latest").display()
             ),
-            _ => format!("{}: {}", path.display(), directory::meant(path)),
+            _ => format!("{}: {}", path.display(), paths::meant(path)),
         }
     })
 }
 
 /// The open files of one history.
 #[derive(Debug)]
-pub(super) struct Input {
+pub(crate) struct Input {
     files: Vec<(String, HistoryFile)>,
-    pub(super) settings: Settings,
+    pub(crate) settings: Settings,
     has_flags: bool,
 }
 
 /// A history that is ready to be checked.
 #[derive(Debug)]
-pub(super) struct Loaded {
-    pub(super) case: Case,
+pub(crate) struct Loaded {
+    pub(crate) case: Case,
     /// `None` for one of Hearsay's own histories.
-    pub(super) format: Option<Format>,
+    pub(crate) format: Option<Format>,
     /// Facts about the files that the reader of the verdicts should know.
-    pub(super) notes: Vec<String>,
-    pub(super) description: Description,
+    pub(crate) notes: Vec<String>,
+    pub(crate) description: Description,
 }
 
 impl Input {
-    pub(super) fn open(paths: &[PathBuf], args: &HistoryArgs, memory_bytes_max: u64) -> Result<Input, String> {
+    pub(crate) fn open(paths: &[PathBuf], args: &HistoryArgs, memory_bytes_max: u64) -> Result<Input, String> {
         let settings = args.settings(memory_bytes_max)?;
         let mut files: Vec<(String, HistoryFile)> = Vec::new();
         let mut identities = std::collections::BTreeSet::new();
@@ -150,29 +150,29 @@ impl Input {
     }
 
     /// The file, if there is only one.
-    pub(super) fn single(&self) -> Option<&HistoryFile> {
+    pub(crate) fn single(&self) -> Option<&HistoryFile> {
         if let [(_, file)] = self.files.as_slice() { Some(file) } else { None }
     }
 
     /// The name of the history in titles and errors.
-    pub(super) fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         match self.files.as_slice() {
             [(first, _), rest @ ..] if rest.len() > 2 => format!("{first} and {} more files", rest.len()),
             files => files.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(" "),
         }
     }
 
-    pub(super) fn error(&self, problem: &dyn std::fmt::Display) -> String {
+    pub(crate) fn error(&self, problem: &dyn std::fmt::Display) -> String {
         format!("{}: {problem}", self.name())
     }
 
     /// Warnings about compressed data.
-    pub(super) fn notes(&self) -> Vec<String> {
+    pub(crate) fn notes(&self) -> Vec<String> {
         self.files.iter().flat_map(|(_, file)| file.notes()).cloned().collect()
     }
 
     /// Reads all records. The description is available even if reading fails.
-    pub(super) fn read(&self) -> (Description, Result<Recording, String>) {
+    pub(crate) fn read(&self) -> (Description, Result<Recording, String>) {
         let mut readers: Vec<HistoryReader<'_>> = self.files.iter().map(|(_, file)| file.reader()).collect();
         let named =
             self.files.iter().zip(&mut readers).map(|((name, _), reader)| (name.as_str(), reader as &mut dyn Read));
@@ -187,7 +187,7 @@ impl Input {
     /// Reads the history into the form that is cheapest to check.
     ///
     /// `known` names a file with the outcomes of failed and indeterminate operations.
-    pub(super) fn load(&self, known: Option<&Path>) -> Result<Loaded, String> {
+    pub(crate) fn load(&self, known: Option<&Path>) -> Result<Loaded, String> {
         let mut notes = self.notes();
         if known.is_none()
             && let Some(file) = self.own_file()
@@ -235,7 +235,7 @@ impl Input {
     }
 
     /// Refuses a history without client operations.
-    pub(super) fn require_clients(&self, recording: &Recording) -> Result<(), String> {
+    pub(crate) fn require_clients(&self, recording: &Recording) -> Result<(), String> {
         if recording.client_records().next().is_some() {
             return Ok(());
         }
@@ -249,7 +249,7 @@ impl Input {
     }
 
     /// The file, if it starts like one of Hearsay's own histories, which have a reader that is several times faster.
-    pub(super) fn own_file(&self) -> Option<&HistoryFile> {
+    pub(crate) fn own_file(&self) -> Option<&HistoryFile> {
         let file =
             self.single().filter(|file| !self.has_flags && Format::guess(file.beginning()) == Some(Format::Json))?;
         let beginning = file.beginning();
@@ -263,7 +263,7 @@ impl Input {
     }
 
     /// A sentence about the format and the size of the history. `records` is 0 if they were not counted.
-    pub(super) fn format_note(&self, format: Format, records: u64) -> String {
+    pub(crate) fn format_note(&self, format: Format, records: u64) -> String {
         let detected = if self.settings.options.format.is_none() { " (detected)" } else { "" };
         let records = match records {
             0 => String::new(),
@@ -275,12 +275,12 @@ impl Input {
 }
 
 /// The mapping in the form of `--map`.
-pub(super) fn roles(description: &Description) -> String {
+pub(crate) fn roles(description: &Description) -> String {
     description.roles.iter().map(|(role, field)| format!("{role}={field}")).collect::<Vec<_>>().join(", ")
 }
 
 /// A reader of a history in lines.
-pub(super) fn lines(file: &HistoryFile) -> BufReader<HistoryReader<'_>> {
+pub(crate) fn lines(file: &HistoryFile) -> BufReader<HistoryReader<'_>> {
     BufReader::with_capacity(READ_BUFFER_BYTES, file.reader())
 }
 

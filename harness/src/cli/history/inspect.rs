@@ -10,11 +10,11 @@ use comfy_table::Table;
 use hearsay_checkers::import::Description;
 use hearsay_checkers::record::{Datum, RecordedOperation, Recording};
 use hearsay_checkers::{Case, CheckOptions, Outcome, closest_model, models_for};
+use hearsay_inputs::default_memory_bytes;
 use serde::Serialize;
 
-use super::history::{HistoryArgs, Input};
-use super::{misused, print, print_json};
-use crate::history_file::default_memory_bytes;
+use super::input::{HistoryArgs, Input};
+use crate::cli::output::{misused, print, print_json};
 
 /// The most characters of a key or value in the table of operations.
 const CELL_CHARS_MAX: usize = 24;
@@ -22,9 +22,9 @@ const CELL_CHARS_MAX: usize = 24;
 const FUNCTIONS_MAX: usize = 30;
 
 #[derive(Clone, Debug, Args)]
-pub(super) struct InspectArgs {
+pub(crate) struct InspectArgs {
     /// The history: a file, several files (one per client), a Jepsen store directory, or - for standard input
-    #[arg(value_name = "PATH", required = true, value_parser = super::directory::named)]
+    #[arg(value_name = "PATH", required = true, value_parser = crate::cli::paths::named)]
     paths: Vec<PathBuf>,
     #[command(flatten)]
     history: HistoryArgs,
@@ -82,7 +82,7 @@ struct Operation {
     end: Option<u64>,
 }
 
-pub(super) fn run(args: &InspectArgs) -> ExitCode {
+pub(crate) fn run(args: &InspectArgs) -> ExitCode {
     let input = match Input::open(&args.paths, &args.history, default_memory_bytes()) {
         Ok(input) => input,
         Err(error) => return misused(&error),

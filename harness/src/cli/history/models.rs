@@ -6,14 +6,13 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use hearsay_checkers::transactions::{Allowed, UnknownAnomaly};
 use hearsay_checkers::{CheckOptions, NilReads, StopFn};
+use hearsay_inputs::default_memory_bytes;
 use hearsay_node::cli::parse_time;
 use indicatif::DecimalBytes;
 
-use crate::history_file::default_memory_bytes;
-
 /// How models judge.
 #[derive(Clone, Debug, Default, Args)]
-pub(super) struct ModelArgs {
+pub(crate) struct ModelArgs {
     /// Model options as JSON, such as {"data":{"bank_total":100}}
     #[arg(long, value_name = "JSON", value_parser = options)]
     options: Option<CheckOptions>,
@@ -23,7 +22,7 @@ pub(super) struct ModelArgs {
     /// Memory limit, such as 500MB. A larger history is checked while it is read, if its models allow that
     /// [default: half of the memory that the process may use]
     #[arg(long, value_name = "SIZE", value_parser = size)]
-    pub(super) memory: Option<u64>,
+    pub(crate) memory: Option<u64>,
     /// Maximum difference between the clients' clocks, such as 5ms. Operations closer than that count as concurrent
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     clock_error: Option<Duration>,
@@ -39,17 +38,17 @@ pub(super) struct ModelArgs {
     ignore: Vec<String>,
     /// Check every register model or isolation level, and show the strongest that hold and the weakest that are violated
     #[arg(long, conflicts_with = "model")]
-    pub(super) strongest: bool,
+    pub(crate) strongest: bool,
     /// Write a timeline of the clearest violation, or of a valid order of the operations. With --strongest, write a
     /// diagram of the models that hold
     #[arg(long, value_name = "FILE")]
-    pub(super) svg: Option<PathBuf>,
+    pub(crate) svg: Option<PathBuf>,
 }
 
 impl ModelArgs {
     /// `options` with what was asked for; the time runs from now on.
-    pub(super) fn limit(&self, mut options: CheckOptions) -> CheckOptions {
-        options.threads = crate::cores::cores() as u64;
+    pub(crate) fn limit(&self, mut options: CheckOptions) -> CheckOptions {
+        options.threads = crate::cli::cores() as u64;
         options.budget.memory_bytes_max =
             self.memory.unwrap_or_else(|| options.budget.memory_bytes_max.min(default_memory_bytes()));
         if let Some(budget) = self.budget {
@@ -68,12 +67,12 @@ impl ModelArgs {
     }
 
     /// The memory limit for a history and for checking it.
-    pub(super) fn memory_bytes(&self) -> u64 {
+    pub(crate) fn memory_bytes(&self) -> u64 {
         self.memory.unwrap_or_else(default_memory_bytes)
     }
 
     /// Refuses a history that needs about `bytes` in memory, if that exceeds the limit.
-    pub(super) fn check_fits(&self, bytes: u64) -> Result<(), String> {
+    pub(crate) fn check_fits(&self, bytes: u64) -> Result<(), String> {
         if bytes <= self.memory_bytes() {
             return Ok(());
         }
@@ -86,7 +85,7 @@ impl ModelArgs {
     }
 
     /// The options of a history without a plan.
-    pub(super) fn options(&self) -> CheckOptions {
+    pub(crate) fn options(&self) -> CheckOptions {
         self.limit(self.options.clone().unwrap_or_default())
     }
 }

@@ -5,11 +5,10 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, strongest, verdicts_svg};
+use hearsay_engine::exit::Outcome;
 use serde::Serialize;
 
-use crate::exit::Outcome;
-
-use super::{misused, print, print_json};
+use crate::cli::output::{misused, print, print_json};
 
 /// What `--json` prints.
 #[derive(Debug, Serialize)]
@@ -22,7 +21,7 @@ struct Found {
 
 /// Judges by every model of registers, or every isolation level, and says which is the strongest that holds and the weakest that is broken. The exit
 /// code is 0 whatever that is, 2 if no model could be decided.
-pub(super) fn check(
+pub(crate) fn check(
     title: &str,
     notes: &[String],
     case: &Case,
@@ -50,7 +49,7 @@ pub(super) fn check(
 }
 
 /// Draws the first violation that can be drawn; where there is none, the history.
-pub(super) fn draw(path: &Path, case: &Case, options: &CheckOptions, verdicts: &[Verdict]) -> Result<(), String> {
+pub(crate) fn draw(path: &Path, case: &Case, options: &CheckOptions, verdicts: &[Verdict]) -> Result<(), String> {
     match verdicts_svg(case, verdicts, options) {
         Some(svg) => write(path, &svg),
         None => {

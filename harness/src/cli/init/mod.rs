@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
+use hearsay_engine::judge::shell_word;
 
-use crate::engine::judge::shell_word;
-
-use super::{announce, failed, misused, print};
+use super::output::{announce, failed, misused, print};
 
 /// A file that `init` writes.
 struct Template {
@@ -19,17 +18,17 @@ struct Template {
 }
 
 const TEMPLATES: [Template; 4] = [
-    Template { name: "server.py", purpose: "an example key-value server", content: include_str!("init/server.py") },
-    Template { name: "client.py", purpose: "sends operations to the server", content: include_str!("init/client.py") },
+    Template { name: "server.py", purpose: "an example key-value server", content: include_str!("server.py") },
+    Template { name: "client.py", purpose: "sends operations to the server", content: include_str!("client.py") },
     Template {
         name: "subject.yaml",
         purpose: "how to start the server, and what it guarantees",
-        content: include_str!("init/subject.yaml"),
+        content: include_str!("subject.yaml"),
     },
     Template {
         name: "campaign.yaml",
         purpose: "the workload, and the faults to inject",
-        content: include_str!("init/campaign.yaml"),
+        content: include_str!("campaign.yaml"),
     },
 ];
 

@@ -7,29 +7,28 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use hearsay_analysis::shrink::Budget;
+use hearsay_analysis::trace;
 use hearsay_checkers::Judgement;
 use hearsay_core::{ClusterConfig, Conflict, Hints, NodeId, ReadRepair};
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::judge::shell_word;
+use hearsay_lab::promises::{Measured, Measurement, Tally, all_cells, measure, page, shrink};
 use hearsay_node::cli::parse_time;
+use hearsay_plan::Plan;
+use hearsay_plan::promises::{Configuration, Promise, Standing, promises};
+use hearsay_runs::make_directory;
+use hearsay_sim::{Settings, simulate};
 use hearsay_workloads::{LEVELS_ALLOWED, Level};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::engine::judge::shell_word;
-use crate::exit::Outcome;
-use crate::plan::Plan;
-use crate::plan::promises::{Configuration, Promise, Standing, promises};
-use crate::promises::{Measured, Measurement, Tally, all_cells, measure, page, shrink};
-use crate::shrink::Budget;
-use crate::sim::{Settings, simulate};
-
-use super::owner::make_directory;
-use super::report::write_reports;
-use super::sim::progress_bar;
-use super::{announce, failed, misused, print, print_json, print_result, trace};
+use crate::cli::output::{announce, failed, misused, print, print_json, print_result, progress_bar};
+use crate::cli::store::report::write_reports;
 
 /// The configuration, in the words of a campaign.
 #[derive(Clone, Debug, Args)]
-pub(super) struct PromisesArgs {
+pub(crate) struct PromisesArgs {
     /// The number of replicas of each key
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=ClusterConfig::REPLICATION_MAX as i64))]
     replication: u8,
@@ -148,7 +147,7 @@ struct Told<'a, M: Serialize> {
     promises: &'a [M],
 }
 
-pub(super) fn run(args: &PromisesArgs) -> ExitCode {
+pub(crate) fn run(args: &PromisesArgs) -> ExitCode {
     if args.all {
         return run_all(args);
     }
@@ -252,11 +251,11 @@ fn counterexamples<'m>(args: &PromisesArgs, models: &'m [Measured]) -> Result<BT
         let Some(example) = model.example.as_ref().filter(|_| !shown.contains_key(model.promise.model)) else {
             continue;
         };
-        let jobs = crate::cores::cores();
+        let jobs = crate::cli::cores();
         let until = Instant::now().checked_add(args.budget);
         let plan = shrink(example, jobs, Budget { until, processor: None, trials_max: u64::MAX });
         let (place, broken) = store(&args.store, &plan)?;
-        trace::draw(&place, &place.join("messages.svg"))?;
+        trace::draw(&place, &place.join("messages.svg")).map_err(|error| error.to_string())?;
         for other in models.iter().filter(|other| broken.iter().any(|name| name == other.promise.model)) {
             shown.entry(other.promise.model).or_insert_with(|| place.display().to_string());
         }
@@ -266,7 +265,7 @@ fn counterexamples<'m>(args: &PromisesArgs, models: &'m [Measured]) -> Result<BT
 
 /// Runs a plan and stores the run; where, and which models it breaks.
 fn store(store: &Path, plan: &Plan) -> Result<(PathBuf, Vec<String>), String> {
-    let directory = make_directory(store, plan)?;
+    let directory = make_directory(store, plan).map_err(|error| error.to_string())?;
     plan.save(&directory.plan()).map_err(|error| error.to_string())?;
     let simulated = simulate(plan, Settings::default());
     let replay = format!("hearsay run --sim --plan {}", shell_word(&directory.plan()));

@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
 
+use hearsay_faults::{KINDS, KindDoc};
+use hearsay_plan::campaign::parse;
+use hearsay_plan::{LinkScope, PartitionShape, subject};
 use hearsay_workloads::WorkloadSpec;
 use serde::Serialize;
 
-use crate::campaign::parse;
-use crate::faults::{KINDS, KindDoc};
-use crate::plan::{LinkScope, PartitionShape, subject};
-
-use super::{print, print_json};
+use crate::cli::output::{print, print_json};
 
 /// The width that all lines fit into.
 const WIDTH: usize = 100;
@@ -29,7 +28,7 @@ enum What {
 
 /// Arguments of `hearsay list`.
 #[derive(Clone, Copy, Debug, clap::Args)]
-pub(super) struct ListArgs {
+pub(crate) struct ListArgs {
     /// List only this topic, in detail
     #[arg(value_name = "TOPIC")]
     what: Option<What>,
@@ -102,7 +101,7 @@ fn about_subject(name: &str) -> String {
 }
 
 /// Prints the list.
-pub(super) fn run(args: &ListArgs) -> ExitCode {
+pub(crate) fn run(args: &ListArgs) -> ExitCode {
     if args.json {
         print_json(&listed());
         return ExitCode::SUCCESS;

@@ -14,14 +14,15 @@ use hearsay_plan::subject::SUBJECT_KEYS;
 use hearsay_workloads::{RESTARTS, WorkloadSpec};
 use serde_json::{Map, Value, json};
 
-use super::print_verbatim;
+use crate::cli::output::{failed, print_verbatim};
+use crate::cli::platform;
 
 /// Matches the durations that the parser accepts: `1h 30m`, `01:30:00` and ISO 8601.
 const DURATION_REGEX: &str = r"^\+?([0-9][0-9., ]*[A-Za-zµ:].*|[Pp][0-9Tt].*)$";
 
 /// The arguments of `hearsay schema`.
 #[derive(Clone, Copy, Debug, Args)]
-pub(super) struct SchemaArgs {
+pub(crate) struct SchemaArgs {
     /// The kind of file to describe
     kind: FileKind,
 }
@@ -35,7 +36,12 @@ enum FileKind {
 }
 
 /// Prints the schema.
-pub(super) fn run(args: &SchemaArgs) -> ExitCode {
+pub(crate) fn run(args: &SchemaArgs) -> ExitCode {
+    if matches!(args.kind, FileKind::Subject)
+        && let Err(error) = platform::require_sandbox("the schema of subjects")
+    {
+        return failed(&error);
+    }
     print_verbatim(&format!("{:#}\n", schema(args.kind)));
     ExitCode::SUCCESS
 }
@@ -169,7 +175,7 @@ fn registered_names(kind: &str) -> Option<Vec<(&'static str, &'static str)>> {
         }
         "workload" => Some(WorkloadSpec::ALL.to_vec()),
         "built-in client" => {
-            let clients = hearsay_subjects::CLIENTS.iter().map(|&(name, about, _)| (name, about));
+            let clients = platform::built_in_clients();
             Some(clients.chain([("maelstrom", "Maelstrom's node protocol")]).collect())
         }
         _ => None,

@@ -4,17 +4,17 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{ArgGroup, Args, ValueEnum};
+use hearsay_batch::reports::OutputPaths;
+use hearsay_batch::seeds::SeedLoop;
+use hearsay_batch::{Recorder, Seeds, Shard};
+use hearsay_engine::judge::shell_word;
 use hearsay_node::cli::parse_time;
+use hearsay_plan::campaign::Campaign;
+use hearsay_plan::{Plan, make_plan, make_swarm_plan};
+use hearsay_report::counted;
 
-use crate::campaign::{Campaign, PROCESSES_MAX};
-use crate::engine::judge::shell_word;
-use crate::engine::non_members::all_nodes;
-use crate::plan::{Plan, make_plan, make_swarm_plan};
-use crate::sandbox::FirewallKind;
-use crate::sandbox::disk::DiskKind;
-
-use super::shard::{Seeds, Shard};
-use super::{counted, directory};
+use crate::cli::paths;
+use crate::cli::platform::{DiskKind, FirewallKind};
 
 /// Where runs are kept unless another place is given.
 const STORE: &str = "store";
@@ -25,131 +25,139 @@ const SEEDS_MAX: u64 = 100_000;
 #[derive(Clone, Debug, Args)]
 #[group(skip)]
 #[command(group = ArgGroup::new("many").args(["seeds", "time"]).multiple(true))]
-pub(super) struct RunArgs {
+pub(crate) struct RunArgs {
     /// A built-in campaign (see `hearsay list`), a campaign file, or a stored run such as `latest`
     #[arg(value_name = "CAMPAIGN", required_unless_present = "plan", conflicts_with = "plan")]
-    pub(super) campaign: Option<String>,
+    pub(crate) campaign: Option<String>,
     /// More campaigns, which run one after another. A directory selects all campaign files in it
     #[arg(value_name = "CAMPAIGN", conflicts_with = "plan")]
-    pub(super) more: Vec<String>,
+    pub(crate) more: Vec<String>,
     /// The seed that generates the faults and operations. By default, a random seed is chosen and
     /// printed
     #[arg(long, value_name = "S", conflicts_with = "plan")]
-    pub(super) seed: Option<u64>,
+    pub(crate) seed: Option<u64>,
     /// Run N consecutive seeds and print one summary
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX), conflicts_with = "plan")]
-    pub(super) seeds: Option<u64>,
+    pub(crate) seeds: Option<u64>,
     /// For each seed, use a random subset of the campaign's faults and operations, and vary the
     /// settings in its `swarm` section
     #[arg(long, conflicts_with = "plan")]
-    pub(super) swarm: bool,
+    pub(crate) swarm: bool,
     /// Start no new run after this time. Without --seeds, run as many seeds as fit
     #[arg(long = "for", value_name = "TIME", value_parser = parse_time, conflicts_with = "plan")]
-    pub(super) time: Option<Duration>,
+    pub(crate) time: Option<Duration>,
     /// Replay a saved plan, or the plan of a stored run such as `latest`
-    #[arg(long, value_name = "FILE", value_parser = directory::named_plan)]
-    pub(super) plan: Option<PathBuf>,
+    #[arg(long, value_name = "FILE", value_parser = paths::named_plan)]
+    pub(crate) plan: Option<PathBuf>,
     /// The firewall that creates network partitions
     #[arg(long, value_enum, default_value_t)]
-    pub(super) firewall: FirewallKind,
+    pub(crate) firewall: FirewallKind,
     /// The kind of disk that holds the nodes' data
     #[arg(long, value_enum, default_value_t)]
-    pub(super) disks: DiskKind,
+    pub(crate) disks: DiskKind,
     /// The directory in which runs are stored
     #[arg(long, value_name = "DIR", default_value = STORE)]
-    pub(super) store: PathBuf,
+    pub(crate) store: PathBuf,
     /// Print the verdict as one JSON object
     #[arg(long)]
-    pub(super) json: bool,
+    pub(crate) json: bool,
     /// Keep the nodes' data directories even if the result is as expected
     #[arg(long)]
-    pub(super) keep_data: bool,
+    pub(crate) keep_data: bool,
     /// Run in the deterministic simulator, in virtual time, instead of on real processes
     #[arg(long, conflicts_with_all = ["firewall", "disks", "keep_data"])]
-    pub(super) sim: bool,
+    pub(crate) sim: bool,
     /// The number of simulated runs to execute in parallel. The default is one per CPU core
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024), requires_all = ["sim", "many"])]
-    pub(super) jobs: Option<u16>,
+    pub(crate) jobs: Option<u16>,
     /// Start no new run after K runs had an unexpected result
     #[arg(long, value_name = "K", value_parser = clap::value_parser!(u64).range(1..), requires = "many")]
-    pub(super) stop_after: Option<u64>,
+    pub(crate) stop_after: Option<u64>,
     /// Start no new run after a run shows this finding, even if the campaign expects it. Give a
     /// kind such as stale-read, a checker, or "checker: kind" as in the summary
     #[arg(long, value_name = "FINDING", requires = "many")]
-    pub(super) stop_on: Option<String>,
+    pub(crate) stop_on: Option<String>,
     /// Replay each failed run on real processes N times, and report how often the failure recurs
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000), requires = "many", conflicts_with = "sim")]
-    pub(super) retry: Option<u64>,
+    pub(crate) retry: Option<u64>,
     /// Also store the simulated runs whose result is as expected
     #[arg(long, requires_all = ["sim", "many"])]
-    pub(super) store_all: bool,
+    pub(crate) store_all: bool,
     /// Enable this planted bug in every node (see `hearsay planted`)
     #[cfg(feature = "planted-bugs")]
     #[arg(long, value_name = "BUG", value_parser = hearsay_node::cli::bug_name)]
-    pub(super) plant: Option<String>,
+    pub(crate) plant: Option<String>,
     /// Check determinism: simulate the plan twice, and show the first event that differs
     #[arg(long, requires = "sim", conflicts_with_all = ["seeds", "events"])]
-    pub(super) twice: bool,
+    pub(crate) twice: bool,
     /// Write every event of the run to this file, for `hearsay trace --compare`
     #[arg(long, value_name = "FILE", requires = "sim", conflicts_with = "seeds")]
-    pub(super) events: Option<PathBuf>,
+    pub(crate) events: Option<PathBuf>,
     /// Report `unknown` unless the runs hit every coverage probe. The probes mark rarely taken
     /// branches in the node's code
     #[arg(long = "require-coverage", visible_alias = "require-marks", requires = "sim")]
-    pub(super) require_marks: bool,
+    pub(crate) require_marks: bool,
     #[command(flatten)]
-    pub(super) night: NightArgs,
+    pub(crate) night: NightArgs,
     /// Exit when this parent process exits
     #[arg(long, value_name = "PID", hide = true)]
-    pub(super) end_with: Option<i32>,
+    pub(crate) end_with: Option<i32>,
 }
 
 /// Options for nights.
 #[derive(Clone, Debug, Default, Args)]
 #[group(skip)]
-pub(super) struct NightArgs {
+pub(crate) struct NightArgs {
     #[command(flatten)]
-    pub(super) outputs: OutputArgs,
+    pub(crate) outputs: OutputArgs,
     /// Write the results to a new file in this directory, for `hearsay merge`
     #[arg(long, value_name = "DIR")]
-    pub(super) results: Option<PathBuf>,
+    pub(crate) results: Option<PathBuf>,
     /// Run only shard K of N. Each seed belongs to exactly one shard. All shards need the same
     /// --seed
     #[arg(long, value_name = "K/N", requires_all = ["seed", "many"])]
-    pub(super) shard: Option<Shard>,
+    pub(crate) shard: Option<Shard>,
     /// Exit with code 4 (nothing ran) if fewer than N runs of a campaign reach a verdict
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..), requires = "many")]
-    pub(super) at_least: Option<u64>,
+    pub(crate) at_least: Option<u64>,
     /// Write the tally of the runs to this file, for the parent process
     #[arg(long, value_name = "FILE", hide = true)]
-    pub(super) hand_over: Option<PathBuf>,
+    pub(crate) hand_over: Option<PathBuf>,
 }
 
 /// Reports for continuous integration.
 #[derive(Clone, Debug, Default, Args)]
 #[group(skip)]
-pub(super) struct OutputArgs {
+pub(crate) struct OutputArgs {
     /// Write a JUnit report with one test case per campaign and checker
     #[arg(long, value_name = "FILE")]
-    pub(super) junit: Option<PathBuf>,
+    pub(crate) junit: Option<PathBuf>,
     /// Append a Markdown summary to this file, worst findings first. The default is
     /// $GITHUB_STEP_SUMMARY, if it is set
     #[arg(long, value_name = "FILE")]
-    pub(super) summary: Option<PathBuf>,
+    pub(crate) summary: Option<PathBuf>,
     /// Write an HTML page with all findings. It links to the reports of the runs that are available
     /// locally
     #[arg(long, value_name = "FILE")]
-    pub(super) html: Option<PathBuf>,
+    pub(crate) html: Option<PathBuf>,
     /// Track known findings in this file across batches, and report new findings first. A shard
     /// only reads the file; `hearsay merge` updates it
     #[arg(long, value_name = "FILE")]
-    pub(super) known: Option<PathBuf>,
+    pub(crate) known: Option<PathBuf>,
+}
+
+impl OutputArgs {
+    pub(crate) fn paths(&self) -> OutputPaths {
+        let mut paths = OutputPaths::default();
+        OutputArgs { junit: paths.junit, summary: paths.summary, html: paths.html, known: paths.known } = self.clone();
+        paths
+    }
 }
 
 impl RunArgs {
     /// What a replay needs besides the plan to be the same run with its evidence in the same place; each with a space in
     /// front.
-    pub(super) fn replay_options(&self) -> String {
+    pub(crate) fn replay_options(&self) -> String {
         let mut options = String::new();
         if self.firewall != FirewallKind::default() {
             let value = self.firewall.to_possible_value().expect("every kind of firewall has a name");
@@ -166,7 +174,7 @@ impl RunArgs {
     }
 
     /// Name of the bug to be planted in every node; never any without the feature.
-    pub(super) fn planted(&self) -> Option<String> {
+    pub(crate) fn planted(&self) -> Option<String> {
         #[cfg(feature = "planted-bugs")]
         return self.plant.clone();
         #[cfg(not(feature = "planted-bugs"))]
@@ -174,28 +182,28 @@ impl RunArgs {
     }
 
     /// What a command line needs to plant the same bug.
-    pub(super) fn plant_words(&self) -> String {
+    pub(crate) fn plant_words(&self) -> String {
         self.planted().map_or_else(String::new, |bug| format!(" --plant {bug}"))
     }
 
     /// The plan with the bug that is to be planted.
-    pub(super) fn plant(&self, mut plan: Plan) -> Plan {
+    pub(crate) fn plant(&self, mut plan: Plan) -> Plan {
         plan.planted = self.planted().or(plan.planted);
         plan
     }
 
     /// The plan of a seed.
-    pub(super) fn plan_of(&self, campaign: &Campaign, seed: u64) -> Plan {
+    pub(crate) fn plan_of(&self, campaign: &Campaign, seed: u64) -> Plan {
         self.plant(if self.swarm { make_swarm_plan(campaign, seed) } else { make_plan(campaign, seed) })
     }
 
     /// How many runs at most; `None`: one, without a summary.
-    pub(super) fn runs_max(&self) -> Option<u64> {
+    pub(crate) fn runs_max(&self) -> Option<u64> {
         self.seeds.or(self.time.map(|_| SEEDS_MAX))
     }
 
     /// Which runs of a swarm or of many seeds there will be, in words.
-    pub(super) fn seeds_words(&self, first: u64) -> String {
+    pub(crate) fn seeds_words(&self, first: u64) -> String {
         let swarm = if self.swarm { ", with --swarm" } else { "" };
         let time = self.time.map_or(String::new(), |time| format!(" for {:.0} s", time.as_secs_f64()));
         let seeds = self.seeds.map_or("seeds".to_owned(), |count| counted(count, "seed"));
@@ -203,19 +211,35 @@ impl RunArgs {
     }
 
     /// The command that runs a seed of the campaign; the seed is to follow.
-    pub(super) fn again(&self, campaign: &str) -> String {
+    pub(crate) fn again(&self, campaign: &str) -> String {
         let word = shell_word(Path::new(campaign));
         let (sim, swarm) = (if self.sim { " --sim" } else { "" }, if self.swarm { " --swarm" } else { "" });
         format!("hearsay run {word}{sim}{swarm}{} --seed", self.plant_words())
     }
 
     /// The seeds of this command, from `first` on; none when a single run is asked for.
-    pub(super) fn seed_range(&self, first: u64) -> Seeds {
+    pub(crate) fn seed_range(&self, first: u64) -> Seeds {
         Seeds::new(first, self.runs_max().unwrap_or_default(), self.night.shard)
     }
 
+    /// The loop over this command's seeds of the campaign, from `first` on.
+    pub(crate) fn seed_loop(&self, campaign: &str, first: u64) -> SeedLoop {
+        let mut seed_loop = SeedLoop::new(campaign, self.seed_range(first), self.again(campaign));
+        seed_loop.time = self.time;
+        seed_loop.stop_after = self.stop_after;
+        seed_loop.stop_on.clone_from(&self.stop_on);
+        seed_loop
+    }
+
+    /// An empty tally for this command's runs.
+    pub(crate) fn recorder(&self) -> Recorder {
+        let campaign = self.campaign.as_deref().unwrap_or_default();
+        let again = self.campaign.as_ref().map(|campaign| self.again(campaign));
+        Recorder::new(campaign, &self.command(campaign), again, self.night.at_least)
+    }
+
     /// Whether there is something to do for the shard that is asked for.
-    pub(super) fn check_shard(&self) -> Result<(), String> {
+    pub(crate) fn check_shard(&self) -> Result<(), String> {
         match (self.night.shard, self.seed) {
             (Some(shard), Some(first)) if self.seed_range(first).count() == 0 => Err(format!(
                 "shard {shard} contains none of the {}\nhelp: raise --seeds, or use fewer shards",
@@ -226,27 +250,14 @@ impl RunArgs {
     }
 
     /// Which seeds are run by all shards together, in words.
-    pub(super) fn seeds_asked(&self, first: u64) -> String {
+    pub(crate) fn seeds_asked(&self, first: u64) -> String {
         let swarm = if self.swarm { ", a swarm" } else { "" };
         let count = self.seeds.map_or(String::new(), |count| format!("{count} "));
         format!("{count}seeds from {first}{swarm}")
     }
 
     /// Which part of the seeds is run, in words; empty: all of them.
-    pub(super) fn shard_words(&self) -> String {
+    pub(crate) fn shard_words(&self) -> String {
         self.night.shard.map_or_else(String::new, |shard| format!(", shard {shard}"))
     }
-}
-
-/// Whether there are few enough nodes for a process each.
-pub(super) fn fits_processes(plan: &Plan) -> Result<(), String> {
-    let nodes = all_nodes(plan).len();
-    if nodes <= usize::from(PROCESSES_MAX) {
-        return Ok(());
-    }
-    Err(format!(
-        "{} has {nodes} nodes, but at most {PROCESSES_MAX} can run as real processes\n\
-         help: add --sim, or lower `cluster.nodes` to {PROCESSES_MAX}",
-        plan.campaign
-    ))
 }

@@ -6,14 +6,12 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 
-use crate::sandbox::FirewallKind;
-use crate::sandbox::disk::DiskKind;
-
-use super::super::run_args::RunArgs;
+use super::args::RunArgs;
+use crate::cli::platform::{DiskKind, FirewallKind};
 
 impl RunArgs {
     /// What follows `hearsay` to run this one campaign (`None`: the plan) for `time`. Where results go is not part of it.
-    pub(super) fn words(&self, campaign: Option<&str>, time: Option<Duration>) -> Vec<OsString> {
+    pub(super) fn child_args(&self, campaign: Option<&str>, time: Option<Duration>) -> Vec<OsString> {
         let mut words: Vec<OsString> = vec!["run".into()];
         words.extend(campaign.map(OsString::from));
         let mut option = |name: &str, value: Option<OsString>| {
@@ -60,7 +58,7 @@ impl RunArgs {
         match &self.plan {
             Some(plan) => {
                 let sim = if self.sim { " --sim" } else { "" };
-                format!("hearsay run{sim} --plan {}", crate::engine::judge::shell_word(Path::new(plan)))
+                format!("hearsay run{sim} --plan {}", hearsay_engine::judge::shell_word(Path::new(plan)))
             }
             None => self.again(campaign).trim_end_matches(" --seed").to_owned(),
         }
@@ -92,7 +90,7 @@ mod tests {
             "run --plan p.yaml --sim",
         ] {
             let parsed = Line::try_parse_from(line.split(' ')).expect(line);
-            let again = Line::try_parse_from(parsed.args.words(parsed.args.campaign.as_deref(), parsed.args.time));
+            let again = Line::try_parse_from(parsed.args.child_args(parsed.args.campaign.as_deref(), parsed.args.time));
             assert_eq!(format!("{:?}", again.expect(line)), format!("{parsed:?}"));
         }
     }

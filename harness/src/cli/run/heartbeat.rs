@@ -6,15 +6,14 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::cli::{Verbosity, print_stderr, verbosity};
-
-use super::super::run_args::RunArgs;
+use super::args::RunArgs;
+use crate::cli::output::{Verbosity, print_stderr, verbosity};
 
 /// Between two lines.
 const INTERVAL: Duration = Duration::from_secs(30);
 
 /// Says that the work goes on, until it is dropped.
-pub(in crate::cli) struct Heartbeat {
+pub(crate) struct Heartbeat {
     state: Arc<Mutex<String>>,
     /// Its end ends the thread. `None`: there is a terminal, or nothing is to be said.
     _alive: Option<mpsc::Sender<()>>,
@@ -22,7 +21,7 @@ pub(in crate::cli) struct Heartbeat {
 
 impl Heartbeat {
     /// For work of this name.
-    pub(in crate::cli) fn new(name: &str) -> Heartbeat {
+    pub(crate) fn new(name: &str) -> Heartbeat {
         if std::io::stderr().is_terminal() || verbosity() == Verbosity::Quiet {
             return Heartbeat { state: Arc::default(), _alive: None };
         }
@@ -44,14 +43,14 @@ impl Heartbeat {
     }
 
     /// How far the work is.
-    pub(in crate::cli) fn set(&self, state: String) {
+    pub(crate) fn set(&self, state: String) {
         *self.state.lock().expect("the lock is not poisoned") = state;
     }
 }
 
 impl RunArgs {
     /// The sign of life of a run that is alone, or the only one of its campaign; of many seeds, one process gives it for all.
-    pub(in crate::cli) fn heartbeat_alone(&self, campaign: &str) -> Option<Heartbeat> {
+    pub(crate) fn heartbeat_alone(&self, campaign: &str) -> Option<Heartbeat> {
         let is_one_of_many = self.end_with.is_some() && self.night.hand_over.is_none();
         (!is_one_of_many).then(|| Heartbeat::new(campaign))
     }

@@ -1,42 +1,34 @@
 //! `hearsay run --sim`: one simulated run, or many at once with one summary. No sandbox, no rights, no waiting.
 
-use std::collections::BTreeMap;
-use std::fmt::Write;
-use std::io::IsTerminal;
 use std::path::Path;
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, mpsc};
 use std::thread;
-use std::time::Instant;
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use nix::sys::signal::{SigSet, Signal};
+use hearsay_analysis::trace::{EventsHeader, record_events, run_both};
+use hearsay_batch::seeds::simulated::{Progress, Workers};
+use hearsay_batch::{BatchError, block_signals};
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::judge::{about, shell_word};
+use hearsay_engine::report::marks::never_hit;
+use hearsay_engine::report::{Problem, ProblemKind, RunReport, outcome_of};
+use hearsay_engine::store::RunDirectory;
+use hearsay_plan::Plan;
+use hearsay_plan::campaign::{self, Campaign};
+use hearsay_report::simulated_header;
+use hearsay_runs::make_directory;
+use hearsay_sim::{Settings, Simulated, simulate};
 use serde::Serialize;
 
-use crate::campaign::{self, Campaign};
-use crate::engine::judge::{about, shell_word};
-use crate::exit::Outcome;
-use crate::plan::Plan;
-use crate::report::marks::{marks_count, marks_line, never_hit};
-use crate::report::{Problem, ProblemKind, RunReport, outcome_of, simulated_header};
-use crate::sandbox::enter::SAME_ORDER_WITHIN;
-use crate::sim::{Settings, Simulated, simulate};
-use crate::store::RunDirectory;
-use crate::trace::{EventsHeader, record_events, run_both};
-
-use super::findings::{Findings, Shortest};
-use super::night::{Heartbeat, Recorder};
-use super::owner::make_directory;
-use super::report::write_reports;
-use super::run_args::RunArgs;
-use super::seeds::why;
-use super::{
-    Verbosity, announce, announce_wrapped, counted, failed, misused, print_json, print_report, print_summary, verbosity,
+use super::args::RunArgs;
+use super::heartbeat::Heartbeat;
+use crate::cli::output::{
+    Verbosity, announce, announce_wrapped, exit_after, failed, misused, print_json, print_report, print_summary,
+    progress_bar, verbosity,
 };
+use crate::cli::store::report::write_reports;
 
 /// Runs the plan, or with `--seeds` its campaign with the seeds that follow.
-pub(super) fn run(args: &RunArgs, plan: &Plan) -> ExitCode {
+pub(crate) fn run(args: &RunArgs, plan: &Plan) -> ExitCode {
     match (args.runs_max(), &args.campaign) {
         (Some(_), Some(name)) => match campaign::load(name) {
             Ok(campaign) => run_many(args, name, &campaign, plan.seed),
@@ -47,7 +39,11 @@ pub(super) fn run(args: &RunArgs, plan: &Plan) -> ExitCode {
 }
 
 fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
-    announce_wrapped(&format!("{}\n{}\n", simulated_header(&plan.campaign, plan.seed, crate::COMMIT), about(plan)));
+    announce_wrapped(&format!(
+        "{}\n{}\n",
+        simulated_header(&plan.campaign, plan.seed, hearsay_engine::COMMIT),
+        about(plan)
+    ));
     let directory = match make_run(&args.store, plan) {
         Ok(directory) => directory,
         Err(error) => return failed(&error),
@@ -73,14 +69,14 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
     } else {
         print_report(&report);
     }
-    let mut recorder = Recorder::new(args);
+    let mut recorder = args.recorder();
     recorder.add(&report);
-    ExitCode::from(recorder.end(report.outcome, report.interrupted))
+    exit_after(recorder.end(report.outcome, report.interrupted), report.outcome)
 }
 
 /// Ends the program at the first signal. Nothing of a simulated run needs to be taken down, and half of one is nothing to
 /// judge: the same plan gives all of it again.
-fn end_when_interrupted(args: &RunArgs, plan: &Plan) -> Result<(), String> {
+fn end_when_interrupted(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
     #[derive(Serialize)]
     struct Interrupted {
         campaign: String,
@@ -89,7 +85,7 @@ fn end_when_interrupted(args: &RunArgs, plan: &Plan) -> Result<(), String> {
         exit_code: u8,
         interrupted: bool,
     }
-    let signals = block_signals().map_err(|error| format!("cannot block signals: {error}"))?;
+    let signals = block_signals()?;
     let outcome = Outcome::Unknown;
     let exit_code = outcome.exit_code();
     let (campaign, seed, json) = (plan.campaign.clone(), plan.seed, args.json);
@@ -152,7 +148,7 @@ fn keep(args: &RunArgs, plan: &Plan, simulated: &Simulated, report: &mut RunRepo
 }
 
 fn make_run(store: &Path, plan: &Plan) -> Result<RunDirectory, String> {
-    let directory = make_directory(store, plan)?;
+    let directory = make_directory(store, plan).map_err(|error| error.to_string())?;
     plan.save(&directory.plan()).map_err(|error| error.to_string())?;
     Ok(directory)
 }
@@ -172,346 +168,51 @@ fn fill(
     written.map_err(|error| error.to_string())
 }
 
-/// The summary of all runs, as `--json` prints it.
-#[derive(Debug, Serialize)]
-struct Summary {
-    campaign: String,
-    /// The bug that was planted in every node.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    planted: Option<String>,
-    outcome: Outcome,
-    exit_code: u8,
-    interrupted: bool,
-    /// How many runs there were; under both names.
-    runs: u64,
-    finished: u64,
-    by_outcome: BTreeMap<Outcome, u64>,
-    /// What was found, by kind.
-    findings: Findings,
-    /// Why no further run was started, though more were asked for.
-    stopped: Option<String>,
-    /// Why this counts as if nothing ran.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    too_few: Option<String>,
-    /// Runs that were not as expected, by seed.
-    failing: Vec<Failing>,
-    /// How often each rare branch was taken in all runs, by name.
-    marks: BTreeMap<String, u64>,
-    /// Hash over the hashes of all runs, in the order of their seeds.
-    hash_of_all: String,
-    events: u64,
-    virtual_s: f64,
-    real_s: f64,
-}
-
-/// A run that was not as expected.
-#[derive(Debug, Serialize)]
-struct Failing {
-    seed: u64,
-    outcome: Outcome,
-    directory: String,
-    why: String,
-}
-
-/// What a worker brings back.
-struct Done {
-    report: RunReport,
-    shortest: Shortest,
-    /// Of a run that is to be kept.
-    kept: Option<Box<(Plan, Simulated)>>,
-}
-
 fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> ExitCode {
-    let seeds = args.seed_range(first);
-    let count = seeds.count();
-    let stop = Arc::new(AtomicBool::new(false));
-    let interrupted = match watch_signals(Arc::clone(&stop)) {
-        Ok(interrupted) => interrupted,
-        Err(error) => return failed(&format!("cannot block signals: {error}")),
+    let seed_loop = args.seed_loop(name, first);
+    let count = seed_loop.seeds.count();
+    let jobs = args.jobs.map_or_else(crate::cli::cores, usize::from).min(usize::try_from(count).unwrap_or(usize::MAX));
+    let mut workers = match Workers::new(jobs) {
+        Ok(workers) => workers,
+        Err(error) => return failed(&error),
     };
-    let cores = crate::cores::cores();
-    let jobs = args.jobs.map_or(cores, usize::from).min(usize::try_from(count).unwrap_or(usize::MAX));
-    let (commit, words) = (crate::COMMIT, args.seeds_words(first));
+    workers.store_all = args.store_all;
+    workers.require_coverage = args.require_marks;
+    workers.planted = args.planted();
+    let (commit, words) = (hearsay_engine::COMMIT, args.seeds_words(first));
     announce_wrapped(&format!("hearsay run {name}, simulated, {words}, {jobs} in parallel, commit {commit}\n"));
     let bar = progress_bar(args.seeds.map(|_| count));
     let heartbeat = Heartbeat::new(name);
-    let mut recorder = Recorder::new(args);
-    let began = Instant::now();
-    let next = AtomicU64::new(0);
-    let (sender, done) = mpsc::sync_channel(2 * jobs);
-    let gathered = thread::scope(|scope| {
-        for _ in 0..jobs {
-            let (sender, next, stop) = (sender.clone(), &next, &stop);
-            scope.spawn(move || {
-                let is_late = || args.time.is_some_and(|time| began.elapsed() >= time);
-                while !stop.load(Ordering::Relaxed) && !is_late() {
-                    let offset = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(seed) = seeds.get(offset) else { return };
-                    if sender.send(run_seed(args, name, campaign, seed)).is_err() {
-                        return;
-                    }
-                }
-            });
+    let mut recorder = args.recorder();
+    let on_run = |progress: &Progress| {
+        if let Some(line) = progress.failure.as_ref().filter(|_| !args.json) {
+            bar.suspend(|| announce_wrapped(line));
         }
-        drop(sender);
-        let mut gathered = Gathered::default();
-        for Done { mut report, mut shortest, kept } in done {
-            if let Some(kept) = kept {
-                let (plan, simulated) = *kept;
-                if let Err(error) = keep(args, &plan, &simulated, &mut report) {
-                    recorder.add(&report);
-                    stop.store(true, Ordering::Relaxed);
-                    return Err(error);
-                }
-            }
-            recorder.add(&report);
-            shortest.directory.clone_from(&report.directory);
-            let is_awaited = gathered.add(&report, &shortest, args.stop_on.as_deref());
-            if report.outcome != Outcome::AsExpected && !args.json {
-                let line =
-                    format!("seed {}: {}  {}{}\n", report.seed, report.outcome.words(), report.directory, why(&report));
-                bar.suspend(|| announce_wrapped(&line));
-            }
-            let enough = args.stop_after.is_some_and(|most| gathered.failing.len() as u64 >= most);
-            if is_awaited {
-                let awaited = args.stop_on.as_deref().unwrap_or_default();
-                gathered.stopped.get_or_insert(format!("seed {} found {awaited}", report.seed));
-            } else if enough {
-                let found = format!("{} had an unexpected result", counted(gathered.failing.len() as u64, "run"));
-                gathered.stopped.get_or_insert(found);
-            }
-            if gathered.stopped.is_some() {
-                stop.store(true, Ordering::Relaxed);
-            }
-            let rate = gathered.hashes.len() as f64 / began.elapsed().as_secs_f64().max(1e-3);
-            let left = args.time.map_or(String::new(), |time| {
-                format!(", {:.0} s left", time.saturating_sub(began.elapsed()).as_secs_f64())
-            });
-            let message = format!("{} not as expected, {rate:.1} runs/s{left}", gathered.failing.len());
-            heartbeat.set(format!("{} runs, {message}", gathered.hashes.len()));
-            bar.set_message(message);
-            bar.inc(1);
-        }
-        Ok(gathered)
-    });
+        let rate = progress.runs as f64 / progress.elapsed.as_secs_f64().max(1e-3);
+        let left = args.time.map_or(String::new(), |time| {
+            format!(", {:.0} s left", time.saturating_sub(progress.elapsed).as_secs_f64())
+        });
+        let message = format!("{} not as expected, {rate:.1} runs/s{left}", progress.unexpected);
+        heartbeat.set(format!("{} runs, {message}", progress.runs));
+        bar.set_message(message);
+        bar.inc(1);
+    };
+    let summary = workers.run(
+        &seed_loop,
+        &mut recorder,
+        |seed| args.plan_of(campaign, seed),
+        |plan, simulated, report| keep(args, plan, simulated, report),
+        on_run,
+    );
     bar.finish_and_clear();
-    let summary = match gathered {
-        Ok(mut gathered) => {
-            gathered.too_few = recorder.too_few();
-            let runs = gathered.hashes.len() as u64;
-            if let Some(time) = args.time.filter(|time| runs < count && began.elapsed() >= *time) {
-                gathered.stopped.get_or_insert(format!("the time limit of {:.0} s expired", time.as_secs_f64()));
-            }
-            gathered.summary(
-                (name, args.planted()),
-                (interrupted.load(Ordering::Relaxed), args.require_marks),
-                began.elapsed().as_secs_f64(),
-            )
-        }
+    let summary = match summary {
+        Ok(summary) => summary,
         Err(error) => return failed(&error),
     };
     if args.json {
         print_json(&summary);
     } else {
-        print_summary(&text(&summary, count, &args.again(name)));
+        print_summary(&summary.text(&seed_loop, verbosity() == Verbosity::Verbose));
     }
-    ExitCode::from(recorder.end(summary.outcome, summary.interrupted))
-}
-
-fn run_seed(args: &RunArgs, name: &str, campaign: &Campaign, seed: u64) -> Done {
-    let plan = args.plan_of(campaign, seed);
-    let simulated = simulate(&plan, Settings::default());
-    let report = simulated.report(&plan, String::new(), format!("{} {seed}", args.again(name)));
-    let shortest = Shortest::of(&plan, &report);
-    let keeps = args.store_all || report.outcome != Outcome::AsExpected;
-    Done { report, shortest, kept: keeps.then(|| Box::new((plan, simulated))) }
-}
-
-/// Blocks the signals that end a run, for this thread and those it starts.
-fn block_signals() -> nix::Result<SigSet> {
-    let signals: SigSet = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP].into_iter().collect();
-    signals.thread_block()?;
-    Ok(signals)
-}
-
-/// The first signal sets `stop`, so that what is under way comes to its end; the second ends everything. Threads that are there
-/// already are not covered.
-pub(super) fn watch_signals(stop: Arc<AtomicBool>) -> nix::Result<Arc<AtomicBool>> {
-    let signals = block_signals()?;
-    let interrupted = Arc::new(AtomicBool::new(false));
-    let told = Arc::clone(&interrupted);
-    // Lives as long as the process; the other threads inherit the blocked signals.
-    thread::spawn(move || {
-        let mut first: Option<Instant> = None;
-        while signals.wait().is_ok() {
-            // What comes at once is the same order given twice, as by `timeout` (to the process and to its group).
-            if first.is_some_and(|first| first.elapsed() < SAME_ORDER_WITHIN) {
-                continue;
-            }
-            first.get_or_insert_with(Instant::now);
-            if told.swap(true, Ordering::Relaxed) {
-                std::process::exit(i32::from(Outcome::HarnessFailed.exit_code()));
-            }
-            stop.store(true, Ordering::Relaxed);
-        }
-    });
-    Ok(interrupted)
-}
-
-/// On stderr when that is a terminal, hidden elsewhere.
-pub(super) fn progress_bar(count: Option<u64>) -> ProgressBar {
-    let target = if std::io::stderr().is_terminal() && verbosity() != Verbosity::Quiet {
-        ProgressDrawTarget::stderr()
-    } else {
-        ProgressDrawTarget::hidden()
-    };
-    let template = if count.is_some() { "{spinner} {pos} of {len} runs, {msg}" } else { "{spinner} {pos} runs, {msg}" };
-    let style = ProgressStyle::with_template(template).expect("a constant template");
-    ProgressBar::with_draw_target(count, target).with_style(style)
-}
-
-/// What the runs so far brought.
-#[derive(Default)]
-struct Gathered {
-    hashes: BTreeMap<u64, String>,
-    by_outcome: BTreeMap<Outcome, u64>,
-    findings: Findings,
-    failing: BTreeMap<u64, Failing>,
-    marks: BTreeMap<String, u64>,
-    stopped: Option<String>,
-    too_few: Option<String>,
-    events: u64,
-    virtual_ns: u128,
-}
-
-impl Gathered {
-    /// Whether it found what is waited for.
-    fn add(&mut self, report: &RunReport, shortest: &Shortest, stop_on: Option<&str>) -> bool {
-        let seed = report.seed;
-        *self.by_outcome.entry(report.outcome).or_default() += 1;
-        if let Some(simulation) = &report.simulation {
-            self.hashes.insert(seed, simulation.run_hash.clone());
-            self.events += simulation.events;
-            self.virtual_ns += u128::from(simulation.virtual_ns);
-        }
-        for (name, count) in &report.marks {
-            *self.marks.entry(name.clone()).or_default() += count;
-        }
-        let is_awaited = self.findings.add(report, shortest, stop_on);
-        if report.outcome != Outcome::AsExpected {
-            let (outcome, directory) = (report.outcome, report.directory.clone());
-            self.failing.insert(seed, Failing { seed, outcome, directory, why: why(report).trim().to_owned() });
-        }
-        is_awaited
-    }
-
-    fn summary(
-        self,
-        (campaign, planted): (&str, Option<String>),
-        (interrupted, require_marks): (bool, bool),
-        real_s: f64,
-    ) -> Summary {
-        let worst = self.by_outcome.keys().max().copied().unwrap_or(Outcome::NothingRan);
-        // Interrupted: what was asked for is not what was run.
-        let short = interrupted || (require_marks && !never_hit(&self.marks).is_empty());
-        let outcome = if short { worst.max(Outcome::Unknown) } else { worst };
-        let outcome = if self.too_few.is_some() { outcome.max(Outcome::NothingRan) } else { outcome };
-        let mut hasher = blake3::Hasher::new();
-        for (seed, hash) in &self.hashes {
-            hasher.update(&seed.to_le_bytes());
-            hasher.update(hash.as_bytes());
-        }
-        Summary {
-            campaign: campaign.to_owned(),
-            planted,
-            outcome,
-            exit_code: outcome.exit_code(),
-            interrupted,
-            runs: self.by_outcome.values().sum(),
-            finished: self.by_outcome.values().sum(),
-            by_outcome: self.by_outcome,
-            findings: self.findings,
-            stopped: self.stopped,
-            too_few: self.too_few,
-            failing: self.failing.into_values().collect(),
-            marks: self.marks,
-            hash_of_all: hasher.finalize().to_hex().to_string(),
-            events: self.events,
-            virtual_s: self.virtual_ns as f64 / 1e9,
-            real_s,
-        }
-    }
-}
-
-fn text(summary: &Summary, asked: u64, again: &str) -> String {
-    let mut text = String::new();
-    let written = write_text(&mut text, summary, asked, again);
-    written.expect("writing to a String cannot fail");
-    text
-}
-
-fn write_text(out: &mut String, summary: &Summary, asked: u64, again: &str) -> std::fmt::Result {
-    if summary.interrupted {
-        writeln!(out, "interrupted after {} of {asked} runs", summary.runs)?;
-    }
-    summary.findings.write(out, again)?;
-    if let Some(reason) = &summary.stopped {
-        writeln!(out, "\nstopped early: {reason}")?;
-    }
-    let counts: Vec<String> =
-        summary.by_outcome.iter().map(|(outcome, count)| format!("{count} {}", outcome.words())).collect();
-    let Summary { runs, events, virtual_s, real_s, hash_of_all, outcome, exit_code, .. } = summary;
-    let faster = virtual_s / real_s.max(1e-3);
-    writeln!(out, "\n{}: {}", counted(*runs, "run"), counts.join(", "))?;
-    writeln!(out, "{events} events, {virtual_s:.0} s of virtual time in {real_s:.1} s, {faster:.0} times real time")?;
-    let marks = if verbosity() == Verbosity::Verbose { marks_line } else { marks_count };
-    if let Some(line) = marks(&summary.marks) {
-        writeln!(out, "{line}")?;
-    }
-    writeln!(out, "hash of all runs: {hash_of_all}")?;
-    if let Some(reason) = &summary.too_few {
-        writeln!(out, "{reason}")?;
-    }
-    if let Some(worst) = summary.failing.iter().find(|failing| failing.outcome == *outcome) {
-        writeln!(out, "evidence: {}\nreplay: {again} {}", worst.directory, worst.seed)?;
-    }
-    writeln!(out, "verdict: {} (exit code {exit_code})", outcome.words())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_summary_counts_and_says_why_it_stopped() {
-        let summary = Summary {
-            campaign: "q".to_owned(),
-            planted: None,
-            outcome: Outcome::Violation,
-            exit_code: 1,
-            interrupted: false,
-            runs: 5,
-            finished: 5,
-            by_outcome: [(Outcome::AsExpected, 3), (Outcome::Violation, 2)].into(),
-            findings: Findings::default(),
-            stopped: Some("seed 3 found stale-read".to_owned()),
-            too_few: None,
-            failing: vec![Failing {
-                seed: 3,
-                outcome: Outcome::Violation,
-                directory: "store/q/3".to_owned(),
-                why: String::new(),
-            }],
-            marks: BTreeMap::new(),
-            hash_of_all: "ab".to_owned(),
-            events: 1_000,
-            virtual_s: 300.0,
-            real_s: 2.0,
-        };
-        let expected = "\nstopped early: seed 3 found stale-read\n\n\
-                        5 runs: 3 as expected, 2 VIOLATION\n1000 events, 300 s of virtual time in 2.0 s, 150 times real time\n\
-                        hash of all runs: ab\n\
-                        evidence: store/q/3\nreplay: hearsay run q --sim --seed 3\nverdict: VIOLATION (exit code 1)\n";
-        assert_eq!(text(&summary, 5, "hearsay run q --sim --seed"), expected);
-    }
+    exit_after(recorder.end(summary.outcome, summary.interrupted), summary.outcome)
 }

@@ -4,15 +4,15 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
+use hearsay_engine::exit::Outcome;
+use hearsay_lab::claims::{CLAIMS, Measured, Options};
 use serde::Serialize;
 
-use super::{failed, misused, print, print_json};
-use crate::claims::{CLAIMS, Measured, Options};
-use crate::exit::Outcome;
+use crate::cli::output::{failed, misused, print, print_json};
 
 /// Arguments of `hearsay claims`.
 #[derive(Args, Debug)]
-pub(super) struct ClaimsArgs {
+pub(crate) struct ClaimsArgs {
     /// The numbers of the claims to test. The default is all claims
     #[arg(value_parser = number)]
     claims: Vec<u8>,
@@ -64,7 +64,7 @@ struct Raw<'a> {
     measured: &'a Measured,
 }
 
-pub(super) fn run(args: &ClaimsArgs) -> ExitCode {
+pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
     if args.trials < 2 || args.nodes < 100 || args.nodes > 10_000 {
         return misused(
             &"--trials or --nodes is out of range\n\

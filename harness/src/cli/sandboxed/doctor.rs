@@ -3,18 +3,17 @@
 use std::process::ExitCode;
 
 use clap::Args;
+use hearsay_engine::exit::Outcome;
+use hearsay_sandbox::FirewallKind;
+use hearsay_sandbox::disk::DiskKind;
+use hearsay_sandbox::doctor::{Check, Needs, examine};
 use serde::Serialize;
 
-use crate::exit::Outcome;
-use crate::sandbox::FirewallKind;
-use crate::sandbox::disk::DiskKind;
-use crate::sandbox::doctor::{Check, Needs, examine};
-
-use super::{print, print_json};
+use crate::cli::output::{print, print_json};
 
 /// What to examine for.
 #[derive(Clone, Debug, Args)]
-pub(super) struct DoctorArgs {
+pub(crate) struct DoctorArgs {
     /// Check the requirements for a cluster of this many nodes
     #[arg(long, value_name = "N", default_value_t = 5)]
     nodes: usize,
@@ -34,7 +33,7 @@ struct Findings {
 }
 
 /// Says what this machine can do. Exit code 70 when a run would be impossible.
-pub(super) fn run(args: &DoctorArgs) -> ExitCode {
+pub(crate) fn run(args: &DoctorArgs) -> ExitCode {
     let checks = examine(Needs { nodes: args.nodes, firewall: FirewallKind::default(), disks: DiskKind::default() });
     let hindered = checks.iter().any(|check| check.hinders());
     if args.json {

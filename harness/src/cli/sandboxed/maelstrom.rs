@@ -11,16 +11,16 @@ use std::process::ExitCode;
 
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use hearsay_plan::campaign::PROCESSES_MAX;
+use hearsay_sandbox::Sandbox;
 use hearsay_workloads::MaelstromWorkload;
 
-use crate::campaign::PROCESSES_MAX;
-use crate::sandbox::Sandbox;
-
-use super::{Cli, Command, announce, misused, print_stderr, run};
+use crate::cli::output::{announce, misused, print_stderr};
+use crate::cli::{Cli, Command, run};
 
 /// Nodes that speak Maelstrom's protocol.
 #[derive(Debug, Args)]
-pub(super) struct MaelstromArgs {
+pub(crate) struct MaelstromArgs {
     #[command(subcommand)]
     command: MaelstromCommand,
 }
@@ -159,7 +159,7 @@ fn transaction_models() -> impl Iterator<Item = &'static str> {
 }
 
 /// Writes the campaign that the flags ask for, and runs it.
-pub(super) fn run(args: &MaelstromArgs, inside: Option<Sandbox>) -> ExitCode {
+pub(crate) fn run(args: &MaelstromArgs, inside: Option<Sandbox>) -> ExitCode {
     let MaelstromCommand::Test(test) = &args.command;
     let is_outside = inside.is_none();
     let campaign = match test.write_campaign(is_outside) {
@@ -348,7 +348,7 @@ fn print_logs(store: &Path) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign;
+    use hearsay_plan::campaign;
 
     fn test(line: &str) -> TestArgs {
         let cli = Cli::try_parse_from(line.split(' ')).unwrap_or_else(|error| panic!("{line}: {error}"));
@@ -375,7 +375,7 @@ mod tests {
                 assert!(campaign.expect.contains_key(checkers[0]), "{line}");
                 assert_eq!(campaign.subject.as_ref().unwrap().start, ["/bin/cat", "-x"]);
                 assert_eq!(campaign.workload.name(), "maelstrom");
-                let plan = crate::plan::make_plan(&campaign, 7);
+                let plan = hearsay_plan::make_plan(&campaign, 7);
                 assert_eq!(plan.faults.is_empty(), further.is_empty(), "{workload:?}");
             }
         }

@@ -5,20 +5,17 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::store::RunDirectory;
 use hearsay_node::cli::parse_time;
+use hearsay_plan::{Plan, campaign, make_plan};
+use hearsay_sandbox::Sandbox;
 
-use crate::campaign;
-use crate::exit::Outcome;
-use crate::plan::{Plan, make_plan};
-use crate::sandbox::{self, Sandbox};
-use crate::store::RunDirectory;
-use crate::subjects;
-
-use super::{failed, misused, print_error, print_result};
+use crate::cli::output::{failed, misused, print_error, print_result};
 
 /// Other people's systems.
 #[derive(Debug, Args)]
-pub(super) struct SubjectArgs {
+pub(crate) struct SubjectArgs {
     #[command(subcommand)]
     command: SubjectCommand,
 }
@@ -36,7 +33,7 @@ enum SubjectCommand {
     },
 }
 
-pub(super) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
+pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
     let SubjectCommand::Check { subject: name, wait } = &args.command;
     let loaded = campaign::load(&name.to_string_lossy());
     let plan = match loaded.map(|campaign| make_plan(&campaign, 1)) {
@@ -51,12 +48,12 @@ pub(super) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
         Err(error) => return misused(&error),
     };
     let subject = plan.subject.as_ref().expect("the plan has a subject");
-    if let Some(missing) = subjects::missing(subject) {
+    if let Some(missing) = hearsay_subjects::missing(subject) {
         return misused(&missing);
     }
     match inside {
         Some(sandbox) => check(name, &plan, &sandbox, *wait),
-        None => match sandbox::supervise() {
+        None => match hearsay_sandbox::supervise() {
             Ok(code) => code,
             Err(error) => failed(&error),
         },
@@ -73,9 +70,10 @@ fn check(name: &Path, plan: &Plan, sandbox: &Sandbox, wait: Duration) -> ExitCod
         Ok(runtime) => runtime,
         Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
     };
-    match runtime.block_on(subjects::check(plan, &directory, sandbox, wait)) {
+    match runtime.block_on(hearsay_subjects::check(plan, &directory, sandbox, wait)) {
         Ok(took) => {
-            let version = subjects::version(subject).map_or_else(String::new, |version| format!(" ({version})"));
+            let version =
+                hearsay_subjects::version(subject).map_or_else(String::new, |version| format!(" ({version})"));
             let nodes = match plan.cluster.members.len() {
                 1 => "1 node".to_owned(),
                 nodes => format!("{nodes} nodes"),

@@ -4,8 +4,8 @@ use std::sync::OnceLock;
 
 use hearsay_overlay::ways::{Spreading, WAYS, Way};
 
-use super::{Measured, Options};
 use crate::bench::{Gossiped, Scope, gossiped};
+use crate::claims::{Measured, Options};
 
 /// Real nodes.
 const REAL_NODES: u16 = 100;

@@ -3,10 +3,10 @@
 use hearsay_overlay::scenarios::{Aftermath, idle, massive_failure, partition_and_merge};
 
 use super::broadcasts::real_nodes;
-use super::{Claim, Figure, Options, Section};
 use crate::bench::{Scope, gossiped};
+use crate::claims::{Claim, Figure, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 18,
     sentence: "HyParView spreads messages over a small active view and replaces failed peers from a passive view, so it \
                keeps working under churn.",

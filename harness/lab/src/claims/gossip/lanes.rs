@@ -1,12 +1,13 @@
 //! Claim 1: metadata goes before data, whatever bulk repair is under way.
 
 use hearsay_core::ClusterConfig;
+use hearsay_sim::lanes::{BANDWIDTH, FEW, Latencies, dissemination, latencies};
 
 use super::broadcasts::real_nodes;
-use super::{Claim, Figure, Measured, Options, Section, lanes_real};
-use crate::sim::lanes::{BANDWIDTH, FEW, Latencies, dissemination, latencies};
+use super::lanes_real;
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim =
+pub(crate) const CLAIM: Claim =
     Claim { number: 1, sentence: "Cluster metadata must spread faster and more reliably than data records.", run };
 
 /// A broadcast may wait for the message of the repair that is on the line, and no more: so long, milliseconds. (The simulator's line
@@ -17,7 +18,7 @@ const FRAME_BYTES_MAX: u64 = 260 * 1024;
 
 /// Real processes on loopback, set as the campaign of this claim says.
 fn real(nodes: u16) -> Result<Section, String> {
-    let campaign = crate::campaign::load("claims/01-lanes").map_err(|error| error.to_string())?;
+    let campaign = hearsay_plan::campaign::load("claims/01-lanes").map_err(|error| error.to_string())?;
     // So many nodes keep no links to all others, and leave the times of their heartbeats to the cluster.
     let ClusterConfig { heartbeat_interval_ms, heartbeat_timeout_ms, .. } = ClusterConfig::default();
     let dissemination = Some(dissemination(nodes));

@@ -10,9 +10,9 @@ use anyhow::{Result, bail, ensure};
 use hearsay_core::dissemination::MessageId;
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Key, Level, NodeId, Value};
 use hearsay_node::client::ClientConnection;
+use hearsay_sim::lanes::{FIRST, Pair};
 
 use crate::bench::local_cluster::LocalCluster;
-use crate::sim::lanes::{FIRST, Pair};
 
 /// Values that the node that was away lacks.
 const KEYS: u32 = 40_000;

@@ -3,9 +3,9 @@
 use hearsay_overlay::ways::{Trouble, spread};
 
 use super::broadcasts::{real_table, real_way, real_ways, table, way};
-use super::{Claim, Figure, Options, Section};
+use crate::claims::{Claim, Figure, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 2,
     sentence: "Broadcasting directly from one process is simple, but the cost and the dependence on that process grow \
                with the cluster.",

@@ -3,9 +3,9 @@
 use hearsay_overlay::scenarios::{Series, series};
 
 use super::broadcasts::{real_table, real_way};
-use super::{Claim, Figure, Measured, Options, Section};
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 17,
     sentence: "Plumtree pushes payloads along a tree, sends announcements on the other links, and repairs the tree when \
                nodes fail. It sends almost no redundant payloads.",

@@ -5,10 +5,10 @@ use hearsay_overlay::ways::{Trouble, WAYS, spread};
 
 use super::broadcasts::{real_way, real_ways, table};
 use super::rumors::carry_out;
-use super::{Claim, Figure, Measured, Options, Section};
 use crate::bench::Gossiped;
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 15,
     sentence: "Convergence is not the same as delivery to every node: gossip continues after the last delivery.",
     run,

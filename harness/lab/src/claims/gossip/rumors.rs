@@ -6,9 +6,9 @@ use hearsay_overlay::tables::{Estimate, MeasuredRow, PAPER_TRIALS, PaperTable, T
 use hearsay_overlay::{Outcome, Trial, trial};
 
 use super::broadcasts::{real_table, real_way};
-use super::{Claim, Figure, Options, Section};
+use crate::claims::{Claim, Figure, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 14,
     sentence: "Gossip reaches every node in about log N rounds. Fan-out trades redundancy against latency. A node stops \
                spreading a rumor either at random or after a fixed number of contacts.",

@@ -3,9 +3,9 @@
 use hearsay_overlay::ways::{Trouble, spread};
 
 use super::broadcasts::{real_table, real_way, table, way};
-use super::{Claim, Figure, Options, Section};
+use crate::claims::{Claim, Figure, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 16,
     sentence: "A spanning tree sends the fewest messages, but one broken link disconnects a whole subtree.",
     run,

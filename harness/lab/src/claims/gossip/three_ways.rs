@@ -3,9 +3,9 @@
 use hearsay_overlay::ways::{Spreading, Trouble, WAYS, spread};
 
 use super::broadcasts::{real_table, real_way, table};
-use super::{Claim, Figure, Options, Section};
+use crate::claims::{Claim, Figure, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 3,
     sentence: "Updates can spread by direct notification, periodic exchange or cooperative broadcast. Cooperative \
                broadcast is faster and more reliable.",

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Hints, Key, Level, NodeId, Value};
 
-use super::stage::{Stage, cluster_of, ending, keys, value};
-use super::{Claim, Figure, Measured, Options, Section};
+use super::scenario::{Stage, cluster_of, ending, keys, value};
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 10,
     sentence: "Hints do not count toward the replication factor unless the write level is ANY, because hints cannot be read.",
     run,

@@ -9,15 +9,14 @@ use std::process::{Command, Stdio};
 
 use hearsay_checkers::{Case, Function, Outcome as OperationOutcome};
 use hearsay_core::ClusterConfig;
+use hearsay_engine::report::RunReport;
+use hearsay_engine::store::load_case;
+use hearsay_plan::{Plan, campaign, make_plan};
+use hearsay_sim::{Settings, simulate};
 use hearsay_workloads::Expectation;
 
-use super::{Figure, Options};
-use crate::campaign;
+use crate::claims::{Figure, Options};
 use crate::cores::on_all_cores;
-use crate::plan::{Plan, make_plan};
-use crate::report::RunReport;
-use crate::sim::{Settings, simulate};
-use crate::store::load_case;
 
 /// Settings that are compared with others.
 #[derive(Clone, Copy)]

@@ -11,10 +11,10 @@ use hearsay_checkers::FinalState;
 use hearsay_core::{ClusterConfig, Hints, Level, NodeId, ReadRepair};
 
 use super::campaign_runs::{Measurements, Run, Variant, run_variants, sound};
-use super::stage::{Stage, cluster_of, keys, value};
-use super::{Claim, Figure, Measured, Options, Section};
+use super::scenario::{Stage, cluster_of, keys, value};
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 4,
     sentence: "Anti-entropy updates the nodes that the initial delivery missed, and reduces the time until replicas converge.",
     run,

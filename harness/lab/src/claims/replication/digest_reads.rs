@@ -3,10 +3,10 @@
 
 use hearsay_core::{ClusterConfig, Key, Level, NodeId, ReadRepair};
 
-use super::stage::{Counted, Stage, cluster_of, keys, value};
-use super::{Claim, Figure, Measured, Options, Section};
+use super::scenario::{Counted, Stage, cluster_of, keys, value};
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 8,
     sentence: "A digest read returns a hash instead of the data. Equal digests show that the replicas are in sync; a \
                mismatch triggers full reads.",

@@ -3,10 +3,10 @@
 
 use hearsay_core::{ClusterConfig, Hints, Level, NodeId};
 
-use super::stage::{Stage, cluster_of, keys, value};
-use super::{Claim, Figure, Measured, Options, Section};
+use super::scenario::{Stage, cluster_of, keys, value};
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 9,
     sentence: "Hinted handoff stores a hint when the target replica does not respond, and replays it after the target \
                recovers.",

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use hearsay_core::{Key, Level, LocalEntry, NodeId};
 
-use super::stage::{Stage, cluster_of, keys, value};
-use super::{Claim, Figure, Measured, Options, Section};
+use super::scenario::{Stage, cluster_of, keys, value};
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 7,
     sentence: "A merge listener determines exactly which records each replica is missing, so only those records are sent.",
     run,

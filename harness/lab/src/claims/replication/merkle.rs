@@ -3,10 +3,10 @@
 
 use hearsay_core::{ClusterConfig, Level, NodeId};
 
-use super::stage::{Counted, Stage, cluster_of, keys, value};
-use super::{Claim, Figure, Measured, Options, Section};
+use super::scenario::{Counted, Stage, cluster_of, keys, value};
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 12,
     sentence: "Merkle trees reduce the comparison of replicas to an exchange of hashes. Descending the tree finds the \
                ranges that differ. A larger tree costs more but is more precise.",

@@ -6,9 +6,9 @@
 use hearsay_core::ReadRepair;
 
 use super::campaign_runs::{Measurements, Run, Variant, run_variants, sound};
-use super::{Claim, Figure, Measured, Options, Section};
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 6,
     sentence: "Blocking read repair makes quorum reads monotonic at the cost of availability. Asynchronous read repair \
                responds before it repairs.",

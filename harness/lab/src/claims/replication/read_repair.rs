@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use hearsay_core::{ClusterConfig, Key, Level, NodeId, ReadRepair};
 
-use super::stage::{Stage, cluster_of, keys, value};
-use super::{Claim, Figure, Measured, Options, Section};
+use super::scenario::{Stage, cluster_of, keys, value};
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 5,
     sentence: "Reads are the easiest place to detect divergence, but read repair compares only the requested records.",
     run,

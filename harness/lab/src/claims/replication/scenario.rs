@@ -12,11 +12,11 @@ use hearsay_core::{
     StatusReport, Value,
 };
 use hearsay_node::client::ClientConnection;
+use hearsay_plan::campaign;
+use hearsay_sim::SimulatedCluster;
 
-use super::Options;
 use crate::bench::local_cluster::LocalCluster;
-use crate::campaign;
-use crate::sim::SimulatedCluster;
+use crate::claims::Options;
 
 /// Longest wait for a request of the scenario.
 const REQUEST_TIMEOUT_MS: u64 = 60_000;

@@ -3,9 +3,9 @@
 //! A read is stale that returns something older than a write that was acknowledged before it began: `linearizable` counts them.
 
 use super::campaign_runs::{Measurements, Run, Variant, run_variants, sound};
-use super::{Claim, Figure, Measured, Options, Section};
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 11,
     sentence: "A sloppy quorum uses the next healthy nodes as fallback replicas, which trades consistency for availability.",
     run,

@@ -3,10 +3,10 @@
 
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Conflict, Key, Level, NodeId};
 
-use super::stage::{Stage, cluster_of, keys, value};
-use super::{Claim, Figure, Measured, Options, Section};
+use super::scenario::{Stage, cluster_of, keys, value};
+use crate::claims::{Claim, Figure, Measured, Options, Section};
 
-pub(super) const CLAIM: Claim = Claim {
+pub(crate) const CLAIM: Claim = Claim {
     number: 13,
     sentence: "Bitmap version vectors repair replicas by comparing logs of recent updates and filling the gaps. Dotted \
                causal containers (dcc) resolve conflicts.",

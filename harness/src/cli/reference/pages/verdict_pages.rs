@@ -1,11 +1,11 @@
 //! The reference pages for models and exit codes, from the checker registry and [`Outcome`].
 
 use clap::{Args, Command};
+use hearsay_engine::exit::{EXIT_USAGE, Outcome};
 use hearsay_node::cli::{CertificatesArgs, KvArgs, NodeArgs, RepairArgs, RingArgs};
 use hearsay_workloads::{DataType, END_CHECKERS, MaelstromWorkload};
 
 use super::markdown::{code_list, table};
-use crate::exit::{EXIT_USAGE, Outcome};
 
 pub(super) fn models_page() -> String {
     let mut text = "# Models

@@ -1,0 +1,11 @@
+//! The files in which a batch is reported, and the merging of results from several machines.
+
+mod known;
+mod merge;
+mod outputs;
+mod results;
+
+pub use merge::merge;
+pub(crate) use outputs::try_to_write;
+pub use outputs::{Notice, OutputPaths, Outputs};
+pub use results::ResultsFile;

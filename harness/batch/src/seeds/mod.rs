@@ -1,0 +1,83 @@
+//! Loops that run one campaign with many seeds, in the simulator or on real processes.
+
+mod findings;
+pub mod real;
+pub mod simulated;
+
+use std::time::{Duration, Instant};
+
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::RunReport;
+use hearsay_report::counted;
+
+use crate::Seeds;
+
+/// Letters of a reason in a summary.
+const REASON_LETTERS_MAX: usize = 300;
+
+/// The seeds to run, and the conditions for stopping early.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct SeedLoop {
+    /// The campaign, as the user named it.
+    pub campaign: String,
+    /// The seeds.
+    pub seeds: Seeds,
+    /// The command that replays the seed that is appended to it.
+    pub replay: String,
+    /// No new run starts after this time.
+    pub time: Option<Duration>,
+    /// No new run starts after this many runs had an unexpected result.
+    pub stop_after: Option<u64>,
+    /// No new run starts after a run shows this finding.
+    pub stop_on: Option<String>,
+}
+
+impl SeedLoop {
+    /// Creates a loop that runs all of its seeds.
+    pub fn new(campaign: &str, seeds: Seeds, replay: String) -> SeedLoop {
+        SeedLoop { campaign: campaign.to_owned(), seeds, replay, time: None, stop_after: None, stop_on: None }
+    }
+
+    /// Returns the reason to stop if the time limit has expired.
+    fn expired(&self, began: Instant) -> Option<String> {
+        let time = self.time.filter(|time| began.elapsed() >= *time)?;
+        Some(format!("the time limit of {:.0} s expired", time.as_secs_f64()))
+    }
+
+    /// Returns the reason to stop after the run of `seed`, if `stop_on` or `stop_after` gives one.
+    fn reason_to_stop(&self, seed: u64, is_awaited: bool, unexpected: usize) -> Option<String> {
+        if is_awaited {
+            return Some(format!("seed {seed} found {}", self.stop_on.as_deref().unwrap_or_default()));
+        }
+        let unexpected = unexpected as u64;
+        let enough = self.stop_after.is_some_and(|limit| unexpected >= limit);
+        enough.then(|| format!("{} had an unexpected result", counted(unexpected, "run")))
+    }
+}
+
+/// The first reason for an outcome that was not expected.
+fn why(report: &RunReport) -> String {
+    if report.outcome == Outcome::AsExpected {
+        return String::new();
+    }
+    let verdict = report.verdicts.iter().find(|judged| judged.outcome == report.outcome);
+    let problem = report.problems.iter().find(|problem| problem.kind.outcome() == report.outcome);
+    let reason = match (verdict, problem) {
+        (Some(judged), _) => {
+            let explained = judged.verdict.explanation.join(" ");
+            format!("{} {}: {}", judged.verdict.checker, judged.verdict.judgement, shortened(&explained))
+        }
+        (None, Some(problem)) => problem.message.lines().next().unwrap_or_default().to_owned(),
+        (None, None) => String::new(),
+    };
+    format!("\n    {reason}")
+}
+
+/// As much as stands on a few lines of a terminal; the run's report has all of it.
+fn shortened(text: &str) -> String {
+    match text.char_indices().nth(REASON_LETTERS_MAX) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text.to_owned(),
+    }
+}

@@ -1,0 +1,323 @@
+//! Runs the seeds of a campaign in the simulator, on several threads.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, mpsc};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::RunReport;
+use hearsay_engine::report::marks::{marks_count, marks_line, never_hit};
+use hearsay_plan::Plan;
+use hearsay_report::counted;
+use hearsay_sim::{Settings, Simulated, simulate};
+use serde::Serialize;
+
+use super::findings::{Findings, Shortest};
+use super::{SeedLoop, why};
+use crate::{BatchError, Recorder, watch_signals};
+
+/// The summary of all runs, as `--json` prints it.
+#[derive(Debug, Serialize)]
+pub struct Summary {
+    campaign: String,
+    /// The bug that was planted in every node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    planted: Option<String>,
+    /// The worst outcome of all runs.
+    pub outcome: Outcome,
+    exit_code: u8,
+    /// Whether a signal interrupted the loop.
+    pub interrupted: bool,
+    /// How many runs there were; under both names.
+    runs: u64,
+    finished: u64,
+    by_outcome: BTreeMap<Outcome, u64>,
+    /// What was found, by kind.
+    findings: Findings,
+    /// Why no further run was started, though more were asked for.
+    stopped: Option<String>,
+    /// Why this counts as if nothing ran.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    too_few: Option<String>,
+    /// Runs that were not as expected, by seed.
+    failing: Vec<Failing>,
+    /// How often each rare branch was taken in all runs, by name.
+    marks: BTreeMap<String, u64>,
+    /// Hash over the hashes of all runs, in the order of their seeds.
+    hash_of_all: String,
+    events: u64,
+    virtual_s: f64,
+    real_s: f64,
+}
+
+/// A run that was not as expected.
+#[derive(Debug, Serialize)]
+struct Failing {
+    seed: u64,
+    outcome: Outcome,
+    directory: String,
+    why: String,
+}
+
+/// What a worker brings back.
+struct Done {
+    report: RunReport,
+    shortest: Shortest,
+    /// Of a run that is to be kept.
+    kept: Option<Box<(Plan, Simulated)>>,
+}
+
+/// The state of the loop after a run.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Progress {
+    /// The number of finished runs.
+    pub runs: usize,
+    /// The number of runs with an unexpected result.
+    pub unexpected: usize,
+    /// The time since the loop started.
+    pub elapsed: Duration,
+    /// A line that describes the latest run, if its result was unexpected.
+    pub failure: Option<String>,
+}
+
+/// The threads that simulate seeds, and their options.
+#[derive(Debug)]
+pub struct Workers {
+    /// Whether runs with the expected result are stored too.
+    pub store_all: bool,
+    /// Whether the outcome is `unknown` unless the runs hit every coverage probe.
+    pub require_coverage: bool,
+    /// The name of the planted bug, for the summary.
+    pub planted: Option<String>,
+    jobs: usize,
+    stop: Arc<AtomicBool>,
+    interrupted: Arc<AtomicBool>,
+}
+
+impl Workers {
+    /// Prepares `jobs` workers. This blocks signals, so it must be called before any thread starts.
+    pub fn new(jobs: usize) -> Result<Workers, BatchError> {
+        let stop = Arc::new(AtomicBool::new(false));
+        let interrupted = watch_signals(Arc::clone(&stop))?;
+        Ok(Workers { store_all: false, require_coverage: false, planted: None, jobs, stop, interrupted })
+    }
+
+    /// Simulates the plan of every seed. `store` writes a run to the store and records its directory
+    /// in the report; an error from it ends the loop.
+    pub fn run<E>(
+        self,
+        seed_loop: &SeedLoop,
+        recorder: &mut Recorder,
+        plan_of: impl Fn(u64) -> Plan + Sync,
+        store: impl Fn(&Plan, &Simulated, &mut RunReport) -> Result<(), E>,
+        on_run: impl Fn(&Progress),
+    ) -> Result<Summary, E> {
+        let began = Instant::now();
+        let next = AtomicU64::new(0);
+        let (sender, done) = mpsc::sync_channel(2 * self.jobs);
+        let work = |sender: mpsc::SyncSender<Done>| {
+            while !self.stop.load(Ordering::Relaxed) && seed_loop.expired(began).is_none() {
+                let Some(seed) = seed_loop.seeds.get(next.fetch_add(1, Ordering::Relaxed)) else { return };
+                if sender.send(self.run_seed(plan_of(seed), format!("{} {seed}", seed_loop.replay))).is_err() {
+                    return;
+                }
+            }
+        };
+        let mut gathered = thread::scope(|scope| {
+            for _ in 0..self.jobs {
+                let sender = sender.clone();
+                scope.spawn(move || work(sender));
+            }
+            drop(sender);
+            let mut gathered = Gathered::default();
+            for Done { mut report, mut shortest, kept } in done {
+                let stored = kept.map_or(Ok(()), |kept| store(&kept.0, &kept.1, &mut report));
+                recorder.add(&report);
+                stored.inspect_err(|_| self.stop.store(true, Ordering::Relaxed))?;
+                shortest.directory.clone_from(&report.directory);
+                let is_awaited = gathered.add(&report, &shortest, seed_loop.stop_on.as_deref());
+                let unexpected = gathered.failing.len();
+                if let Some(reason) = seed_loop.reason_to_stop(report.seed, is_awaited, unexpected) {
+                    gathered.stopped.get_or_insert(reason);
+                    self.stop.store(true, Ordering::Relaxed);
+                }
+                let failure = (report.outcome != Outcome::AsExpected).then(|| {
+                    format!("seed {}: {}  {}{}\n", report.seed, report.outcome.words(), report.directory, why(&report))
+                });
+                on_run(&Progress { runs: gathered.hashes.len(), unexpected, elapsed: began.elapsed(), failure });
+            }
+            Ok(gathered)
+        })?;
+        gathered.too_few = recorder.too_few();
+        if (gathered.hashes.len() as u64) < seed_loop.seeds.count() {
+            gathered.stopped = gathered.stopped.or_else(|| seed_loop.expired(began));
+        }
+        Ok(gathered.summary(
+            (&seed_loop.campaign, self.planted),
+            (self.interrupted.load(Ordering::Relaxed), self.require_coverage),
+            began.elapsed().as_secs_f64(),
+        ))
+    }
+
+    fn run_seed(&self, plan: Plan, replay: String) -> Done {
+        let simulated = simulate(&plan, Settings::default());
+        let report = simulated.report(&plan, String::new(), replay);
+        let shortest = Shortest::of(&plan, &report);
+        let keeps = self.store_all || report.outcome != Outcome::AsExpected;
+        Done { report, shortest, kept: keeps.then(|| Box::new((plan, simulated))) }
+    }
+}
+
+/// What the runs so far brought.
+#[derive(Default)]
+struct Gathered {
+    hashes: BTreeMap<u64, String>,
+    by_outcome: BTreeMap<Outcome, u64>,
+    findings: Findings,
+    failing: BTreeMap<u64, Failing>,
+    marks: BTreeMap<String, u64>,
+    stopped: Option<String>,
+    too_few: Option<String>,
+    events: u64,
+    virtual_ns: u128,
+}
+
+impl Gathered {
+    /// Whether it found what is waited for.
+    fn add(&mut self, report: &RunReport, shortest: &Shortest, stop_on: Option<&str>) -> bool {
+        let seed = report.seed;
+        *self.by_outcome.entry(report.outcome).or_default() += 1;
+        if let Some(simulation) = &report.simulation {
+            self.hashes.insert(seed, simulation.run_hash.clone());
+            self.events += simulation.events;
+            self.virtual_ns += u128::from(simulation.virtual_ns);
+        }
+        for (name, count) in &report.marks {
+            *self.marks.entry(name.clone()).or_default() += count;
+        }
+        let is_awaited = self.findings.add(report, shortest, stop_on);
+        if report.outcome != Outcome::AsExpected {
+            let (outcome, directory) = (report.outcome, report.directory.clone());
+            self.failing.insert(seed, Failing { seed, outcome, directory, why: why(report).trim().to_owned() });
+        }
+        is_awaited
+    }
+
+    fn summary(
+        self,
+        (campaign, planted): (&str, Option<String>),
+        (interrupted, require_marks): (bool, bool),
+        real_s: f64,
+    ) -> Summary {
+        let worst = self.by_outcome.keys().max().copied().unwrap_or(Outcome::NothingRan);
+        // Interrupted: what was asked for is not what was run.
+        let short = interrupted || (require_marks && !never_hit(&self.marks).is_empty());
+        let outcome = if short { worst.max(Outcome::Unknown) } else { worst };
+        let outcome = if self.too_few.is_some() { outcome.max(Outcome::NothingRan) } else { outcome };
+        let mut hasher = blake3::Hasher::new();
+        for (seed, hash) in &self.hashes {
+            hasher.update(&seed.to_le_bytes());
+            hasher.update(hash.as_bytes());
+        }
+        Summary {
+            campaign: campaign.to_owned(),
+            planted,
+            outcome,
+            exit_code: outcome.exit_code(),
+            interrupted,
+            runs: self.by_outcome.values().sum(),
+            finished: self.by_outcome.values().sum(),
+            by_outcome: self.by_outcome,
+            findings: self.findings,
+            stopped: self.stopped,
+            too_few: self.too_few,
+            failing: self.failing.into_values().collect(),
+            marks: self.marks,
+            hash_of_all: hasher.finalize().to_hex().to_string(),
+            events: self.events,
+            virtual_s: self.virtual_ns as f64 / 1e9,
+            real_s,
+        }
+    }
+}
+
+impl Summary {
+    /// Renders the summary as text. `verbose` also lists the coverage probes that were not hit.
+    pub fn text(&self, seed_loop: &SeedLoop, verbose: bool) -> String {
+        let mut text = String::new();
+        let written = write_text(&mut text, self, seed_loop.seeds.count(), &seed_loop.replay, verbose);
+        written.expect("writing to a String cannot fail");
+        text
+    }
+}
+
+fn write_text(out: &mut String, summary: &Summary, asked: u64, again: &str, verbose: bool) -> std::fmt::Result {
+    if summary.interrupted {
+        writeln!(out, "interrupted after {} of {asked} runs", summary.runs)?;
+    }
+    summary.findings.write(out, again)?;
+    if let Some(reason) = &summary.stopped {
+        writeln!(out, "\nstopped early: {reason}")?;
+    }
+    let counts: Vec<String> =
+        summary.by_outcome.iter().map(|(outcome, count)| format!("{count} {}", outcome.words())).collect();
+    let Summary { runs, events, virtual_s, real_s, hash_of_all, outcome, exit_code, .. } = summary;
+    let faster = virtual_s / real_s.max(1e-3);
+    writeln!(out, "\n{}: {}", counted(*runs, "run"), counts.join(", "))?;
+    writeln!(out, "{events} events, {virtual_s:.0} s of virtual time in {real_s:.1} s, {faster:.0} times real time")?;
+    let marks = if verbose { marks_line } else { marks_count };
+    if let Some(line) = marks(&summary.marks) {
+        writeln!(out, "{line}")?;
+    }
+    writeln!(out, "hash of all runs: {hash_of_all}")?;
+    if let Some(reason) = &summary.too_few {
+        writeln!(out, "{reason}")?;
+    }
+    if let Some(worst) = summary.failing.iter().find(|failing| failing.outcome == *outcome) {
+        writeln!(out, "evidence: {}\nreplay: {again} {}", worst.directory, worst.seed)?;
+    }
+    writeln!(out, "verdict: {} (exit code {exit_code})", outcome.words())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_summary_counts_and_says_why_it_stopped() {
+        let summary = Summary {
+            campaign: "q".to_owned(),
+            planted: None,
+            outcome: Outcome::Violation,
+            exit_code: 1,
+            interrupted: false,
+            runs: 5,
+            finished: 5,
+            by_outcome: [(Outcome::AsExpected, 3), (Outcome::Violation, 2)].into(),
+            findings: Findings::default(),
+            stopped: Some("seed 3 found stale-read".to_owned()),
+            too_few: None,
+            failing: vec![Failing {
+                seed: 3,
+                outcome: Outcome::Violation,
+                directory: "store/q/3".to_owned(),
+                why: String::new(),
+            }],
+            marks: BTreeMap::new(),
+            hash_of_all: "ab".to_owned(),
+            events: 1_000,
+            virtual_s: 300.0,
+            real_s: 2.0,
+        };
+        let expected = "\nstopped early: seed 3 found stale-read\n\n\
+                        5 runs: 3 as expected, 2 VIOLATION\n1000 events, 300 s of virtual time in 2.0 s, 150 times real time\n\
+                        hash of all runs: ab\n\
+                        evidence: store/q/3\nreplay: hearsay run q --sim --seed 3\nverdict: VIOLATION (exit code 1)\n";
+        let seed_loop = SeedLoop::new("q", crate::Seeds::new(1, 5, None), "hearsay run q --sim --seed".to_owned());
+        assert_eq!(summary.text(&seed_loop, false), expected);
+    }
+}

@@ -1,0 +1,12 @@
+//! Claims about broadcasts and membership: numbers 1 to 3 and 14 to 18.
+
+mod broadcasts;
+pub(super) mod hyparview;
+pub(super) mod lanes;
+mod lanes_real;
+pub(super) mod notification;
+pub(super) mod plumtree;
+pub(super) mod quiet;
+pub(super) mod rumors;
+pub(super) mod spanning_tree;
+pub(super) mod three_ways;

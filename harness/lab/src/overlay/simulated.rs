@@ -1,0 +1,41 @@
+//! Simulates an overlay in which many nodes fail at the same time.
+
+use hearsay_core::NodeId;
+use hearsay_overlay::pictures::{moment, places, strip};
+use hearsay_overlay::{scenarios, shape};
+
+use super::snapshots::Drawn;
+
+/// Grows an overlay of `nodes` nodes, kills the fraction `kill` of them, and draws the recovery.
+pub fn mass_failure(nodes: u16, kill: f64, seed: u64) -> Drawn {
+    let origin = NodeId(1);
+    let mut world = scenarios::grown(nodes, seed, 120_000);
+    let mut id = world.publish(origin, 64);
+    for _ in 0..5 {
+        world.run_ms(1_000);
+        id = world.publish(origin, 64);
+    }
+    world.run_ms(1_000);
+    let at = places(&world, id);
+    let mut moments = vec![moment(&world, "before")];
+    let mut lines = String::new();
+    scenarios::kill_share(&mut world, kill);
+    let begun_ns = world.now_ns();
+    for (after_ms, title) in [(0, "at failure"), (1_000, "after 1 s"), (10_000, "after 10 s")] {
+        world.run_until_ns(begun_ns + after_ms * 1_000_000);
+        if after_ms > 0 {
+            world.publish(origin, 64);
+            world.run_ms(900);
+        }
+        moments.push(moment(&world, title));
+    }
+    for moment in &moments {
+        lines.push_str(&format!("  {:<12} {}\n", moment.title, moment.note));
+    }
+    let shape = shape(&world);
+    lines.push_str(&format!(
+        "\nat the end: {:.2} neighbors per node, clustering {:.4}, path length {:.2}, {} one-sided links",
+        shape.degree_mean, shape.clustering, shape.path_mean, shape.one_sided,
+    ));
+    Drawn { picture: strip(&moments, &at), summary: lines }
+}

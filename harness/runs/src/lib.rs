@@ -1,0 +1,17 @@
+//! Stored runs: their directories, their reports, and a web server for browsing them.
+//!
+//! A store holds one directory per run, `STORE/CAMPAIGN/TIME-SEED`. [`hearsay_engine::store`] defines
+//! the files in that directory. This crate creates it ([`make_directory`]), writes the reports into it
+//! ([`write_reports`]), lists and deletes runs ([`stored`], [`prune`]) and serves them ([`serve`]).
+
+mod create;
+mod error;
+mod listing;
+mod reports;
+mod server;
+
+pub use create::make_directory;
+pub use error::RunsError;
+pub use listing::{Listing, Stored, prune, stored};
+pub use reports::{page_of, write_history_page, write_reports};
+pub use server::serve;

@@ -1,0 +1,6 @@
+//! The commands that explain a failed run: `shrink` and `trace`.
+
+mod compare;
+pub(super) mod shrink;
+mod shrink_real;
+pub(super) mod trace;

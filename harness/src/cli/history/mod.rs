@@ -1,0 +1,9 @@
+//! The commands that read a history: `check`, `convert` and `inspect`.
+
+pub(super) mod check;
+mod check_file;
+pub(super) mod convert;
+mod input;
+pub(super) mod inspect;
+mod models;
+mod strongest;

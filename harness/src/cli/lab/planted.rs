@@ -1,0 +1,81 @@
+//! `hearsay planted`.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+use hearsay_batch::watch_signals;
+use hearsay_core::Bug;
+use hearsay_lab::planted::{CASES, Case, case, shrink_survey, survey};
+use hearsay_node::cli::parse_time;
+use indicatif::ProgressStyle;
+use serde::Serialize;
+
+use crate::cli::output::{failed, print, print_json, progress_bar};
+
+/// Which bugs.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct PlantedArgs {
+    /// The bugs to test. The default is all planted bugs
+    #[arg(value_name = "BUG", value_parser = hearsay_node::cli::bug_name)]
+    bugs: Vec<String>,
+    /// Print the table as one JSON object
+    #[arg(long)]
+    json: bool,
+    /// The number of runs to execute in parallel. The default is one per CPU core
+    #[arg(long, value_name = "J", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    jobs: Option<u16>,
+    /// Shrink the failing plan of each bug, on one core per bug, and show the resulting sizes
+    #[arg(long)]
+    shrink: bool,
+    /// With --shrink: the CPU time limit per bug
+    #[arg(long, value_name = "TIME", default_value = "60s", value_parser = parse_time, requires = "shrink")]
+    budget: Duration,
+    /// With --shrink: save each shrunk plan as DIR/BUG.yaml
+    #[arg(long, value_name = "DIR", requires = "shrink")]
+    out: Option<PathBuf>,
+}
+
+pub(crate) fn run(args: &PlantedArgs) -> ExitCode {
+    let cases: Vec<&Case> = match args.bugs.as_slice() {
+        [] => CASES.iter().collect(),
+        some => {
+            Bug::ALL.into_iter().filter(|bug| some.iter().any(|name| name == bug.name())).filter_map(case).collect()
+        }
+    };
+    let jobs = args.jobs.map_or_else(crate::cli::cores, usize::from);
+    if args.shrink {
+        return shrink(args, &cases, jobs);
+    }
+    match survey::run(&cases, jobs) {
+        Ok(summary) => show(args, &summary, survey::text, summary.exit_code),
+        Err(error) => failed(&error),
+    }
+}
+
+fn shrink(args: &PlantedArgs, cases: &[&'static Case], jobs: usize) -> ExitCode {
+    let interrupted = match watch_signals(Arc::default()) {
+        Ok(interrupted) => interrupted,
+        Err(error) => return failed(&error),
+    };
+    let bar = progress_bar(Some(cases.len() as u64));
+    bar.set_style(ProgressStyle::with_template("{spinner} {pos} of {len} bugs, {msg}").expect("a constant template"));
+    let (on_start, on_end) = (|bug| bar.set_message(bug), || bar.inc(1));
+    let summary = shrink_survey::run(cases, jobs, args.budget, args.out.as_deref(), &interrupted, on_start, on_end);
+    bar.finish_and_clear();
+    match summary {
+        Ok(summary) => show(args, &summary, shrink_survey::text, summary.exit_code),
+        Err(error) => failed(&error),
+    }
+}
+
+fn show<T: Serialize>(args: &PlantedArgs, summary: &T, text: fn(&T) -> String, exit_code: u8) -> ExitCode {
+    if args.json {
+        print_json(summary);
+    } else {
+        print(&text(summary));
+    }
+    ExitCode::from(exit_code)
+}

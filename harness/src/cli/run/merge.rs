@@ -1,0 +1,60 @@
+//! `hearsay merge`.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Args;
+use hearsay_batch::SHARDS_MAX;
+use hearsay_batch::reports::{Outputs, merge};
+use hearsay_engine::exit::Outcome;
+use hearsay_report::counted;
+use hearsay_report::night::Night;
+use serde::Serialize;
+
+use super::args::OutputArgs;
+use super::batch::{batch_text, show};
+use crate::cli::output::{exit_after, misused, print_json, print_summary};
+
+/// Whose results, and where to report them.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct MergeArgs {
+    /// Directories that contain the files written by `hearsay run --results`. Subdirectories are
+    /// searched too
+    #[arg(value_name = "DIR", required = true)]
+    places: Vec<PathBuf>,
+    #[command(flatten)]
+    outputs: OutputArgs,
+    /// The number of shards that must be present. By default, the number is taken from the results
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SHARDS_MAX))]
+    shards: Option<u64>,
+    /// Print the merged results as one JSON object
+    #[arg(long)]
+    json: bool,
+}
+
+/// What `--json` prints.
+#[derive(Debug, Serialize)]
+struct Merged<'a> {
+    outcome: Outcome,
+    exit_code: u8,
+    #[serde(flatten)]
+    night: &'a Night,
+}
+
+/// Joins the results.
+pub(crate) fn run(args: &MergeArgs) -> ExitCode {
+    let mut outputs = match Outputs::open(&args.outputs.paths(), args.json, false) {
+        Ok(outputs) => outputs,
+        Err(error) => return misused(&error),
+    };
+    let (mut night, files) = merge(&args.places, args.shards);
+    outputs.mark_known(&mut night);
+    let outcome = night.outcome();
+    let exit_code = outcome.exit_code();
+    if args.json {
+        print_json(&Merged { outcome, exit_code, night: &night });
+    } else {
+        print_summary(&format!("hearsay merge, {}\n{}", counted(files as u64, "results file"), batch_text(&night)));
+    }
+    exit_after(outputs.end(&night, show), outcome)
+}

@@ -1,0 +1,48 @@
+//! `hearsay runs`.
+
+use std::process::ExitCode;
+
+use clap::Args;
+use hearsay_runs::{prune, stored};
+
+use crate::cli::output::{failed, misused, print, print_json};
+use crate::cli::paths::StoreArgs;
+
+/// Which runs, and what becomes of them.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct RunsArgs {
+    #[command(flatten)]
+    store: StoreArgs,
+    /// Select only the runs of this campaign
+    #[arg(long, value_name = "NAME")]
+    campaign: Option<String>,
+    /// Select only the runs that had an unexpected result or did not finish
+    #[arg(long)]
+    failures: bool,
+    /// Delete all selected runs except the newest N
+    #[arg(long, value_name = "N")]
+    keep: Option<usize>,
+    /// With --keep: never delete a run that had an unexpected result or did not finish
+    #[arg(long, requires = "keep", conflicts_with = "failures")]
+    keep_failures: bool,
+    /// Print the runs as one JSON object
+    #[arg(long)]
+    json: bool,
+}
+
+/// Lists the selected runs, newest first, and deletes those that are not to be kept.
+pub(crate) fn run(args: &RunsArgs) -> ExitCode {
+    let mut selected = match stored(args.store.path()) {
+        Ok(all) => all,
+        Err(error) => return misused(&error),
+    };
+    selected.retain(|run| {
+        args.campaign.as_ref().is_none_or(|name| *name == run.campaign) && (!args.failures || run.is_failure())
+    });
+    match prune(args.store.path(), selected, args.keep, args.keep_failures) {
+        Ok(listing) if args.json => print_json(&listing),
+        Ok(listing) => print(&listing.text()),
+        Err(error) => return failed(&error),
+    }
+    ExitCode::SUCCESS
+}
