@@ -1,13 +1,4 @@
-//! All kinds of faults. A new one is a file here with its `mod`, and a line in the list below.
-
-use hearsay_core::NodeId;
-
-use super::link::{LinkConditions, LinkScope};
-use super::registry::registry;
-use super::{ClockSkew, Disk, Pair, PartitionShape, Size};
-use crate::reading::Span;
-
-pub use links::LinkRanges;
+//! The kinds of faults. Each kind is a struct in its own file, and `registry` lists them all.
 
 mod bit_rot;
 mod clock;
@@ -20,30 +11,29 @@ mod links;
 mod partition;
 mod pause;
 mod power_cut;
+mod registry;
 mod replace;
 mod retire;
 mod slow_disk;
 mod wipe;
 
-// The fields of a kind, its targets first, and after the arrow what a campaign says of it.
-registry! {
-    partition::Partition { blocked: Vec<Pair>, shape: PartitionShape } <- Partition(shape: PartitionShape);
-    crash::Crash { nodes: Vec<NodeId> } <- Crash(size: Size);
-    pause::Pause { nodes: Vec<NodeId> } <- Pause(size: Size);
-    wipe::Wipe { node: NodeId } <- Wipe;
-    power_cut::PowerCut { nodes: Vec<NodeId>, hold_ms: u64, torn: bool, seed: u64 }
-        <- PowerCut(size: Size) as (size, true) | UntornPowerCut(size: Size) as (size, false);
-    slow_disk::SlowDisk { nodes: Vec<NodeId>, sync_ms: u64 } <- SlowDisk(size: Size, sync: Span);
-    failing_disk::FailingDisk { nodes: Vec<NodeId> } <- FailingDisk(size: Size);
-    full_disk::FullDisk { nodes: Vec<NodeId> } <- FullDisk(size: Size);
-    bit_rot::BitRot { node: NodeId, seed: u64 } <- BitRot;
-    links::Links { impaired: Vec<Pair>, scope: LinkScope, conditions: LinkConditions } <- Links(scope: LinkScope, ranges: LinkRanges);
-    clock::Clock { clocks: Vec<ClockSkew> } <- Clock { size: Size, offset_ns: (i64, i64), drift_ppb: (i64, i64) };
-    leave::Leave { nodes: Vec<NodeId>, join: Disk } <- Leave(size: Size, join: Disk);
-    join::Join { node: NodeId } <- Join;
-    retire::Retire { node: NodeId } <- Retire;
-    replace::Replace { node: NodeId, by: NodeId } <- Replace;
-}
+pub use bit_rot::BitRot;
+pub use clock::Clock;
+pub use crash::Crash;
+pub use failing_disk::FailingDisk;
+pub use full_disk::FullDisk;
+pub use join::Join;
+pub use leave::Leave;
+pub use links::{LinkRanges, Links};
+pub use partition::Partition;
+pub use pause::Pause;
+pub use power_cut::PowerCut;
+pub(crate) use registry::State;
+pub use registry::{FAULT_KINDS, FAULT_SPECS, Fault, FaultKind, KINDS, KindDoc, Variant, read_kind};
+pub use replace::Replace;
+pub use retire::Retire;
+pub use slow_disk::SlowDisk;
+pub use wipe::Wipe;
 
 #[cfg(test)]
 mod tests {
@@ -57,8 +47,19 @@ mod tests {
         let mut names: Vec<String> =
             names.map(|name| name.to_string_lossy().trim_end_matches(".rs").replace('_', "-")).collect();
         let mut known: Vec<&str> = KINDS.iter().map(|kind| kind.name).collect();
+        names.retain(|name| name != "registry");
         names.sort();
         known.sort_unstable();
         assert_eq!(names, known);
+    }
+
+    /// The compiler cannot check that `read_kind` has an arm for every name.
+    #[test]
+    fn every_registered_kind_can_be_read() {
+        let empty = crate::reading::Node::parse("{}").expect("an empty map is valid YAML");
+        for kind in KINDS {
+            let read = read_kind(kind.name, &empty, Some(3), &mut crate::reading::Reader::default());
+            assert_eq!(read, None, "{} requires the key `for`", kind.name);
+        }
     }
 }

@@ -1,14 +1,16 @@
-//! Faults: what can be done to a cluster. Each kind is one file in [`kinds`] and a line in its registry; it makes and heals itself out
-//! of the [`Primitives`] of an environment, so it is the same on real processes and in virtual time.
+//! The faults that Hearsay can inject into a cluster.
+//!
+//! Each kind of fault is one file in [`kinds`]. It injects and heals itself through the [`Primitives`] of
+//! an environment, so the same code runs on real processes and in the simulator.
 //!
 //! ```text
-//! campaign --read--> Variant --draw--> Fault, in a plan --make--> in force --heal--> proven by the cluster
+//! campaign --read--> Variant --draw--> Fault, in a plan --make--> active --heal--> recovery is verified
 //! ```
 //!
-//! Invariants: **every fault carries evidence** that it bit and that it was undone, which the primitives measure; nothing takes its
-//! own success for granted. What has no evidence is said to have none.
+//! **Every fault carries [`Evidence`]** that it took effect and that it was undone. The primitives measure
+//! that evidence, and a fault without evidence is reported as such.
 //!
-//! Not here: when faults happen (the plan), and whether the cluster is well again (the engine's proof).
+//! The plan decides when faults happen, and the engine verifies that the cluster recovered.
 
 mod active;
 mod aim;
@@ -22,7 +24,6 @@ pub mod link;
 pub mod nodes;
 mod partition_shape;
 mod primitives;
-mod registry;
 mod requirements;
 mod ring_change;
 mod targets;
@@ -35,11 +36,10 @@ pub use evidence::{Evidence, Step};
 pub use hearsay_yaml::{self as reading, key, key_docs};
 pub use injector::Injector;
 pub use kind::Pairs;
-pub use kinds::{Fault, KINDS, Variant};
+pub use kinds::{Fault, FaultKind, KINDS, KindDoc, Variant};
 pub use nodes::{Disk, Endpoint, SIZES_ALLOWED, Size};
 pub use partition_shape::PartitionShape;
 pub use partition_shape::draw_blocked;
 pub use primitives::{DiskMode, Done, HarnessError, KillTime, PausedProcess, Primitives, Syncs};
-pub use registry::{FaultKind, KindDoc};
 pub use requirements::Requirements;
 pub use ring_change::{RingChange, Rings, phases_after};

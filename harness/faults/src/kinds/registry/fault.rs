@@ -1,0 +1,230 @@
+//! [`Fault`], which holds a fault of any kind and forwards each method to that kind.
+//!
+//! A `Fault` has the same fields as the struct of its kind, so most methods work on a copy of those
+//! fields. The methods that planning calls repeatedly avoid the copy, because a fault can have many pairs.
+
+use futures::future::LocalBoxFuture;
+use hearsay_core::NodeId;
+use serde::{Deserialize, Serialize};
+
+use super::dynamic::{Constants, DynKind, State};
+use crate::kind::{FaultContext, Kind, Pairs};
+use crate::kinds::bit_rot::BitRot;
+use crate::kinds::clock::Clock;
+use crate::kinds::crash::Crash;
+use crate::kinds::failing_disk::FailingDisk;
+use crate::kinds::full_disk::FullDisk;
+use crate::kinds::join::Join;
+use crate::kinds::leave::Leave;
+use crate::kinds::links::Links;
+use crate::kinds::partition::Partition;
+use crate::kinds::pause::Pause;
+use crate::kinds::power_cut::PowerCut;
+use crate::kinds::replace::Replace;
+use crate::kinds::retire::Retire;
+use crate::kinds::slow_disk::SlowDisk;
+use crate::kinds::wipe::Wipe;
+use crate::link::{LinkConditions, LinkScope};
+use crate::reading::{KeyDoc, KeySpec};
+use crate::targets::Targets;
+use crate::{ActiveFaults, ClockSkew, Disk, Done, Evidence, Pair, PartitionShape, Requirements, RingChange};
+
+/// Defines [`Fault`] from its variants, with the conversions to and from the struct of each kind.
+macro_rules! faults {
+    ($($Kind:ident { $targets:ident: $Targets:ty $(, $field:ident: $Field:ty)* },)*) => {
+        /// A fault in a plan.
+        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[serde(from = "Stored", into = "Stored")]
+        #[expect(missing_docs, reason = "the struct of each kind documents its fields")]
+        pub enum Fault {
+            $(#[doc = concat!("A [`", stringify!($Kind), "`].")] $Kind { $targets: $Targets $(, $field: $Field)* },)*
+        }
+
+        /// The serialized form of a fault, which the struct of each kind defines.
+        #[derive(Serialize, Deserialize)]
+        #[serde(rename = "Fault", rename_all = "kebab-case", expecting = "enum Fault")]
+        enum Stored { $($Kind($Kind),)* }
+
+        /// All kinds, in the order in which the documentation lists them.
+        pub const KINDS: &[KindDoc] = &[$(KindDoc { name: $Kind::NAME, about: $Kind::ABOUT, keys: $Kind::KEYS },)*];
+        /// The name and description of every kind.
+        pub const FAULT_KINDS: &[KeyDoc] = &[$(($Kind::NAME, $Kind::ABOUT),)*];
+        /// All kinds with the types and defaults of their parameters.
+        pub const FAULT_SPECS: &[KeySpec] = &[$(KeySpec::alternative($Kind::NAME, $Kind::PARAMETERS, $Kind::ABOUT),)*];
+
+        $(impl From<$Kind> for Fault {
+            fn from($Kind { $targets $(, $field)* }: $Kind) -> Fault { Fault::$Kind { $targets $(, $field)* } }
+        })*
+        impl From<Stored> for Fault {
+            fn from(fault: Stored) -> Fault { match fault { $(Stored::$Kind(kind) => kind.into(),)* } }
+        }
+        impl From<Fault> for Stored {
+            fn from(fault: Fault) -> Stored {
+                match fault { $(Fault::$Kind { $targets $(, $field)* } => Stored::$Kind($Kind { $targets $(, $field)* }),)* }
+            }
+        }
+        impl Fault {
+            fn to_kind(&self) -> Box<dyn DynKind<Fault>> { match self.clone().into() { $(Stored::$Kind(kind) => Box::new(kind),)* } }
+            fn constants(&self) -> Constants { match self { $(Fault::$Kind { .. } => Constants::of::<$Kind>(),)* } }
+            pub(crate) fn targets(&self) -> &dyn Targets { match self { $(Fault::$Kind { $targets, .. } => $targets,)* } }
+            pub(crate) fn targets_mut(&mut self) -> &mut dyn Targets { match self { $(Fault::$Kind { $targets, .. } => $targets,)* } }
+        }
+    };
+}
+
+// Each variant has the name and the fields of its kind's struct. The first field holds the targets.
+faults! {
+    Partition { blocked: Vec<Pair>, shape: PartitionShape },
+    Crash { nodes: Vec<NodeId> },
+    Pause { nodes: Vec<NodeId> },
+    Wipe { node: NodeId },
+    PowerCut { nodes: Vec<NodeId>, hold_ms: u64, torn: bool, seed: u64 },
+    SlowDisk { nodes: Vec<NodeId>, sync_ms: u64 },
+    FailingDisk { nodes: Vec<NodeId> },
+    FullDisk { nodes: Vec<NodeId> },
+    BitRot { node: NodeId, seed: u64 },
+    Links { impaired: Vec<Pair>, scope: LinkScope, conditions: LinkConditions },
+    Clock { clocks: Vec<ClockSkew> },
+    Leave { nodes: Vec<NodeId>, join: Disk },
+    Join { node: NodeId },
+    Retire { node: NodeId },
+    Replace { node: NodeId, by: NodeId },
+}
+
+/// A kind of fault as people read of it.
+#[derive(Clone, Copy, Debug)]
+pub struct KindDoc {
+    /// Its name.
+    pub name: &'static str,
+    /// What it does.
+    pub about: &'static str,
+    /// Its keys in a campaign.
+    pub keys: &'static [KeyDoc],
+}
+
+impl Fault {
+    /// The name of the kind with its distinguishing parameters, such as `partition halves`.
+    pub fn title(&self) -> String {
+        self.to_kind().title()
+    }
+
+    /// The name of the kind.
+    pub fn kind(&self) -> &'static str {
+        self.constants().name
+    }
+
+    /// The directed pairs that the fault blocks or impairs.
+    pub fn pairs(&self) -> Option<Pairs<'_>> {
+        self.constants().of_pairs.map(|description| Pairs { pairs: self.targets().pairs(), ..description })
+    }
+
+    /// The nodes whose disks may be empty afterward. No other fault may be active while they catch up.
+    pub fn empties(&self) -> &[NodeId] {
+        let nodes = self.targets().node_slice();
+        if !nodes.is_empty() && self.to_kind().empties() { nodes } else { &[] }
+    }
+
+    /// Whether healing the fault restarts processes.
+    pub fn restarts(&self) -> bool {
+        self.constants().takes_down
+    }
+
+    /// Whether the fault may overlap with all others. Such a fault removes no process and no data, and
+    /// does not count toward `at_once`.
+    pub fn is_background(&self) -> bool {
+        self.constants().is_background
+    }
+
+    /// Whether the fault has no effect if the nodes' disks are plain directories.
+    pub fn needs_disks(&self) -> bool {
+        self.constants().needs_disks
+    }
+
+    /// The change that the fault makes to the ring's membership.
+    pub fn ring_change(&self) -> Option<RingChange> {
+        self.targets().node_slice().first()?;
+        self.to_kind().ring_change()
+    }
+
+    /// Sets the nodes that join and leave. They are known only once all earlier faults are planned.
+    pub fn take_ring_change(&mut self, change: RingChange) {
+        *self = self.to_kind().with_ring_change(change);
+    }
+
+    /// The reasons why the fault cannot run for `duration_ms`. Each is a phrase that follows the fault's ID.
+    pub fn problems(&self, duration_ms: u64) -> Vec<String> {
+        self.to_kind().problems(duration_ms)
+    }
+
+    pub(crate) fn take_effect(&self, active: &mut ActiveFaults) {
+        self.to_kind().take_effect(&self.processes(), active);
+    }
+
+    /// Adds the conditions that the cluster must meet after the fault is healed.
+    pub fn require(&self, required: &mut Requirements) {
+        self.to_kind().require(&self.processes(), required);
+    }
+
+    pub(crate) fn make<'a>(
+        &self,
+        context: &'a FaultContext<'_>,
+        evidence: &'a mut Evidence,
+    ) -> LocalBoxFuture<'a, Done<State>> {
+        self.to_kind().make(context, evidence)
+    }
+
+    pub(crate) fn heal<'a>(
+        &self,
+        state: State,
+        context: &'a FaultContext<'_>,
+        evidence: &'a mut Evidence,
+    ) -> LocalBoxFuture<'a, Done<()>> {
+        self.to_kind().heal(state, context, evidence)
+    }
+
+    pub(crate) fn bit_words(&self, made: &Evidence, healed: Option<&Evidence>) -> String {
+        self.to_kind().bit_words(made, healed)
+    }
+
+    pub(crate) fn healed_words(&self, healed: &Evidence) -> String {
+        self.to_kind().healed_words(healed)
+    }
+
+    /// Such as `partition halves`, `crash n1 n3`.
+    pub fn name(&self) -> String {
+        let nodes = match self.ring_change() {
+            Some(change) => change.nodes(),
+            None => self.processes(),
+        };
+        if nodes.is_empty() {
+            return self.title();
+        }
+        let names: Vec<String> = nodes.iter().map(ToString::to_string).collect();
+        format!("{} {}", self.kind(), names.join(" "))
+    }
+
+    /// Whether it changes who is on the ring.
+    pub fn changes_ring(&self) -> bool {
+        self.ring_change().is_some()
+    }
+
+    /// The former name of `is_background`.
+    #[deprecated(note = "use `is_background`")]
+    pub fn is_beside(&self) -> bool {
+        self.is_background()
+    }
+
+    /// Whether the two are of the same kind.
+    pub fn same_kind(&self, other: &Fault) -> bool {
+        self.kind() == other.kind()
+    }
+}
+
+impl ActiveFaults {
+    /// What all these faults together do.
+    pub fn of<'a>(faults: impl IntoIterator<Item = &'a Fault>) -> ActiveFaults {
+        let mut active = ActiveFaults::default();
+        faults.into_iter().for_each(|fault| fault.take_effect(&mut active));
+        active
+    }
+}

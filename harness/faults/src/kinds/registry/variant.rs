@@ -1,0 +1,208 @@
+//! [`Variant`], which describes a fault in a campaign before its targets are chosen.
+
+use rand::Rng;
+
+use super::fault::Fault;
+use crate::kind::{AT_LEAST_MAX, FAULT_MIN_MS, Kind, WEIGHT_MAX};
+use crate::kinds::bit_rot::BitRot;
+use crate::kinds::clock::Clock;
+use crate::kinds::crash::Crash;
+use crate::kinds::failing_disk::FailingDisk;
+use crate::kinds::full_disk::FullDisk;
+use crate::kinds::join::Join;
+use crate::kinds::leave::Leave;
+use crate::kinds::links::{LinkRanges, Links};
+use crate::kinds::partition::Partition;
+use crate::kinds::pause::Pause;
+use crate::kinds::power_cut::PowerCut;
+use crate::kinds::replace::Replace;
+use crate::kinds::retire::Retire;
+use crate::kinds::slow_disk::SlowDisk;
+use crate::kinds::wipe::Wipe;
+use crate::link::LinkScope;
+use crate::reading::{DURATION_MAX_MS, Node, Reader, Span};
+use crate::{Disk, PartitionShape, Size};
+
+/// The parameters of a fault, before its targets are chosen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(missing_docs, reason = "the `Kind::Variant` of each kind documents its fields")]
+pub enum Variant {
+    /// A [`Partition`].
+    Partition(PartitionShape),
+    /// A [`Crash`].
+    Crash(Size),
+    /// A [`Pause`].
+    Pause(Size),
+    /// A [`Wipe`].
+    Wipe,
+    /// A [`PowerCut`] that may tear unsynced writes.
+    PowerCut(Size),
+    /// A [`PowerCut`] that loses unsynced writes completely.
+    UntornPowerCut(Size),
+    /// A [`SlowDisk`].
+    SlowDisk(Size, Span),
+    /// A [`FailingDisk`].
+    FailingDisk(Size),
+    /// A [`FullDisk`].
+    FullDisk(Size),
+    /// A [`BitRot`].
+    BitRot,
+    /// A [`Links`].
+    Links(LinkScope, LinkRanges),
+    /// A [`Clock`].
+    Clock { size: Size, offset_ns: (i64, i64), drift_ppb: (i64, i64) },
+    /// A [`Leave`].
+    Leave(Size, Disk),
+    /// A [`Join`].
+    Join,
+    /// A [`Retire`].
+    Retire,
+    /// A [`Replace`].
+    Replace,
+}
+
+/// Calls `function::<K>(variant, arguments...)`, where `K` is the kind and `variant` is its [`Kind::Variant`].
+macro_rules! dispatch {
+    ($variant:expr, $function:ident $(, $argument:expr)*) => {
+        match $variant {
+            Variant::Partition(shape) => $function::<Partition>(shape $(, $argument)*),
+            Variant::Crash(size) => $function::<Crash>(size $(, $argument)*),
+            Variant::Pause(size) => $function::<Pause>(size $(, $argument)*),
+            Variant::Wipe => $function::<Wipe>(() $(, $argument)*),
+            Variant::PowerCut(size) => $function::<PowerCut>((size, true) $(, $argument)*),
+            Variant::UntornPowerCut(size) => $function::<PowerCut>((size, false) $(, $argument)*),
+            Variant::SlowDisk(size, sync) => $function::<SlowDisk>((size, sync) $(, $argument)*),
+            Variant::FailingDisk(size) => $function::<FailingDisk>(size $(, $argument)*),
+            Variant::FullDisk(size) => $function::<FullDisk>(size $(, $argument)*),
+            Variant::BitRot => $function::<BitRot>(() $(, $argument)*),
+            Variant::Links(scope, ranges) => $function::<Links>((scope, ranges) $(, $argument)*),
+            Variant::Clock { size, offset_ns, drift_ppb } => $function::<Clock>((size, offset_ns, drift_ppb) $(, $argument)*),
+            Variant::Leave(size, join) => $function::<Leave>((size, join) $(, $argument)*),
+            Variant::Join => $function::<Join>(() $(, $argument)*),
+            Variant::Retire => $function::<Retire>(() $(, $argument)*),
+            Variant::Replace => $function::<Replace>(() $(, $argument)*),
+        }
+    };
+}
+
+/// Reads the parameters of the kind `name`. `nodes` is the size of the cluster, or `None` if that is invalid.
+///
+/// # Panics
+/// Panics if `name` is not in [`KINDS`](crate::KINDS).
+pub fn read_kind(name: &str, parameters: &Node, nodes: Option<u16>, reader: &mut Reader) -> Option<FaultKind> {
+    match name {
+        Partition::NAME => read::<Partition>(parameters, nodes, Variant::Partition, reader),
+        Crash::NAME => read::<Crash>(parameters, nodes, Variant::Crash, reader),
+        Pause::NAME => read::<Pause>(parameters, nodes, Variant::Pause, reader),
+        Wipe::NAME => read::<Wipe>(parameters, nodes, |()| Variant::Wipe, reader),
+        PowerCut::NAME => read::<PowerCut>(
+            parameters,
+            nodes,
+            |(size, torn)| if torn { Variant::PowerCut(size) } else { Variant::UntornPowerCut(size) },
+            reader,
+        ),
+        SlowDisk::NAME => read::<SlowDisk>(parameters, nodes, |(size, sync)| Variant::SlowDisk(size, sync), reader),
+        FailingDisk::NAME => read::<FailingDisk>(parameters, nodes, Variant::FailingDisk, reader),
+        FullDisk::NAME => read::<FullDisk>(parameters, nodes, Variant::FullDisk, reader),
+        BitRot::NAME => read::<BitRot>(parameters, nodes, |()| Variant::BitRot, reader),
+        Links::NAME => read::<Links>(parameters, nodes, |(scope, ranges)| Variant::Links(scope, ranges), reader),
+        Clock::NAME => read::<Clock>(
+            parameters,
+            nodes,
+            |(size, offset_ns, drift_ppb)| Variant::Clock { size, offset_ns, drift_ppb },
+            reader,
+        ),
+        Leave::NAME => read::<Leave>(parameters, nodes, |(size, join)| Variant::Leave(size, join), reader),
+        Join::NAME => read::<Join>(parameters, nodes, |()| Variant::Join, reader),
+        Retire::NAME => read::<Retire>(parameters, nodes, |()| Variant::Retire, reader),
+        Replace::NAME => read::<Replace>(parameters, nodes, |()| Variant::Replace, reader),
+        _ => unreachable!("{name} was read as one of the kinds"),
+    }
+}
+
+impl Variant {
+    /// A number that identifies the variant, independently of the campaign's other variants.
+    pub fn code(&self) -> u64 {
+        fn code<K: Kind>(variant: K::Variant) -> u64 {
+            K::code(&variant)
+        }
+        dispatch!(*self, code)
+    }
+
+    /// Chooses random targets in a cluster of `nodes` nodes.
+    pub fn draw(&self, nodes: u16, random: &mut impl Rng) -> Fault {
+        fn draw<K: Kind + Into<Fault>>(variant: K::Variant, nodes: u16, random: &mut impl Rng) -> Fault {
+            K::draw(&variant, nodes, random).into()
+        }
+        dispatch!(*self, draw, nodes, random)
+    }
+
+    /// Whether the fault may overlap with all others.
+    pub fn is_background(&self) -> bool {
+        fn is_background<K: Kind>(_variant: K::Variant) -> bool {
+            K::IS_BACKGROUND
+        }
+        dispatch!(*self, is_background)
+    }
+}
+
+/// A family of faults in a campaign.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FaultKind {
+    /// What it may be. All of the same kind.
+    pub variants: Vec<Variant>,
+    /// From start to healing.
+    pub duration: Span,
+    /// No other fault for so long before its start and after its healing.
+    pub quiet_ms: u64,
+    /// So many of them are in every plan; the variants take turns.
+    pub at_least: u32,
+    /// Weight among the kinds that fill the rest of the phase.
+    pub weight: u32,
+}
+
+impl FaultKind {
+    /// Whether its faults are in force beside all others ([`Kind::IS_BACKGROUND`]).
+    pub fn is_background(&self) -> bool {
+        self.variants.iter().any(Variant::is_background)
+    }
+
+    /// The former name of `is_background`.
+    #[deprecated(note = "use `is_background`")]
+    pub fn is_beside(&self) -> bool {
+        self.is_background()
+    }
+}
+
+/// Reads a kind with what all kinds have in common.
+fn read<K: Kind>(
+    parameters: &Node,
+    nodes: Option<u16>,
+    variant: fn(K::Variant) -> Variant,
+    reader: &mut Reader,
+) -> Option<FaultKind> {
+    let fields = reader.section(parameters, K::NAME, K::PARAMETERS)?;
+    let variants = K::read(&fields, nodes, reader);
+    let duration = fields.need("for", reader).and_then(|node| reader.span(node, "for", FAULT_MIN_MS..=DURATION_MAX_MS));
+    let given = |key: &str| if fields.knows(key) { fields.get(key) } else { None };
+    let quiet_ms = match given("quiet") {
+        Some(node) => reader.duration_ms(node, "quiet", 0..=DURATION_MAX_MS),
+        None => Some(variants.as_ref().map_or(0, |variants| K::quiet_ms(variants))),
+    };
+    let once_each = variants.as_ref().map(|variants| u32::try_from(variants.len()).expect("few variants"));
+    let at_least = match given("at_least") {
+        Some(node) => reader.number(node, "at_least", 0..=AT_LEAST_MAX),
+        None => once_each,
+    };
+    let weight = match given("weight") {
+        Some(node) => reader.number(node, "weight", 0..=WEIGHT_MAX),
+        None => Some(u32::from(fields.knows("weight"))),
+    };
+    Some(FaultKind {
+        variants: variants?.into_iter().map(variant).collect(),
+        duration: duration?,
+        quiet_ms: quiet_ms?,
+        at_least: at_least?,
+        weight: weight?,
+    })
+}
