@@ -27,6 +27,7 @@ use crate::storage::group::Group;
 use crate::storage::store::{IN_FLIGHT_MAX, Store, StoreError};
 
 /// The CPU time slice that a commit thread requests, in nanoseconds. This is the kernel's minimum.
+#[cfg(target_os = "linux")]
 const SLICE_NS: u64 = 100_000;
 
 /// The destination of a group.
@@ -290,6 +291,7 @@ impl Shared {
 /// The thread needs the CPU only briefly, but with normal slices it could wait for milliseconds.
 /// Threads that it spawns get normal slices. This needs no privileges, and kernels before 6.12
 /// ignore it.
+#[cfg(target_os = "linux")]
 fn request_short_slices() -> uapi::Result<()> {
     let mut wanted = uapi::sched_getattr(0, 0)?;
     wanted.sched_runtime = SLICE_NS;
@@ -298,6 +300,7 @@ fn request_short_slices() -> uapi::Result<()> {
 }
 
 fn commit_loop(slot: usize, shared: &Shared, disk: &impl Disk) {
+    #[cfg(target_os = "linux")]
     if let Err(error) = request_short_slices() {
         tracing::debug!("could not change the CPU scheduling of the commit thread; it uses the default: {error}");
     }

@@ -224,6 +224,7 @@ fn both_threads_exit_when_the_last_batch_races_with_finish() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_commit_thread_has_short_slices_that_its_children_do_not_inherit() {
     let slice = || uapi::sched_getattr(0, 0).unwrap().sched_runtime;
     let (sender, receiver) = mpsc::channel();
