@@ -88,14 +88,16 @@ fn the_repository_root_has_only_the_expected_entries() {
 
 #[test]
 fn crates_depend_only_on_the_allowed_crates() {
-    let rules: [(&str, &[&str]); 14] = [
+    let rules: &[(&str, &[&str])] = &[
         // The checkers share no code with the system that they check.
         ("checkers", &[]),
         ("workloads", &["checkers"]),
         ("node/core", &[]),
         ("node/config", &["core"]),
         ("node", &["core", "node-config"]),
-        ("harness/faults", &["checkers", "core", "workloads"]),
+        // The YAML reader uses `checkers` only to suggest the nearest valid name.
+        ("harness/yaml", &["checkers"]),
+        ("harness/faults", &["core", "workloads", "yaml"]),
         ("harness/plan", &["checkers", "core", "faults", "workloads"]),
         ("harness/engine", &["checkers", "core", "faults", "plan", "workloads"]),
         ("harness/sandbox", &["checkers", "core", "engine", "faults", "node", "plan", "workloads"]),
@@ -105,68 +107,80 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("harness/report", &["checkers", "engine", "workloads"]),
         // The overlay simulator uses `checkers` only for the SVG frame of its diagrams.
         ("harness/overlay", &["checkers", "core"]),
+        ("harness/inputs", &["checkers", "engine"]),
+        ("harness/analysis", &["checkers", "core", "engine", "plan", "sim", "workloads"]),
+        ("harness/batch", &["analysis", "checkers", "engine", "plan", "report", "sim", "workloads"]),
+        ("harness/runs", &["analysis", "checkers", "engine", "plan", "report", "workloads"]),
         (
-            "harness",
-            &[
-                "checkers",
-                "core",
-                "engine",
-                "faults",
-                "node",
-                "overlay",
-                "plan",
-                "report",
-                "sandbox",
-                "sim",
-                "subjects",
-                "workloads",
-            ],
+            "harness/lab",
+            &["analysis", "checkers", "core", "engine", "node", "overlay", "plan", "sandbox", "sim", "workloads"],
         ),
     ];
     for (package, allowed) in rules {
-        let allowed: BTreeSet<String> = allowed.iter().map(|name| format!("hearsay-{name}")).collect();
+        // Any crate may use `soak` in its tests.
+        let allowed: BTreeSet<String> = allowed.iter().chain(&["soak"]).map(|name| format!("hearsay-{name}")).collect();
         let found = imports(&read(&top().join(package).join("Cargo.toml")), false);
         assert!(found.is_subset(&allowed), "{package} depends on {found:?}, but may depend only on {allowed:?}");
     }
 }
 
-/// The top-level modules of the `hearsay` crate. Each may import only the modules before it, which rules out cycles.
-const HARNESS: &[&str] = &[
-    "cores",
-    "history_file",
-    "model_program",
-    "overlay_moments",
-    "shrink",
-    "trace",
-    "planted",
-    "bench",
-    "claims",
-    "promises",
-    "cli",
-    "former_paths",
+/// Directories of the harness, each with its path in its crate and its modules. A module may import only
+/// the modules before it, which rules out cycles.
+const HARNESS: &[(&str, &str, &[&str])] = &[
+    (
+        "harness/src/cli",
+        "crate::cli::",
+        &[
+            "output",
+            "paths",
+            "platform",
+            "init",
+            "reference",
+            "store",
+            "history",
+            "analysis",
+            "lab",
+            "run",
+            "sandboxed",
+        ],
+    ),
+    ("harness/analysis/src", "crate::", &["shrink", "trace"]),
+    ("harness/inputs/src", "crate::", &["platform", "memory", "history_file", "model_program"]),
+    ("harness/lab/src", "crate::", &["cores", "overlay", "planted", "promises", "bench", "claims"]),
+    ("harness/runs/src", "crate::", &["error", "create", "listing", "reports", "server"]),
+    (
+        "harness/batch/src",
+        "crate::",
+        &["error", "shard", "signals", "children", "tally_file", "recorder", "campaigns", "reports", "seeds", "runner"],
+    ),
 ];
 
 #[test]
 fn harness_modules_import_only_earlier_modules() {
-    let source = top().join("harness/src");
-    for path in files(&source, ".rs") {
-        let below = path.strip_prefix(&source).expect("a file of the harness").display().to_string();
-        let module = below.split('/').next().unwrap_or_default().trim_end_matches(".rs").to_owned();
-        if ["lib", "main"].contains(&module.as_str()) || below.contains("test") {
-            continue;
-        }
-        let place = |name: &str| HARNESS.iter().position(|known| *known == name);
-        let own = place(&module).unwrap_or_else(|| panic!("add the module `{module}` to the list HARNESS"));
-        let text = read(&path);
-        let code = text.split("#[cfg(test)]\nmod ").next().unwrap_or_default();
-        for line in code.lines().map(|line| line.split("//").next().unwrap_or("")) {
-            for import in line.split("crate::").skip(1) {
-                let name: String = import.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-                // A name that is not in the list is a re-export from another crate.
-                assert!(
-                    place(&name).is_none_or(|other| other <= own),
-                    "{below} imports {name}, which comes after {module} in the list HARNESS"
-                );
+    for (directory, prefix, order) in HARNESS {
+        let source = top().join(directory);
+        for path in files(&source, ".rs") {
+            let below = path.strip_prefix(&source).expect("the file is in the directory").display().to_string();
+            let module = below.split('/').next().unwrap_or_default().trim_end_matches(".rs");
+            if ["lib", "mod"].contains(&module) || below.contains("test") {
+                continue;
+            }
+            let place = |name: &str| order.iter().position(|known| *known == name);
+            let own = place(module).unwrap_or_else(|| panic!("add `{module}` to {directory} in the list HARNESS"));
+            let text = read(&path);
+            let code = text.split("#[cfg(test)]\nmod ").next().unwrap_or_default();
+            // In the root file of a module, `super` is the directory itself.
+            let is_root = below == format!("{module}.rs") || below == format!("{module}/mod.rs");
+            let code = if is_root { code.replace("super::", prefix) } else { code.to_owned() };
+            for line in code.lines().map(|line| line.split("//").next().unwrap_or("")) {
+                for import in line.split(prefix).skip(1) {
+                    let name: String = import.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
+                    // A name that is not in the list is an item or a re-export of the directory's root.
+                    assert!(
+                        place(&name).is_none_or(|other| other <= own),
+                        "{directory}/{below} imports {name}, which comes after {module} in the list HARNESS"
+                    );
+                }
             }
         }
     }
@@ -215,6 +229,7 @@ fn deterministic_crates_use_no_clocks_threads_or_random_seeds() {
         "node/core/src",
         "checkers/src",
         "workloads/src",
+        "harness/yaml/src",
         "harness/faults/src",
         "harness/plan/src",
         "harness/engine/src",

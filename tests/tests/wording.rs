@@ -42,10 +42,10 @@ const EXEMPT: &[(&str, &str)] = &[
     ("harness/report/src/night/labels.rs", "whole again"),
     ("harness/report/src/night/tally.rs", "never bit"),
     ("harness/report/src/night/tally.rs", "whole again"),
-    ("harness/src/cli/findings.rs", "never bit"),
-    ("harness/src/cli/findings.rs", "whole again"),
+    ("harness/batch/src/seeds/findings.rs", "never bit"),
+    ("harness/batch/src/seeds/findings.rs", "whole again"),
     // The shrinker parses this message in stored runs.
-    ("harness/src/shrink/anomaly.rs", "ended by itself"),
+    ("harness/analysis/src/shrink/anomaly.rs", "ended by itself"),
 ];
 
 /// A piece of text and the line on which it starts.
