@@ -11,10 +11,9 @@ use hearsay_checkers::registers::Registers;
 use hearsay_checkers::search::{CasRegister, Ended, Limits, linearize};
 use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, find, read_jsonl, registers_from_jsonl};
 
-#[path = "made/mod.rs"]
-mod made;
+mod histories;
 
-use made::{compare_and_set, jsonl};
+use histories::{compare_and_set, jsonl};
 
 fn holds(model: &str, case: &Case) {
     let verdict = (find(model).expect("a model").check)(case, &CheckOptions::default());

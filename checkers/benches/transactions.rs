@@ -5,16 +5,16 @@
 
 #![allow(missing_docs, reason = "criterion's macros make public items without any")]
 
-#[path = "../tests/simulated/mod.rs"]
-mod simulated;
+#[path = "../tests/support/database.rs"]
+mod database;
 
 use std::hint::black_box;
 
 use criterion::{Criterion, criterion_group, criterion_main};
+use database::{Isolation, Shape, edn, history, plume, simulate};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::transactions::TransactionHistory;
 use hearsay_checkers::{Case, CheckOptions, Judgement, judge};
-use simulated::{Isolation, Shape, edn, history, plume, simulate};
 
 const LISTS: Shape = Shape {
     isolation: Isolation::Serializable,

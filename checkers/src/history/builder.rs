@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use thiserror::Error;
 
-use super::{Event, EventType, Function, History, OpIndex, Operation, Outcome, ProcessId, out_of_order};
+use super::event::{Event, EventType, Function, History, OpIndex, Operation, Outcome, ProcessId, out_of_order};
 
 /// An event that cannot be part of a history.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -198,5 +198,13 @@ impl HistoryBuilder {
             _ => ProcessState::Idle(event.time),
         };
         Ok(())
+    }
+}
+
+impl HistoryError {
+    /// Whether the event may be right, and only its place is wrong: the file was put together from parts, or sorted. Then
+    /// [`crate::formats::import::read_recording`] may bring it into order.
+    pub fn is_out_of_order(&self) -> bool {
+        self.is_misplaced
     }
 }

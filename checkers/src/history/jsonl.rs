@@ -8,7 +8,8 @@ use std::io::{self, BufRead};
 
 use thiserror::Error;
 
-use super::{Event, EventType, Function, History, HistoryBuilder, HistoryError, ProcessId};
+use super::builder::{HistoryBuilder, HistoryError};
+use super::event::{Event, EventType, Function, History, ProcessId};
 
 /// Longest line that is read, in bytes: a file that is no history must not fill the memory.
 pub(crate) const LINE_BYTES_MAX: usize = 1 << 20;
@@ -123,7 +124,7 @@ fn history_of(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
     }
     let mut history = builder.finish();
     if let Some(line) = cut_off {
-        history.notes.insert(0, crate::import::cut_off_warning(line));
+        history.notes.insert(0, cut_off_warning(line));
     }
     Ok(history)
 }
@@ -247,12 +248,23 @@ impl<'a> Rest<'a> {
     }
 }
 
+impl ReadError {
+    /// As [`HistoryError::is_out_of_order`].
+    pub fn is_out_of_order(&self) -> bool {
+        matches!(self, ReadError::History { source, .. } if source.is_out_of_order())
+    }
+}
+
+pub(crate) fn cut_off_warning(line: u64) -> String {
+    format!("warning: the last line (line {line}) is cut off and was skipped.")
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::Items;
+    use crate::history::event::Items;
 
     fn event() -> impl Strategy<Value = Event> {
         let kind =

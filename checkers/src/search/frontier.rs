@@ -3,9 +3,9 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::trail::{self, NOTHING, Trails};
-use crate::Budget;
-use crate::reason::{NotKnown, Reason};
-use crate::table::{Table, hash_pair};
+use crate::util::hash::{Table, hash_pair};
+use crate::verdict::budget::{Budget, steps_ended, time_ended};
+use crate::verdict::reason::{NotKnown, Reason};
 
 /// Operations under way at once, indeterminate ones included.
 const SLOTS: usize = 128;
@@ -339,20 +339,6 @@ pub(crate) fn explore<M: SequentialModel>(
         left_out: search.gone,
         steps: search.steps,
     }
-}
-
-/// The end of a search that the caller wanted no more of.
-pub(crate) fn time_ended() -> NotKnown {
-    NotKnown::new(
-        Reason::Time,
-        "The check reached its time limit. Allow more time with `--budget`, or set a shorter `key_life` in the campaign so that each key has fewer operations.",
-    )
-}
-
-/// The end of a search that may take no more steps.
-pub(super) fn steps_ended(budget: &Budget) -> NotKnown {
-    let help = super::steps_help("budget.steps_max");
-    NotKnown::new(Reason::Steps, format!("The search reached its limit of {} steps. {help}", budget.steps_max))
 }
 
 struct Search<'s, M: SequentialModel> {

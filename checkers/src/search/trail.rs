@@ -13,7 +13,7 @@ use super::frontier::{Called, Effect, SequentialModel};
 /// Steps kept before the first look at what can be forgotten.
 const KEPT_MIN: usize = 1 << 18;
 /// The end of a trail on which nothing has been taken.
-pub(super) const NOTHING: u32 = u32::MAX;
+pub(crate) const NOTHING: u32 = u32::MAX;
 
 /// A call that took effect.
 #[derive(Clone, Copy, Debug)]
@@ -27,20 +27,20 @@ struct Taken {
 
 /// The trails of all ways; each way knows its end.
 #[derive(Debug, Default)]
-pub(super) struct Trails {
+pub(crate) struct Trails {
     taken: Vec<Taken>,
     kept: usize,
 }
 
 impl Trails {
     /// A trail that goes on from `before`.
-    pub(super) fn add(&mut self, before: u32, call: u32, now: u64) -> u32 {
+    pub(crate) fn add(&mut self, before: u32, call: u32, now: u64) -> u32 {
         self.taken.push(Taken { before, call, now });
         self.taken.len() as u32 - 1
     }
 
     /// Forgets what leads to none of these ends, if that is worth it; the ends are given their new numbers.
-    pub(super) fn forget<'e>(&mut self, ends: impl Iterator<Item = &'e mut u32>) {
+    pub(crate) fn forget<'e>(&mut self, ends: impl Iterator<Item = &'e mut u32>) {
         if self.taken.len() < KEPT_MIN.max(2 * self.kept) {
             return;
         }
@@ -75,7 +75,7 @@ impl Trails {
     }
 
     /// The calls that took effect on the trail that ends there, the first one first, and when.
-    pub(super) fn to(&self, end: u32) -> Vec<(u32, u64)> {
+    pub(crate) fn to(&self, end: u32) -> Vec<(u32, u64)> {
         let mut trail = Vec::new();
         let mut at = end;
         while at != NOTHING {
@@ -90,7 +90,7 @@ impl Trails {
 
 /// The order of all calls that a trail stands for. Calls that may never have been, and those of `left_out`, are in it only
 /// if they took effect.
-pub(super) fn order<M: SequentialModel>(
+pub(crate) fn order<M: SequentialModel>(
     model: &M,
     initial: &M::State,
     calls: &[Called<M::Call>],

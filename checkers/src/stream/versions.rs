@@ -1,6 +1,6 @@
 //! The versions of one register while a history goes by: those that a later operation may still change, and no others.
 //!
-//! Of each version two moments matter ([`crate::zones`]): when an operation on it ended first, and when one began last.
+//! Of each version two moments matter ([`crate::registers::zones`]): when an operation on it ended first, and when one began last.
 //! Version a comes before b when a ended first before b began last; a register is linearizable if and only if no two come
 //! before each other and every read is of a version that had begun to be written. A version is *closed* when another one
 //! ended before everything that is still to come begins, and began after this one had ended: whoever reads it later breaks
@@ -13,18 +13,18 @@
 //!
 //! Memory: a version of 48 bytes and a slot for each that is under way, not read yet though it may be, or not yet closed.
 
-use crate::table::{Table, hash_pair};
+use crate::util::hash::{Table, hash_pair};
 
 /// No first end yet.
 const NEVER: u64 = u64::MAX;
 
 /// A moment at which something begins, comparable with ends.
-pub(super) fn beginning(time: u64) -> u64 {
+pub(crate) fn beginning(time: u64) -> u64 {
     time * 2 + 1
 }
 
 /// A moment at which something ends.
-pub(super) fn end(time: u64) -> u64 {
+pub(crate) fn end(time: u64) -> u64 {
     time * 2
 }
 
@@ -52,20 +52,20 @@ impl Version {
 
 /// What does not fit, as values; `None`: the initial version. One value: a read of it is impossible, or it was written twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Misfit(pub(super) Vec<Option<u64>>);
+pub(crate) struct Misfit(pub(crate) Vec<Option<u64>>);
 
 /// Moments between which a history is.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Horizon {
+pub(crate) struct Horizon {
     /// All that is still to come has this time or a later one, nanoseconds.
-    pub(super) events: u64,
+    pub(crate) events: u64,
     /// Reads that end from now on began then or later, nanoseconds.
-    pub(super) reads: u64,
+    pub(crate) reads: u64,
 }
 
 /// The versions of one register.
 #[derive(Debug)]
-pub(super) struct Versions {
+pub(crate) struct Versions {
     live: Vec<Version>,
     table: Table,
     /// Of the closed versions the two that began last.
@@ -80,7 +80,7 @@ pub(super) struct Versions {
 
 impl Versions {
     /// None yet; below `limit_min` nothing is cleared away.
-    pub(super) fn new(limit_min: usize) -> Versions {
+    pub(crate) fn new(limit_min: usize) -> Versions {
         Versions {
             live: Vec::new(),
             table: Table::default(),
@@ -106,7 +106,7 @@ impl Versions {
     }
 
     /// A write begins.
-    pub(super) fn begin_write(&mut self, value: u64, invoked: u64) -> Result<(), Misfit> {
+    pub(crate) fn begin_write(&mut self, value: u64, invoked: u64) -> Result<(), Misfit> {
         let version = self.version(value);
         if version.written != NEVER || version.first_end < beginning(invoked) {
             return Err(Misfit(vec![Some(value)]));
@@ -118,7 +118,7 @@ impl Versions {
     }
 
     /// A write ends at that time, nanoseconds; `None`: nobody knows when, or whether.
-    pub(super) fn end_write(&mut self, value: u64, completed: Option<u64>) {
+    pub(crate) fn end_write(&mut self, value: u64, completed: Option<u64>) {
         let version = self.version(value);
         version.open = false;
         if let Some(completed) = completed {
@@ -128,14 +128,14 @@ impl Versions {
     }
 
     /// A write ends that did not happen.
-    pub(super) fn fail_write(&mut self, value: u64) -> Result<(), Misfit> {
+    pub(crate) fn fail_write(&mut self, value: u64) -> Result<(), Misfit> {
         let version = self.version(value);
         (version.open, version.failed) = (false, true);
         if version.counts() { Err(Misfit(vec![Some(value)])) } else { Ok(()) }
     }
 
     /// A read ends. Returns when the write of what it returned began, nanoseconds, if that is known.
-    pub(super) fn read(&mut self, value: Option<u64>, invoked: u64, completed: u64) -> Result<Option<u64>, Misfit> {
+    pub(crate) fn read(&mut self, value: Option<u64>, invoked: u64, completed: u64) -> Result<Option<u64>, Misfit> {
         let Some(value) = value else {
             self.initial_read = self.initial_read.max(beginning(invoked));
             return Ok(None);
@@ -152,17 +152,17 @@ impl Versions {
     }
 
     /// Whether there are so many versions that some should be closed.
-    pub(super) fn are_many(&self) -> bool {
+    pub(crate) fn are_many(&self) -> bool {
         self.live.len() >= self.limit
     }
 
     /// Versions that are remembered.
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.live.len() + self.closed.len()
     }
 
     /// Compares what there is, and forgets what is closed.
-    pub(super) fn clear_away(&mut self, horizon: Horizon) -> Result<(), Misfit> {
+    pub(crate) fn clear_away(&mut self, horizon: Horizon) -> Result<(), Misfit> {
         let unwritten = |version: &&Version| version.written == NEVER && version.first_end < end(horizon.events);
         if let Some(version) = self.live.iter().find(unwritten) {
             return Err(Misfit(vec![Some(version.value)]));

@@ -1,108 +1,18 @@
 //! All that is known of a history: every level, and every anomaly that was found.
 //!
-//! Each level is judged by itself ([`super::allowance`], [`super::study`]); then what is unknown may follow from other levels.
+//! Each level is judged by itself ([`crate::transactions::isolation::exemptions`], [`crate::transactions::isolation::check`]); then what is unknown may follow from other levels.
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-
-use super::allow::Allowed;
-use super::allowance::judge;
-use super::history::{TransactionHistory, TransactionId};
-use super::level::{Anomaly, Level};
-use super::study::Study;
-use crate::reason::{NotKnown, Reason};
-use crate::{CheckOptions, Judgement, OpIndex};
-
-/// What a caller may choose.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct TransactionOptions {
-    /// Steps that the search for an order of the transactions may take, where one is needed (registers at consistent view
-    /// and above): about a million a second.
-    pub search_steps_max: u64,
-    /// Anomalies that the database has on purpose: no level forbids them then.
-    pub allow: Allowed,
-    /// Whether commit numbers of the history ([`crate::record::Record::version`]) are used and checked.
-    pub versions: bool,
-}
-
-impl Default for TransactionOptions {
-    fn default() -> TransactionOptions {
-        TransactionOptions { search_steps_max: 2_000_000, allow: Allowed::default(), versions: true }
-    }
-}
-
-/// Why one transaction of a cycle must come before another.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FindingEdge {
-    /// What must come first.
-    pub from: TransactionId,
-    /// What must come after it.
-    pub to: TransactionId,
-    /// The kind: `ww`, `wr`, `rw`, `process` or `realtime`.
-    pub label: &'static str,
-    /// Why, as a part of a sentence.
-    pub reason: String,
-}
-
-/// An anomaly that was found.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
-    /// Which.
-    pub anomaly: Anomaly,
-    /// How often it was found; for cycles 1: one is looked for.
-    pub count: u64,
-    /// The transactions of the one that is told, those of a cycle in its order.
-    pub transactions: Vec<TransactionId>,
-    /// Their indices in the recording.
-    pub operations: Vec<OpIndex>,
-    /// For cycles: from each transaction to the next, the last to the first.
-    pub edges: Vec<FindingEdge>,
-    /// The transactions, why each must come before the next, and the contradiction.
-    pub sentences: Vec<String>,
-}
-
-impl Finding {
-    pub(crate) fn new(anomaly: Anomaly) -> Finding {
-        Finding {
-            anomaly,
-            count: 1,
-            transactions: Vec::new(),
-            operations: Vec::new(),
-            edges: Vec::new(),
-            sentences: Vec::new(),
-        }
-    }
-}
-
-/// What is known of a level.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LevelVerdict {
-    /// Which.
-    pub level: Level,
-    /// Whether it holds.
-    pub judgement: Judgement,
-    /// Why, in one sentence.
-    pub reason: String,
-    /// Why it is unknown, if it is.
-    pub unknown: Option<Reason>,
-    /// What breaks it; `None` also where a lower level is broken.
-    pub broken_by: Option<Finding>,
-}
-
-impl LevelVerdict {
-    /// Ends it as unknown.
-    pub(crate) fn not_known(self, why: NotKnown) -> LevelVerdict {
-        let NotKnown { reason, sentence } = why;
-        LevelVerdict { judgement: Judgement::Unknown, reason: sentence, unknown: Some(reason), broken_by: None, ..self }
-    }
-
-    /// Ends it as what follows from another level.
-    fn follows(&mut self, judgement: Judgement, reason: String) {
-        (self.judgement, self.reason, self.unknown) = (judgement, reason, None);
-    }
-}
+use super::finding::{Finding, LevelVerdict};
+use super::isolation::check::Study;
+use super::isolation::exemptions::judge;
+use super::level::Level;
+use crate::history::transactions::TransactionHistory;
+use crate::verdict::Judgement;
+use crate::verdict::anomaly::Anomaly;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::{NotKnown, Reason};
 
 /// All that is known of a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -190,12 +100,5 @@ fn spread(levels: &mut [LevelVerdict], is_something_allowed: bool) {
                 }
             }
         }
-    }
-}
-
-impl Finding {
-    /// The anomaly and the sentence that matters most.
-    pub(crate) fn reason(&self) -> String {
-        format!("{}: {}", self.anomaly, self.sentences.last().map_or("", String::as_str))
     }
 }

@@ -2,16 +2,16 @@
 
 use std::borrow::Cow;
 
-use super::allowance::{Allowing, judge};
-use super::history::TransactionHistory;
+use super::isolation::check::Study;
+use super::isolation::exemptions::{Allowing, judge};
 use super::level::Level;
-use super::picture::{anomaly_panel, title};
-use super::study::Study;
+use crate::checker::case::Case;
 use crate::checker::{About, Checker};
-use crate::explain::counted;
-use crate::reason::{NotKnown, Reason};
-use crate::svg::Panel;
-use crate::{Case, CheckOptions, Verdict};
+use crate::history::transactions::TransactionHistory;
+use crate::util::text::counted;
+use crate::verdict::Verdict;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::{NotKnown, Reason};
 
 /// The registry's entry of the level with that number.
 pub(crate) const fn checker<const LEVEL: usize>() -> Checker {
@@ -43,14 +43,6 @@ pub(crate) fn transactions(case: &Case) -> Result<Cow<'_, TransactionHistory>, N
 /// Whether a case is of transactions, well formed or not.
 pub(crate) fn has_transactions(case: &Case) -> bool {
     transactions(case).map_or_else(|why| why.reason != Reason::NotApplicable, |_| true)
-}
-
-/// What breaks a level: its name with its meaning, and its picture.
-pub(crate) fn broken_panel(case: &Case, level: Level, options: &CheckOptions) -> Option<(String, Panel)> {
-    let history = transactions(case).ok()?;
-    let study = Study::new(&history, &options.transactions);
-    let broken_by = judge(&study, level, options).verdict.broken_by?;
-    Some((title(&broken_by), anomaly_panel(&history, &broken_by)))
 }
 
 fn check(level: Level, case: &Case, options: &CheckOptions) -> Verdict {

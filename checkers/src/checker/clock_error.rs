@@ -1,0 +1,134 @@
+//! Widens the time bounds of operations to allow for a known error between client clocks.
+
+use std::collections::BTreeMap;
+
+use super::case::Case;
+use crate::history::event::{History, ProcessId};
+use crate::history::recording::clients::CODED;
+use crate::history::recording::interpretation::Bound;
+use crate::history::registers::{Clock, OPEN, Registers};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::witness::Orders;
+use crate::verdict::{Judgement, Verdict};
+
+/// `5 ms`, `1.5 s`, `250 us`.
+pub(crate) fn length(nanoseconds: u64) -> String {
+    let (unit, name) = match nanoseconds {
+        1_000_000_000.. => (1e9, "s"),
+        1_000_000.. => (1e6, "ms"),
+        1_000.. => (1e3, "us"),
+        _ => (1.0, "ns"),
+    };
+    format!("{} {name}", nanoseconds as f64 / unit)
+}
+
+pub(crate) fn without_times(error: &str) -> String {
+    format!(
+        "A clock error of {error} cannot be applied to a history without timestamps. Omit `--clock-error` if the \
+         records are in real-time order, or give each record a `time`."
+    )
+}
+
+pub(crate) fn not_surely(error: &str) -> String {
+    format!(
+        "This is a violation if the client clocks are synchronized, but it may not be one if they differ by up \
+         to {error}. A smaller `--clock-error` may give a definite verdict."
+    )
+}
+
+/// The verdict on a recording by a model that is in no registry: `judge` is asked with the intervals that the clocks allow.
+pub(crate) fn whatever_clocks_said(
+    name: &str,
+    case: &Case,
+    options: &CheckOptions,
+    judge: impl Fn(&Case) -> Verdict,
+) -> Verdict {
+    let Some(recording) = case.recording.as_ref().filter(|it| options.clock_error > 0 && !it.no_real_time) else {
+        return judge(case);
+    };
+    let error = length(options.clock_error);
+    if !recording.has_times() {
+        return Verdict::new(name).unknown(Reason::Order, without_times(&error));
+    }
+    let tight = judge(&bounded(case, Bound::Tight, options.clock_error));
+    if tight.judgement != Judgement::Violated {
+        return assume(tight, options);
+    }
+    // The order that was looked for between equal clocks is none to show.
+    options.orders.as_ref().map(Orders::take);
+    let loose = judge(&bounded(case, Bound::Loose, options.clock_error));
+    let verdict =
+        if loose.judgement == Judgement::Violated { loose } else { undecided(name, tight, not_surely(&error)) };
+    assume(verdict, options)
+}
+
+/// What was found under the tight bound, and is not sure.
+pub(crate) fn undecided(name: &str, tight: Verdict, why: String) -> Verdict {
+    let mut verdict = Verdict::new(name);
+    verdict.evidence = tight.evidence;
+    verdict.assumptions = tight.assumptions;
+    verdict.operations = tight.operations;
+    verdict.explanation = tight.explanation;
+    verdict.unknown(Reason::Order, why)
+}
+
+/// A verdict with the error of the clocks under which it stands, if there is one.
+pub(crate) fn assume(mut verdict: Verdict, options: &CheckOptions) -> Verdict {
+    if options.clock_error > 0 {
+        let error = length(options.clock_error);
+        verdict.assumptions.push(format!("Client clocks differ by at most {error}."));
+    }
+    verdict
+}
+
+/// The same under a bound.
+pub(crate) fn bounded(case: &Case, bound: Bound, clock_error: u64) -> Case {
+    let mut case = case.clone();
+    if let Some(recording) = &mut case.recording {
+        (recording.reading.bound, recording.reading.clock_error) = (bound, clock_error);
+    }
+    widen(&mut case.history, bound, clock_error);
+    if let Some(registers) = &mut case.registers {
+        widen_registers(registers, bound, clock_error);
+    }
+    case
+}
+
+/// As [`crate::history::recording::interpretation::Bound`] for the records of others: ends are later by what the clocks may differ.
+fn widen(history: &mut History, bound: Bound, clock_error: u64) {
+    let mut next = BTreeMap::new();
+    for (at, operation) in history.operations.iter_mut().enumerate().rev() {
+        let end = operation.completed.map(|completed| completed.saturating_add(clock_error));
+        let process = operation.process;
+        operation.completed = match bound {
+            Bound::Loose => {
+                operation.process = ProcessId(CODED + at as u64);
+                end
+            }
+            Bound::Late => end,
+            _ => end.map(|end| end.min(next.get(&process).copied().unwrap_or(OPEN))),
+        };
+        next.insert(process, operation.invoked);
+    }
+}
+
+fn widen_registers(registers: &mut Registers, bound: Bound, clock_error: u64) {
+    if registers.clock != Clock::Nanoseconds {
+        return;
+    }
+    let mut next = vec![OPEN; registers.sessions as usize];
+    for (at, op) in registers.ops.iter_mut().enumerate().rev() {
+        let limit = std::mem::replace(&mut next[op.session as usize], op.invoked);
+        if op.completed != OPEN {
+            let end = op.completed.saturating_add(clock_error);
+            op.completed = if bound == Bound::Tight { end.min(limit) } else { end };
+        }
+        if bound == Bound::Loose {
+            op.session = at as u32;
+        }
+    }
+    if bound == Bound::Loose {
+        registers.sessions = registers.ops.len() as u32;
+    }
+}

@@ -1,0 +1,137 @@
+//! A summary of a recording, from which each model decides whether it applies.
+
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::per_key::functions;
+use super::read_results::{self, is_read, is_write, results};
+use crate::history::event::EventType;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::{Record, Recording};
+use crate::history::transactions::micro_operations;
+
+/// What models look at to know whether a recording is theirs. What takes a look at all records is found out once.
+pub(crate) struct Seen<'r> {
+    pub(crate) recording: &'r Recording,
+    /// Names of the functions of clients.
+    functions: Vec<&'r str>,
+    adds_numbers: OnceCell<bool>,
+    collects_writes: OnceCell<bool>,
+    has_transactions: OnceCell<bool>,
+}
+
+impl<'r> Seen<'r> {
+    pub(crate) fn of(recording: &'r Recording) -> Seen<'r> {
+        let functions = functions(recording);
+        let (adds_numbers, collects_writes, has_transactions) = Default::default();
+        Seen { recording, functions, adds_numbers, collects_writes, has_transactions }
+    }
+
+    /// Whether clients call that function.
+    pub(crate) fn has(&self, f: &str) -> bool {
+        self.functions.contains(&f)
+    }
+
+    /// Whether clients call such a function.
+    pub(crate) fn has_any(&self, is_it: impl Fn(&str) -> bool) -> bool {
+        self.functions.iter().any(|f| is_it(f))
+    }
+
+    /// Whether clients call something, and only such functions.
+    pub(crate) fn has_only(&self, is_it: impl Fn(&str) -> bool) -> bool {
+        !self.functions.is_empty() && self.functions.iter().all(|f| is_it(f))
+    }
+
+    /// Whether what clients add are amounts, not elements: reads return numbers, or there are none and equal adds.
+    pub(crate) fn adds_numbers(&self) -> bool {
+        *self.adds_numbers.get_or_init(|| {
+            let mut results = results(self.recording).peekable();
+            !read_results::any_collection(self.recording)
+                && if results.peek().is_none() {
+                    repeats(self.recording, "add")
+                } else {
+                    results.any(|value| value.as_int().is_some())
+                }
+        })
+    }
+
+    /// Whether clients only write single values and read collections of them.
+    pub(crate) fn collects_writes(&self) -> bool {
+        *self.collects_writes.get_or_init(|| {
+            self.has_only(|f| is_write(f) || is_read(f))
+                && !is_about(self)
+                && !self.has_transactions()
+                && read_results::collects_writes(self.recording)
+        })
+    }
+
+    /// Whether there are transactions that are no workload of their own.
+    pub(crate) fn has_transactions(&self) -> bool {
+        *self.has_transactions.get_or_init(|| !is_about(self) && self.recording.client_records().any(is_transaction))
+    }
+}
+
+fn is_transaction(record: &Record) -> bool {
+    micro_operations::has_micro_operations(&record.value)
+}
+
+/// Whether two operations of that function have equal keys and values.
+pub(crate) fn repeats(recording: &Recording, f: &str) -> bool {
+    let mut seen = BTreeSet::new();
+    let begins = |record: &&Record| record.kind == EventType::Invoke && record.f.as_ref() == f;
+    !recording.client_records().filter(begins).all(|record| seen.insert((&record.key, &record.value)))
+}
+
+/// Whether the history is Jepsen's long-fork workload: each key is set to 1 by a single write, and the reads divide the
+/// keys into disjoint groups. Any other history of register transactions is checked against the isolation levels, and so is
+/// a history in which a read returns a value that no write can have stored.
+pub(crate) fn is_about(seen: &Seen<'_>) -> bool {
+    let mut groups: BTreeMap<(Option<&Datum>, &Datum), BTreeSet<&Datum>> = BTreeMap::new();
+    let (mut invoked, mut acknowledged, mut failed, mut read) =
+        (BTreeSet::new(), BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    let one = Datum::Int(1);
+    for record in seen.recording.client_records() {
+        let Some(all) = micro_operations(&record.value).filter(|all| !all.is_empty()) else {
+            if matches!(record.kind, EventType::Fail | EventType::Info) {
+                continue;
+            }
+            return false;
+        };
+        if let [("w", key, value)] = all[..] {
+            let key = (record.key.as_ref(), key);
+            let is_first = match record.kind {
+                EventType::Invoke => invoked.insert(key),
+                EventType::Ok => acknowledged.insert(key),
+                EventType::Fail => failed.insert(key),
+                EventType::Info => true,
+            };
+            if !is_first || *value != one {
+                return false;
+            }
+            continue;
+        }
+        let group: BTreeSet<&Datum> = all.iter().map(|(_, key, _)| *key).collect();
+        for (f, key, value) in all {
+            let key = (record.key.as_ref(), key);
+            if f != "r"
+                || !(value.is_nil() || *value == one)
+                || *groups.entry(key).or_insert_with(|| group.clone()) != group
+            {
+                return false;
+            }
+            read.extend((!value.is_nil()).then_some(key));
+        }
+    }
+    let is_written = |key| !failed.contains(key) && (invoked.is_empty() || invoked.contains(key));
+    groups.values().any(|group| group.len() > 1) && read.iter().all(is_written)
+}
+
+/// The micro-operations of a value, if it is a list of them.
+pub(crate) fn micro_operations(value: &Datum) -> Option<Vec<(&str, &Datum, &Datum)>> {
+    let mut all = Vec::new();
+    for item in value.as_list()? {
+        let [f, key, value] = item.as_list()? else { return None };
+        all.push((f.as_name()?, key, value));
+    }
+    Some(all)
+}

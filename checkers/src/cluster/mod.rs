@@ -1,0 +1,11 @@
+//! Models that check a run of a cluster: its availability, its final state and its repair and
+//! gossip counters.
+
+pub(crate) mod acknowledged_writes;
+pub(crate) mod availability;
+pub(crate) mod convergence;
+pub(crate) mod dot_log_bounded;
+mod final_state;
+pub(crate) mod gossip_cost;
+pub(crate) mod hints_drained;
+pub(crate) mod second_exchange_empty;

@@ -1,0 +1,74 @@
+//! Anti-entropy repairs what it finds: of two comparisons of all replicas in a row, without load, the second finds nothing
+//! (Demers et al., *Epidemic algorithms for replicated database maintenance*, 1987; DeCandia et al., *Dynamo*, 2007).
+//!
+//! Every node compares everything with every neighbour, twice. Differences in the second comparison, or keys that it moved,
+//! break it: a tree that does not show what is stored, or a repair that repairs nothing. Neighbours left out: unknown.
+
+use crate::checker::case::Case;
+use crate::checker::{About, Checker, TimeOrder};
+use crate::util::text::{counted, listed};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "second-exchange-empty",
+    meaning: "Anti-entropy repairs every difference: when all replicas are compared twice in a row after the \
+        workload stops, the second exchange finds no differences and transfers no keys.",
+    source: "Demers et al., Epidemic algorithms, 1987; DeCandia et al., Dynamo, 2007, section 4.7 (Merkle trees)",
+    about: About::Run,
+    order: TimeOrder::Any,
+    check,
+};
+
+/// Judges a case.
+fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+    let mut verdict = Verdict::new(CHECKER.name);
+    let nodes = case.final_state.iter().flat_map(|state| &state.nodes);
+    let (mut asked, mut peers, mut ranges, mut silent) = (0_u64, 0_u64, 0_u64, Vec::new());
+    for node in nodes {
+        asked += 1;
+        let Some(second) = &node.second_exchange else {
+            silent.push(node.node.as_str());
+            continue;
+        };
+        peers += second.peers;
+        ranges += second.ranges_compared;
+        if second.left_out > 0 {
+            silent.push(node.node.as_str());
+        }
+        if second.ranges_differing > 0 || second.keys_moved > 0 {
+            verdict.violations += 1;
+            let (differing, moved) = (counted(second.ranges_differing, "range"), counted(second.keys_moved, "key"));
+            verdict.explanation.push(format!(
+                "In the second anti-entropy exchange between {} and its neighbors, {differing} still differed \
+                 and {moved} had to be transferred.",
+                node.node
+            ));
+        }
+    }
+    verdict.count("nodes", asked);
+    verdict.count("peers_compared", peers);
+    verdict.count("ranges_compared", ranges);
+    if verdict.violations > 0 {
+        verdict.found("second-exchange", verdict.violations);
+        verdict.judgement = Judgement::Violated;
+        return verdict;
+    }
+    if asked == 0 || ranges == 0 {
+        return verdict
+            .unknown(Reason::NotObserved, "No anti-entropy exchange was recorded after the workload stopped.");
+    }
+    if !silent.is_empty() {
+        let reason =
+            format!("The second anti-entropy exchange was incomplete or not recorded for {}.", listed(&silent));
+        return verdict.unknown(Reason::NotObserved, reason);
+    }
+    let (nodes, ranges) = (counted(asked, "node"), counted(ranges, "range"));
+    let sentence = format!(
+        "In the second anti-entropy exchange, {nodes} compared {ranges} with their neighbors and found no \
+         differences."
+    );
+    verdict.because(Judgement::Holds, sentence)
+}

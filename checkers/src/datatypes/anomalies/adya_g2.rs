@@ -1,0 +1,94 @@
+//! Write skew through predicate reads (G2), as Jepsen's `tests.adya` detects it.
+//!
+//! For each key, two transactions check that neither of two tables has a row for the key, and then each inserts a row into
+//! one of the tables. An operation is `insert [key [a b]]`, where exactly one of the two row IDs is present. In a
+//! serializable database, at most one insert per key commits. Indeterminate inserts do not count as committed.
+
+use std::collections::BTreeMap;
+
+use crate::checker::case::Case;
+use crate::checker::shape::Shape;
+use crate::checker::vocabulary::{Signature, Vocabulary};
+use crate::checker::workload::Seen;
+use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::history::event::EventType;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "adya-g2",
+    meaning: "Of the transactions that insert a row only if its key has none, at most one per key commits (no G2).",
+    source: "Kingsbury, Jepsen: tests.adya; Adya, Weak consistency, 1999",
+    about: About::Data(is_about),
+    order: TimeOrder::Any,
+    check,
+};
+
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature {
+    matches: |it| it.f() == "insert",
+    argument: Shape::Custom("[key [id nil]] or [key [nil id]]", |value, it| key_of(it.key(), value).is_some()),
+    result: Shape::Acknowledgement,
+}]);
+
+fn is_about(seen: &Seen<'_>) -> bool {
+    seen.has_only(|f| f == "insert")
+        && seen
+            .recording
+            .client_records()
+            .any(|record| record.kind != EventType::Info && key_of(record.key.as_ref(), &record.value).is_some())
+}
+
+/// Returns the key of an insert, whether or not the import has separated it from the value.
+fn key_of<'r>(key: Option<&'r Datum>, value: &'r Datum) -> Option<&'r Datum> {
+    let (key, ids) = match (key, value.items()?) {
+        (Some(key), ids) => (key, ids),
+        (None, [key, ids]) => (key, ids.items()?),
+        (None, _) => return None,
+    };
+    matches!(ids, [a, b] if a.is_nil() != b.is_nil()).then_some(key)
+}
+
+fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+    per_key::judge(CHECKER.name, case, check_one)
+}
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    let mut by_key: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
+    for insert in operations {
+        if let Some(key) = key_of(insert.key(), insert.argument()) {
+            by_key.entry(key).or_default().push(insert);
+        }
+    }
+    let (mut contested, mut skewed) = (0_u64, Vec::new());
+    for (key, inserts) in &by_key {
+        let committed: Vec<_> = inserts.iter().filter(|insert| insert.is_ok()).collect();
+        contested += u64::from(inserts.len() > 1 && !committed.is_empty());
+        if let [first, second, ..] = committed[..] {
+            skewed.push((*key, [*first, *second]));
+        }
+    }
+    verdict.count("contested_keys", contested);
+    verdict.violations = skewed.len() as u64;
+    if let Some((key, inserts)) = skewed.first() {
+        verdict.found("G2", verdict.violations);
+        for insert in inserts {
+            verdict.involve(insert.index());
+            let who = sentence(&per_key::who(insert));
+            verdict.explanation.push(format!("{who} found no row for key {key}, inserted one and committed."));
+        }
+        return verdict
+            .because(Judgement::Violated, "In a serial order, the second would have seen the first row (G2).");
+    }
+    if contested == 0 {
+        verdict.count(per_key::IDLE_KEYS, 1);
+        return verdict.unknown(Reason::NothingToJudge, "No key had a committed insert and a competing insert.");
+    }
+    let keys = counted(contested, "key");
+    verdict.because(Judgement::Holds, format!("{keys} had competing inserts, and only one insert per key committed."))
+}

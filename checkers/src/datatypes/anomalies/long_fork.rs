@@ -1,0 +1,138 @@
+//! Two reads see two writes in opposite orders (Jepsen's `tests.long-fork`), which snapshot isolation forbids and parallel
+//! snapshot isolation allows.
+//!
+//! Transactions write one key once, or read a group of keys. Reads of the same keys must be comparable: one of two saw all
+//! that the other saw. So the reads of a group form a chain; the first two that do not are the long fork. Unknown: a key
+//! is written twice or read with two values, so that nothing orders the reads; or no group was read twice.
+
+use std::collections::BTreeMap;
+
+use crate::checker::case::Case;
+use crate::checker::shape::Shape;
+use crate::checker::vocabulary::{Signature, Vocabulary};
+use crate::checker::workload::{is_about, micro_operations};
+use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "long-fork",
+    meaning: "For any two reads of the same keys, one observes every write that the other observes.",
+    source: "Kingsbury, Jepsen: tests.long-fork; Sovran et al., Walter, 2011",
+    about: About::Data(is_about),
+    order: TimeOrder::Known { in_sessions: None },
+    check,
+};
+
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature {
+    matches: |it| micro_operations(it.value()).or_else(|| micro_operations(it.argument())).is_some(),
+    argument: Shape::Any,
+    result: Shape::Custom("the micro-operations with their results", |value, _| micro_operations(value).is_some()),
+}]);
+
+/// Judges a case.
+fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+    per_key::judge(CHECKER.name, case, check_one)
+}
+
+/// What one read saw: the keys of its group, sorted, with values; `nil` is nothing yet.
+type State<'d> = Vec<(&'d Datum, &'d Datum)>;
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    let mut groups: BTreeMap<Vec<&Datum>, BTreeMap<State<'_>, &RecordedOperation<'_>>> = BTreeMap::new();
+    let mut written: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
+    let (mut reads, mut others) = (0_u64, 0_u64);
+    let mut reads_of: BTreeMap<Vec<&Datum>, u64> = BTreeMap::new();
+    for operation in operations {
+        let Some(all) = micro_operations(operation.value()).filter(|all| !all.is_empty()) else { continue };
+        if all.iter().all(|(f, ..)| matches!(*f, "r" | "read")) {
+            if operation.is_ok() {
+                reads += 1;
+                let mut state: State<'_> = all.iter().map(|(_, key, value)| (*key, *value)).collect();
+                state.sort();
+                state.dedup();
+                let keys: Vec<&Datum> = state.iter().map(|(key, _)| *key).collect();
+                *reads_of.entry(keys.clone()).or_default() += 1;
+                groups.entry(keys).or_default().entry(state).or_insert(operation);
+            }
+        } else if let [("w" | "write", key, _)] = all.as_slice() {
+            if let Some(before) = written.insert(key, operation) {
+                let reason = format!(
+                    "Key {key} is written twice ({} and {}), so the order of its values is unknown.",
+                    before.index(),
+                    operation.index()
+                );
+                return verdict.unknown(Reason::Ambiguous, reason);
+            }
+        } else {
+            others += 1;
+        }
+    }
+    verdict.count("reads", reads);
+    verdict.count("writes", written.len() as u64);
+    verdict.count("groups", groups.len() as u64);
+    if others > 0 {
+        let reason = format!(
+            "This is not the long-fork workload: {} did something other than read a group of keys or write one key.",
+            counted(others, "transaction")
+        );
+        return verdict.unknown(Reason::NotApplicable, reason);
+    }
+    let mut told = false;
+    for states in groups.values() {
+        let seen = |state: &State<'_>| state.iter().filter(|(_, value)| !value.is_nil()).count();
+        let mut chain: Vec<(&State<'_>, &RecordedOperation<'_>)> =
+            states.iter().map(|(state, read)| (state, *read)).collect();
+        chain.sort_by_cached_key(|(state, read)| (seen(state) as u64, read.began));
+        for pair in chain.windows(2) {
+            let ((fewer, first), (more, second)) = (pair[0], pair[1]);
+            let both = || fewer.iter().zip(more.iter()).map(|((key, a), (_, b))| (*key, *a, *b));
+            if let Some((key, a, b)) = both().find(|(_, a, b)| !a.is_nil() && !b.is_nil() && a != b) {
+                let reason = format!(
+                    "Key {key} was read as {a} ({}) and as {b} ({}), so the order of its values is unknown.",
+                    first.index(),
+                    second.index()
+                );
+                return verdict.unknown(Reason::Ambiguous, reason);
+            }
+            let only_first = both().find(|(_, a, b)| !a.is_nil() && b.is_nil());
+            let only_second = both().find(|(_, a, b)| a.is_nil() && !b.is_nil());
+            if let (Some((x, a, _)), Some((y, _, b))) = (only_first, only_second) {
+                verdict.violations += 1;
+                verdict.found("long-fork", 1);
+                if !told {
+                    told = true;
+                    for (read, saw, value, missed) in [(first, x, a, y), (second, y, b, x)] {
+                        verdict.involve(read.index());
+                        let who = sentence(&per_key::who(read));
+                        verdict
+                            .explanation
+                            .push(format!("{who} read {value} from key {saw} but found no value for key {missed}."));
+                    }
+                    verdict
+                        .explanation
+                        .push(format!("The first read puts the write of key {x} before the write of key {y}, and the second read puts it after. This is a long fork."));
+                }
+            }
+        }
+    }
+    if told {
+        verdict.judgement = Judgement::Violated;
+        return verdict;
+    }
+    if reads_of.values().all(|reads| *reads < 2) {
+        return verdict.unknown(Reason::NothingToJudge, "No group of keys was read twice.");
+    }
+    let sentence = format!(
+        "Checked {} of {}: all reads agree on the order of the writes.",
+        counted(reads, "read"),
+        counted(groups.len() as u64, "group")
+    );
+    verdict.because(Judgement::Holds, sentence)
+}

@@ -1,0 +1,261 @@
+//! Money moves and stays (Jepsen's `tests.bank`): transfers between accounts, and reads of all of them at once.
+//!
+//! Every `ok` read says what each account holds, in one of the forms of [`balances`]. It may name no other accounts than the
+//! bank has, no balance may be missing, the total never changes, and balances are not negative unless that is allowed. The
+//! total is an option ([`crate::DataOptions`]); without the option it is the total of the first read, and the verdict says so.
+//! The accounts are those of the first read and those that transfers name, because some databases store no row for an empty
+//! account. The verdict is unknown if there is nothing to compare, or if a balance is not an integer.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::checker::case::Case;
+use crate::checker::read_results::{is_read, is_write, results};
+use crate::checker::shape::{Shape, is_acknowledgement};
+use crate::checker::vocabulary::{Conflict, Signature, Vocabulary, has_invocation};
+use crate::checker::workload::Seen;
+use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::history::event::Outcome;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::{CheckOptions, DataOptions};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "bank",
+    meaning: "Transfers never change the total of all balances, and no balance is negative.",
+    source: "Kingsbury, Jepsen: tests.bank",
+    about: About::Data(is_about),
+    order: TimeOrder::Known { in_sessions: None },
+    check,
+};
+
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary { conflicts, ..Vocabulary::of(SIGNATURES) };
+
+const SIGNATURES: &[Signature] = &[
+    Signature::any(names_accounts),
+    // The model explains itself why it cannot use a read as balances.
+    Signature { matches: |it| is_read(it.f()), argument: Shape::Nothing, result: Shape::Any },
+    Signature {
+        matches: |it| it.f() == "transfer",
+        argument: Shape::Any,
+        result: Shape::Custom("an acknowledgment or a description of the transfer", |value, it| {
+            is_acknowledgement(value, it) || (value.get("amount").is_some() && parties(value).is_some())
+        }),
+    },
+];
+
+/// Whether the operation is a read that lists the accounts to return.
+fn names_accounts(operation: &RecordedOperation<'_>) -> bool {
+    is_read(operation.f())
+        && has_invocation(operation)
+        && operation.argument().items().is_some_and(|accounts| accounts.iter().any(|account| !account.is_nil()))
+}
+
+/// Finds reads that list other accounts than the first such read of their bank. Their totals are not comparable.
+fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
+    if !operations.iter().any(names_accounts) {
+        return Vec::new();
+    }
+    let mut accounts: BTreeMap<Option<&Datum>, &Datum> = BTreeMap::new();
+    let reads = operations.iter().enumerate().filter(|(_, it)| is_read(it.f()) && it.is_ok() && has_invocation(it));
+    let mut found = Vec::new();
+    for (at, read) in reads {
+        if *accounts.entry(read.key()).or_insert(read.argument()) != read.argument() {
+            found.push((
+                at,
+                "it asks for other accounts than the first read, and the model expects reads of all accounts",
+            ));
+        }
+    }
+    found
+}
+
+/// Returns the two accounts of a transfer: `{:from 0, :to 1, :amount 5}` or `[0 1 5]`.
+fn parties(transfer: &Datum) -> Option<[&Datum; 2]> {
+    match transfer.items() {
+        Some([from, to, _]) => Some([from, to]),
+        _ => Some([transfer.get("from")?, transfer.get("to")?]),
+    }
+}
+
+/// Returns the name of an account as text, because JSON writes the number 3 as "3" when it is the key of a map.
+fn account_name(account: &Datum) -> String {
+    account.as_name().map_or_else(|| account.to_string(), str::to_owned)
+}
+
+/// Whether money is transferred, or reads return balances that nobody writes.
+fn is_about(seen: &Seen<'_>) -> bool {
+    let balances = || results(seen.recording);
+    let is_read_only = seen.has_any(is_read) && !seen.has_any(is_write);
+    seen.has("transfer") || (is_read_only && balances().next().is_some() && balances().all(are_named_balances))
+}
+
+/// Judges a case.
+fn check(case: &Case, options: &CheckOptions) -> Verdict {
+    per_key::judge(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, &options.data))
+}
+
+const KINDS: [&str; 4] = ["unexpected-account", "missing-balance", "wrong-total", "negative-balance"];
+
+/// Accounts and what each holds, sorted by account.
+type Balances<'r> = Cow<'r, [(Datum, Datum)]>;
+
+/// What a read returned, as accounts and balances: `{0 10, 1 10}`, a vector whose positions are the accounts (`[10 10]`), pairs
+/// (`[[0 10] [1 10]]`), or rows (`[{:id 0, :balance 10} ..]`). `None`: something else.
+fn balances(value: &Datum) -> Option<Balances<'_>> {
+    if let Some(entries) = value.entries() {
+        return Some(Cow::Borrowed(entries));
+    }
+    let items = value.items()?;
+    let is_balance = |item: &Datum| item.is_nil() || number(item).is_some() || matches!(item, Datum::Float(_));
+    let mut all: Vec<(Datum, Datum)> = if items.iter().all(is_balance) {
+        // A set of numbers names no accounts.
+        value.untagged().as_list()?;
+        (0..).zip(items).map(|(account, balance)| (Datum::Int(account), balance.clone())).collect()
+    } else {
+        items.iter().map(row).collect::<Option<_>>()?
+    };
+    all.sort();
+    Some(Cow::Owned(all))
+}
+
+/// `[account balance]`, or a map that names both.
+fn row(item: &Datum) -> Option<(Datum, Datum)> {
+    if let Some([account, balance]) = item.as_list() {
+        return Some((account.clone(), balance.clone()));
+    }
+    let any = |names: &[&str]| names.iter().find_map(|name| item.get(name)).cloned();
+    Some((any(&["account", "id", "name", "acct"])?, any(&["balance", "amount", "value"])?))
+}
+
+/// A whole number, however it is written.
+fn number(balance: &Datum) -> Option<i128> {
+    match balance {
+        Datum::Int(number) => Some(i128::from(*number)),
+        Datum::Exact(text) => text.trim_end_matches(['N', 'M']).parse().ok(),
+        Datum::Float(number) if number.fract() == 0.0 && number.abs() < 1e15 => Some(*number as i128),
+        _ => None,
+    }
+}
+
+/// Whether it is a map of accounts to balances.
+pub(crate) fn are_named_balances(value: &Datum) -> bool {
+    let is_balance = |(_, balance): &(Datum, Datum)| balance.is_nil() || number(balance).is_some();
+    value.entries().is_some_and(|entries| !entries.is_empty() && entries.iter().all(is_balance))
+}
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options: &DataOptions) -> Verdict {
+    let ok_reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
+    let mut reads: Vec<(&RecordedOperation<'_>, Balances<'_>)> = Vec::new();
+    for read in ok_reads.filter(|read| !read.value().is_nil()) {
+        let Some(balances) = balances(read.value()) else {
+            let reason = format!(
+                "{} read {}, but the model expects balances such as {{0 10, 1 10}}, [10 10] or [[0 10] [1 10]].",
+                sentence(&per_key::who(read)),
+                read.value()
+            );
+            return verdict.unknown(Reason::Malformed, reason);
+        };
+        if let Some((account, balance)) = balances.iter().find(|(_, it)| !it.is_nil() && number(it).is_none()) {
+            let who = sentence(&per_key::who(read));
+            let reason = format!("{who} read {balance} for account {account}, which is not an integer.");
+            return verdict.unknown(Reason::Malformed, reason);
+        }
+        reads.push((read, balances));
+    }
+    let Some((first, accounts)) = reads.first() else {
+        return verdict.unknown(Reason::NothingToJudge, "No read of the accounts succeeded.");
+    };
+    let total_of = |entries: &[(Datum, Datum)]| entries.iter().filter_map(|(_, balance)| number(balance)).sum::<i128>();
+    let total: i128 = options.bank_total.map_or_else(|| total_of(accounts), i128::from);
+    if options.bank_total.is_none() {
+        let read = first.index();
+        let assumption = format!(
+            "The correct total is {total}, the sum of the {} accounts in the first read ({read}).",
+            accounts.len()
+        );
+        verdict.assumptions.push(assumption);
+    }
+    let transfers = || operations.iter().filter(|it| it.f() == "transfer" && it.outcome != Outcome::Fail);
+    let named = transfers().flat_map(|it| [it.argument(), it.value()]).filter_map(parties).flatten();
+    let named: BTreeSet<String> = named.collect::<BTreeSet<_>>().into_iter().map(account_name).collect();
+    // If a transfer does not name its accounts, it may have opened any account.
+    let names_all = transfers().all(|it| parties(it.argument()).or_else(|| parties(it.value())).is_some());
+    let mut counts = [0_u64; 4];
+    let mut told: Option<(usize, String)> = None;
+    for (read, entries) in &reads {
+        let is_known = |(account, balance): &&(Datum, Datum)| {
+            accounts.binary_search_by(|(known, _)| known.cmp(account)).is_ok()
+                || !names_all
+                || named.contains(&account_name(account))
+                || (number(balance) == Some(0) && !named.is_empty())
+        };
+        let strange: Vec<&Datum> =
+            entries.iter().filter(|entry| !is_known(entry)).map(|(account, _)| account).collect();
+        let missing: Vec<&Datum> =
+            entries.iter().filter(|(_, balance)| balance.is_nil()).map(|(account, _)| account).collect();
+        let negative: Vec<&(Datum, Datum)> =
+            entries.iter().filter(|(_, balance)| number(balance).is_some_and(|balance| balance < 0)).collect();
+        let sum: i128 = total_of(entries);
+        let who = || sentence(&per_key::who(read));
+        // As in Jepsen, the first of these that applies.
+        let found = if !strange.is_empty() {
+            (
+                0,
+                format!(
+                    "{} read account {}, which neither the first read nor any transfer names.",
+                    who(),
+                    per_key::some(strange)
+                ),
+            )
+        } else if !missing.is_empty() {
+            (1, format!("{} read no balance for account {}.", who(), per_key::some(missing)))
+        } else if sum != total {
+            (2, format!("{} read a total of {sum}, but the total must be {total}.", who()))
+        } else if let (Some((account, balance)), false) = (negative.first(), options.bank_negative_balances) {
+            (3, format!("{} read a balance of {balance} for account {account}.", who()))
+        } else {
+            continue;
+        };
+        counts[found.0] += 1;
+        if told.is_none() {
+            verdict.involve(read.index());
+            told = Some(found);
+        }
+    }
+    let count = |f: &str, outcome| {
+        operations.iter().filter(|operation| operation.f() == f && operation.outcome == outcome).count() as u64
+    };
+    verdict.count("reads", reads.len() as u64);
+    verdict.count("accounts", accounts.len() as u64);
+    verdict.measure("total", total as f64);
+    verdict.count("transfers", count("transfer", Outcome::Ok));
+    verdict.count("transfers_indeterminate", count("transfer", Outcome::Info));
+    verdict.violations = counts.iter().sum();
+    if let Some((kind, told)) = told {
+        verdict.found(KINDS[kind], counts[kind]);
+        for (kind, count) in KINDS.iter().zip(counts) {
+            if count > 0 && !verdict.kinds.iter().any(|known| known.kind == *kind) {
+                verdict.found(kind, count);
+            }
+        }
+        if kind == 2 && options.bank_total.is_none() {
+            verdict.involve(first.index());
+            verdict.explanation.push(format!("{} read a total of {total}.", sentence(&per_key::who(first))));
+        }
+        return verdict.because(Judgement::Violated, told);
+    }
+    if reads.len() < 2 && options.bank_total.is_none() {
+        return verdict.unknown(
+            Reason::NothingToJudge,
+            "The accounts were read only once, so there is no total to compare with.",
+        );
+    }
+    let reads = counted(reads.len() as u64, "read");
+    verdict.because(Judgement::Holds, format!("Checked {reads}: each has a total of {total}."))
+}

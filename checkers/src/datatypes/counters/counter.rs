@@ -1,0 +1,218 @@
+//! A counter that begins at zero (Jepsen's `checker/counter`).
+//!
+//! A read must return no less than the sum of what had certainly been added when it began, and no more than the sum of
+//! what may have been added when it ended. Adds that failed count for nothing; indeterminate ones may count from their
+//! beginning on. Decrements (negative adds) lower both bounds: the lower one from their beginning on, the upper one only
+//! when they had ended before the read began. A history without reads holds, as in Jepsen: nothing
+//! contradicts it, and the sentence says so. Unknown: no operation was acknowledged, or a value is no whole number.
+//!
+//! If the increments return values, [`crate::datatypes::counters::increments`] checks the history instead.
+
+use super::increments;
+use crate::checker::case::Case;
+use crate::checker::read_results::is_read;
+use crate::checker::shape::{Shape, is_acknowledgement};
+use crate::checker::vocabulary::{Signature, Vocabulary};
+use crate::checker::workload::Seen;
+use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::datatypes::sets::removals;
+use crate::history::event::Outcome;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "counter",
+    meaning: "Each read of a counter lies between the sum of the acknowledged adds and the sum of all attempted adds.",
+    source: "Kingsbury, Jepsen: checker/counter",
+    about: About::Data(is_about),
+    order: TimeOrder::Needed,
+    check,
+};
+
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[
+    Signature { matches: |it| is_read(it.f()), argument: Shape::Nothing, result: INTEGER },
+    Signature {
+        matches: |it| sign(it.f()).is_some(),
+        argument: INTEGER,
+        result: Shape::Custom("an acknowledgment or the value of the counter", |value, it| {
+            value.as_int().is_some() || is_acknowledgement(value, it)
+        }),
+    },
+]);
+
+const INTEGER: Shape = Shape::Custom("an integer", |value, _| matches!(value, Datum::Nil | Datum::Int(_)));
+
+fn is_about(seen: &Seen<'_>) -> bool {
+    if seen.has("add") || seen.has("broadcast") {
+        return !removals::is_about(seen) && seen.adds_numbers();
+    }
+    seen.has_any(|f| sign(f).is_some())
+}
+
+/// Judges a case.
+fn check(case: &Case, options: &CheckOptions) -> Verdict {
+    let by_bounds = || per_key::judge(CHECKER.name, case, check_one);
+    let Some(Ok(operations)) = case.recording.as_ref().map(|recording| recording.operations()) else {
+        return by_bounds();
+    };
+    let results = increments::results(&operations.all);
+    if results.is_empty() {
+        return by_bounds();
+    }
+    let is_constant = results.len() > 1 && results.iter().all(|result| *result == results[0]);
+    let verdict = increments::check(case, &operations.all, &results, options);
+    if verdict.judgement != Judgement::Violated || !is_constant {
+        return verdict;
+    }
+    // A result that never varies may be a status code or a row count.
+    match by_bounds() {
+        bounds if bounds.judgement == Judgement::Violated => bounds,
+        _ => increments::ambiguous(verdict, "The result is a status code."),
+    }
+}
+
+/// What happens at one position of the recording.
+enum Step {
+    AddBegins(i64),
+    AddEnds(i64),
+    ReadBegins(usize),
+    ReadEnds(usize),
+}
+
+/// Sums of increments and decrements.
+#[derive(Clone, Copy, Default)]
+struct Sums {
+    begun_up: i128,
+    begun_down: i128,
+    done_up: i128,
+    done_down: i128,
+}
+
+/// Returns 1 for a function that increments the counter and -1 for one that decrements it.
+fn sign(f: &str) -> Option<i64> {
+    match f {
+        "add" | "increment" | "inc" | "incr" => Some(1),
+        "decrement" | "dec" | "decr" => Some(-1),
+        _ => None,
+    }
+}
+
+/// Returns the amount by which a call changes the counter. A call without an argument changes it by one.
+pub(crate) fn change(f: &str, argument: &Datum) -> Option<i64> {
+    sign(f)?.checked_mul(argument.as_int().or(argument.is_nil().then_some(1))?)
+}
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    let mut steps: Vec<(u32, u8, Step)> = Vec::new();
+    let mut reads: Vec<(&RecordedOperation<'_>, i128)> = Vec::new();
+    let (mut adds, mut acknowledged) = (0_u64, 0_u64);
+    for operation in operations {
+        let adds_what = match operation.f() {
+            f if sign(f).is_some() => change(f, operation.argument()),
+            // Who read nothing says nothing.
+            f if is_read(f) && operation.is_ok() && !operation.value().is_nil() => {
+                let Some(value) = operation.value().as_int() else {
+                    let value = operation.value();
+                    let reason =
+                        format!("{} read {value}, which is not an integer.", sentence(&per_key::who(operation)));
+                    return verdict.unknown(Reason::Malformed, reason);
+                };
+                acknowledged += 1;
+                let ended = operation.ended.expect("an operation that is ok has ended");
+                steps.push((operation.began, 1, Step::ReadBegins(reads.len())));
+                steps.push((ended, 1, Step::ReadEnds(reads.len())));
+                reads.push((operation, i128::from(value)));
+                continue;
+            }
+            _ => continue,
+        };
+        let Some(amount) = adds_what else {
+            let value = operation.argument();
+            let reason = format!("{} added {value}, which is not an integer.", sentence(&per_key::who(operation)));
+            return verdict.unknown(Reason::Malformed, reason);
+        };
+        if operation.outcome == Outcome::Fail {
+            continue;
+        }
+        adds += 1;
+        // What touches a read counts in its favour.
+        steps.push((operation.began, 0, Step::AddBegins(amount)));
+        if operation.is_ok() {
+            acknowledged += 1;
+            steps.push((operation.ended.expect("an operation that is ok has ended"), 2, Step::AddEnds(amount)));
+        }
+    }
+    steps.sort_by_cached_key(|(position, order, _)| (u64::from(*position), u64::from(*order)));
+    let mut sums = Sums::default();
+    let mut sure_before = vec![Sums::default(); reads.len()];
+    let mut broken: Vec<(usize, i128, i128)> = Vec::new();
+    let mut widest = 0;
+    for (_, _, step) in steps {
+        match step {
+            Step::AddBegins(amount) if amount >= 0 => sums.begun_up += i128::from(amount),
+            Step::AddBegins(amount) => sums.begun_down += i128::from(amount),
+            Step::AddEnds(amount) if amount >= 0 => sums.done_up += i128::from(amount),
+            Step::AddEnds(amount) => sums.done_down += i128::from(amount),
+            Step::ReadBegins(at) => sure_before[at] = sums,
+            Step::ReadEnds(at) => {
+                let value = reads[at].1;
+                let lowest = sure_before[at].done_up + sums.begun_down;
+                let highest = sums.begun_up + sure_before[at].done_down;
+                widest = widest.max(highest - lowest);
+                if value < lowest || value > highest {
+                    broken.push((at, lowest, highest));
+                }
+            }
+        }
+    }
+    verdict.count("adds", adds);
+    verdict.count("reads", reads.len() as u64);
+    verdict.count("reads_out_of_bounds", broken.len() as u64);
+    verdict.measure("bounds_width_max", widest as f64);
+    verdict.violations = broken.len() as u64;
+    if let Some((at, lowest, highest)) = broken.first() {
+        let (read, value) = reads[*at];
+        let low = broken.iter().filter(|(at, lowest, _)| reads[*at].1 < *lowest).count() as u64;
+        let high = broken.len() as u64 - low;
+        let mut kinds = [("too-low", low), ("too-high", high)];
+        if value > *highest {
+            kinds.reverse();
+        }
+        kinds.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
+        verdict.involve(read.index());
+        let reader = sentence(&per_key::who(read));
+        verdict.explanation.push(format!("{reader} read {value}."));
+        return verdict.because(
+            Judgement::Violated,
+            if value < *lowest {
+                format!(
+                    "The value must be at least {lowest}, given the adds that were acknowledged before the read started."
+                )
+            } else {
+                format!("The value must be at most {highest}, given the adds that had started when the read completed.")
+            },
+        );
+    }
+    if acknowledged == 0 {
+        verdict.count(per_key::IDLE_KEYS, 1);
+        return verdict.unknown(Reason::NothingToJudge, "No add or read of the counter succeeded.");
+    }
+    if reads.is_empty() {
+        let adds = counted(adds, "add");
+        return verdict.because(
+            Judgement::Holds,
+            format!("The history has {adds} and no reads, so nothing contradicts the model."),
+        );
+    }
+    let reads = counted(reads.len() as u64, "read");
+    verdict.because(
+        Judgement::Holds,
+        format!("Checked {reads} against {}: every value is within the bounds.", counted(adds, "add")),
+    )
+}

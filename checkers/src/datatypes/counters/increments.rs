@@ -1,0 +1,199 @@
+//! Checks a counter whose increments return a value. Such a counter must be linearizable.
+//!
+//! Most systems return the new value, but some return the previous value, and some create the counter with the value 0 on
+//! the first increment. A history is violated only if it is violated under all of these conventions.
+//!
+//! If every increment adds 1, each result identifies a position in the order of increments, and the check takes O(n log n).
+//! Other amounts use the linearizability search.
+
+use std::collections::BTreeMap;
+
+use super::counter::{CHECKER, change};
+use crate::checker::case::Case;
+use crate::checker::per_key;
+use crate::history::event::Outcome;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::search::model::{Call, Model, judge_as_recorded};
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// A convention for the results of increments.
+#[derive(Clone, Copy)]
+struct Convention {
+    initial: i128,
+    returns_previous: bool,
+    description: &'static str,
+}
+
+const NEW: Convention =
+    Convention { initial: 0, returns_previous: false, description: "Each increment returns the new value." };
+const PREVIOUS: Convention =
+    Convention { initial: 0, returns_previous: true, description: "Each increment returns the previous value." };
+const CREATES: Convention = Convention {
+    initial: -1,
+    returns_previous: false,
+    description: "The first increment creates the counter with the value 0.",
+};
+
+/// Returns the results of the increments, or nothing if they only repeat their arguments.
+pub(crate) fn results(operations: &[RecordedOperation<'_>]) -> Vec<i64> {
+    let changes = || operations.iter().filter(|operation| change(operation.f(), operation.argument()).is_some());
+    let is_informative = |it: &RecordedOperation<'_>| it.value().as_int().is_some() && it.value() != it.argument();
+    if !changes().any(is_informative) {
+        return Vec::new();
+    }
+    changes().filter_map(|operation| operation.result()?.as_int()).collect()
+}
+
+/// Checks a history in which the increments returned `results`.
+pub(crate) fn check(
+    case: &Case,
+    operations: &[RecordedOperation<'_>],
+    results: &[i64],
+    options: &CheckOptions,
+) -> Verdict {
+    let is_simple = operations.iter().all(|operation| {
+        change(operation.f(), operation.argument())
+            .is_none_or(|amount| amount == 1 && operation.result().is_none_or(|result| result.as_int().is_some()))
+    });
+    let under = |convention: Convention| {
+        let mut verdict = if is_simple {
+            per_key::judge(CHECKER.name, case, |operations, verdict| check_by_position(operations, verdict, convention))
+        } else {
+            judge_as_recorded(CHECKER.name, &convention, case, options)
+        };
+        verdict.assume(convention.description);
+        verdict
+    };
+    let verdict = under(NEW);
+    if verdict.judgement != Judgement::Violated {
+        return verdict;
+    }
+    let (previous, creates) = (under(PREVIOUS), under(CREATES));
+    let starts_at_zero = results.contains(&0);
+    if previous.judgement == Judgement::Holds && starts_at_zero {
+        return previous;
+    }
+    let others = [(PREVIOUS, &previous), (CREATES, &creates)];
+    let possible = others.into_iter().find(|(_, other)| other.judgement != Judgement::Violated);
+    match possible {
+        Some((convention, _)) => ambiguous(verdict, convention.description),
+        None if starts_at_zero && previous.violations < verdict.violations => previous,
+        None => verdict,
+    }
+}
+
+/// Turns a violation into an unknown verdict, because the sentence `alternative` might explain it.
+pub(crate) fn ambiguous(violated: Verdict, alternative: &str) -> Verdict {
+    let sentence = format!(
+        "The verdict depends on what the result of an increment means. One possibility is this: {alternative} \
+         If increments return the new value instead, the model is violated:"
+    );
+    let mut verdict = Verdict::new(&violated.checker).unknown(Reason::Ambiguous, sentence);
+    verdict.explanation.extend(violated.explanation);
+    verdict
+}
+
+impl Model for Convention {
+    type State = i128;
+
+    fn initial(&self) -> i128 {
+        self.initial
+    }
+
+    fn step(&self, before: &i128, call: &Call) -> Option<i128> {
+        let after = before + i128::from(change(&call.f, &call.argument).unwrap_or(0));
+        let expected = if self.returns_previous { *before } else { after };
+        let result = call.result.as_ref().and_then(Datum::as_int);
+        result.is_none_or(|result| i128::from(result) == expected).then_some(after)
+    }
+
+    fn only_reads(&self, call: &Call) -> bool {
+        change(&call.f, &call.argument).is_none()
+    }
+}
+
+/// An operation that returned a value.
+#[derive(Clone, Copy)]
+struct Observation<'o, 'r> {
+    /// The number of increments up to and including the operation.
+    count: i128,
+    /// A read comes after the increment with the same count.
+    is_read: bool,
+    operation: &'o RecordedOperation<'r>,
+}
+
+impl Observation<'_, '_> {
+    fn position(&self) -> (i128, bool) {
+        (self.count, self.is_read)
+    }
+
+    fn describe(&self) -> String {
+        let verb = if self.is_read { "read" } else { "incremented the counter and received" };
+        format!("{} {verb} {}.", sentence(&per_key::who(self.operation)), self.operation.value())
+    }
+}
+
+/// The history is linearizable if no two increments have the same position, positions follow real time, and enough
+/// indeterminate increments started early enough to fill the gaps.
+fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict, convention: Convention) -> Verdict {
+    let is_increment = |operation: &RecordedOperation<'_>| change(operation.f(), operation.argument()).is_some();
+    let observations = operations.iter().filter_map(|operation| {
+        let is_read = !is_increment(operation);
+        let result = i128::from(operation.result()?.as_int()?);
+        let count = result - convention.initial + i128::from(!is_read && convention.returns_previous);
+        Some(Observation { count, is_read, operation })
+    });
+    let observations: Vec<Observation<'_, '_>> = observations.collect();
+    let indeterminate = operations.iter().filter(|it| is_increment(it) && it.outcome == Outcome::Info);
+    let mut indeterminate: Vec<u32> = indeterminate.map(|operation| operation.began).collect();
+    indeterminate.sort_unstable();
+    let mut increments: BTreeMap<i128, Observation<'_, '_>> = BTreeMap::new();
+    let mut found: Vec<(&str, Vec<Observation<'_, '_>>, &str)> = Vec::new();
+    for increment in observations.iter().filter(|observation| !observation.is_read) {
+        if let Some(other) = increments.insert(increment.count, *increment) {
+            found.push(("lost-update", vec![other, *increment], "Two increments cannot return the same value."));
+        }
+    }
+    let counts: Vec<i128> = increments.into_keys().collect();
+    let mut by_end = observations.clone();
+    by_end.sort_by_key(|observation| observation.operation.ended);
+    let mut by_end = by_end.into_iter().peekable();
+    let mut highest: Option<Observation<'_, '_>> = None;
+    for observation in &observations {
+        let RecordedOperation { began, ended, .. } = *observation.operation;
+        while let Some(completed) = by_end.next_if(|other| other.operation.ended < Some(began)) {
+            highest = highest.into_iter().chain([completed]).max_by_key(Observation::position);
+        }
+        let gaps = observation.count - counts.partition_point(|count| *count <= observation.count) as i128;
+        if observation.count < i128::from(!observation.is_read) {
+            found.push(("too-low", vec![*observation], "The value is too low for a counter that starts at 0."));
+        } else if let Some(earlier) = highest.filter(|earlier| earlier.position() > observation.position()) {
+            let why = "The first operation completed before the second started, so the second value is too low.";
+            found.push(("too-low", vec![earlier, *observation], why));
+        } else if gaps > indeterminate.partition_point(|start| Some(*start) <= ended) as i128 {
+            let why = "The value is too high: the other increments do not account for all the values below it.";
+            found.push(("too-high", vec![*observation], why));
+        }
+    }
+    verdict.count("adds", (counts.len() + indeterminate.len()) as u64);
+    verdict.count("reads", observations.iter().filter(|observation| observation.is_read).count() as u64);
+    verdict.violations = found.len() as u64;
+    found.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
+    if let Some((_, involved, why)) = found.first() {
+        for observation in involved {
+            verdict.involve(observation.operation.index());
+            verdict.explanation.push(observation.describe());
+        }
+        return verdict.because(Judgement::Violated, *why);
+    }
+    if observations.is_empty() {
+        verdict.count(per_key::IDLE_KEYS, 1);
+        return verdict.unknown(Reason::NothingToJudge, "No increment or read of the counter succeeded.");
+    }
+    let results = counted(observations.len() as u64, "result");
+    verdict.because(Judgement::Holds, format!("Checked {results}: one order of the increments explains every value."))
+}

@@ -1,0 +1,4 @@
+//! Models for counters.
+
+pub(crate) mod counter;
+mod increments;

@@ -1,0 +1,48 @@
+//! Who asks for an echo gets back what it said (the workload `echo` of Maelstrom).
+//!
+//! Unknown: no operation `echo` was acknowledged.
+
+use crate::checker::case::Case;
+use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "echo",
+    meaning: "Every echo response contains the same value as its request.",
+    source: "Kingsbury, Maelstrom, 2020: workload echo",
+    about: About::Data(|seen| seen.has("echo")),
+    order: TimeOrder::Any,
+    check,
+};
+
+/// Judges a case.
+fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+    per_key::judge(CHECKER.name, case, check_one)
+}
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    let answered: Vec<_> = operations.iter().filter(|it| it.f() == "echo" && it.is_ok()).collect();
+    let wrong: Vec<_> = answered.iter().filter(|echo| echo.value() != echo.argument()).collect();
+    verdict.count("acknowledged", answered.len() as u64);
+    verdict.violations = wrong.len() as u64;
+    if let Some(first) = wrong.first() {
+        verdict.found("other-answer", wrong.len() as u64);
+        verdict.involve(first.index());
+        let who = sentence(&per_key::who(first));
+        return verdict
+            .because(Judgement::Violated, format!("{who} sent {} but received {}.", first.argument(), first.value()));
+    }
+    match answered.len() {
+        0 => verdict
+            .unknown(Reason::NothingToJudge, "No echo request received a response, so there is nothing to check."),
+        all => verdict.because(
+            Judgement::Holds,
+            format!("Checked {}: every response matches its request.", counted(all as u64, "echo request")),
+        ),
+    }
+}

@@ -1,0 +1,4 @@
+//! Models for broadcast and membership protocols.
+
+pub(crate) mod broadcast;
+pub(crate) mod views;

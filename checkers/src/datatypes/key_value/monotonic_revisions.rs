@@ -1,0 +1,84 @@
+//! The revision of a store never goes back: its logical clock, on which watches, fencing tokens and comparisons rest.
+//!
+//! Operations `revision` return whole numbers, and none returns less than one that was over before it began. Other operations only make
+//! the revision move. Unknown: it was never asked for after it had been seen to grow.
+
+use crate::checker::case::Case;
+use crate::checker::per_key::{self, IDLE_KEYS, who};
+use crate::checker::{About, Checker, TimeOrder};
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "monotonic-revisions",
+    meaning: "The store's revision number never decreases: no request returns a lower revision than a request \
+        that completed before it began.",
+    source: "etcd, issue 17780, 2024: revision decreasing after panic during compaction",
+    about: About::Claims { is_about: |seen| seen.has("revision") && !seen.has("read"), beside: &[] },
+    order: TimeOrder::Needed,
+    check,
+};
+
+/// Judges a case.
+fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+    per_key::judge_only(CHECKER.name, case, |f| f == "revision", &check_one)
+}
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    let mut told = Vec::new();
+    for operation in operations.iter().filter(|operation| operation.is_ok()) {
+        let Some(revision) = operation.value().as_int() else {
+            let (who, value) = (sentence(&who(operation)), operation.value());
+            return verdict
+                .unknown(Reason::Malformed, format!("{who} received the revision {value}, which is not an integer."));
+        };
+        told.push((revision, operation));
+    }
+    let Some(lowest) = told.iter().map(|(revision, _)| *revision).min() else {
+        verdict.count(IDLE_KEYS, 1);
+        return verdict
+            .unknown(Reason::NothingToJudge, "No operation returned a revision, so there is nothing to check.");
+    };
+    let mut by_end = told.clone();
+    by_end.sort_by_cached_key(|(_, operation)| operation.ended.map(u64::from));
+    let mut by_end = by_end.into_iter().peekable();
+    let (mut highest, mut first, mut at_risk) = (None, None, 0);
+    for (revision, operation) in told {
+        while let Some(over) = by_end.next_if(|(_, other)| other.ended < Some(operation.began)) {
+            highest = highest.into_iter().chain([over]).max_by_key(|(revision, _)| *revision);
+        }
+        let Some(before) = highest.filter(|(highest, _)| *highest > lowest) else { continue };
+        at_risk += 1;
+        if revision < before.0 {
+            verdict.violations += 1;
+            first.get_or_insert([before, (revision, operation)]);
+        }
+    }
+    verdict.count("revisions_at_risk", at_risk);
+    if let Some(both @ [(from, _), (to, _)]) = first {
+        verdict.found("revision-went-back", verdict.violations);
+        for (revision, operation) in both {
+            verdict.involve(operation.index());
+            verdict.explanation.push(format!("{} received revision {revision}.", sentence(&who(operation))));
+        }
+        let back = format!(
+            "The first request completed before the second began, so the revision decreased from {from} to {to}."
+        );
+        return verdict.because(Judgement::Violated, back);
+    }
+    match at_risk {
+        0 => verdict.unknown(
+            Reason::NothingToJudge,
+            "No request for the revision began after an increase had been observed, so a decrease could not be \
+             detected.",
+        ),
+        _ => verdict.because(
+            Judgement::Holds,
+            format!("{} could have returned a decreased revision, and none did.", counted(at_risk, "request")),
+        ),
+    }
+}

@@ -1,0 +1,420 @@
+//! Watches: who watches a key sees each change of it once, none left out, and all see them in one order (Jepsen's `watch` workload
+//! for etcd, which compares what was seen as a whole).
+//!
+//! Clients `write` values, each once. A `watch` returns the values that it saw, as a list or in `log`; a process that watches again
+//! goes on where its last watch ended. A `final-watch` goes on until it has seen all that was there when it began. The model
+//! holds if the writes have an order in which what each process saw is a run without a gap, and in which a write that was over, or
+//! seen, before another one began comes first.
+//!
+//! What was seen one after the other is next to each other in the order, so what was seen falls into runs: each value has one
+//! next, and none comes back. A write that nobody saw is a run of its own if it was acknowledged. Runs can be put in an order
+//! unless each of two has a write that was over before one of the other began: of a longer circle of runs the one whose first
+//! write was over first makes such a pair with the one before it. So all is decided in O(n log n).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::checker::case::Case;
+use crate::checker::per_key::{self, who};
+use crate::checker::{About, Checker, TimeOrder};
+use crate::history::event::{Function, Outcome, ProcessId};
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::history::registers::from_recording::register_function;
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "watch",
+    meaning: "Every client that watches a key sees each change exactly once and without gaps, and all clients \
+        see the changes in the same order, which respects real time.",
+    source: "Kingsbury, Jepsen: etcd, the watch workload",
+    about: About::Claims { is_about: |seen| seen.has_any(is_watch), beside: &[] },
+    order: TimeOrder::Needed,
+    check,
+};
+
+/// Steps of a circle that an explanation names.
+const NAMED_MAX: usize = 4;
+/// The end of what never ended.
+const NEVER: u32 = u32::MAX;
+
+fn is_watch(f: &str) -> bool {
+    matches!(f, "watch" | "final-watch")
+}
+
+/// Judges a case.
+fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+    per_key::judge(CHECKER.name, case, check_one)
+}
+
+/// A change of the key: a write that took effect, or may have.
+struct Change<'o, 'r> {
+    value: &'r Datum,
+    write: Option<&'o RecordedOperation<'r>>,
+    began: u32,
+    /// When it was acknowledged, or seen.
+    ended: u32,
+    is_seen: bool,
+    /// What was seen right after it, and right before it.
+    next: Option<Step<'o, 'r>>,
+    previous: Option<Step<'o, 'r>>,
+    /// The last of the final watches that saw nothing after it.
+    last_of: Option<&'o RecordedOperation<'r>>,
+}
+
+#[derive(Clone, Copy)]
+struct Step<'o, 'r> {
+    other: u32,
+    watch: &'o RecordedOperation<'r>,
+}
+
+/// Two watches of which one saw something else right after, or right before, the same change.
+struct Fork<'o, 'r> {
+    change: u32,
+    is_after: bool,
+    steps: [Step<'o, 'r>; 2],
+}
+
+struct Changes<'o, 'r> {
+    all: Vec<Change<'o, 'r>>,
+    /// Which changes each process saw.
+    seen_by: BTreeSet<(ProcessId, u32)>,
+    forks: Vec<Fork<'o, 'r>>,
+    steps: u64,
+}
+
+/// Something that breaks the model: its kind, sentences and operations.
+type Broken<'o, 'r> = (&'static str, Vec<String>, Vec<&'o RecordedOperation<'r>>);
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    let changes_it = |operation: &&RecordedOperation<'_>| operation.outcome != Outcome::Fail;
+    let is = |operation: &RecordedOperation<'_>, f| register_function(operation.f()) == Some(f);
+    if let Some(delete) = operations.iter().filter(changes_it).find(|operation| is(operation, Function::Delete)) {
+        let reason = format!("{} deleted the key, but this model supports only writes.", sentence(&who(delete)));
+        return verdict.unknown(Reason::NotApplicable, reason);
+    }
+    let mut all: Vec<Change<'_, '_>> = Vec::new();
+    let mut numbers: BTreeMap<&Datum, u32> = BTreeMap::new();
+    for write in operations.iter().filter(changes_it).filter(|operation| is(operation, Function::Write)) {
+        if let Some(before) = numbers.insert(write.argument(), all.len() as u32) {
+            let first = all[before as usize].write.expect("only writes have been added so far");
+            let reason = format!(
+                "{} was written twice ({} and {}), so a watch event cannot be matched to its write. This model \
+                 requires unique values.",
+                write.argument(),
+                first.index(),
+                write.index()
+            );
+            return verdict.unknown(Reason::Ambiguous, reason);
+        }
+        let ended = write.ended.filter(|_| write.is_ok()).unwrap_or(NEVER);
+        all.push(Change::new(write.argument(), Some(write), write.began, ended));
+    }
+    let writes = all.len() as u64;
+    // Other functions may write, too.
+    let is_known =
+        |operation: &RecordedOperation<'_>| is_watch(operation.f()) || register_function(operation.f()).is_some();
+    let are_all_known = writes > 0 && operations.iter().all(is_known);
+    let mut changes = Changes { all, seen_by: BTreeSet::new(), forks: Vec::new(), steps: 0 };
+    let mut broken: Vec<Broken<'_, '_>> = Vec::new();
+    let mut last_seen: BTreeMap<ProcessId, u32> = BTreeMap::new();
+    let mut watches = 0;
+    for watch in operations.iter().filter(|operation| is_watch(operation.f()) && operation.is_ok()) {
+        let value = watch.value();
+        let Some(log) = value.get("log").unwrap_or(value).items().or_else(|| value.is_nil().then_some(&[])) else {
+            let reason = format!(
+                "{} returned {value}, but this model expects a list of the values that the watch saw.",
+                sentence(&who(watch))
+            );
+            return verdict.unknown(Reason::Malformed, reason);
+        };
+        watches += 1;
+        let (process, ended) = (watch.client(), watch.ended.expect("an operation that is ok has ended"));
+        for seen in log {
+            let at = match numbers.get(seen) {
+                Some(at) => *at,
+                None if are_all_known => {
+                    broken.push(unwritten(operations, watch, seen));
+                    last_seen.remove(&process);
+                    continue;
+                }
+                None => {
+                    changes.all.push(Change::new(seen, None, 0, NEVER));
+                    numbers.insert(seen, changes.all.len() as u32 - 1);
+                    changes.all.len() as u32 - 1
+                }
+            };
+            let change = &mut changes.all[at as usize];
+            (change.is_seen, change.ended) = (true, change.ended.min(ended));
+            if let Some(write) = change.write.filter(|write| ended < write.began) {
+                let saw = format!("{} saw {seen}.", sentence(&who(watch)));
+                let wrote =
+                    format!("The only write of {seen}, by {}, began after that watch had completed.", who(write));
+                broken.push(("read-before-write", vec![saw, wrote], vec![watch, write]));
+            }
+            if !changes.seen_by.insert((process, at)) {
+                let again = format!("{} saw {seen}, which the same process had already seen.", sentence(&who(watch)));
+                broken.push(("repeated", vec![again], vec![watch]));
+                last_seen.remove(&process);
+                continue;
+            }
+            if let Some(before) = last_seen.insert(process, at) {
+                changes.follow(before, at, watch);
+            }
+        }
+        if let Some(last) = last_seen.get(&process).filter(|_| watch.f() == "final-watch") {
+            let last_of = &mut changes.all[*last as usize].last_of;
+            if last_of.is_none_or(|other| other.began < watch.began) {
+                *last_of = Some(watch);
+            }
+        }
+    }
+    let seen = changes.all.iter().filter(|change| change.is_seen).count() as u64;
+    let processes = last_seen.len() as u64;
+    verdict.count("writes", writes);
+    verdict.count("watches", watches);
+    verdict.count("changes_seen", seen);
+    verdict.count("steps_seen", changes.steps);
+    verdict.assume("Each watch resumes where the previous watch of the same process ended.");
+    broken.extend(changes.forks.iter().map(|fork| changes.tell_fork(fork)));
+    if broken.is_empty() {
+        broken = changes.out_of_order();
+    }
+    if let Some((kind, sentences, involved)) = broken.first() {
+        verdict.violations = broken.len() as u64;
+        verdict.found(kind, 0);
+        broken.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
+        verdict.explanation.extend(sentences.iter().cloned());
+        involved.iter().for_each(|operation| verdict.involve(operation.index()));
+        verdict.judgement = Judgement::Violated;
+        return verdict;
+    }
+    if changes.steps == 0 {
+        verdict.count(per_key::IDLE_KEYS, 1);
+        return verdict.unknown(Reason::NothingToJudge, "No process saw two changes, so there is no order to check.");
+    }
+    let (seen, processes) = (counted(seen, "change"), counted(processes, "watching client"));
+    verdict
+        .because(Judgement::Holds, format!("{processes} saw {seen} in a consistent order, with no duplicates or gaps."))
+}
+
+/// A value that was seen and surely not written.
+fn unwritten<'o, 'r>(
+    operations: &'o [RecordedOperation<'r>],
+    watch: &'o RecordedOperation<'r>,
+    seen: &Datum,
+) -> Broken<'o, 'r> {
+    let saw = format!("{} saw {seen}.", sentence(&who(watch)));
+    let is_it = |operation: &&RecordedOperation<'_>| !is_watch(operation.f()) && operation.argument() == seen;
+    match operations.iter().find(|operation| is_it(operation) && operation.outcome == Outcome::Fail) {
+        Some(failed) => {
+            let failed_it = format!("The only write of {seen}, by {}, definitely failed.", who(failed));
+            ("failed-write-read", vec![saw, failed_it], vec![watch, failed])
+        }
+        None => ("thin-air", vec![saw, format!("No client wrote {seen}.")], vec![watch]),
+    }
+}
+
+impl<'o, 'r> Change<'o, 'r> {
+    fn new(value: &'r Datum, write: Option<&'o RecordedOperation<'r>>, began: u32, ended: u32) -> Change<'o, 'r> {
+        Change { value, write, began, ended, is_seen: false, next: None, previous: None, last_of: None }
+    }
+}
+
+/// Changes next to each other in the order, by what has to come before others, and after.
+#[derive(Clone, Copy)]
+struct Run {
+    /// The change that was over first, and when.
+    over: (u32, u32),
+    /// When the last one began, or the last final watch that saw nothing after one; and that change.
+    began: (u32, u32),
+    /// Whether it was the watch.
+    is_watch: bool,
+}
+
+impl<'o, 'r> Changes<'o, 'r> {
+    /// A watch saw one right after the other.
+    fn follow(&mut self, before: u32, after: u32, watch: &'o RecordedOperation<'r>) {
+        self.steps += 1;
+        for (change, other, is_after) in [(before, after, true), (after, before, false)] {
+            let of_change = &mut self.all[change as usize];
+            let known = if is_after { &mut of_change.next } else { &mut of_change.previous };
+            let step = Step { other, watch };
+            match known {
+                Some(known) if known.other != other => {
+                    self.forks.push(Fork { change, is_after, steps: [*known, step] });
+                    return;
+                }
+                Some(_) => {}
+                None => *known = Some(step),
+            }
+        }
+    }
+
+    fn value(&self, change: u32) -> &'r Datum {
+        self.all[change as usize].value
+    }
+
+    fn tell_fork(&self, fork: &Fork<'o, 'r>) -> Broken<'o, 'r> {
+        let side = if fork.is_after { "after" } else { "before" };
+        let saw = |step: &Step<'o, 'r>| {
+            let (who, other) = (sentence(&who(step.watch)), self.value(step.other));
+            format!("{who} saw {other} immediately {side} {}.", self.value(fork.change))
+        };
+        let mut sentences: Vec<String> = fork.steps.iter().map(saw).collect();
+        let [first, second] = fork.steps;
+        let has_both = |one: Step<'o, 'r>, other: Step<'o, 'r>| {
+            self.seen_by.contains(&(one.watch.client(), other.other)).then_some((other, one))
+        };
+        let missed = has_both(first, second).or_else(|| has_both(second, first));
+        let kind = match missed {
+            Some((short, whole)) => {
+                let (who, value) = (short.watch.process(), self.value(whole.other));
+                sentences.push(sentence(&format!(
+                    "{who} therefore missed {value} at that point: the other process saw both values."
+                )));
+                "missed-change"
+            }
+            None => {
+                sentences.push("No single order of the changes explains both watches.".to_owned());
+                "other-order"
+            }
+        };
+        (kind, sentences, vec![first.watch, second.watch])
+    }
+
+    /// What has no order, where each change has one next and one before.
+    fn out_of_order(&self) -> Vec<Broken<'o, 'r>> {
+        let mut is_placed = vec![false; self.all.len()];
+        let mut runs: Vec<Run> = Vec::new();
+        let mut broken = Vec::new();
+        let heads = (0..self.all.len() as u32).filter(|at| self.all[*at as usize].previous.is_none());
+        for head in heads {
+            let change = &self.all[head as usize];
+            if !change.is_seen && change.ended == NEVER {
+                continue;
+            }
+            let mut run = Run { over: (change.ended, head), began: (change.began, head), is_watch: false };
+            let mut next = Some(head);
+            while let Some(at) = next {
+                let change = &self.all[at as usize];
+                is_placed[at as usize] = true;
+                if change.ended < run.began.0 {
+                    broken.push(self.tell_late(run, at));
+                }
+                run.over = run.over.min((change.ended, at));
+                if change.began > run.began.0 {
+                    (run.began, run.is_watch) = ((change.began, at), false);
+                }
+                if let Some(watch) = change.last_of.filter(|watch| watch.began > run.began.0) {
+                    (run.began, run.is_watch) = ((watch.began, at), true);
+                }
+                next = change.next.map(|step| step.other);
+            }
+            runs.push(run);
+        }
+        if let Some(first) = is_placed.iter().zip(&self.all).position(|(placed, change)| !placed && change.is_seen) {
+            broken.push(self.tell_circle(first as u32));
+        }
+        if broken.is_empty() {
+            broken = self.torn(&mut runs);
+        }
+        broken
+    }
+
+    /// A change that was over before something began that comes before it in its run.
+    fn tell_late(&self, run: Run, late: u32) -> Broken<'o, 'r> {
+        let (change, value) = (&self.all[late as usize], self.value(late));
+        let step = change.previous.expect("the first of a run is not late");
+        let (began, by) = self.tell_began(run);
+        let kind = if run.is_watch { "missed-change" } else { "other-order" };
+        let saw = format!("{} saw {value} immediately after {}.", sentence(&who(step.watch)), self.value(step.other));
+        let over = format!("But the write of {value} had taken effect before {began}.");
+        (kind, vec![saw, over], [Some(step.watch), change.write, by].into_iter().flatten().collect())
+    }
+
+    /// What began last in a run, as a part of a sentence, and the operation.
+    fn tell_began(&self, run: Run) -> (String, Option<&'o RecordedOperation<'r>>) {
+        let change = &self.all[run.began.1 as usize];
+        if run.is_watch {
+            let watch = change.last_of.expect("it began last");
+            return (format!("{} began a final watch whose last value was {}", who(watch), change.value), Some(watch));
+        }
+        let write = change.write.map_or_else(|| "an unknown client".to_owned(), who);
+        (format!("{write} began to write {}", change.value), change.write)
+    }
+
+    fn tell_circle(&self, first: u32) -> Broken<'o, 'r> {
+        let (mut sentences, mut involved, mut at) = (Vec::new(), Vec::new(), first);
+        while let Some(step) = self.all[at as usize].next {
+            if sentences.len() == NAMED_MAX {
+                sentences.push("The remaining steps are not shown.".to_owned());
+                break;
+            }
+            let (who, after) = (sentence(&who(step.watch)), self.value(step.other));
+            sentences.push(format!("{who} saw {after} immediately after {}.", self.value(at)));
+            involved.push(step.watch);
+            at = step.other;
+            if at == first {
+                break;
+            }
+        }
+        sentences.push(format!(
+            "These observations form a cycle in which {} must precede itself, so no valid order of the changes \
+             exists.",
+            self.value(first)
+        ));
+        ("other-order", sentences, involved)
+    }
+
+    /// Runs that can't be put one after the other: what was written within another run was missed there.
+    fn torn(&self, runs: &mut [Run]) -> Vec<Broken<'o, 'r>> {
+        runs.sort_unstable_by_key(|run| std::cmp::Reverse(run.began));
+        // Of the runs that began last, so many: the two that were over first.
+        let mut first_over: Vec<[Option<usize>; 2]> = Vec::with_capacity(runs.len());
+        let mut two = [None, None];
+        for at in 0..runs.len() {
+            let is_first = |known: Option<usize>| known.is_none_or(|known| runs[at].over < runs[known].over);
+            if is_first(two[0]) {
+                two = [Some(at), two[0]];
+            } else if is_first(two[1]) {
+                two[1] = Some(at);
+            }
+            first_over.push(two);
+        }
+        let mut broken = Vec::new();
+        for (at, run) in runs.iter().enumerate() {
+            let later = runs.partition_point(|other| other.began.0 > run.over.0);
+            let Some(two) = later.checked_sub(1).map(|last| first_over[last]) else { continue };
+            let Some(around) = two.into_iter().flatten().find(|other| *other != at).map(|other| runs[other]) else {
+                continue;
+            };
+            // Of two that are torn by each other one is told.
+            let is_told = run.over.0 >= run.began.0 || around.over < run.over;
+            if around.over.0 < run.began.0 && is_told {
+                broken.push(self.tell_torn(around, *run));
+            }
+        }
+        broken
+    }
+
+    fn tell_torn(&self, around: Run, run: Run) -> Broken<'o, 'r> {
+        let (missed, first) = (run.over.1, around.over.1);
+        let (began, by) = self.tell_began(run);
+        let (ended, until) = self.tell_began(around);
+        let sentences = vec![
+            format!("The write of {} had taken effect before {began}.", self.value(first)),
+            format!("The write of {} had taken effect before {ended}.", self.value(missed)),
+            format!(
+                "The watches did not report {} between those two points, so a change was missed.",
+                self.value(missed)
+            ),
+        ];
+        let steps = [self.all[first as usize].next, self.all[around.began.1 as usize].previous];
+        let watches = steps.into_iter().flatten().map(|step| step.watch);
+        ("missed-change", sentences, [by, until].into_iter().flatten().chain(watches).collect())
+    }
+}

@@ -1,0 +1,236 @@
+//! A later write is seen without an earlier one (Jepsen's `comments`, also `causal-reverse`).
+//!
+//! Clients write single elements; a read returns all that is there, as a set or a list. Where one write was acknowledged
+//! before another began, strict serializability puts the first before the second, so a read that shows the second shows the
+//! first too. That holds whenever the read began, also before both writes: it stands after the second in any order. What
+//! is asked of a read:
+//!
+//! - An element that only indeterminate or failed writes brought may be missing for ever: it is never asked for.
+//! - It asks for earlier ones where it is seen, since no write takes effect before it begins. Of several writes of one
+//!   element the first that did not fail counts, which asks for least.
+//! - A read that shows nothing new is merely stale, which this model allows; [`crate::datatypes::sets::set_full`] measures that.
+//!
+//! Cost: each element of each read is looked up once; what a read must hold is a count of the acknowledgements before the
+//! last beginning that it shows, and only the explained read is searched for what it lacks. Left out: removals. Unknown:
+//! no read showed a write that began after another one was acknowledged.
+
+use super::intern::Numbered;
+use crate::checker::case::Case;
+use crate::checker::workload::Seen;
+use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::datatypes::sets::{set, set_full};
+use crate::history::event::{EventType, Outcome};
+use crate::history::recording::Record;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "comments",
+    meaning: "A read that sees a write also sees every write that was acknowledged before that write began.",
+    source: "Kingsbury, Jepsen: cockroachdb comments, tests.causal-reverse",
+    about: About::Claims { is_about, beside: &[set::CHECKER.name, set_full::CHECKER.name] },
+    order: TimeOrder::Needed,
+    check,
+};
+
+/// The kind of its violations.
+const KIND: &str = "causal-reverse";
+
+/// Whether clients write or append single elements and read all of them at once. Not claimed: sets with `add`, which may
+/// promise no more than that an element gets there in the end; the model can be named for those that promise more.
+fn is_about(seen: &Seen<'_>) -> bool {
+    let recording = seen.recording;
+    let is_write = |f: &str| matches!(f, "write" | "append" | "insert");
+    if !seen.has_any(is_write) || !seen.has_only(|f| is_write(f) || matches!(f, "read" | "get")) {
+        return false;
+    }
+    let ok_reads = |record: &&Record| record.kind == EventType::Ok && !writes(&record.f);
+    let reads = || recording.client_records().filter(ok_reads).map(|record| &record.value).filter(|it| !it.is_nil());
+    // Most histories of registers say so with their first read.
+    if reads().next().is_none() || reads().any(|read| read.items().is_none()) {
+        return false;
+    }
+    let mut written = Numbered::default();
+    let mut collections = false;
+    let invoked = |record: &&Record| record.kind == EventType::Invoke && writes(&record.f);
+    for record in recording.client_records().filter(invoked) {
+        collections |= record.value.items().is_some();
+        written.number(&record.value);
+    }
+    // A register whose values are collections returns one of them; here the elements are what was written.
+    let has = |item: &Datum| written.find(item).is_some();
+    let mut elements = reads().filter_map(Datum::items).flatten().peekable();
+    !reads().any(has) && if elements.peek().is_none() { !collections } else { elements.any(has) }
+}
+
+/// Judges a case.
+fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+    per_key::judge(CHECKER.name, case, check_one)
+}
+
+/// Whether a function writes one element.
+pub(super) fn writes(f: &str) -> bool {
+    matches!(f, "write" | "add" | "append" | "insert")
+}
+
+/// Whether a function takes elements away, or replaces them.
+fn removes(f: &str) -> bool {
+    matches!(f, "remove" | "delete" | "clear" | "pop" | "truncate" | "cas" | "update")
+}
+
+/// One element and the writes that count for it.
+struct Element<'o, 'r> {
+    /// The first that may have brought it.
+    write: &'o RecordedOperation<'r>,
+    /// The first to be acknowledged, and where.
+    acknowledged: Option<(u32, &'o RecordedOperation<'r>)>,
+}
+
+fn elements<'o, 'r>(
+    operations: &'o [RecordedOperation<'r>],
+    numbers: &mut Numbered<'r>,
+) -> (Vec<Element<'o, 'r>>, u64) {
+    let mut elements: Vec<Element<'o, 'r>> = Vec::new();
+    let mut writes_in_all = 0;
+    // They come in the order of their beginnings.
+    for write in operations.iter().filter(|operation| writes(operation.f())) {
+        writes_in_all += 1;
+        let at = numbers.number(write.argument()) as usize;
+        if at == elements.len() {
+            elements.push(Element { write, acknowledged: None });
+        }
+        let element = &mut elements[at];
+        if element.write.outcome == Outcome::Fail && write.outcome != Outcome::Fail {
+            element.write = write;
+        }
+        if let Some(ended) = write.ended.filter(|_| write.is_ok())
+            && element.acknowledged.is_none_or(|(first, _)| ended < first)
+        {
+            element.acknowledged = Some((ended, write));
+        }
+    }
+    (elements, writes_in_all)
+}
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    if let Some(removal) = operations.iter().find(|operation| removes(operation.f())) {
+        let (who, f) = (sentence(&per_key::who(removal)), removal.f());
+        let reason =
+            format!("{who} called `{f}`, but this model applies only if elements are never removed or replaced.");
+        return verdict.unknown(Reason::NotApplicable, reason);
+    }
+    let mut numbers = Numbered::default();
+    let (elements, writes) = elements(operations, &mut numbers);
+    let mut acknowledged: Vec<(u32, u32)> = elements
+        .iter()
+        .zip(0..)
+        .filter_map(|(element, number)| element.acknowledged.map(|(ended, _)| (ended, number)))
+        .collect();
+    acknowledged.sort_unstable();
+    // The number of the last read that showed each element, so that one read is one pass.
+    let mut shown = vec![0_usize; elements.len()];
+    let mut in_read: Vec<u32> = Vec::new();
+    let (mut reads, mut asked, mut breaking, mut missing) = (0_usize, 0_u64, 0_u64, 0_u64);
+    let mut told: Option<Counterexample<'_, '_>> = None;
+    for read in operations.iter().filter(|operation| matches!(operation.f(), "read" | "get") && operation.is_ok()) {
+        let Some(items) = read.value().items() else {
+            if read.value().is_nil() {
+                continue;
+            }
+            let reason = format!(
+                "{} read {}, but this model expects a set or list of all elements.",
+                sentence(&per_key::who(read)),
+                read.value()
+            );
+            return verdict.unknown(Reason::Malformed, reason);
+        };
+        reads += 1;
+        in_read.clear();
+        for number in items.iter().filter_map(|item| numbers.find(item)) {
+            if std::mem::replace(&mut shown[number as usize], reads) != reads {
+                in_read.push(number);
+            }
+        }
+        let Some(last) = in_read.iter().map(|number| elements[*number as usize].write.began).max() else { continue };
+        let due = acknowledged.partition_point(|(ended, _)| *ended < last);
+        let is_due = |number: &&u32| elements[**number as usize].acknowledged.is_some_and(|(ended, _)| ended < last);
+        let lacking = due - in_read.iter().filter(is_due).count();
+        asked += u64::from(due > 0);
+        breaking += u64::from(lacking > 0);
+        missing += lacking as u64;
+        if lacking > 0 && told.is_none() {
+            let earlier = acknowledged[..due].iter().find(|(_, number)| shown[*number as usize] != reads);
+            let (ended, earlier) = *earlier.expect("a read that lacks an element lacks one of those that are due");
+            let began = |number: &u32| elements[*number as usize].write.began;
+            let later = in_read.iter().copied().filter(|number| began(number) > ended).min_by_key(began);
+            let later = later.expect("the last one to begin did so after the acknowledgement");
+            let write = elements[earlier as usize].acknowledged.expect("only those are due").1;
+            told = Some(Counterexample { read, earlier: write, later: elements[later as usize].write });
+        }
+    }
+    verdict.count("writes", writes);
+    verdict.count("acknowledged", acknowledged.len() as u64);
+    verdict.count("reads", reads as u64);
+    verdict.count("reads_of_later_writes", asked);
+    verdict.count("missing", missing);
+    verdict.assumptions.push(
+        "A write that was acknowledged before another write began is the older of the two, and elements are \
+         never removed."
+            .into(),
+    );
+    verdict.violations = breaking;
+    if let Some(told) = told {
+        verdict.found(KIND, breaking);
+        told.tell(&mut verdict);
+        if breaking > 1 {
+            let others = counted(breaking, "read");
+            verdict.explanation.push(format!("In total, {others} saw a later write but missed an earlier one."));
+        }
+        verdict.judgement = Judgement::Violated;
+        return verdict;
+    }
+    if asked == 0 {
+        if acknowledged.is_empty() {
+            verdict.count(per_key::IDLE_KEYS, 1);
+        }
+        let reads = counted(reads as u64, "read");
+        let reason = format!(
+            "No read saw a write that began after another write was acknowledged ({reads} checked), so no \
+             violation was possible."
+        );
+        return verdict.unknown(Reason::NothingToJudge, reason);
+    }
+    let reads = counted(reads as u64, "read");
+    let sentence = format!(
+        "Checked {reads}: every read that saw a write also saw all writes that were acknowledged before that \
+         write began."
+    );
+    verdict.because(Judgement::Holds, sentence)
+}
+
+/// Two writes, and a read that shows only the later one.
+struct Counterexample<'o, 'r> {
+    read: &'o RecordedOperation<'r>,
+    earlier: &'o RecordedOperation<'r>,
+    later: &'o RecordedOperation<'r>,
+}
+
+impl Counterexample<'_, '_> {
+    fn tell(&self, verdict: &mut Verdict) {
+        let value = |write: &RecordedOperation<'_>| -> Datum { write.argument().clone() };
+        let (earlier, later) = (value(self.earlier), value(self.later));
+        for operation in [self.earlier, self.later, self.read] {
+            verdict.involve(operation.index());
+        }
+        verdict.explanation.extend([
+            format!("{} wrote {earlier}, and the write was acknowledged.", sentence(&per_key::who(self.earlier))),
+            format!("{} began to write {later} after that acknowledgment.", sentence(&per_key::who(self.later))),
+            format!("{} read a result that contains {later} but not {earlier}.", sentence(&per_key::who(self.read))),
+        ]);
+    }
+}

@@ -1,0 +1,131 @@
+//! Every dequeue comes from somewhere (Jepsen's `checker/queue` with an unordered queue).
+//!
+//! In the order of the recording, with every enqueue that did not fail taken as done when it begins and every `ok` dequeue
+//! when it ends: a dequeue must return an element that is there. Elements that remain are no mistake
+//! ([`crate::datatypes::queues::total_queue`] counts those). A `drain` is the dequeues of its elements. Unknown: nothing was dequeued.
+
+use std::collections::BTreeMap;
+
+use crate::checker::case::Case;
+use crate::checker::shape::Shape;
+use crate::checker::vocabulary::{Signature, Vocabulary};
+use crate::checker::workload::Seen;
+use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::history::event::Outcome;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "queue",
+    meaning: "Every dequeue returns an element that was enqueued and has not been dequeued yet.",
+    source: "Kingsbury, Jepsen: checker/queue",
+    about: About::Data(is_about),
+    order: TimeOrder::Needed,
+    check,
+};
+
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(SIGNATURES);
+
+pub(crate) const SIGNATURES: &[Signature] = &[
+    Signature { matches: |it| it.f() == "enqueue", argument: Shape::Value, result: Shape::Acknowledgement },
+    Signature { matches: |it| it.f() == "dequeue", argument: Shape::Nothing, result: Shape::Any },
+    Signature {
+        matches: |it| it.f() == "drain",
+        argument: Shape::Nothing,
+        result: Shape::Custom("a list of elements", |value, _| is_empty(value) || value.items().is_some()),
+    },
+];
+
+/// Whether the result of a dequeue says that the queue was empty.
+pub(crate) fn is_empty(result: &Datum) -> bool {
+    result.is_nil() || matches!(result.as_name(), Some("exhausted" | "empty"))
+}
+
+pub(crate) fn is_about(seen: &Seen<'_>) -> bool {
+    seen.has("enqueue") || seen.has("dequeue")
+}
+
+/// Judges a case.
+fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+    per_key::judge(CHECKER.name, case, check_one)
+}
+
+/// The elements that an operation took out. A dequeue that returned nil found none.
+pub(crate) fn dequeued<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
+    match operation.f() {
+        "dequeue" if is_empty(operation.value()) => &[],
+        "dequeue" if operation.is_ok() => std::slice::from_ref(operation.value()),
+        "drain" if operation.is_ok() => operation.value().items().unwrap_or_default(),
+        _ => &[],
+    }
+}
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    let mut steps: Vec<(u32, bool, &RecordedOperation<'_>)> = Vec::new();
+    for operation in operations {
+        match operation.f() {
+            "enqueue" if operation.outcome != Outcome::Fail => steps.push((operation.began, false, operation)),
+            _ if !dequeued(operation).is_empty() => {
+                steps.push((operation.ended.expect("an operation that is ok has ended"), true, operation));
+            }
+            _ => {}
+        }
+    }
+    steps.sort_by_cached_key(|(position, takes, _)| (u64::from(*position), u64::from(*takes)));
+    let mut there: BTreeMap<&Datum, u64> = BTreeMap::new();
+    let mut taken_by: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
+    let (mut enqueues, mut dequeues) = (0_u64, 0_u64);
+    let mut broken: Vec<(&Datum, &RecordedOperation<'_>, Option<&RecordedOperation<'_>>)> = Vec::new();
+    for (_, takes, operation) in &steps {
+        if !takes {
+            enqueues += 1;
+            *there.entry(operation.argument()).or_default() += 1;
+            continue;
+        }
+        for element in dequeued(operation) {
+            dequeues += 1;
+            match there.get_mut(element) {
+                Some(count @ 1..) => *count -= 1,
+                _ => broken.push((element, operation, taken_by.get(element).copied())),
+            }
+            taken_by.insert(element, operation);
+        }
+    }
+    verdict.count("enqueues", enqueues);
+    verdict.count("dequeues", dequeues);
+    verdict.count("left", there.values().sum());
+    verdict.violations = broken.len() as u64;
+    let Some((element, operation, before)) = broken.first() else {
+        if dequeues == 0 {
+            return verdict.unknown(Reason::NothingToJudge, "Nothing was dequeued.");
+        }
+        let dequeues = counted(dequeues, "dequeue");
+        return verdict.because(
+            Judgement::Holds,
+            format!("Checked {dequeues}: each returned an element that had been enqueued."),
+        );
+    };
+    let twice = broken.iter().filter(|(_, _, before)| before.is_some()).count() as u64;
+    let mut kinds = [("duplicated", twice), ("unexpected", broken.len() as u64 - twice)];
+    if before.is_none() {
+        kinds.reverse();
+    }
+    kinds.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
+    if let Some(before) = before {
+        verdict.involve(before.index());
+        verdict.explanation.push(format!("{} dequeued {element}.", sentence(&per_key::who(before))));
+    }
+    verdict.involve(operation.index());
+    verdict.explanation.push(format!("{} dequeued {element}.", sentence(&per_key::who(operation))));
+    let sentence = match before {
+        Some(_) => "The element was dequeued more often than it was enqueued.",
+        None => "No client had started to enqueue the element, except in operations that failed.",
+    };
+    verdict.because(Judgement::Violated, sentence)
+}

@@ -1,0 +1,183 @@
+//! What goes in must come out (Jepsen's `checker/total-queue`), for queues that are drained at the end.
+//!
+//! Elements are counted as multisets. *Lost*: acknowledged and never dequeued. *Unexpected*: dequeued and never enqueued.
+//! *Recovered*: dequeued though the enqueue was not acknowledged. *Duplicated*: dequeued more often than enqueued, which is
+//! counted and allowed. Lost and unexpected ones break the model. Stricter with itself than Jepsen in one point: an
+//! indeterminate dequeue may have taken an element, so as many losses as there are such dequeues stay unknown, and so does
+//! any loss with an indeterminate drain. Unknown too: no acknowledged enqueue or no dequeue.
+
+use std::collections::BTreeMap;
+
+use super::queue::{self, dequeued};
+use crate::checker::case::Case;
+use crate::checker::vocabulary::Vocabulary;
+use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::history::event::Outcome;
+use crate::history::recording::Recording;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "total-queue",
+    meaning: "Every element whose enqueue was acknowledged is eventually dequeued.",
+    source: "Kingsbury, Jepsen: checker/total-queue",
+    about: About::Data(|seen| queue::is_about(seen) && is_drained(seen.recording)),
+    order: TimeOrder::Known { in_sessions: None },
+    check,
+};
+
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary = Vocabulary { depends_on_end: true, ..Vocabulary::of(queue::SIGNATURES) };
+
+/// Judges a case.
+fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+    // If the history never shows an empty queue, the user who chose this model vouches that it was drained.
+    let shows_draining = case.recording.as_ref().is_some_and(is_drained);
+    per_key::judge(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, shows_draining))
+}
+
+/// Whether the history drains a queue, or finds one empty after its last acknowledged enqueue.
+fn is_drained(recording: &Recording) -> bool {
+    let mut queues: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
+    for operation in recording.operations().unwrap_or_default().all {
+        queues.entry(operation.key()).or_default().push(operation);
+    }
+    queues.values().any(|operations| {
+        let enqueues = operations.iter().filter(|operation| operation.f() == "enqueue" && operation.is_ok());
+        operations.iter().any(|operation| operation.f() == "drain" && operation.is_ok())
+            || last_found_empty(operations) > enqueues.filter_map(|enqueue| enqueue.ended).max()
+    })
+}
+
+/// Returns the start of the last operation that emptied the queue or found it empty.
+fn last_found_empty(operations: &[RecordedOperation<'_>]) -> Option<u32> {
+    let says_empty = |value: &Datum| {
+        let words = value.to_string().to_lowercase();
+        ["empty", "exhausted", "not-found", "none"].iter().any(|word| words.contains(word))
+    };
+    let found_empty =
+        |operation: &&RecordedOperation<'_>| match (operation.f(), operation.outcome, operation.completion) {
+            ("drain", Outcome::Ok, _) => true,
+            ("dequeue", Outcome::Ok, _) => queue::is_empty(operation.value()),
+            ("dequeue" | "drain", Outcome::Fail, Some(record)) => match record.error.as_deref() {
+                Some(error) => says_empty(error) || says_empty(&record.value),
+                None => (record.value.is_nil() && operation.f() == "dequeue") || says_empty(&record.value),
+            },
+            _ => false,
+        };
+    operations.iter().filter(found_empty).map(|operation| operation.began).max()
+}
+
+#[derive(Default)]
+struct Element<'o, 'r> {
+    attempts: u64,
+    acknowledged: u64,
+    /// Acknowledged enqueues that completed early enough for the element to be dequeued.
+    due: u64,
+    dequeued: u64,
+    first: Option<&'o RecordedOperation<'r>>,
+}
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_draining: bool) -> Verdict {
+    let emptied = last_found_empty(operations);
+    let mut elements: BTreeMap<&Datum, Element<'_, '_>> = BTreeMap::new();
+    let (mut open_dequeues, mut open_drain) = (0_u64, false);
+    for operation in operations {
+        match (operation.f(), operation.outcome) {
+            ("enqueue", outcome) => {
+                let element = elements.entry(operation.argument()).or_default();
+                element.attempts += 1;
+                if outcome == Outcome::Ok {
+                    element.acknowledged += 1;
+                    element.due += u64::from(!shows_draining || operation.ended < emptied);
+                    element.first.get_or_insert(operation);
+                }
+            }
+            ("dequeue", Outcome::Info) => open_dequeues += 1,
+            ("drain", Outcome::Info) => open_drain = true,
+            _ => {}
+        }
+        for value in dequeued(operation) {
+            let element = elements.entry(value).or_default();
+            element.dequeued += 1;
+            if element.attempts == 0 {
+                element.first.get_or_insert(operation);
+            }
+        }
+    }
+    let sum = |count: fn(&Element<'_, '_>) -> u64| elements.values().map(count).sum::<u64>();
+    let (attempts, acknowledged, taken) = (sum(|e| e.attempts), sum(|e| e.acknowledged), sum(|e| e.dequeued));
+    let lost = sum(|e| e.due.saturating_sub(e.dequeued));
+    let remaining = sum(|e| e.acknowledged.saturating_sub(e.dequeued)) - lost;
+    let unexpected = sum(|e| if e.attempts == 0 { e.dequeued } else { 0 });
+    let duplicated = sum(|e| if e.attempts == 0 { 0 } else { e.dequeued.saturating_sub(e.attempts) });
+    let recovered = sum(|e| e.dequeued.min(e.attempts).saturating_sub(e.acknowledged));
+    for (name, count) in [
+        ("enqueues", attempts),
+        ("acknowledged", acknowledged),
+        ("dequeues", taken),
+        ("lost", lost),
+        ("unexpected", unexpected),
+        ("duplicated", duplicated),
+        ("recovered", recovered),
+        ("indeterminate_dequeues", open_dequeues),
+    ] {
+        verdict.count(name, count);
+    }
+    let lost_ones = || elements.iter().filter(|(_, element)| element.due > element.dequeued);
+    let lost_surely = lost > 0 && !open_drain && lost > open_dequeues;
+    if lost_surely && let Some((element, Element { first: Some(enqueue), .. })) = lost_ones().next() {
+        verdict.found("lost", lost);
+        verdict.violations += lost;
+        verdict.involve(enqueue.index());
+        verdict.explanation.push(format!(
+            "{} enqueued {element}, and the enqueue was acknowledged.",
+            sentence(&per_key::who(enqueue))
+        ));
+        let others = per_key::some(lost_ones().map(|(element, _)| *element));
+        verdict.explanation.push(format!("Enqueued and never dequeued: {others}."));
+    }
+    if unexpected > 0 {
+        let mut strange = elements.iter().filter(|(_, element)| element.attempts == 0);
+        verdict.found("unexpected", unexpected);
+        verdict.violations += unexpected;
+        if let Some((element, Element { first: Some(dequeue), .. })) = strange.next() {
+            verdict.involve(dequeue.index());
+            let who = sentence(&per_key::who(dequeue));
+            verdict.explanation.push(format!("{who} dequeued {element}, which no client enqueued."));
+        }
+    }
+    if verdict.violations > 0 {
+        verdict.judgement = Judgement::Violated;
+        return verdict;
+    }
+    if lost > 0 {
+        let lost = format!("Clients never dequeued {}", counted(lost, "acknowledged element"));
+        let reason = if open_drain {
+            format!("{lost}, but an indeterminate drain may account for the loss.")
+        } else {
+            format!("{lost}, but {} may account for the loss.", counted(open_dequeues, "indeterminate dequeue"))
+        };
+        return verdict.unknown(Reason::Ambiguous, reason);
+    }
+    if remaining > 0 {
+        let remaining = counted(remaining, "element");
+        let reason = format!("{remaining} may still be in the queue, which was not drained after the last enqueue.");
+        return verdict.unknown(Reason::NotObserved, reason);
+    }
+    if acknowledged == 0 || taken == 0 {
+        return verdict
+            .unknown(Reason::NothingToJudge, "The history has no acknowledged enqueue or no successful dequeue.");
+    }
+    let also = match (duplicated, recovered) {
+        (0, 0) => String::new(),
+        _ => format!(" ({duplicated} more than once, and {recovered} more whose enqueue was not acknowledged)"),
+    };
+    let all = counted(acknowledged, "acknowledged element");
+    verdict.because(Judgement::Holds, format!("Checked {all}: all were dequeued{also}."))
+}

@@ -1,0 +1,239 @@
+//! What was added is at every node in the end: sets that only grow, and counters (eventual consistency, judged as Maelstrom judges the
+//! final reads of its workloads `broadcast`, `g-set`, `g-counter` and `pn-counter`).
+//!
+//! The last read of each node counts, if it began when every acknowledged add had ended; the history has to give nodes time before
+//! that. Adds whose end nobody knows may be in it or not. Of a set:
+//!
+//! | kind | what happened |
+//! |---|---|
+//! | `lost` | no node has an element that was acknowledged, or read before |
+//! | `missing` | some nodes have it, and others lack it; with more time they may get it (liveness) |
+//! | `duplicated` | a read holds an element twice |
+//! | `unexpected` | a read holds what nobody added |
+//!
+//! Of a counter: `wrong-sum`, a read is no sum of all acknowledged adds and some of the others. Where nodes differ, that is liveness, too.
+//!
+//! Unknown: no node was read after the last add, or one was asked then and never answered. Nobody's history is judged by this unasked: few
+//! have such reads.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::checker::case::Case;
+use crate::checker::read_results::is_read;
+use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::history::event::Outcome;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::{self, counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "eventual",
+    meaning: "Eventual consistency of a grow-only set or a counter: after the last add, the final read at every \
+        node includes every acknowledged add exactly once, and nothing that was never added.",
+    source: "Vogels, Eventually Consistent, 2009; Kingsbury, Maelstrom, 2020",
+    about: About::Data(|_| false),
+    order: TimeOrder::Needed,
+    check,
+};
+
+/// Sums that are told apart; with more indeterminate adds every number between the least and the greatest will do.
+const SUMS_MAX: usize = 10_000;
+
+/// Judges a case.
+fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+    per_key::judge(CHECKER.name, case, check_one)
+}
+
+/// The last read of each node, by its name.
+type Last<'o, 'r> = BTreeMap<String, &'o RecordedOperation<'r>>;
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    let is_add = |operation: &&RecordedOperation<'_>| matches!(operation.f(), "add" | "broadcast");
+    let adds: Vec<&RecordedOperation<'_>> = operations.iter().filter(is_add).collect();
+    let acknowledged: Vec<_> = adds.iter().copied().filter(|add| add.is_ok()).collect();
+    let quiet_from = acknowledged.iter().filter_map(|add| add.ended).max().unwrap_or(0);
+    let reads = || operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
+    let mut last: Last<'_, '_> = BTreeMap::new();
+    // Operations come in the order of their beginnings.
+    for read in reads().filter(|read| read.began > quiet_from) {
+        let node = read.invocation.node.as_ref().map_or_else(|| read.process().to_string(), ToString::to_string);
+        last.insert(node, read);
+    }
+    verdict.count("adds", adds.len() as u64);
+    verdict.count("acknowledged", acknowledged.len() as u64);
+    verdict.count("nodes", last.len() as u64);
+    if acknowledged.is_empty() || last.is_empty() {
+        if acknowledged.is_empty() {
+            verdict.count(per_key::IDLE_KEYS, 1);
+        }
+        return verdict.unknown(
+            Reason::NothingToJudge,
+            "There is nothing to check: no add was acknowledged, or no read succeeded after the last add.",
+        );
+    }
+    let is_counter = last.values().all(|read| read.value().as_int().is_some());
+    let odd = last.values().find(|read| read.value().items().is_none());
+    let verdict = match odd {
+        None => judge_set(&adds, reads(), &last, verdict),
+        Some(_) if is_counter => judge_counter(&adds, &last, verdict),
+        Some(read) => {
+            let reason = format!(
+                "{} read {}, but this model expects a collection of elements or an integer total.",
+                sentence(&per_key::who(read)),
+                read.value()
+            );
+            verdict.unknown(Reason::Malformed, reason)
+        }
+    };
+    let asked = operations.iter().filter(|operation| is_read(operation.f()) && operation.began > quiet_from);
+    let mut nodes = asked.filter_map(|read| read.invocation.node.as_ref().map(ToString::to_string));
+    match nodes.find(|node| !last.contains_key(node)) {
+        Some(silent) if verdict.judgement == Judgement::Holds => verdict.unknown(
+            Reason::NotObserved,
+            format!("No read at {silent} succeeded after the last add, so its final state is unknown."),
+        ),
+        _ => verdict,
+    }
+}
+
+fn judge_set<'o, 'r: 'o>(
+    adds: &[&'o RecordedOperation<'r>],
+    reads: impl Iterator<Item = &'o RecordedOperation<'r>>,
+    last: &Last<'o, 'r>,
+    mut verdict: Verdict,
+) -> Verdict {
+    let by_element: BTreeMap<&Datum, &RecordedOperation<'_>> = adds.iter().map(|add| (add.argument(), *add)).collect();
+    let held: Vec<(&str, &RecordedOperation<'_>, BTreeSet<&Datum>)> = last
+        .iter()
+        .map(|(node, read)| (node.as_str(), *read, read.value().items().unwrap_or_default().iter().collect()))
+        .collect();
+    // Known beyond doubt: acknowledged, or seen before the first of these reads began.
+    let first = last.values().map(|read| read.began).min().unwrap_or(0);
+    let seen = reads.filter(|read| read.ended.is_some_and(|ended| ended < first));
+    let seen = seen.flat_map(|read| read.value().items().unwrap_or_default()).filter(|it| by_element.contains_key(it));
+    let acknowledged = adds.iter().filter(|add| add.is_ok()).map(|add| add.argument());
+    let known: BTreeSet<&Datum> = acknowledged.chain(seen).collect();
+
+    let lacks = |element: &Datum| held.iter().filter(move |(_, _, held)| !held.contains(element)).count();
+    let (lost, missing): (Vec<&Datum>, Vec<&Datum>) =
+        known.iter().copied().filter(|element| lacks(element) > 0).partition(|element| lacks(element) == held.len());
+    let unexpected: BTreeSet<&Datum> =
+        held.iter().flat_map(|(_, _, held)| held.iter().copied()).filter(|it| !by_element.contains_key(it)).collect();
+    let again = |read: &RecordedOperation<'r>| {
+        let mut seen = BTreeSet::new();
+        read.value().items().unwrap_or_default().iter().filter(move |element| !seen.insert(*element))
+    };
+    let twice: BTreeSet<&Datum> = last.values().flat_map(|read| again(read)).collect();
+
+    let told = |verdict: &mut Verdict, element: &Datum| {
+        let add = by_element[element];
+        verdict.involve(add.index());
+        let acknowledged =
+            if add.is_ok() { ", and the add was acknowledged" } else { ", and a later read returned it" };
+        let node = add.invocation.node.as_ref().map_or_else(String::new, |node| format!(" via {node}"));
+        verdict.explanation.push(format!("{} added {element}{node}{acknowledged}.", sentence(&per_key::who(add))));
+    };
+    if let Some(element) = lost.first() {
+        verdict.found("lost", lost.len() as u64);
+        told(&mut verdict, element);
+        verdict.explanation.push(format!(
+            "No node has that element in its final read. Lost elements: {}.",
+            per_key::some(lost.iter().copied())
+        ));
+    }
+    if !twice.is_empty() {
+        verdict.found("duplicated", twice.len() as u64);
+        verdict
+            .explanation
+            .push(format!("Elements that appear more than once in a node's final read: {}.", per_key::some(twice)));
+    }
+    if !unexpected.is_empty() {
+        verdict.found("unexpected", unexpected.len() as u64);
+        verdict
+            .explanation
+            .push(format!("Elements that appear in a final read but were never added: {}.", per_key::some(unexpected)));
+    }
+    verdict.liveness = verdict.kinds.is_empty();
+    if let Some(element) = missing.first() {
+        verdict.found("missing", missing.len() as u64);
+        told(&mut verdict, element);
+        let (with, without): (Vec<_>, Vec<_>) = held.iter().partition(|(_, _, held)| held.contains(element));
+        for (_, read, _) in [with.first(), without.first()].into_iter().flatten() {
+            verdict.involve(read.index());
+        }
+        let nodes = |these: &[&(&str, &RecordedOperation<'_>, BTreeSet<&Datum>)]| {
+            text::listed(&these.iter().map(|(node, ..)| (*node).to_owned()).collect::<Vec<_>>())
+        };
+        let (with, without) = (nodes(&with), nodes(&without));
+        verdict
+            .explanation
+            .push(format!("In the final reads, that element is present at {with} but missing at {without}."));
+        for (node, _, held) in &held {
+            let lacking: Vec<&Datum> = missing.iter().copied().filter(|element| !held.contains(element)).collect();
+            if !lacking.is_empty() {
+                verdict.explanation.push(format!("{node} is missing {}.", per_key::some(lacking)));
+            }
+        }
+    }
+    verdict.violations = verdict.kinds.iter().map(|kind| kind.count).sum();
+    if verdict.violations > 0 {
+        verdict.judgement = Judgement::Violated;
+        return verdict;
+    }
+    verdict.liveness = false;
+    let (elements, nodes) = (counted(known.len() as u64, "element"), counted(held.len() as u64, "node"));
+    verdict.because(
+        Judgement::Holds,
+        format!("The final reads at {nodes} contain every expected element exactly once ({elements})."),
+    )
+}
+
+fn judge_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdict: Verdict) -> Verdict {
+    let amount = |add: &RecordedOperation<'_>| add.argument().as_int().map(i128::from);
+    if let Some(add) = adds.iter().find(|add| amount(add).is_none()) {
+        let reason = format!("{} added {}, which is not an integer.", sentence(&per_key::who(add)), add.argument());
+        return verdict.unknown(Reason::Malformed, reason);
+    }
+    let of = |outcome| adds.iter().filter(move |add| add.outcome == outcome).filter_map(|add| amount(add));
+    let sure: i128 = of(Outcome::Ok).sum();
+    let (mut least, mut greatest, mut sums) = (sure, sure, BTreeSet::from([sure]));
+    for amount in of(Outcome::Info) {
+        (least, greatest) = (least + amount.min(0), greatest + amount.max(0));
+        if sums.len() <= SUMS_MAX {
+            sums.extend(sums.iter().map(|sum| sum + amount).collect::<Vec<_>>());
+        }
+    }
+    let may_be =
+        |sum: i128| if sums.len() > SUMS_MAX { (least..=greatest).contains(&sum) } else { sums.contains(&sum) };
+    let read = |read: &RecordedOperation<'_>| i128::from(read.value().as_int().unwrap_or_default());
+    let wrong: Vec<_> = last.iter().filter(|(_, it)| !may_be(read(it))).collect();
+    let expected = if least == greatest { sure.to_string() } else { format!("between {least} and {greatest}") };
+    verdict.violations = wrong.len() as u64;
+    let Some((node, first)) = wrong.first() else {
+        let (nodes, adds) = (counted(last.len() as u64, "node"), counted(adds.len() as u64, "add"));
+        return verdict.because(
+            Judgement::Holds,
+            format!("The final reads at {nodes} match the total of {adds}, which is {expected}."),
+        );
+    };
+    verdict.found("wrong-sum", wrong.len() as u64);
+    verdict.involve(first.index());
+    let numbers: BTreeSet<i128> = last.values().map(|it| read(it)).collect();
+    verdict.liveness = numbers.len() > 1;
+    verdict.explanation.push(format!("The expected total of the adds is {expected}."));
+    let why = |alone| if adds.iter().any(|add| amount(add) < Some(0)) { "lost or counted twice" } else { alone };
+    let how = match read(first) {
+        sum if sum < least => format!("which is {} too low: adds were {}", least - sum, why("lost")),
+        sum if sum > greatest => format!("which is {} too high: adds were {}", sum - greatest, why("counted twice")),
+        _ => "which no combination of the adds can produce".to_owned(),
+    };
+    let others = match wrong.len() {
+        1 => String::new(),
+        all => format!(" The total is wrong at {} of {} nodes.", all, last.len()),
+    };
+    verdict.because(Judgement::Violated, format!("The final read at {node} returned {}, {how}.{others}", read(first)))
+}

@@ -1,0 +1,6 @@
+//! Models for sets, and for eventually consistent sets and counters.
+
+pub(crate) mod eventual;
+pub(crate) mod removals;
+pub(crate) mod set;
+pub(crate) mod set_full;

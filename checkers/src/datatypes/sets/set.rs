@@ -1,0 +1,212 @@
+//! A set that is added to and read at the end (Jepsen's `checker/set`).
+//!
+//! The last `ok` read must hold every element whose add was acknowledged before it began (else it is *lost*) and nothing
+//! that nobody tried to add (*unexpected*). An element of an indeterminate add that is there is *recovered*. Stricter than
+//! Jepsen in one point: an add that was still under way when the read began loses nothing. Elements that stand in the
+//! read twice are counted; they break only [`crate::datatypes::sets::set_full`]. Never read: unknown.
+//!
+//! An element whose adds all failed must not be present either (*revived*, as in Jepsen's tests of CockroachDB). If the
+//! history marks reads as final (`final-read`), each of them must pass.
+
+use std::collections::BTreeMap;
+
+use super::removals;
+use crate::checker::case::Case;
+use crate::checker::read_results::{is_final_read, is_read, is_write};
+use crate::checker::shape::{Shape, is_composite};
+use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
+use crate::checker::workload::Seen;
+use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::history::event::Outcome;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "set",
+    meaning: "The final read of a set contains every element whose add was acknowledged, and only elements that may have been added.",
+    source: "Kingsbury, Jepsen: checker/set",
+    about: About::Data(is_about),
+    order: TimeOrder::Needed,
+    check,
+};
+
+/// The signature of an operation that adds one element.
+pub(crate) const ADD: Signature = Signature { matches: is_add, argument: Shape::Value, result: Shape::Acknowledgement };
+
+/// The signature of a read of the entire set.
+pub(crate) const READ: Signature =
+    Signature { matches: |it| is_read(it.f()), argument: Shape::Nothing, result: Shape::Collection };
+
+/// A read that is invoked as `[key nil]` but returns no such pair. As in Jepsen, the added pairs are then the elements.
+const READ_OF_PAIRS: Signature = Signature {
+    matches: |it| is_read(it.f()) && it.key().is_none() && matches!(it.argument().items(), Some([_, Datum::Nil])),
+    argument: Shape::Any,
+    ..READ
+};
+
+/// The operations that `set` and `set-full` understand.
+pub(crate) static OPERATIONS: Vocabulary =
+    Vocabulary { signatures: &[ADD, READ_OF_PAIRS, READ], conflicts, depends_on_end: true };
+
+/// Finds reads that return something other than a collection of the added elements.
+pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflict> {
+    let adds = || operations.iter().filter(|operation| is_add(operation));
+    let items = |operation: &RecordedOperation<'r>| -> Option<&'r [Datum]> {
+        operation.result().filter(|_| is_read(operation.f()))?.items().filter(|items| !items.is_empty())
+    };
+    let reads = || operations.iter().enumerate().filter_map(|(at, operation)| Some((at, items(operation)?)));
+    let (Some(_), Some((_, first))) = (adds().next(), reads().next()) else { return Vec::new() };
+    // A pair without a separate key is one element for Jepsen's checker, even if the reads do not return pairs.
+    let is_batch = |add: &RecordedOperation<'_>| {
+        is_composite(add.argument()) && (add.key().is_some() || add.argument().items().is_none_or(|it| it.len() != 2))
+    };
+    // In the dirty-reads workloads, a write updates every row of a table, and a read returns one value per row.
+    let is_table = |(_, rows): (usize, &[Datum])| {
+        (rows.len() > 2 || (rows.len() == 2 && reads().nth(1).is_some()))
+            && rows.iter().all(|row| *row == rows[0])
+            && adds().filter(|add| *add.argument() == rows[0]).count() < rows.len()
+    };
+    let clause =
+        if adds().all(|add| !is_composite(add.argument())) && reads().all(|(_, it)| it.iter().any(is_composite)) {
+            "clients add single values, not rows"
+        } else if adds().all(is_batch) && reads().all(|(_, items)| !items.iter().any(is_composite)) {
+            "clients add collections, not single values"
+        } else if adds().all(|add| is_write(add.f()) && add.f() != "append")
+            && reads().all(|(_, rows)| rows.len() == first.len())
+            && reads().any(is_table)
+        {
+            "that looks like the rows of a table that each write updates together, not like a set"
+        } else {
+            return Vec::new();
+        };
+    reads().map(|(at, _)| (at, clause)).collect()
+}
+
+/// Whether elements are added to what is read as a whole, or written one by one.
+pub(crate) fn is_about(seen: &Seen<'_>) -> bool {
+    if seen.has("add") || seen.has("broadcast") {
+        // Nothing here knows of removals.
+        return !removals::is_about(seen) && !seen.adds_numbers();
+    }
+    seen.collects_writes()
+}
+
+/// Judges a case.
+fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+    per_key::judge(CHECKER.name, case, check_one)
+}
+
+/// Whether an operation adds an element: in a workload of single writes whose reads return all of them, a write does.
+pub(crate) fn is_add(operation: &RecordedOperation<'_>) -> bool {
+    matches!(operation.f(), "add" | "broadcast" | "write" | "w" | "put" | "append" | "insert")
+}
+
+/// How sure it is that an operation happened.
+fn certainty(operation: &RecordedOperation<'_>) -> u8 {
+    match operation.outcome {
+        Outcome::Fail => 0,
+        Outcome::Info => 1,
+        Outcome::Ok => 2,
+    }
+}
+
+fn check_one(operations: &[RecordedOperation<'_>], verdict: Verdict) -> Verdict {
+    let reads = || operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
+    let Some(last) = reads().max_by_key(|read| read.ended) else {
+        return verdict.unknown(Reason::NothingToJudge, "The set was never read.");
+    };
+    let finals = reads().filter(|read| is_final_read(read.f()));
+    let mut of_finals = finals.map(|read| check_read(operations, read, verdict.clone()));
+    let violated = of_finals.find(|verdict| verdict.judgement == Judgement::Violated);
+    violated.unwrap_or_else(|| check_read(operations, last, verdict))
+}
+
+fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>, mut verdict: Verdict) -> Verdict {
+    let reader = format!("The final read, by {},", per_key::who(read));
+    let Some(elements) = read.value().items() else {
+        let reason = format!("{reader} returned {} instead of the elements of the set.", read.value());
+        return verdict.unknown(Reason::Malformed, reason);
+    };
+    // The first add that may have brought each element; several adds of one element bring it once.
+    let mut adds: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
+    for add in operations.iter().filter(|operation| is_add(operation)) {
+        let best = adds.entry(add.argument()).or_insert(add);
+        let sooner = best.is_ok() && add.is_ok() && add.ended < best.ended;
+        if sooner || certainty(add) > certainty(best) {
+            *best = add;
+        }
+    }
+    let mut found: BTreeMap<&Datum, u64> = BTreeMap::new();
+    elements.iter().for_each(|element| *found.entry(element).or_default() += 1);
+    let acknowledged = adds.values().filter(|add| add.is_ok()).count() as u64;
+    let lost: Vec<_> = adds
+        .iter()
+        .filter(|(element, add)| add.is_ok() && add.ended < Some(read.began) && !found.contains_key(*element))
+        .collect();
+    let before = adds.values().filter(|add| add.is_ok() && add.ended < Some(read.began)).count();
+    let unexpected: Vec<&Datum> = found.keys().copied().filter(|element| !adds.contains_key(element)).collect();
+    let there = |outcome: Outcome| {
+        adds.iter().filter(|(element, add)| add.outcome == outcome && found.contains_key(*element)).count() as u64
+    };
+    let duplicated = found.values().filter(|count| **count > 1).count() as u64;
+    let recovered = there(Outcome::Info);
+    verdict.count("adds", adds.len() as u64);
+    verdict.count("acknowledged", acknowledged);
+    verdict.count("read", found.len() as u64);
+    verdict.count("recovered", recovered);
+    verdict.count("duplicated", duplicated);
+    verdict.count("failed_but_read", there(Outcome::Fail));
+    verdict.count("lost", lost.len() as u64);
+    verdict.count("unexpected", unexpected.len() as u64);
+    let revived: Vec<_> =
+        adds.iter().filter(|(element, add)| add.outcome == Outcome::Fail && found.contains_key(*element)).collect();
+    verdict.violations = (lost.len() + unexpected.len() + revived.len()) as u64;
+    let mut problems = Vec::new();
+    if let Some((element, add)) = lost.first() {
+        verdict.found("lost", lost.len() as u64);
+        verdict.involve(add.index());
+        verdict
+            .explanation
+            .push(format!("{} added {element}, and the add was acknowledged.", sentence(&per_key::who(add))));
+        let elements = per_key::some(lost.iter().map(|(element, _)| **element));
+        problems.push(format!("is missing {elements} (acknowledged before the read started)"));
+    }
+    if !unexpected.is_empty() {
+        verdict.found("unexpected", unexpected.len() as u64);
+        problems.push(format!("contains {}, which no client added", per_key::some(unexpected)));
+    }
+    if let Some((element, add)) = revived.first() {
+        verdict.found("revived", revived.len() as u64);
+        verdict.involve(add.index());
+        verdict
+            .explanation
+            .push(format!("{} tried to add {element}, and the add failed.", sentence(&per_key::who(add))));
+        let elements = per_key::some(revived.iter().map(|(element, _)| **element));
+        problems.push(format!("contains {elements}, which only failed operations added"));
+    }
+    verdict.involve(read.index());
+    if verdict.violations > 0 {
+        return verdict.because(Judgement::Violated, format!("{reader} {}.", problems.join(" and ")));
+    }
+    if before == 0 {
+        if acknowledged == 0 {
+            verdict.count(per_key::IDLE_KEYS, 1);
+        }
+        let reason = "No add was acknowledged before the final read, so no element could have been lost.";
+        return verdict.unknown(Reason::NothingToJudge, reason);
+    }
+    let mut summary = format!(
+        "{reader} contains {} acknowledged before it started{}, and no unexpected element.",
+        if before == 1 { "the 1 element".to_owned() } else { format!("all {before} elements") },
+        if recovered > 0 { format!(", {recovered} from indeterminate adds") } else { String::new() }
+    );
+    if duplicated > 0 {
+        summary += &format!(" It contains {} more than once.", counted(duplicated, "element"));
+    }
+    verdict.because(Judgement::Holds, summary)
+}

@@ -1,0 +1,268 @@
+//! A set that is read all the time: the life of each element (Jepsen's `checker/set-full`).
+//!
+//! An element is *known* from the acknowledgement of its add on, or from the end of the first read that held it. By the
+//! last reads that held it and that lacked it (by their beginnings) it is *stable* (held last), *lost* (known, and lacked
+//! by a read that began later and after every read that held it) or *never read*. A stable element that a read lacked
+//! after it was known is *stale*; its stable latency is the time until that read began. An element twice in one read
+//! breaks the model, and so does one that nobody added, but in Jepsen's formats, whose checker looks only at what was added
+//! ([`crate::DataOptions::set_full_unexpected`] says otherwise). Stale elements break it only where the set is expected to be
+//! linearizable ([`crate::DataOptions::set_linearizable`]). No stable element and nothing broken: unknown.
+//!
+//! An element that is read although all its adds failed is *revived*, which violates the model.
+
+use std::collections::BTreeMap;
+
+use super::set::{self, is_add};
+use crate::checker::case::Case;
+use crate::checker::read_results::is_read;
+use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::history::event::Outcome;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::format::Format;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::{counted, sentence};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "set-full",
+    meaning: "Once an element is known to be in a set, it is never lost or duplicated.",
+    source: "Kingsbury, Jepsen: checker/set-full",
+    about: About::Data(set::is_about),
+    order: TimeOrder::Needed,
+    check,
+};
+
+/// Judges a case.
+fn check(case: &Case, options: &CheckOptions) -> Verdict {
+    let format = case.recording.as_ref().and_then(|recording| recording.format);
+    let is_of_jepsen = matches!(format, Some(Format::Edn | Format::Log));
+    let expects = Expects {
+        linearizable: options.data.set_linearizable,
+        only_added: options.data.set_full_unexpected.unwrap_or(!is_of_jepsen),
+    };
+    per_key::judge(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, expects))
+}
+
+/// What is expected beside the model itself.
+#[derive(Clone, Copy)]
+struct Expects {
+    linearizable: bool,
+    /// Nothing is read that nobody added.
+    only_added: bool,
+}
+
+#[derive(Default)]
+struct Element<'o, 'r> {
+    add: Option<&'o RecordedOperation<'r>>,
+    /// Position and time of being known.
+    known: Option<(u32, Option<u64>)>,
+    last_present: Option<&'o RecordedOperation<'r>>,
+    last_absent: Option<&'o RecordedOperation<'r>>,
+    /// Number of the last read that held it, so that one read is one pass, and how often that read did.
+    seen: usize,
+    times: u64,
+    /// Operations that may each have appended it once more: writes, where reads return a list of all of them.
+    writes: u64,
+    /// Whether any add of the element may have taken effect.
+    may_exist: bool,
+}
+
+impl<'o, 'r> Element<'o, 'r> {
+    fn known_at(&mut self, position: Option<u32>, time: Option<u64>) {
+        if let Some(position) = position
+            && self.known.is_none_or(|(known, _)| position < known)
+        {
+            self.known = Some((position, time));
+        }
+    }
+
+    fn latency(&self, until: Option<&RecordedOperation<'_>>) -> Option<f64> {
+        let (_, known) = self.known?;
+        until.map_or(Some(0.0), |until| per_key::ms_between(known, until.invoked_at()))
+    }
+}
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects: Expects) -> Verdict {
+    let Expects { linearizable, only_added } = expects;
+    let mut elements: BTreeMap<&Datum, usize> = BTreeMap::new();
+    let mut states: Vec<Element<'_, '_>> = Vec::new();
+    let mut values: Vec<&Datum> = Vec::new();
+    for add in operations.iter().filter(|operation| is_add(operation)) {
+        let at = *elements.entry(add.argument()).or_insert_with(|| {
+            states.push(Element::default());
+            values.push(add.argument());
+            states.len() - 1
+        });
+        states[at].add.get_or_insert(add);
+        states[at].may_exist |= add.outcome != Outcome::Fail;
+        states[at].writes += u64::from(!matches!(add.f(), "add" | "broadcast"));
+        if add.is_ok() {
+            states[at].known_at(add.ended, add.ended_at());
+        }
+    }
+    let reads: Vec<(&RecordedOperation<'_>, &[Datum])> = operations
+        .iter()
+        .filter(|operation| is_read(operation.f()) && operation.is_ok())
+        .filter_map(|read| Some((read, read.value().items()?)))
+        .collect();
+    let mut unexpected: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
+    let mut duplicated: BTreeMap<&Datum, (&RecordedOperation<'_>, u64)> = BTreeMap::new();
+    // Operations come in the order of their beginnings, so the last one to be seen is the last to begin.
+    for (number, (read, items)) in reads.iter().enumerate() {
+        let number = number + 1;
+        for item in *items {
+            let Some(at) = elements.get(item).copied() else {
+                unexpected.entry(item).or_insert(read);
+                continue;
+            };
+            let state = &mut states[at];
+            if std::mem::replace(&mut state.seen, number) == number {
+                state.times += 1;
+                let most = duplicated.get(item).map_or(1, |(_, times)| *times);
+                if state.times > most.max(state.writes) {
+                    duplicated.insert(item, (read, state.times));
+                }
+                continue;
+            }
+            state.times = 1;
+            state.last_present = Some(read);
+            state.known_at(read.ended, read.ended_at());
+        }
+        for state in states.iter_mut().filter(|state| state.seen != number) {
+            state.last_absent = Some(read);
+        }
+    }
+    let began = |read: Option<&RecordedOperation<'_>>| read.map(|read| read.began);
+    let (mut stable, mut lost, mut stale, mut never) = (0_u64, Vec::new(), Vec::new(), 0_u64);
+    let (mut stable_latencies, mut lost_latencies) = (Vec::new(), Vec::new());
+    for (at, state) in states.iter().enumerate() {
+        let (present, absent) = (began(state.last_present), began(state.last_absent));
+        let after_known = state.known.is_some_and(|(known, _)| absent > Some(known));
+        if present.is_some() && present > absent {
+            stable += 1;
+            let missed = state.last_absent.filter(|_| after_known);
+            stable_latencies.extend(state.latency(missed));
+            stale.extend(missed.map(|_| at));
+        } else if after_known {
+            lost_latencies.extend(state.latency(state.last_present));
+            lost.push(at);
+        } else {
+            never += 1;
+        }
+    }
+    verdict.count("elements", states.len() as u64);
+    verdict.count("reads", reads.len() as u64);
+    verdict.count("stable", stable);
+    verdict.count("lost", lost.len() as u64);
+    verdict.count("never_read", never);
+    verdict.count("stale", stale.len() as u64);
+    verdict.count("duplicated", duplicated.len() as u64);
+    verdict.count("unexpected", unexpected.len() as u64);
+    let broken_without = lost.len() + duplicated.len() + if linearizable { stale.len() } else { 0 };
+    if !only_added && !unexpected.is_empty() {
+        if broken_without == 0 {
+            verdict.assumptions.push(format!(
+                "{} read that no client added. Jepsen's checker allows this; set `set_full_unexpected: true` to forbid it.",
+                match unexpected.len() {
+                    1 => "1 element was".to_owned(),
+                    many => format!("{many} elements were"),
+                }
+            ));
+        }
+        unexpected.clear();
+    }
+    per_key::distribution(&mut verdict, "stable_latency", stable_latencies);
+    per_key::distribution(&mut verdict, "lost_latency", lost_latencies);
+
+    let told = |verdict: &mut Verdict, at: usize| {
+        let state = &states[at];
+        let Some(absent) = state.last_absent else { return };
+        if let Some(add) = state.add {
+            let acknowledged = if add.is_ok() { ", and the add was acknowledged" } else { "" };
+            verdict.involve(add.index());
+            verdict.explanation.push(format!("{} added {}{acknowledged}.", sentence(&per_key::who(add)), values[at]));
+        }
+        if let Some(present) = state.last_present {
+            verdict.involve(present.index());
+            verdict.explanation.push(format!("{} read the element.", sentence(&per_key::who(present))));
+        }
+        verdict.involve(absent.index());
+        verdict.explanation.push(format!(
+            "{} did not see the element, although it was known to be in the set.",
+            sentence(&per_key::who(absent))
+        ));
+    };
+    let elements_of = |these: &[usize]| per_key::some(these.iter().map(|at| values[*at]));
+    verdict.violations = (lost.len() + duplicated.len() + unexpected.len()) as u64;
+    verdict.violations += if linearizable { stale.len() as u64 } else { 0 };
+    if let Some(first) = lost.first() {
+        verdict.found("lost", lost.len() as u64);
+        told(&mut verdict, *first);
+        verdict.explanation.push(format!("Permanently lost: {}.", elements_of(&lost)));
+    }
+    if let Some((element, (read, times))) = duplicated.first_key_value() {
+        verdict.found("duplicated", duplicated.len() as u64);
+        verdict.involve(read.index());
+        let others = per_key::some(duplicated.keys().copied());
+        verdict.explanation.push(format!(
+            "{} saw {element} {times} times in one read. Duplicated elements: {others}.",
+            sentence(&per_key::who(read))
+        ));
+    }
+    if let Some((element, read)) = unexpected.first_key_value() {
+        verdict.found("unexpected", unexpected.len() as u64);
+        verdict.involve(read.index());
+        let others = per_key::some(unexpected.keys().copied());
+        let reader = sentence(&per_key::who(read));
+        verdict
+            .explanation
+            .push(format!("{reader} read {element}, which no client added. Unexpected elements: {others}."));
+    }
+    let revived = states.iter().filter(|state| !state.may_exist);
+    let revived: Vec<_> = revived.filter_map(|state| state.add.zip(state.last_present)).collect();
+    if let Some((add, read)) = revived.first() {
+        verdict.violations += revived.len() as u64;
+        verdict.found("revived", revived.len() as u64);
+        verdict.involve(add.index());
+        verdict.involve(read.index());
+        let (adder, reader, element) = (sentence(&per_key::who(add)), sentence(&per_key::who(read)), add.argument());
+        verdict.explanation.push(format!("{adder} tried to add {element}, and the add failed."));
+        verdict.explanation.push(format!("{reader} read {element} anyway."));
+    }
+    if linearizable && let Some(first) = stale.first() {
+        verdict.found("stale", stale.len() as u64);
+        told(&mut verdict, *first);
+        verdict.explanation.push(format!("Temporarily missing: {}.", elements_of(&stale)));
+    }
+    if verdict.violations > 0 {
+        verdict.judgement = Judgement::Violated;
+        return verdict;
+    }
+    if stable == 0 {
+        if !operations.iter().any(|operation| is_add(operation) && operation.is_ok()) {
+            verdict.count(per_key::IDLE_KEYS, 1);
+        }
+        let reason = format!(
+            "The history has {}, but no element was read after it was known to be in the set.",
+            counted(states.len() as u64, "add")
+        );
+        return verdict.unknown(Reason::NothingToJudge, reason);
+    }
+    let latency = |name: &str| verdict.evidence.get(name).copied().unwrap_or_default();
+    let latencies = match (latency("stable_latency_p50_ms"), latency("stable_latency_max_ms")) {
+        // A history without times.
+        (_, 0.0) => String::new(),
+        (half, all) => format!(" (median time until stable {half:.0} ms, maximum {all:.0} ms)"),
+    };
+    let staleness = match stale.len() {
+        0 => String::new(),
+        stale => format!(". Temporarily missing, which the model allows: {stale}{latencies}"),
+    };
+    let reads = counted(reads.len() as u64, "read");
+    let elements = counted(states.len() as u64, "element");
+    let sentence = format!("Checked {reads}: {stable} of {elements} stable at the end, and none lost{staleness}.");
+    verdict.because(Judgement::Holds, sentence)
+}

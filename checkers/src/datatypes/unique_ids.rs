@@ -1,0 +1,69 @@
+//! No id is given out twice (Jepsen's `checker/unique-ids`).
+//!
+//! Operations `generate` return ids; two that are ok never return the same. Unknown: fewer than two were ok.
+
+use std::collections::BTreeMap;
+
+use crate::checker::case::Case;
+use crate::checker::shape::Shape;
+use crate::checker::vocabulary::{Signature, Vocabulary};
+use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::sentence;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "unique-ids",
+    meaning: "No ID is generated twice.",
+    source: "Kingsbury, Jepsen: checker/unique-ids",
+    about: About::Data(|seen| seen.has("generate")),
+    order: TimeOrder::Any,
+    check,
+};
+
+/// The operations that the model understands.
+pub(crate) static OPERATIONS: Vocabulary =
+    Vocabulary::of(&[Signature { matches: |it| it.f() == "generate", argument: Shape::Nothing, result: Shape::Value }]);
+
+/// Judges a case.
+fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+    per_key::judge(CHECKER.name, case, check_one)
+}
+
+fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    let generates = || operations.iter().filter(|operation| operation.f() == "generate");
+    let mut first: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
+    let mut again: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
+    for operation in generates().filter(|operation| operation.is_ok()) {
+        if let Some(before) = first.insert(operation.value(), operation) {
+            first.insert(operation.value(), before);
+            again.entry(operation.value()).or_default().push(operation);
+        }
+    }
+    let given_twice: usize = again.values().map(Vec::len).sum();
+    verdict.count("attempted", generates().count() as u64);
+    verdict.count("acknowledged", (first.len() + given_twice) as u64);
+    verdict.count("duplicated", again.len() as u64);
+    verdict.violations = given_twice as u64;
+    if let Some((id, others)) = again.first_key_value() {
+        verdict.found("duplicated", given_twice as u64);
+        for operation in [first[id], others[0]] {
+            verdict.involve(operation.index());
+            verdict.explanation.push(format!("{} received {id}.", sentence(&per_key::who(operation))));
+        }
+        let ids = per_key::some(again.keys().copied());
+        return verdict.because(Judgement::Violated, format!("IDs generated more than once: {ids}."));
+    }
+    if first.len() < 2 {
+        return verdict.unknown(Reason::NothingToJudge, "Fewer than two IDs were generated.");
+    }
+    let (Some((lowest, _)), Some((highest, _))) = (first.first_key_value(), first.last_key_value()) else {
+        unreachable!("there are two ids")
+    };
+    let sentence = format!("All {} IDs, from {lowest} to {highest}, are different.", first.len());
+    verdict.because(Judgement::Holds, sentence)
+}

@@ -1,0 +1,127 @@
+//! Recordings written down for other tools. One file per format.
+//!
+//! | format | for whom |
+//! |---|---|
+//! | JSON lines | this program's own form, and whatever reads JSON |
+//! | EDN | Jepsen, Knossos, Elle: one map per line |
+//! | text | people, Porcupine's tests: process, type, function, value between tabs |
+//!
+//! A written history reads back with the same verdict. Facts that the target format cannot express go into extra fields,
+//! which other tools ignore. Only details that no verdict depends on are lost: JSON has no keywords, sets or tags, and text
+//! has no nodes, and no times unless they decide the order.
+
+mod edn;
+mod jepsen_log;
+mod jsonl;
+
+use std::io::{self, Write};
+
+use super::import::metadata::Hints;
+use crate::history::event::EventType;
+use crate::history::nil_reads;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::interpretation::NilReads;
+use crate::history::recording::keyed::Pairs;
+use crate::history::recording::{Record, Recording};
+
+/// A form to write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExportFormat {
+    /// JSON lines.
+    Jsonl,
+    /// Jepsen's EDN.
+    Edn,
+    /// Jepsen's log lines.
+    Text,
+}
+
+impl ExportFormat {
+    /// All of them.
+    pub const ALL: [ExportFormat; 3] = [ExportFormat::Jsonl, ExportFormat::Edn, ExportFormat::Text];
+
+    /// What `--to` calls it.
+    pub fn name(self) -> &'static str {
+        match self {
+            ExportFormat::Jsonl => "jsonl",
+            ExportFormat::Edn => "edn",
+            ExportFormat::Text => "text",
+        }
+    }
+
+    /// The form of that name.
+    pub fn find(name: &str) -> Option<ExportFormat> {
+        ExportFormat::ALL.into_iter().find(|format| format.name() == name)
+    }
+}
+
+/// A value as JSON, as JSON lines have it.
+pub fn json(value: &Datum) -> String {
+    let mut text = Vec::new();
+    jsonl::datum(value, &mut text);
+    String::from_utf8(text).expect("JSON is text")
+}
+
+/// Appends a record as this program's own histories have it: a line of JSON.
+pub fn append_json_line(record: &Record, lines: &mut Vec<u8>) {
+    jsonl::write(record, None, lines);
+    lines.push(b'\n');
+}
+
+/// Writes all records, one a line.
+///
+/// # Errors
+/// What the system says about the writer.
+pub fn write_recording(recording: &Recording, format: ExportFormat, mut writer: impl Write) -> io::Result<()> {
+    let mut line = Vec::with_capacity(256);
+    let mut hints = hints(recording).to_datum();
+    let layout = Layout {
+        keys_in_pairs: format != ExportFormat::Jsonl && can_pair_keys(recording),
+        needs_times: recording.reading.tied,
+        needs_indices: recording.reading.paired_by_index && !recording.has_sessions(),
+    };
+    for record in &recording.records {
+        let hints = hints.take();
+        line.clear();
+        match format {
+            ExportFormat::Jsonl => jsonl::write(record, hints.as_ref(), &mut line),
+            ExportFormat::Edn => edn::write(record, hints.as_ref(), layout, &mut line),
+            ExportFormat::Text => jepsen_log::write(record, hints, layout, &mut line),
+        }
+        line.push(b'\n');
+        writer.write_all(&line)?;
+    }
+    writer.flush()
+}
+
+/// Choices that apply to all records of a written history.
+#[derive(Clone, Copy, Debug)]
+struct Layout {
+    /// Whether a key and its value are written as the pair `[key value]`, as in Jepsen's tests of independent keys.
+    keys_in_pairs: bool,
+    needs_times: bool,
+    needs_indices: bool,
+}
+
+fn hints(recording: &Recording) -> Hints {
+    let has_nil_reads = recording.records.iter().any(nil_reads::is_of_nil);
+    Hints {
+        sessions_only: recording.no_real_time,
+        tied: recording.reading.tied,
+        unkeyed: recording.looks_keyed(),
+        nil_reads_unknown: has_nil_reads && nil_reads::by_format(recording) == NilReads::Unknown,
+    }
+}
+
+/// Whether a reader would recognize the pairs and split them back into the same keys and values.
+fn can_pair_keys(recording: &Recording) -> bool {
+    let mut pairs = Pairs::default();
+    let is_pair = |record: &Record| match &record.key {
+        Some(key) => {
+            let value = Datum::List(vec![key.clone(), record.value.clone()]);
+            pairs.see(&Record { key: None, value, ..record.clone() })
+        }
+        // An error in place of the pair stays as it is.
+        None => record.kind != EventType::Invoke && record.value.items().is_none() && record.value.entries().is_none(),
+    };
+    recording.client_records().all(is_pair) && pairs.are_keyed()
+}

@@ -1,0 +1,480 @@
+//! The records of a whole file, brought into the order in which they happened.
+//!
+//! Logs of several clients are often put together one after the other. The order is then that of `index`, where every record
+//! of a client has one of its own; else that of `time`, where each has one; else that of the file. An index that starts anew
+//! in each client's log is no order, and neither is one that an invocation shares with its completion.
+//!
+//! Invariants: a file that is in order is gone through once and not touched. The records of a process keep their order, so
+//! an invocation never comes after its own completion. Of records of different processes with one time, beginnings come
+//! first: nothing says which was earlier, so the operations overlap. Where the order between processes can't be known, the
+//! recording says so ([`Recording::no_real_time`]), and models of real time are not judged by it.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
+
+use crate::formats::import::fields::time::date;
+use crate::history::event::EventType;
+use crate::history::recording::clients::{ByProcess, Clients, ClientsOf};
+use crate::history::recording::{Process, Record, Recording};
+use crate::util::text::UNIX;
+
+/// Which records of a file have an index of their own, as ranges of positions.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Numbered {
+    ranges: Vec<Range<u64>>,
+    records: u64,
+}
+
+impl Numbered {
+    /// Takes the next record.
+    pub(crate) fn see(&mut self, numbered: bool) {
+        let at = self.records;
+        self.records += 1;
+        match self.ranges.last_mut() {
+            _ if !numbered => {}
+            Some(last) if last.end == at => last.end += 1,
+            _ => self.ranges.push(at..at + 1),
+        }
+    }
+
+    /// Forgets the records at these positions. Later records move up.
+    pub(crate) fn remove(&mut self, removed: Range<u64>) {
+        let moved = |position: u64| position - (position.clamp(removed.start, removed.end) - removed.start);
+        let mut ranges: Vec<Range<u64>> = Vec::new();
+        for range in self.ranges.iter().map(|range| moved(range.start)..moved(range.end)) {
+            match ranges.last_mut() {
+                Some(last) if last.end == range.start => last.end = range.end,
+                _ if range.is_empty() => {}
+                _ => ranges.push(range),
+            }
+        }
+        (self.ranges, self.records) = (ranges, moved(self.records));
+    }
+
+    /// Whether none has.
+    pub fn is_empty(&self) -> bool {
+        self.ranges.is_empty()
+    }
+
+    /// Whether each has.
+    pub fn is_all(&self) -> bool {
+        matches!(self.ranges.as_slice(), [only] if *only == (0..self.records))
+    }
+}
+
+/// Watches whether records come in order, one after the other.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Order {
+    clients: u64,
+    timed: u64,
+    index: Option<u64>,
+    time: u64,
+    /// Line of the first record whose index is not above that of the one before, and of the first whose time is below.
+    index_falls: Option<u32>,
+    time_falls: Option<u32>,
+}
+
+impl Order {
+    /// Takes the next record of a client.
+    pub(crate) fn see(&mut self, record: &Record) {
+        self.clients += 1;
+        if self.index.is_some_and(|last| last >= record.index) {
+            self.index_falls.get_or_insert(record.line);
+        }
+        self.index = Some(record.index);
+        if let Some(time) = record.time {
+            self.timed += 1;
+            if time < self.time {
+                self.time_falls.get_or_insert(record.line);
+            }
+            self.time = time;
+        }
+    }
+
+    /// Whether some record has a time.
+    pub(crate) fn is_timed(&self) -> bool {
+        self.timed > 0
+    }
+
+    /// Line of the first record that may not be in order; `None`: the file is in order. `numbered`: every client's record has
+    /// an index.
+    pub(crate) fn falls(&self, numbered: bool) -> Option<u32> {
+        if numbered { self.index_falls } else { self.time_falls.or(self.index_falls) }
+    }
+}
+
+/// Whether every record of a client has an index.
+fn are_numbered(records: &[Record], clients: &Clients, numbered: &Numbered) -> bool {
+    let mut from = 0;
+    let gaps = numbered
+        .ranges
+        .iter()
+        .map(|range| range.start..range.end)
+        .chain(std::iter::once(records.len() as u64..u64::MAX));
+    !numbered.is_empty()
+        && gaps.into_iter().all(|range| {
+            let place = |position: u64| usize::try_from(position).map_or(records.len(), |at| at.min(records.len()));
+            let gap = place(from)..place(range.start);
+            from = range.end;
+            !records[gap].iter().any(|record| clients.has(&record.process))
+        })
+}
+
+/// What the indices of a file are.
+#[derive(Clone, Copy, PartialEq)]
+enum Indices {
+    /// Each is of one event: they order the file.
+    OfEvents,
+    /// An invocation shares its index with its completion: they name operations, and order nothing.
+    OfOperations,
+    /// They start anew, or some records have none.
+    Anew,
+}
+
+fn indices(records: &[Record], clients: &Clients) -> Indices {
+    let of_clients = records.iter().zip(0_u32..).filter(|(record, _)| clients.has(&record.process));
+    let mut sorted: Vec<(u64, u32)> = of_clients.map(|(record, at)| (record.index, at)).collect();
+    sorted.sort_unstable();
+    let mut found = Indices::OfEvents;
+    for same in sorted.chunk_by(|one, other| one.0 == other.0) {
+        match same {
+            [_] => {}
+            [(_, one), (_, other)] => {
+                let (one, other) = (&records[*one as usize], &records[*other as usize]);
+                let is_pair = one.process == other.process
+                    && one.f == other.f
+                    && (one.kind == EventType::Invoke) != (other.kind == EventType::Invoke);
+                if !is_pair {
+                    return Indices::Anew;
+                }
+                found = Indices::OfOperations;
+            }
+            _ => return Indices::Anew,
+        }
+    }
+    found
+}
+
+const UNKNOWN_ORDER: &str = "so the order between processes is unknown";
+
+/// Brings the records into order; notes say what was done.
+pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
+    if recording.no_real_time {
+        return;
+    }
+    if recording.records.iter().find_map(|record| record.time).is_some_and(|time| time >= UNIX)
+        && let Some(start) = recording.records.iter().filter_map(|record| record.time).min()
+        && let Some(date) = date(start)
+    {
+        recording.notes.push(format!("Times are shown relative to {date}."));
+    }
+    let mut order = Order::default();
+    let clients = ClientsOf::new(&recording.records);
+    recording.records.iter().filter(|record| clients.has(&record.process)).for_each(|record| order.see(record));
+    let clients = &clients.finish();
+    let records = &mut recording.records;
+    let all_numbered = are_numbered(records, clients, numbered);
+    let indices = match order.index_falls {
+        None if all_numbered => Indices::OfEvents,
+        _ if numbered.is_empty() => Indices::OfOperations,
+        _ if all_numbered => indices(records, clients),
+        _ => Indices::Anew,
+    };
+    recording.reading.paired_by_index = all_numbered && indices == Indices::OfOperations;
+    if indices == Indices::OfEvents {
+        if order.index_falls.is_some() {
+            let mut keys = keys(records, |record| clients.has(&record.process).then_some(record.index));
+            keys.sort_unstable();
+            put(records, keys.into_iter().map(|(_, at)| at).collect());
+            recording.notes.push("The records were sorted by their index.".to_owned());
+        }
+        if order.time_falls.is_some() || order.index_falls.is_some() {
+            recording.notes.extend(disagreement(&recording.records, clients));
+        }
+        return;
+    }
+    let is_timed = order.timed == order.clients;
+    match order.time_falls {
+        Some(_) if is_timed => by_time(recording, clients),
+        Some(line) => {
+            recording.no_real_time = true;
+            recording.notes.push(format!(
+                "Line {line}: this record has an earlier time than the previous record, and some records have no \
+                 time, {UNKNOWN_ORDER}."
+            ));
+        }
+        None if indices == Indices::Anew && !is_timed => {
+            if let Some(line) = order.index_falls {
+                recording.no_real_time = true;
+                recording.notes.push(format!(
+                    "Line {line}: the index restarts, and some records have no time, {UNKNOWN_ORDER}. Give each record a \
+                     time or a unique index."
+                ));
+            }
+        }
+        None if order.timed == 0 && numbered.is_empty() => {
+            let mut apart = Apart::default();
+            let of_clients = recording.records.iter().filter(|record| clients.has(&record.process));
+            of_clients.for_each(|record| apart.see(&record.process));
+            recording.notes.extend(apart.note());
+        }
+        None => {}
+    }
+    // What explanations name has to be found again: numbers that several operations share would not be.
+    let moved = order.time_falls.is_some() && is_timed;
+    let is_renumbered = match indices {
+        _ if numbered.is_empty() => moved,
+        Indices::Anew => order.index_falls.is_some(),
+        _ => !rise(&recording.records, clients),
+    };
+    if is_renumbered {
+        recording.reading.paired_by_index = false;
+        (0..).zip(&mut recording.records).for_each(|(at, record)| record.index = at);
+        recording
+            .notes
+            .push("The records were renumbered in the order in which they are checked, starting at 0.".to_owned());
+    }
+}
+
+/// Clients whose places in a file are remembered.
+const APART_MAX: usize = 4096;
+/// What is said of a file without any order of its own whose clients stand one after the other.
+const APART: &str = "The records are grouped by process and have neither an index nor a time, so they are checked in file \
+                     order. If this file joins the logs of several clients, give each record an index or a time.";
+
+/// Watches whether the records of each client stand together, as when logs of several were put one after the other.
+#[derive(Debug, Default)]
+pub(crate) struct Apart {
+    /// Records of each client so far.
+    seen: BTreeMap<Process, u64>,
+    last: Option<(Process, u64)>,
+    busy: u64,
+    mixed: bool,
+}
+
+impl Apart {
+    /// Takes the next record of a client.
+    pub(crate) fn see(&mut self, process: &Process) {
+        if self.mixed {
+            return;
+        }
+        match &mut self.last {
+            Some((last, count)) if last == process => *count += 1,
+            last => {
+                if let Some((last, count)) = last.replace((process.clone(), 1)) {
+                    self.seen.insert(last, count);
+                }
+                self.mixed = self.seen.contains_key(process) || self.seen.len() >= APART_MAX;
+            }
+        }
+        // Two operations and more.
+        self.busy += u64::from(self.last.as_ref().is_some_and(|(_, count)| *count == 4));
+    }
+
+    /// What a reader should know, if they do and several have more than one operation.
+    pub(crate) fn note(&self) -> Option<String> {
+        (!self.mixed && self.busy > 1).then(|| APART.to_owned())
+    }
+}
+
+/// Whether later operations of a process have larger indices, as models take them.
+fn rise(records: &[Record], clients: &Clients) -> bool {
+    let mut last: ByProcess<'_, Option<u64>> = ByProcess::default();
+    let begun = |record: &&Record| record.kind == EventType::Invoke && clients.has(&record.process);
+    records.iter().filter(begun).all(|record| {
+        let before = last.of(&record.process).map(|last| last.replace(record.index));
+        before.flatten() < Some(record.index)
+    })
+}
+
+/// Each record with what it is ordered by: its own, or that of the one before.
+fn keys(records: &[Record], key: impl Fn(&Record) -> Option<u64>) -> Vec<(u64, u32)> {
+    let mut last = 0;
+    let with_last = |(record, at): (&Record, u32)| {
+        last = key(record).unwrap_or(last);
+        (last, at)
+    };
+    records.iter().zip(0..).map(with_last).collect()
+}
+
+/// Puts the records into an order of their positions.
+pub(crate) fn put(records: &mut [Record], mut order: Vec<u32>) {
+    for start in 0..order.len() {
+        // Round each cycle: the record that is in the way goes on to where the next one is taken from.
+        let mut at = start;
+        while order[at] as usize != start {
+            let from = order[at] as usize;
+            records.swap(at, from);
+            order[at] = at as u32;
+            at = from;
+        }
+        order[at] = at as u32;
+    }
+}
+
+/// Orders by time. Where the clock of a process went back, its records are in the order of the file, and others can't be
+/// compared with them.
+fn by_time(recording: &mut Recording, clients: &Clients) {
+    let records = &mut recording.records;
+    if is_newest_first(records, clients) {
+        records.reverse();
+    }
+    if let Some((line, before)) = steps_back(records, clients)
+        && alternate(records, clients)
+    {
+        let back = format!(
+            "Line {line}: the clock went backward: this record has an earlier time than line {before} of the same process"
+        );
+        let note = if is_one_log(records, clients) {
+            format!("{back}. The records are checked in file order.")
+        } else {
+            recording.no_real_time = true;
+            format!("{back}, {UNKNOWN_ORDER}. Give each record an index, or use a monotonic clock.")
+        };
+        recording.notes.push(note);
+        return;
+    }
+    recording.reading.tied = sort_by_time(records);
+    recording.notes.push("The records were sorted by their time.".to_owned());
+}
+
+/// Sorts records by time. Returns whether the order of some records with equal times had to be chosen arbitrarily.
+pub(crate) fn sort_by_time(records: &mut [Record]) -> bool {
+    let mut order = keys(records, |record| record.time);
+    order.sort_unstable();
+    let mut tied = false;
+    for same in order.chunk_by_mut(|one, other| one.0 == other.0).filter(|same| same.len() > 1) {
+        tied |= beginnings_first(records, same);
+    }
+    put(records, order.into_iter().map(|(_, at)| at).collect());
+    tied
+}
+
+/// Of records with one time, the order in which most operations overlap. Whether some that may overlap still do not.
+fn beginnings_first(records: &[Record], same: &mut [(u64, u32)]) -> bool {
+    let time = same[0].0;
+    let mut waiting: BTreeMap<(&Process, u32), VecDeque<u32>> = BTreeMap::new();
+    for (_, at) in same.iter() {
+        let process = &records[*at as usize].process;
+        // Without a process each record is on its own.
+        let own = if *process == Process::Unnamed { at + 1 } else { 0 };
+        waiting.entry((process, own)).or_default().push_back(*at);
+    }
+    let mut queues: Vec<VecDeque<u32>> = waiting.into_values().collect();
+    let is_tied = queues.len() > 1;
+    queues.sort_by_cached_key(|queue| queue[0]);
+    let mut put = same.iter_mut();
+    let mut place = |at: u32| *put.next().expect("there are as many places as records") = (time, at);
+    let begins = |at: u32| records[at as usize].kind == EventType::Invoke;
+    let (mut ended, mut tied) = (false, false);
+    while !queues.is_empty() {
+        for queue in &mut queues {
+            if let Some(at) = queue.pop_front_if(|at| begins(*at)) {
+                place(at);
+                tied |= ended;
+            }
+        }
+        for queue in &mut queues {
+            if let Some(at) = queue.pop_front_if(|at| !begins(*at)) {
+                place(at);
+                ended = true;
+            }
+        }
+        queues.retain(|queue| !queue.is_empty());
+    }
+    tied && is_tied
+}
+
+/// The first record whose time is before that of the one before of its process, and that one, as lines.
+fn steps_back(records: &[Record], clients: &Clients) -> Option<(u32, u32)> {
+    let mut last: ByProcess<'_, (u64, u32)> = ByProcess::default();
+    records.iter().filter(|record| clients.has(&record.process)).find_map(|record| {
+        let time = record.time?;
+        let before = std::mem::replace(last.of(&record.process)?, (time, record.line));
+        (time < before.0).then_some((record.line, before.1))
+    })
+}
+
+/// Whether the file goes backward, as viewers of logs save it: by the times of each process, or where they are equal, by
+/// completions that come before their invocations.
+fn is_newest_first(records: &[Record], clients: &Clients) -> bool {
+    let mut last: ByProcess<'_, Option<u64>> = ByProcess::default();
+    let (mut back, mut forth) = (0_u64, 0_u64);
+    for record in records.iter().filter(|record| clients.has(&record.process)) {
+        let before = last.of(&record.process).and_then(|last| std::mem::replace(last, record.time));
+        back += u64::from(before > record.time);
+        forth += u64::from(before.is_some() && before < record.time);
+    }
+    if back == forth { !alternate(records, clients) } else { back > forth }
+}
+
+/// Whether the records of each process begin and end its operations in turn.
+fn alternate(records: &[Record], clients: &Clients) -> bool {
+    let mut open: ByProcess<'_, bool> = ByProcess::default();
+    records.iter().filter(|record| clients.has(&record.process)).all(|record| {
+        let begins = record.kind == EventType::Invoke;
+        open.of(&record.process).is_none_or(|open| std::mem::replace(open, begins) != begins)
+    })
+}
+
+/// Whether one recorder wrote the file, whose clock went back: there is one client, or time falls once, and several clients
+/// have records on both sides of that.
+fn is_one_log(records: &[Record], clients: &Clients) -> bool {
+    let of_clients: Vec<&Record> = records.iter().filter(|record| clients.has(&record.process)).collect();
+    if of_clients.iter().all(|record| record.process == of_clients[0].process) {
+        return true;
+    }
+    let mut falls = (1..of_clients.len()).filter(|at| of_clients[*at].time < of_clients[at - 1].time);
+    let (Some(fall), None) = (falls.next(), falls.next()) else { return false };
+    let mut before: ByProcess<'_, bool> = ByProcess::default();
+    for record in &of_clients[..fall] {
+        if let Some(seen) = before.of(&record.process) {
+            *seen = true;
+        }
+    }
+    let mut both = 0;
+    for record in &of_clients[fall..] {
+        both += u32::from(before.of(&record.process).is_some_and(std::mem::take));
+    }
+    both > 1
+}
+
+/// A process while records in the order of their indices go by.
+#[derive(Clone, Copy, Default)]
+struct Told {
+    /// Time and line of its last record.
+    last: (u64, u32),
+    /// Of the operations that were over when its own began: the latest beginning, with its line.
+    over: (u64, u32),
+    began: u64,
+}
+
+/// The first place where the times contradict the indices, as a sentence: in one process, or an operation that by its times was
+/// over before another began, though its index says that it began after the end of that. Times that are a little out of order
+/// between processes contradict nothing: each client takes its own before it reaches the recorder.
+fn disagreement(records: &[Record], clients: &Clients) -> Option<String> {
+    let mut processes: ByProcess<'_, Told> = ByProcess::default();
+    let mut over = (0, 0);
+    for record in records.iter().filter(|record| clients.has(&record.process)) {
+        let (Some(time), Some(process)) = (record.time, processes.of(&record.process)) else { continue };
+        let before = if time < process.last.0 {
+            process.last
+        } else if record.kind != EventType::Invoke && time < process.over.0 {
+            process.over
+        } else {
+            process.last = (time, record.line);
+            if record.kind == EventType::Invoke {
+                (process.over, process.began) = (over, time);
+            } else if process.began > over.0 {
+                over = (process.began, record.line);
+            }
+            continue;
+        };
+        return Some(format!(
+            "Line {}: this record follows line {} by its index but precedes it by its time. The index decides the \
+             order. To order by time instead, add `--map index=`.",
+            record.line, before.1
+        ));
+    }
+    None
+}

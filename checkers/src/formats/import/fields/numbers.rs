@@ -1,0 +1,217 @@
+//! Keys and values of application logs are compared as text: `007` is not `7`, and `1.10` is not `1.1`.
+//!
+//! A text becomes an integer or a float only if the number prints as the same text again. Two values are then equal
+//! exactly when their texts are equal, whether or not the file quoted them. [`settle`] makes the exceptions that depend on
+//! the complete history.
+
+use std::collections::BTreeMap;
+
+use super::functions::{is_read, returns_value};
+use crate::history::event::EventType;
+use crate::history::recording::Record;
+use crate::history::recording::datum::Datum;
+
+/// A number by its value: the sign, the digits without leading and trailing zeros, and the power of ten.
+type Decimal = (bool, String, i64);
+
+/// Parses a decimal number, with or without an exponent.
+fn decimal(text: &str) -> Option<Decimal> {
+    let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
+    if !unsigned.starts_with(|first: char| first.is_ascii_digit()) {
+        return None;
+    }
+    let (mantissa, exponent) = match unsigned.split_once(['e', 'E']) {
+        Some((mantissa, exponent)) => (mantissa, i64::from(exponent.parse::<i32>().ok()?)),
+        None => (unsigned, 0),
+    };
+    let (integer, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    if !integer.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    let digits = format!("{integer}{fraction}");
+    let trimmed = digits.trim_end_matches('0');
+    let exponent = exponent - fraction.len() as i64 + (digits.len() - trimmed.len()) as i64;
+    Some(match trimmed.trim_start_matches('0') {
+        "" => (false, String::new(), 0),
+        digits => (text.starts_with('-'), digits.to_owned(), exponent),
+    })
+}
+
+/// The value of a text that is a number. The spelling is preserved.
+pub(crate) fn number(text: &str) -> Option<Datum> {
+    let is_canonical = matches!(text.as_bytes(), [b'0'] | [b'1'..=b'9', ..] | [b'-', b'1'..=b'9', ..]);
+    if is_canonical && let Some(integer) = whole(text.as_bytes()) {
+        return Some(Datum::Int(integer));
+    }
+    decimal(text)?;
+    Some(match text.parse::<f64>() {
+        Ok(float) if format!("{float:?}") == text => Datum::Float(float),
+        _ => Datum::Exact(text.into()),
+    })
+}
+
+/// Whether the text is a common way to print a missing value.
+pub(crate) fn is_nil(text: &str) -> bool {
+    matches!(text, "" | "nil" | "null" | "NULL" | "None" | "(nil)" | "<nil>" | "(null)" | "<null>")
+        || matches!(text, "undefined" | "<none>" | "Optional.empty" | "N/A" | "NaN" | "\\N" | "-")
+}
+
+/// Applies a function to every scalar in a value, including the keys of maps.
+fn for_scalars(value: &mut Datum, change: &mut impl FnMut(&mut Datum)) {
+    match value {
+        Datum::List(items) => items.iter_mut().for_each(|item| for_scalars(item, change)),
+        Datum::Set(items) => {
+            items.iter_mut().for_each(|item| for_scalars(item, change));
+            items.sort();
+        }
+        Datum::Map(entries) => {
+            for (key, value) in entries.iter_mut() {
+                for_scalars(key, change);
+                for_scalars(value, change);
+            }
+            entries.sort();
+        }
+        scalar => change(scalar),
+    }
+}
+
+/// Makes a quoted number equal to the same number without quotes.
+pub(crate) fn unquote(value: &mut Datum) {
+    for_scalars(value, &mut |scalar| {
+        if let Datum::Str(text) = scalar
+            && let Some(number) = number(text)
+        {
+            *scalar = number;
+        }
+    });
+}
+
+fn is_number(value: &Datum) -> bool {
+    matches!(value, Datum::Int(_) | Datum::Float(_) | Datum::Exact(_))
+}
+
+/// The integer that a number such as `007` or `7.0` stands for.
+fn as_integer(value: &Datum) -> Option<i64> {
+    let (is_negative, digits, exponent) = decimal(&Some(value).filter(|value| is_number(value))?.to_string())?;
+    let digits: i64 = if digits.is_empty() { 0 } else { digits.parse().ok()? };
+    let magnitude = digits.checked_mul(10_i64.checked_pow(u32::try_from(exponent).ok()?)?)?;
+    Some(if is_negative { -magnitude } else { magnitude })
+}
+
+fn to_integer(value: &mut Datum) {
+    if !matches!(value, Datum::Int(_))
+        && let Some(integer) = as_integer(value)
+    {
+        *value = Datum::Int(integer);
+    }
+}
+
+fn is_result(record: &Record) -> bool {
+    record.kind == EventType::Ok && returns_value(&record.f)
+}
+
+/// Adjusts the numbers of a complete history to its functions, and returns warnings.
+///
+/// `has_result_field` says that results and arguments come from different fields.
+pub(crate) fn settle(records: &mut [Record], has_result_field: bool) -> Vec<String> {
+    let has = |functions: &[&str]| records.iter().any(|record| functions.contains(&&*record.f));
+    let reads_lists = records.iter().any(|record| is_result(record) && record.value.items().is_some());
+    let concatenates = has(&["append"]) && !reads_lists && records.iter().any(|record| is_read(&record.f));
+    let calculates =
+        has(&["inc", "incr", "increment", "dec", "decr", "decrement", "transfer", "extract-min", "extract-max"])
+            || has(&["delete-min", "delete-max"])
+            || (has(&["add"]) && !reads_lists && records.iter().any(is_result));
+    if concatenates {
+        for record in records.iter_mut() {
+            if is_number(&record.value) {
+                record.value = Datum::text(&record.value.to_string());
+            } else if record.value.is_nil() && is_result(record) {
+                record.value = Datum::text("");
+            }
+        }
+    } else if calculates {
+        records.iter_mut().for_each(|record| for_scalars(&mut record.value, &mut to_integer));
+    } else {
+        let is_apart = |record: &Record| has_result_field && is_result(record);
+        let column = |results: bool| records.iter().filter(move |record| is_apart(record) == results);
+        if [false, true].into_iter().all(|results| is_uniform(column(results).map(|record| &record.value))) {
+            records.iter_mut().for_each(|record| to_integer(&mut record.value));
+        }
+    }
+    let keys = two_spellings(records, "key", |record| record.key.as_ref());
+    keys.into_iter().chain(two_spellings(records, "value", |record| Some(&record.value))).collect()
+}
+
+/// Whether a column has only integers, all written as `7` or all written as `7.0`.
+///
+/// Data frame libraries write an integer column that has empty cells in the second way.
+fn is_uniform<'r>(column: impl Iterator<Item = &'r Datum>) -> bool {
+    let mut as_floats = None;
+    column.filter(|value| is_number(value)).all(|value| match value {
+        Datum::Int(_) => !*as_floats.get_or_insert(false),
+        Datum::Float(float) => float.fract() == 0.0 && float.is_sign_positive() && *as_floats.get_or_insert(true),
+        _ => false,
+    })
+}
+
+/// A warning about the first number that the history spells in two ways.
+fn two_spellings(records: &[Record], role: &str, get: fn(&Record) -> Option<&Datum>) -> Option<String> {
+    let numbers = || records.iter().filter_map(|record| Some((record.line, get(record).filter(|it| is_number(it))?)));
+    let mut unusual: BTreeMap<Decimal, (u32, &Datum)> = BTreeMap::new();
+    for (line, value) in numbers().filter(|(_, value)| !matches!(value, Datum::Int(_))) {
+        if let Some(number) = decimal(&value.to_string()) {
+            unusual.entry(number).or_insert((line, value));
+        }
+    }
+    if unusual.is_empty() {
+        return None;
+    }
+    numbers().find_map(|(line, value)| {
+        let (other_line, other) = unusual.get(&decimal(&value.to_string())?).filter(|(_, other)| *other != value)?;
+        Some(format!(
+            "warning: the {role}s {value} (line {line}) and {other} (line {other_line}) are the same number in two \
+             spellings. They are compared as text, so they count as different {role}s."
+        ))
+    })
+}
+
+/// A whole number in decimal digits, if it fits.
+pub(crate) fn whole(token: &[u8]) -> Option<i64> {
+    let (negative, digits) = match token {
+        [b'-', digits @ ..] => (true, digits),
+        [b'+', digits @ ..] => (false, digits),
+        digits => (false, digits),
+    };
+    if digits.is_empty() {
+        return None;
+    }
+    let mut number = 0_i64;
+    for byte in digits {
+        let digit = i64::from(byte.wrapping_sub(b'0'));
+        if digit > 9 {
+            return None;
+        }
+        // Downwards: the smallest number has no opposite.
+        number = number.checked_mul(10)?.checked_sub(digit)?;
+    }
+    if negative { Some(number) } else { number.checked_neg() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_keeps_its_spelling() {
+        for text in ["7", "007", "+7", "-0", "7.0", "1.1", "1.10", "1e3", "12345e678", "99999999999999999999"] {
+            assert_eq!(number(text).map(|value| value.to_string()).as_deref(), Some(text));
+        }
+        assert_eq!(["1.2.3", "e5", "1e", "-", "7 ", "inf"].map(number), [const { None }; 6]);
+    }
+
+    #[test]
+    fn arithmetic_ignores_the_spelling() {
+        let integers = ["007", "+7", "7.0", "0.7e1", "-70e-1", "7.5", "1e30"].map(|text| as_integer(&number(text)?));
+        assert_eq!(integers, [Some(7), Some(7), Some(7), Some(7), Some(-7), None, None]);
+    }
+}

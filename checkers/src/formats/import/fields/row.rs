@@ -1,0 +1,143 @@
+//! One record of a file as named cells, before the cells have a meaning. CSV, JSON and EDN readers all produce rows.
+
+use std::collections::BTreeMap;
+
+use super::roles::{Role, normalize, suggested_role};
+use crate::formats::import::source::{Parsed, wrong};
+use crate::history::recording::datum::Datum;
+use crate::history::recording::names::Names;
+
+/// The maximum number of different field names in one history.
+pub(crate) const FIELDS_MAX: usize = 1024;
+
+/// A field of the file.
+#[derive(Debug)]
+pub(crate) struct Field {
+    /// The name in the file. A nested field has a dotted name, such as `Input.Key`.
+    pub(crate) name: Box<str>,
+    /// Whether the name is written the same way in a JSON string and in an EDN keyword.
+    is_simple: bool,
+    /// The last part of the name, normalized.
+    pub(crate) word: String,
+    /// The field that contains this field.
+    pub(crate) parent: Option<usize>,
+    /// The role that the name suggests, with its rank.
+    pub(crate) suggested: Option<(Role, u8)>,
+}
+
+/// The fields of a history, numbered in the order of their first appearance.
+#[derive(Debug, Default)]
+pub(crate) struct Fields {
+    pub(crate) all: Vec<Field>,
+    numbers: BTreeMap<Box<str>, usize>,
+    /// The fields of the previous row. The next row usually has the same fields in the same order.
+    previous: Vec<usize>,
+    /// Interned texts of the file.
+    pub(crate) names: Names,
+}
+
+impl Fields {
+    /// The number of the field that is at `position` in its row. `at` is the byte offset for an error.
+    pub(crate) fn number(&mut self, name: &str, position: usize, at: usize) -> Parsed<usize> {
+        if let Some(&field) = self.previous.get(position)
+            && *self.all[field].name == *name
+        {
+            return Ok(field);
+        }
+        if position >= FIELDS_MAX {
+            return too_many(at);
+        }
+        let field = self.find_or_add(name, name, None, at)?;
+        self.previous.resize(self.previous.len().max(position + 1), field);
+        self.previous[position] = field;
+        Ok(field)
+    }
+
+    /// The field that the previous row had at `position`, with the length of its name, if `bytes` start with that name.
+    ///
+    /// This spares the readers from parsing and validating the same names in every record.
+    pub(crate) fn predicted(&self, position: usize, bytes: &[u8]) -> Option<(usize, usize)> {
+        let field = *self.previous.get(position)?;
+        let Field { name, is_simple, .. } = &self.all[field];
+        (*is_simple && bytes.starts_with(name.as_bytes())).then_some((field, name.len()))
+    }
+
+    /// The number of a field inside another field.
+    pub(crate) fn nested(&mut self, parent: usize, name: &str, at: usize) -> Parsed<usize> {
+        let path = format!("{}.{name}", self.all[parent].name);
+        self.find_or_add(&path, name, Some(parent), at)
+    }
+
+    fn find_or_add(&mut self, path: &str, name: &str, parent: Option<usize>, at: usize) -> Parsed<usize> {
+        if let Some(field) = self.numbers.get(path) {
+            return Ok(*field);
+        }
+        if self.all.len() == FIELDS_MAX {
+            return too_many(at);
+        }
+        let word = normalize(name);
+        self.numbers.insert(path.into(), self.all.len());
+        let is_simple =
+            !path.is_empty() && path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+        self.all.push(Field { name: path.into(), is_simple, suggested: suggested_role(&word), word, parent });
+        Ok(self.all.len() - 1)
+    }
+
+    /// Whether the field's texts repeat so often that they should share their memory.
+    pub(crate) fn repeats(&self, field: usize) -> bool {
+        let role = self.all[field].suggested.map(|(role, _)| role);
+        matches!(role, Some(Role::Process | Role::Function | Role::Outcome | Role::Key | Role::Node))
+    }
+}
+
+fn too_many<T>(at: usize) -> Parsed<T> {
+    wrong(at, format!("the history has more than {FIELDS_MAX} fields\nhelp: give all records the same field names"))
+}
+
+/// The value of one field in one row.
+#[derive(Clone, Debug)]
+pub(crate) struct Cell {
+    pub(crate) field: usize,
+    /// The byte offset of the value from the start of the row.
+    pub(crate) at: usize,
+    pub(crate) value: Datum,
+}
+
+/// One record of the file.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Row {
+    pub(crate) cells: Vec<Cell>,
+    /// The line on which the row starts, from 1.
+    pub(crate) line: u64,
+    /// The number of bytes before the row on that line.
+    pub(crate) column: usize,
+    /// The byte offsets of the newlines inside the row.
+    pub(crate) newlines: Vec<usize>,
+    /// Whether the row comes from a table, where values have no types.
+    pub(crate) is_text: bool,
+    /// Whether a comma in a time is a decimal comma.
+    pub(crate) has_decimal_comma: bool,
+    /// Set for the last row of a table if it has no line end, so that its last cell may be incomplete.
+    pub(crate) unterminated: Option<Unterminated>,
+}
+
+/// Facts about the last cell of a row without a line end.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Unterminated {
+    /// Whether an earlier cell of the same column is longer.
+    pub(crate) is_short: bool,
+}
+
+impl Row {
+    pub(crate) fn get(&self, field: usize) -> Option<&Datum> {
+        self.cells.iter().find(|cell| cell.field == field).map(|cell| &cell.value)
+    }
+
+    /// The line and the column, both from 1, of a byte offset in the row.
+    pub(crate) fn place(&self, at: usize) -> (u64, usize) {
+        match self.newlines.partition_point(|newline| *newline < at) {
+            0 => (self.line, self.column + at + 1),
+            lines => (self.line + lines as u64, at - self.newlines[lines - 1]),
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Facts about a history that its records cannot express. `hearsay convert` writes them into the first record, so that the
+//! converted history gets the same verdict as the original.
+
+use crate::history::recording::Recording;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::interpretation::NilReads;
+
+/// The content of the field `hearsay`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Hints {
+    /// Only the order within each session is known.
+    pub(crate) sessions_only: bool,
+    /// The order of records with equal times was chosen arbitrarily.
+    pub(crate) tied: bool,
+    /// The values look like pairs of a key and a value, but they are not.
+    pub(crate) unkeyed: bool,
+    /// The result of a read that returned nil is unknown, as in Knossos.
+    pub(crate) nil_reads_unknown: bool,
+}
+
+impl Hints {
+    fn flags(&mut self) -> [(&'static str, &mut bool); 4] {
+        [
+            ("nil-reads-unknown", &mut self.nil_reads_unknown),
+            ("sessions-only", &mut self.sessions_only),
+            ("tied", &mut self.tied),
+            ("unkeyed", &mut self.unkeyed),
+        ]
+    }
+
+    pub(crate) fn parse(value: &Datum) -> Hints {
+        let mut hints = Hints::default();
+        for (name, flag) in hints.flags() {
+            *flag = value.get(name) == Some(&Datum::Bool(true));
+        }
+        hints
+    }
+
+    /// The value of the field. Returns `None` if no hint is set.
+    pub(crate) fn to_datum(mut self) -> Option<Datum> {
+        let set = self.flags().into_iter().filter(|(_, flag)| **flag);
+        let entries: Vec<_> = set.map(|(name, _)| (Datum::keyword(name), Datum::Bool(true))).collect();
+        (!entries.is_empty()).then_some(Datum::Map(entries))
+    }
+
+    pub(crate) fn apply(self, recording: &mut Recording) {
+        recording.no_real_time |= self.sessions_only;
+        recording.reading.tied |= self.tied;
+        recording.reading.nil_reads = self.nil_reads_unknown.then_some(NilReads::Unknown);
+    }
+}
+
+/// The field in which `hearsay convert` records what the target format cannot express.
+pub(crate) const HINTS_FIELD: &str = "hearsay";

@@ -1,0 +1,54 @@
+//! The options of an import.
+
+use super::fields::roles::FieldMap;
+use super::fields::time::TimeUnit;
+use crate::history::recording::format::Format;
+
+/// How to read a file.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ImportOptions {
+    /// The format; `None`: guessed from the file.
+    pub format: Option<Format>,
+    /// Whether values are pairs `[key value]` (see [`Recording::split_keys`](crate::history::recording::Recording::split_keys)); `None`: if they look like it.
+    pub keyed: Option<bool>,
+}
+
+/// How to read a history.
+///
+/// ```
+/// use hearsay_checkers::import::Settings;
+///
+/// let file = "who,op,value,t0,t1\n1,write,5,10,20\n2,read,5,30,40\n";
+/// let mut settings = Settings::default();
+/// settings.map = "process=who,start=t0,end=t1".parse()?;
+/// let imported = settings.read(&mut [("log.csv", &mut file.as_bytes())]).recording?;
+/// assert_eq!(imported.operations()?.all.len(), 2);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The format, and whether values are pairs of a key and a value.
+    pub options: ImportOptions,
+    /// Roles that override those inferred from the field names.
+    pub map: FieldMap,
+    /// The unit of numeric times. `None` infers it.
+    pub time_unit: Option<TimeUnit>,
+    /// The memory available for the history and for checking it. A larger history is refused.
+    pub memory_bytes_max: u64,
+    /// Whether to drop everything that a crash at the end of a file could have falsified. See [`Description::doubt`](crate::formats::import::importer::Description::doubt).
+    pub drops_doubtful: bool,
+}
+
+impl Default for Settings {
+    fn default() -> Settings {
+        ImportOptions::default().into()
+    }
+}
+
+impl From<ImportOptions> for Settings {
+    fn from(options: ImportOptions) -> Settings {
+        let map = FieldMap::default();
+        Settings { options, map, time_unit: None, memory_bytes_max: u64::MAX, drops_doubtful: false }
+    }
+}

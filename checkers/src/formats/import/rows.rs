@@ -1,0 +1,301 @@
+//! Reads the rows of CSV, JSON and EDN files, infers their mapping from a sample, and decodes them.
+
+use super::error::{ImportError, LoadError};
+use super::fields::roles::Role;
+use super::fields::row::{Fields, Row};
+use super::options::Settings;
+use super::schema::audit::{self, Audit, Context};
+use super::schema::clock::Clock;
+use super::schema::conventions::Habits;
+use super::schema::decode::{Decoded, Decoder};
+use super::schema::flatten::Nesting;
+use super::schema::mapping::{Layout, Mapping, Use};
+use super::schema::profile::Sample;
+use super::source::{Next, Source, Stop};
+use super::syntax::csv::Table;
+use super::syntax::jepsen_edn::{self, Piece};
+use super::syntax::json;
+use crate::history::recording::format::Format;
+
+/// The number of rows from which the mapping is inferred, shared among all files.
+const SAMPLE_ROWS: usize = 10_000;
+/// The number of rows that suffices to recognize Jepsen's field names.
+const JEPSEN_SAMPLE_ROWS: usize = 8;
+/// The sample also ends after this many bytes, because single rows can be large.
+const SAMPLE_BYTES: u64 = 1 << 20;
+/// The fields of Jepsen's and Hearsay's own histories.
+const JEPSEN_FIELDS: [&str; 9] = ["type", "f", "value", "process", "time", "index", "key", "node", "error"];
+
+/// Reads the rows of one file.
+#[derive(Debug)]
+enum Reader {
+    Table(Box<Table>),
+    /// JSON or EDN. `inside` is the bracket that closes the open list of records.
+    Forms {
+        format: Format,
+        inside: Option<u8>,
+    },
+}
+
+/// A file of rows.
+pub(crate) struct RowFile<'r> {
+    pub(crate) source: Source<'r>,
+    reader: Reader,
+    /// Rows that were read for the sample, last first.
+    sampled: Vec<Row>,
+    is_done: bool,
+    /// The line of a last record that is incomplete.
+    pub(crate) cut_off: Option<u64>,
+    /// Whether the list of records lacks its closing bracket.
+    pub(crate) is_unclosed: bool,
+}
+
+impl<'r> RowFile<'r> {
+    pub(crate) fn open(
+        mut source: Source<'r>,
+        format: Format,
+        settings: &Settings,
+    ) -> Result<RowFile<'r>, ImportError> {
+        let reader = match format {
+            Format::Csv => Reader::Table(Box::new(Table::open(&mut source, &settings.map)?)),
+            _ => Reader::Forms { format, inside: None },
+        };
+        Ok(RowFile { source, reader, sampled: Vec::new(), is_done: false, cut_off: None, is_unclosed: false })
+    }
+
+    fn is_edn(&self) -> bool {
+        matches!(self.reader, Reader::Forms { format: Format::Edn, .. })
+    }
+
+    /// Reads the next row from the file. Returns `false` at its end.
+    fn read(&mut self, fields: &mut Fields, row: &mut Row) -> Result<bool, ImportError> {
+        let source = &mut self.source;
+        while !self.is_done {
+            let (format, inside) = match &mut self.reader {
+                Reader::Table(table) => {
+                    match table.next(source, fields, row)? {
+                        Next::Form(true) => return Ok(true),
+                        Next::Form(false) => {}
+                        Next::CutOff => self.cut_off = Some(row.line),
+                    }
+                    break;
+                }
+                Reader::Forms { format, inside } => (*format, inside),
+            };
+            let blank = source.next(|window, ended| match format {
+                Format::Json => json::blank(window, ended),
+                _ => jepsen_edn::blank(window, ended, &mut fields.names),
+            })?;
+            (row.line, row.column) = (source.line(), source.column());
+            let start = source.consumed();
+            let piece = match blank {
+                Next::CutOff => Next::CutOff,
+                Next::Form(()) => source.next(|window, ended| {
+                    row.cells.clear();
+                    match format {
+                        Format::Json => json::piece(window, ended, inside.is_some(), fields, row),
+                        _ => jepsen_edn::piece(window, ended, *inside, fields, row),
+                    }
+                })?,
+            };
+            match piece {
+                Next::Form(Piece::Row) => {
+                    row.newlines.clear();
+                    if source.line() > row.line {
+                        row.newlines.extend(memchr::memchr_iter(b'\n', source.form_since(start)));
+                    }
+                    (row.is_text, row.has_decimal_comma, row.unterminated) = (false, false, None);
+                    return Ok(true);
+                }
+                Next::Form(Piece::Open(close)) => *inside = Some(close),
+                Next::Form(Piece::Close) => *inside = None,
+                Next::Form(Piece::End) => break,
+                Next::CutOff if jepsen_edn::more_records(source.window()) => {
+                    let problem = "this record never ends\nhelp: close its brackets and quotes";
+                    return Err(source.error(0, problem.to_owned()));
+                }
+                Next::CutOff => {
+                    self.is_unclosed = source.window().trim_ascii().is_empty();
+                    self.cut_off = (!self.is_unclosed).then_some(row.line);
+                    break;
+                }
+            }
+        }
+        self.is_done = true;
+        Ok(false)
+    }
+
+    /// Reads the first rows, which [`Rows::next`] returns later.
+    fn read_sample(&mut self, fields: &mut Fields, rows_max: usize) -> Result<(), ImportError> {
+        let mut row = Row::default();
+        while self.sampled.len() < rows_max && self.source.consumed() < SAMPLE_BYTES && self.read(fields, &mut row)? {
+            self.sampled.push(std::mem::take(&mut row));
+            if self.sampled.len() == JEPSEN_SAMPLE_ROWS && is_jepsen(fields, self.is_edn()) {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether the fields are those of a Jepsen history. JSON needs `index`, too, which application logs rarely have.
+fn is_jepsen(fields: &Fields, is_edn: bool) -> bool {
+    let has = |name: &str| fields.all.iter().any(|field| *field.name == *name);
+    has("type") && (is_edn || (has("index") && has("f") && has("value")))
+}
+
+/// The state that all files of one history share.
+#[derive(Debug)]
+pub(crate) struct Rows {
+    pub(crate) fields: Fields,
+    pub(crate) decoder: Decoder,
+    nesting: Nesting,
+    sample: Sample,
+    row: Row,
+    is_edn: bool,
+}
+
+/// A row that [`Rows::next`] has decoded.
+pub(crate) struct Found {
+    pub(crate) records: Decoded,
+    /// Set if the file ends in the last cell of the row: the role of that cell, and whether the cell is short.
+    pub(crate) unterminated: Option<(Role, bool)>,
+}
+
+fn located(row: &Row, stop: Stop) -> ImportError {
+    let (at, problem) = match stop {
+        Stop::Wrong { at, problem } => (at, problem),
+        Stop::More => unreachable!("a row is complete before it is decoded"),
+    };
+    let (line, column) = row.place(at);
+    ImportError::Malformed { line, column, problem }
+}
+
+impl Rows {
+    /// Infers the mapping from the first rows of all files. Each file comes with its number.
+    pub(crate) fn new(files: &mut [(usize, RowFile<'_>)], settings: &Settings) -> Result<Rows, LoadError> {
+        let mut fields = Fields::default();
+        let rows_max = (SAMPLE_ROWS / files.len().max(1)).max(JEPSEN_SAMPLE_ROWS);
+        for (number, file) in files.iter_mut() {
+            file.read_sample(&mut fields, rows_max).map_err(|error| LoadError::in_file(*number, error))?;
+        }
+        let is_edn = files.iter().all(|(_, file)| file.is_edn());
+        let has_table = files.iter().any(|(_, file)| matches!(file.reader, Reader::Table(_)));
+        let is_textual = !is_edn && (has_table || !is_jepsen(&fields, false));
+        let mut nesting = Nesting::new(&settings.map, &fields, &mut files.iter().flat_map(|(_, file)| &file.sampled));
+        let mut sample = Sample::default();
+        // The first pass finds all wrappers, so that the second can expand those that were empty.
+        for (number, file) in files.iter_mut() {
+            for row in &mut file.sampled {
+                nesting.expand(row, &mut fields).map_err(|stop| LoadError::in_file(*number, located(row, stop)))?;
+            }
+        }
+        for (number, file) in files.iter_mut() {
+            for row in &mut file.sampled {
+                nesting.expand(row, &mut fields).map_err(|stop| LoadError::in_file(*number, located(row, stop)))?;
+                sample.add(row.clone());
+            }
+            file.sampled.reverse();
+        }
+        let mapping = Mapping::infer(&fields, &sample, &settings.map);
+        let decoder = Decoder {
+            clock: Clock {
+                scale: mapping.scale(&fields, &sample, settings.time_unit),
+                has_times: false,
+                user_unit: settings.time_unit,
+            },
+            audit: Audit::default(),
+            is_textual,
+            habits: Habits::of(&sample, &mapping),
+            used: vec![false; fields.all.len()],
+            hints: None,
+            has_operation_codes: false,
+            mapping,
+        };
+        Ok(Rows { fields, decoder, nesting, sample, row: Row::default(), is_edn })
+    }
+
+    pub(crate) fn layout(&self) -> Layout {
+        self.decoder.mapping.layout
+    }
+
+    /// Whether the history has only the fields of Jepsen's and Hearsay's own histories.
+    pub(crate) fn has_standard_fields(&self) -> bool {
+        self.fields.all.iter().all(|field| JEPSEN_FIELDS.contains(&&*field.name))
+    }
+
+    /// Checks that the mapping is sufficient to decode the rows.
+    pub(crate) fn check_start(&self, settings: &Settings) -> Result<(), LoadError> {
+        if self.sample.rows.is_empty() {
+            return Ok(());
+        }
+        audit::check_mapping(&self.fields, &self.decoder.mapping, &self.sample, &settings.map).map_err(|problem| {
+            // A misspelled field in `--map` is the more likely cause.
+            LoadError::Mapping(
+                audit::check_map(&self.fields, &self.decoder.mapping, &settings.map).err().unwrap_or(problem),
+            )
+        })
+    }
+
+    /// Checks that the mapping accounts for everything in the files.
+    pub(crate) fn check_end(&self, settings: &Settings, has_several_files: bool) -> Result<(), LoadError> {
+        let (fields, mapping, map) = (&self.fields, &self.decoder.mapping, &settings.map);
+        audit::check_map(fields, mapping, map).map_err(LoadError::Mapping)?;
+        let reports_success = self.decoder.habits.confirms_any();
+        let context = Context { fields, mapping, map, is_edn: self.is_edn, reports_success, has_several_files };
+        self.decoder.audit.finish(context).map_err(LoadError::Mapping)
+    }
+
+    /// Decodes the next row of a file.
+    pub(crate) fn next(&mut self, file: &mut RowFile<'_>, settings: &Settings) -> Result<Option<Found>, ImportError> {
+        match file.sampled.pop() {
+            Some(row) => self.row = row,
+            None if file.read(&mut self.fields, &mut self.row)? => {
+                self.nesting.expand(&mut self.row, &mut self.fields).map_err(|stop| located(&self.row, stop))?;
+            }
+            None => return Ok(None),
+        }
+        if self.fields.all.len() > self.decoder.mapping.uses.len() {
+            self.add_fields(settings);
+        }
+        let row = &mut self.row;
+        let role = |row: &Row| self.decoder.mapping.uses[row.cells.last()?.field].role();
+        let unterminated = row.unterminated.and_then(|last| Some((role(row)?, last.is_short)));
+        let is_empty = unterminated.is_some() && row.cells.last().is_some_and(|cell| cell.value.is_nil());
+        // An empty time or outcome is far more likely to be cut off than to be meant.
+        let is_cut_off = is_empty && unterminated.is_some_and(|(role, _)| role.is_time() || role == Role::Outcome);
+        match self.decoder.decode(row, &mut self.fields) {
+            Ok(records) if !is_cut_off => Ok(Some(Found { records, unterminated })),
+            Err(stop) if !is_in_last_cell(row, &stop) => Err(located(row, stop)),
+            _ => {
+                file.cut_off = Some(row.line);
+                Ok(None)
+            }
+        }
+    }
+
+    /// Extends the mapping to fields that first appear in the current row, such as an `error` after many successes.
+    fn add_fields(&mut self, settings: &Settings) {
+        self.sample.add(self.row.clone());
+        let mapping = Mapping::infer(&self.fields, &self.sample, &settings.map);
+        let known = &mut self.decoder.mapping;
+        for field in known.uses.len()..self.fields.all.len() {
+            let used = match mapping.uses[field].role() {
+                // The layout is already fixed.
+                Some(Role::Start | Role::End | Role::Duration) if mapping.layout != known.layout => Use::Leftover,
+                _ => mapping.uses[field],
+            };
+            known.uses.push(used);
+        }
+        self.decoder.used.resize(known.uses.len(), false);
+        if self.decoder.clock.scale.is_none() {
+            self.decoder.clock.scale = known.scale(&self.fields, &self.sample, settings.time_unit);
+        }
+    }
+}
+
+/// Whether an error can be the consequence of a file that ends in the middle of the row's last cell.
+fn is_in_last_cell(row: &Row, stop: &Stop) -> bool {
+    let Stop::Wrong { at, .. } = stop else { return false };
+    row.unterminated.is_some() && (*at == 0 || row.cells.last().is_some_and(|cell| cell.at == *at))
+}

@@ -1,0 +1,400 @@
+//! Refuses a history in which a role is empty while a leftover field could fill it.
+//!
+//! Ignoring such a field changes the verdict: without the key, all operations act on one register, and without the
+//! outcome, a timeout looks like a success. The error names the fields and the `--map` option that settles the question.
+
+use std::collections::BTreeSet;
+
+use super::mapping::{Layout, Mapping, Use};
+use super::profile::{Profile, Sample};
+use crate::formats::import::fields::functions;
+use crate::formats::import::fields::outcome::{self, Signal};
+use crate::formats::import::fields::roles::{FieldMap, Role, is_same_field, normalize};
+use crate::formats::import::fields::row::{Field, Fields};
+use crate::history::event::EventType;
+use crate::history::recording::Record;
+use crate::history::recording::datum::Datum;
+use crate::util::{suggest, text};
+
+/// The total number of values that are remembered to find out whether fields repeat them.
+const REMEMBERED_MAX: usize = 1 << 18;
+/// With fewer operations than this, a key or process can appear only once by chance.
+const OPERATIONS_FOR_REPEATS: u64 = 6;
+/// The number of field names in one message.
+const LISTED_MAX: usize = 8;
+
+/// Words in the names of fields that describe a request but cannot identify its key, process, value or outcome.
+#[rustfmt::skip]
+const METADATA_WORDS: [&str; 44] = [
+    "attempt", "attempts", "az", "bytes", "cache", "cached", "caller", "comment", "comments", "consistency", "correlation",
+    "datacenter", "dc", "debug", "duration", "elapsed", "env", "environment", "hostname", "ip", "latency", "length", "level",
+    "logger", "message", "msg", "note", "notes", "port", "region", "remark", "retried", "retries", "retry", "rtt", "run",
+    "service", "severity", "size", "span", "tag", "tags", "trace", "zone",
+];
+
+/// Names that suggest a key. In a Jepsen history, the key is normally part of the value, so only these names count.
+const KEY_WORDS: [&str; 12] =
+    ["object", "obj", "item", "name", "path", "resource", "row", "doc", "document", "slot", "cell", "reg"];
+
+/// Words in the names of fields that report how a request ended.
+const STATUS_WORDS: [&str; 10] =
+    ["rc", "code", "exit", "status", "state", "sqlstate", "ret", "result", "response", "retval"];
+
+/// Names that decide which of several candidates is suggested for a role.
+fn likely_names(role: Role) -> &'static [&'static str] {
+    match role {
+        Role::Process => &["who", "user", "user-id", "actor", "conn", "connection", "pid", "tid", "goroutine"],
+        Role::Key => &KEY_WORDS,
+        Role::Value | Role::Result => &["data", "body", "payload", "content", "request-body", "response-body"],
+        _ => &[],
+    }
+}
+
+fn is_metadata(field: &Field) -> bool {
+    field.word.split('-').any(|word| METADATA_WORDS.contains(&word))
+        || matches!(field.word.as_str(), "request-id" | "req-id" | "op-id")
+}
+
+/// Counts of the values that client records had in one leftover field.
+#[derive(Debug, Default)]
+struct Usage {
+    profile: Profile,
+    /// Values in successful reads.
+    in_reads: u64,
+    /// Values in successful reads that returned a value.
+    with_results: u64,
+    /// Values in operations that need an argument.
+    in_writes: u64,
+    /// Messages about a missing answer in operations that count as certainly failed.
+    in_failures: u64,
+    /// `false` in compare-and-set operations that count as successful.
+    in_swaps: u64,
+    /// Values in completions, until one repeats.
+    seen: BTreeSet<Datum>,
+    repeats: bool,
+}
+
+/// Watches the records of a history and their leftover fields.
+#[derive(Debug, Default)]
+pub(crate) struct Audit {
+    /// Indexed by field.
+    usages: Vec<Usage>,
+    remembered: usize,
+    rows: u64,
+    completions: u64,
+    unsuccessful: u64,
+    reads: u64,
+    reads_with_value: u64,
+    writes: u64,
+    writes_with_value: u64,
+    register_writes: u64,
+    transactions: u64,
+}
+
+/// The facts that [`Audit::finish`] needs besides the records.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Context<'a> {
+    pub(crate) fields: &'a Fields,
+    pub(crate) mapping: &'a Mapping,
+    pub(crate) map: &'a FieldMap,
+    /// Whether the history is EDN, where Jepsen's conventions apply.
+    pub(crate) is_edn: bool,
+    /// Whether an outcome field says explicitly that operations succeeded.
+    pub(crate) reports_success: bool,
+    /// Whether each file stands for one client.
+    pub(crate) has_several_files: bool,
+}
+
+impl Audit {
+    /// Takes the event of a client's row, or the completion if the row is a complete operation.
+    pub(crate) fn add_record(&mut self, record: &Record) {
+        let has_value = u64::from(!record.value.is_nil());
+        self.rows += 1;
+        self.completions += u64::from(record.kind != EventType::Invoke);
+        self.unsuccessful += u64::from(matches!(record.kind, EventType::Fail | EventType::Info));
+        if functions::needs_value(&record.f) {
+            self.writes += 1;
+            self.writes_with_value += has_value;
+            self.register_writes += u64::from(functions::is_write(&record.f));
+            self.transactions += u64::from(&*record.f == "txn");
+        } else if record.kind == EventType::Ok && functions::returns_value(&record.f) {
+            self.reads += 1;
+            self.reads_with_value += has_value;
+        }
+    }
+
+    /// Takes a leftover cell of that row.
+    pub(crate) fn add_leftover(&mut self, field: usize, value: &Datum, record: &Record) {
+        if self.usages.len() <= field {
+            self.usages.resize_with(field + 1, Usage::default);
+        }
+        let usage = &mut self.usages[field];
+        usage.profile.add(value);
+        if value.is_nil() {
+            return;
+        }
+        let is_read = record.kind == EventType::Ok && functions::returns_value(&record.f);
+        usage.in_reads += u64::from(is_read);
+        usage.with_results += u64::from(is_read && !record.value.is_nil());
+        let is_unanswered = || value.as_name().and_then(outcome::of_message) == Some(Signal::NoAnswer);
+        usage.in_failures += u64::from(record.kind == EventType::Fail && is_unanswered());
+        let is_swap = record.kind == EventType::Ok && functions::is_cas(&record.f);
+        usage.in_swaps += u64::from(is_swap && *value == Datum::Bool(false));
+        usage.in_writes += u64::from(functions::needs_value(&record.f));
+        if record.kind != EventType::Invoke && !usage.repeats && usage.profile.collections == 0 {
+            usage.repeats = usage.seen.contains(value);
+            if self.remembered < REMEMBERED_MAX {
+                self.remembered += 1;
+                usage.seen.insert(value.clone());
+            }
+        }
+    }
+
+    /// Checks the complete history. An error is a message with its help.
+    pub(crate) fn finish(&self, context: Context<'_>) -> Result<(), String> {
+        let Context { fields, mapping, map, is_edn, reports_success, has_several_files } = context;
+        let candidates = |fits: &dyn Fn(&Field, &Usage) -> bool| -> Vec<&str> {
+            let all = fields.all.iter().zip(&self.usages).zip(&mapping.uses);
+            all.filter(|((field, usage), used)| {
+                **used == Use::Leftover && usage.profile.values > 0 && fits(field, usage)
+            })
+            .map(|((field, _), _)| &*field.name)
+            .collect()
+        };
+        let is_open = |role: Role| !mapping.has(role) && !map.has(role);
+        let mut gaps: Vec<(Role, Vec<&str>)> = Vec::new();
+
+        if self.writes > 0 && self.writes_with_value == 0 && !map.has(Role::Value) {
+            let found = candidates(&|field, usage| usage.in_writes > 0 && !is_metadata(field));
+            if found.is_empty() && self.register_writes > 0 && !is_edn {
+                return Err(missing(&[(Role::Value, found)], map, "no write has a value"));
+            }
+            gaps.push((Role::Value, found));
+        } else if self.reads > 0 && self.reads_with_value == 0 && !map.has(Role::Result) {
+            let is_constant = |usage: &Usage| usage.profile.values == self.rows && !usage.profile.varies;
+            let fits = |field: &Field, usage: &Usage| usage.in_reads > 0 && !is_metadata(field) && !is_constant(usage);
+            gaps.push((Role::Result, candidates(&fits)));
+        }
+
+        // A field that only ever says "returned" or "ok" leaves room for another field to report the errors.
+        let reports_errors = mapping.has(Role::Outcome) && (self.unsuccessful > 0 || is_edn);
+        if !reports_errors && !map.has(Role::Outcome) && !map.has(Role::Error) {
+            let is_status = |profile: &Profile| profile.all(profile.statuses) && profile.failures > 0;
+            let is_flag = |field: &Field, profile: &Profile| {
+                let differs = profile.varies || profile.values < self.completions;
+                profile.all(profile.flags) && differs && !is_metadata(field) && !reports_success
+            };
+            let outcomes = candidates(&|field, usage| is_status(&usage.profile) || is_flag(field, &usage.profile));
+            let errors = candidates(&|field, Usage { profile, with_results, .. }| {
+                // An operation that returned a value had no error.
+                let is_occasional = profile.all(profile.texts) && profile.values * 2 < self.rows;
+                let is_message = is_occasional && *with_results < profile.values && !is_metadata(field);
+                let is_code = profile.varies && field.word.split('-').any(|word| STATUS_WORDS.contains(&word));
+                let is_error = is_code || (profile.texts > 0 && (profile.failures > 0 || is_message));
+                !outcomes.contains(&&*field.name) && is_error
+            });
+            gaps.push((Role::Outcome, outcomes));
+            if !mapping.has(Role::Error) && !reports_success {
+                gaps.push((Role::Error, errors));
+            }
+        }
+
+        if is_open(Role::Error) && !is_edn && reports_errors {
+            gaps.push((Role::Error, candidates(&|_, usage| usage.in_failures > 0)));
+        }
+        if is_open(Role::Result) && !is_edn && gaps.iter().all(|(_, found)| found.is_empty()) {
+            gaps.push((Role::Result, candidates(&|field, usage| usage.in_swaps > 0 && !is_metadata(field))));
+        }
+
+        if mapping.layout == Layout::Events {
+            let is_time =
+                |field: &Field, profile: &Profile| profile.times == self.rows && profile.varies && !is_metadata(field);
+            if self.completions == self.rows && !is_edn && !map.has(Role::Start) {
+                // Without invocations, the verdict would ignore when operations started.
+                let mut found = candidates(&|field, usage| is_time(field, &usage.profile));
+                if !found.is_empty() {
+                    found.extend(mapping.fields(Role::Time).map(|field| &*fields.all[field].name));
+                }
+                gaps.extend([(Role::Start, found.clone()), (Role::End, found)]);
+            } else if is_open(Role::Time) && is_open(Role::Index) && is_open(Role::Start) {
+                // Times that rise agree with the order of the file, which is used in their absence.
+                let fits = |field: &Field, usage: &Usage| is_time(field, &usage.profile) && usage.profile.time_falls;
+                gaps.push((Role::Time, candidates(&fits)));
+            }
+        }
+
+        let identifies = |field: &Field, usage: &Usage| {
+            let Usage { profile, repeats, .. } = usage;
+            // A log of events may name the key only in the invocation.
+            let is_everywhere = profile.values * 2 >= self.rows && profile.collections == 0;
+            let may_repeat = *repeats || self.completions < OPERATIONS_FOR_REPEATS || profile.values < self.rows;
+            is_everywhere && profile.varies && may_repeat && !is_metadata(field)
+        };
+        if is_open(Role::Key) && self.transactions == 0 {
+            let is_named = |field: &Field| !is_edn || KEY_WORDS.contains(&field.word.as_str());
+            gaps.push((Role::Key, candidates(&|field, usage| identifies(field, usage) && is_named(field))));
+        }
+        if is_open(Role::Process) && !has_several_files {
+            gaps.push((Role::Process, candidates(&identifies)));
+        }
+
+        gaps.retain(|(_, candidates)| !candidates.is_empty());
+        if gaps.is_empty() { Ok(()) } else { Err(ambiguous(&gaps, map)) }
+    }
+}
+
+/// Checks that the rows can be decoded at all. An error is a message with its help.
+pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample, map: &FieldMap) -> Result<(), String> {
+    let leftover = |fits: &dyn Fn(&Profile) -> bool| -> Vec<&str> {
+        let is_candidate = |field: &usize| mapping.uses[*field] == Use::Leftover && fits(&sample.profile(*field));
+        (0..fields.all.len()).filter(is_candidate).map(|field| &*fields.all[field].name).collect()
+    };
+    let times = || leftover(&|profile| profile.all(profile.times));
+    let has_event_types = mapping.fields(Role::Outcome).any(|field| {
+        let profile = sample.profile(field);
+        profile.statuses > 0 || fields.all[field].word == "type"
+    });
+    let mut gaps = Vec::new();
+    let functions = leftover(&|profile| profile.most(profile.functions));
+    // Elle's histories of transactions may omit the function.
+    let may_omit_function = has_event_types && mapping.layout == Layout::Events && functions.is_empty();
+    if !mapping.has(Role::Function) && !may_omit_function {
+        gaps.push((Role::Function, functions));
+    }
+    let event_types = leftover(&|profile| profile.all(profile.statuses) && profile.invocations > 0);
+    let has_invocations = mapping.fields(Role::Outcome).any(|field| sample.profile(field).invocations > 0);
+    if !event_types.is_empty() && !has_invocations && !mapping.has(Role::Start) {
+        gaps.push((Role::Outcome, event_types));
+    } else if mapping.layout == Layout::Operations || !has_event_types {
+        // Times usually grow, unlike the other numbers of a log.
+        let mut times = times();
+        let is_time = |name: &&str| {
+            let field = fields.all.iter().position(|field| *field.name == **name).unwrap_or_default();
+            sample.values(field).collect::<BTreeSet<_>>().len() * 10 > sample.rows.len() * 9
+        };
+        if times.iter().any(is_time) {
+            times.retain(is_time);
+        }
+        times.extend(mapping.fields(Role::Time).map(|field| &*fields.all[field].name));
+        let implies_start = mapping.has(Role::End) && mapping.has(Role::Duration);
+        if !mapping.has(Role::Start) && !implies_start {
+            gaps.push((Role::Start, times.clone()));
+        }
+        if !mapping.has(Role::End) && !mapping.has(Role::Duration) {
+            gaps.push((Role::End, times));
+        }
+    }
+    if gaps.is_empty() {
+        return Ok(());
+    }
+    // Log shippers wrap each line that a program prints in an object of their own.
+    let is_wrapped = |field: &usize| sample.values(*field).any(|it| it.as_name().is_some_and(|it| it.contains("{\"")));
+    if let Some(field) = (0..fields.all.len()).find(is_wrapped).map(|field| &fields.all[field].name) {
+        return Err(format!(
+            "the records are not operations, but their field `{field}` contains JSON\nhelp: extract it with `jq -r \
+             .{field} FILE`"
+        ));
+    }
+    let is_list = |field: &usize| sample.rows.len() == 1 && sample.values(*field).any(|it| it.as_list().is_some());
+    if let Some(field) = (0..fields.all.len()).find(is_list).map(|field| &fields.all[field].name) {
+        return Err(format!(
+            "the file is a single record, and its field `{field}` is a list\nhelp: if that list holds the operations, \
+             extract it with `jq .{field} FILE`"
+        ));
+    }
+    let roles: Vec<&str> = gaps.iter().map(|(role, _)| role.name()).collect();
+    let problem = format!(
+        "no field gives the {} of an operation; the fields without a role are {}",
+        text::listed(&roles),
+        quoted(&leftover(&|_| true))
+    );
+    let mut message = missing(&gaps, map, &problem);
+    if mapping.has(Role::Duration) && !mapping.has(Role::Start) {
+        message.push_str("\nhelp: if that time is the end of the operation, give it the role `end` instead");
+    } else if gaps.iter().any(|(role, _)| role.is_time()) {
+        message.push_str("\nhelp: a record needs start and end times, or an event type (invoke, ok, fail or info)");
+    }
+    Err(message)
+}
+
+/// Checks that every field in `--map` exists and is used. An error is a message with its help.
+pub(crate) fn check_map(fields: &Fields, mapping: &Mapping, map: &FieldMap) -> Result<(), String> {
+    for (role, name) in map.entries.iter().filter(|(_, name)| !name.is_empty()) {
+        let Some(field) = fields.all.iter().position(|field| is_same_field(name, &field.name)) else {
+            let names: Vec<&str> = fields.all.iter().map(|field| &*field.name).collect();
+            let help = suggest::nearest(name, names.iter().copied()).map_or_else(
+                || format!("the fields are {}", quoted(&names)),
+                |meant| format!("did you mean `{meant}`?"),
+            );
+            return Err(format!("--map names the field `{name}`, which the history does not have\nhelp: {help}"));
+        };
+        if mapping.uses[field].role() != Some(*role) {
+            let help = match mapping.layout {
+                Layout::Operations => {
+                    "each record is a complete operation, so map two of `start`, `end` and `duration`"
+                }
+                Layout::Events => "each record is an invocation or a completion, so map `time`",
+            };
+            return Err(format!("--map {}={name} has no effect on this history\nhelp: {help}", role.name()));
+        }
+    }
+    Ok(())
+}
+
+fn quoted(names: &[&str]) -> String {
+    let mut listed: Vec<String> = names.iter().take(LISTED_MAX).map(|name| format!("`{name}`")).collect();
+    match names.len() {
+        0 => listed.push("none".to_owned()),
+        count if count > LISTED_MAX => listed.push(format!("{} more", count - LISTED_MAX)),
+        _ => {}
+    }
+    text::listed(&listed)
+}
+
+/// `map` with a different candidate for each gap. `FIELD` stands for a choice that only the user can make.
+fn suggestion(gaps: &[(Role, Vec<&str>)], map: &FieldMap) -> String {
+    let mut map = map.clone();
+    for (role, candidates) in gaps {
+        let is_likely = |role: Role, name: &str| likely_names(role).contains(&normalize(name).as_str());
+        let belongs_elsewhere = |name: &str| gaps.iter().any(|(other, _)| other != role && is_likely(*other, name));
+        let is_free = |name: &&str| map.role_of(name).is_none() && (is_likely(*role, name) || !belongs_elsewhere(name));
+        let free: Vec<&str> = candidates.iter().copied().filter(is_free).collect();
+        let name = match (free.iter().find(|name| is_likely(*role, name)), free.as_slice()) {
+            (Some(name), _) | (None, [name]) => name,
+            // A log has the start before the end.
+            (None, [first, _]) if *role == Role::Start => first,
+            (None, []) if !candidates.is_empty() && !role.is_time() => continue,
+            _ => "FIELD",
+        };
+        map.entries.push((*role, name.to_owned()));
+    }
+    option(&map)
+}
+
+/// The option as a shell command needs it.
+fn option(map: &FieldMap) -> String {
+    let text = map.to_string();
+    if text.chars().all(|letter| letter.is_alphanumeric() || "=,._-/@".contains(letter)) {
+        format!("--map {text}")
+    } else {
+        format!("--map '{}'", text.replace('\'', r"'\''"))
+    }
+}
+
+fn missing(gaps: &[(Role, Vec<&str>)], map: &FieldMap, problem: &str) -> String {
+    format!("{problem}\nhelp: assign the fields with `{}`", suggestion(gaps, map))
+}
+
+fn ambiguous(gaps: &[(Role, Vec<&str>)], map: &FieldMap) -> String {
+    let describe = |(role, candidates): &(Role, Vec<&str>)| {
+        format!("no field has the role `{}`, but {} could have it", role.name(), quoted(candidates))
+    };
+    let mut without = map.clone();
+    without.entries.extend(gaps.iter().map(|(role, _)| (*role, String::new())));
+    format!(
+        "{}\nhelp: if so, add `{}`\nhelp: if not, leave the role empty with `{}`",
+        gaps.iter().map(describe).collect::<Vec<_>>().join("; "),
+        suggestion(gaps, map),
+        option(&without)
+    )
+}

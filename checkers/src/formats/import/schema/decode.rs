@@ -1,0 +1,426 @@
+//! Turns a row into records, as the mapping says. This is the one code path for CSV, JSON and EDN.
+
+use super::audit::Audit;
+use super::clock::Clock;
+use super::conventions::Habits;
+use super::mapping::{Binding, Layout, Mapping, Style, Use};
+use super::slots::{Slot, Slots};
+use crate::datatypes::locks;
+use crate::formats::import::fields::outcome::{self, Signal};
+use crate::formats::import::fields::roles::Role;
+use crate::formats::import::fields::row::{Fields, Row};
+use crate::formats::import::fields::{functions, numbers};
+use crate::formats::import::source::{Parsed, wrong};
+use crate::formats::import::syntax::cell;
+use crate::history::event::EventType;
+use crate::history::recording::clients::is_nemesis;
+use crate::history::recording::datum::{Datum, Text};
+use crate::history::recording::{Process, Record};
+
+/// The records of one row.
+#[derive(Debug)]
+pub(crate) enum Decoded {
+    /// An event, and whether it has its own index.
+    Event(Record, bool),
+    /// An invocation and its completion.
+    Operation(Record, Record),
+}
+
+/// Decodes the rows of one history.
+#[derive(Debug)]
+pub(crate) struct Decoder {
+    pub(crate) mapping: Mapping,
+    pub(crate) clock: Clock,
+    pub(crate) audit: Audit,
+    /// Whether keys and values are text, as in application logs, instead of typed data, as in Jepsen's histories.
+    pub(crate) is_textual: bool,
+    pub(crate) habits: Habits,
+    /// For each field, whether it filled a role in some row.
+    pub(crate) used: Vec<bool>,
+    pub(crate) hints: Option<Datum>,
+    pub(crate) has_operation_codes: bool,
+}
+
+impl Decoder {
+    pub(crate) fn decode(&mut self, row: &mut Row, fields: &mut Fields) -> Parsed<Decoded> {
+        let line = u32::try_from(row.line).unwrap_or(u32::MAX);
+        let mut slots = self.sort_cells(row, fields)?;
+        let process = process(slots.take(Role::Process), fields)?;
+        let f = self.function(&mut slots, fields)?;
+        if slots.is_missing && functions::is_read(&f) && slots.signal.is_none_or(Signal::is_success) {
+            slots.signal = Some(Signal::NotFound);
+        }
+        if slots.is_declined && functions::is_cas(&f) {
+            slots.signal = slots.signal.max(Some(Signal::Failed));
+        } else if slots.is_declined && self.habits.confirms(&f) {
+            // If the flag is never true for this function, false is only its default value.
+            slots.signal = slots.signal.max(Some(Signal::Error));
+        }
+        let is_invocation = self.mapping.layout == Layout::Events && slots.signal == Some(Signal::Invoked);
+        // A completion that did not succeed may describe the error in place of a value.
+        let is_data = is_invocation || slots.signal.is_none_or(Signal::is_success);
+        let key = slots.has(Role::Key).then(|| self.data(&mut slots, Role::Key, true, fields)).transpose()?;
+        let mut value = self.data(&mut slots, Role::Value, is_data, fields)?;
+        let mut result = Datum::Nil;
+        let mut input = Datum::Nil;
+        if slots.has(Role::Input) || slots.has(Role::Result) || slots.has(Role::Expected) {
+            input = self.data(&mut slots, Role::Input, true, fields)?;
+            result = self.data(&mut slots, Role::Result, is_data, fields)?;
+            if functions::is_cas(&f) && slots.has(Role::Expected) && !(input.is_nil() && value.is_nil()) {
+                let new = std::mem::replace(if input.is_nil() { &mut value } else { &mut input }, Datum::Nil);
+                input = Datum::List(vec![self.data(&mut slots, Role::Expected, true, fields)?, new]);
+            }
+        }
+        if slots.has_leftovers && value.is_nil() && locks::has_parts(&f) {
+            value = self.lock_parts(slots.row, fields);
+        }
+        let mut optional = |role: Role| slots.has(role).then(|| slots.take(role).0);
+        let (node, error, version) = (optional(Role::Node), optional(Role::Error), optional(Role::Version));
+        let mut record = Record {
+            index: 0,
+            time: None,
+            line,
+            kind: EventType::Invoke,
+            process,
+            f,
+            key: key.filter(|key| !key.is_nil() || !self.is_textual),
+            value,
+            node: node.and_then(|node| match node {
+                Datum::Keyword(name) | Datum::Symbol(name) | Datum::Str(name) => Some(name),
+                Datum::Int(number) if self.is_textual => Some(fields.names.get(&number.to_string())),
+                _ => None,
+            }),
+            error: error.filter(|error| !error.is_nil()).map(Box::new),
+            // Other things are called a version, too. Only a natural number is an order of writes.
+            version: version.and_then(|version| u64::try_from(version.as_int()?).ok()),
+            details: None,
+        };
+        if !slots.details.is_empty() {
+            slots.details.sort();
+            record.details = Some(Box::new(Datum::Map(std::mem::take(&mut slots.details))));
+        }
+        let decoded = match self.mapping.layout {
+            Layout::Events => self.event(record, input, result, &mut slots)?,
+            Layout::Operations => self.operation(record, input, result, &mut slots)?,
+        };
+        let (Decoded::Event(record, _) | Decoded::Operation(_, record)) = &decoded;
+        let is_client = match &record.process {
+            Process::Named(name) => !is_nemesis(name),
+            _ => true,
+        };
+        if is_client {
+            self.audit.add_record(record);
+            for cell in slots.row.cells.iter().filter(|_| slots.has_leftovers) {
+                if self.mapping.uses[cell.field] == Use::Leftover {
+                    self.audit.add_leftover(cell.field, &cell.value, record);
+                }
+            }
+        }
+        Ok(decoded)
+    }
+
+    fn sort_cells<'r>(&mut self, row: &'r mut Row, fields: &Fields) -> Parsed<Slots<'r>> {
+        let mut slots: [Option<Slot>; Role::COUNT] = [None; Role::COUNT];
+        let (mut signal, mut event_type, mut details, mut has_leftovers) = (None, None, Vec::new(), false);
+        let (mut error, mut is_missing, mut is_declined) = (None, false, false);
+        for (position, cell) in (0..).zip(&mut row.cells) {
+            let binding = match self.mapping.uses[cell.field] {
+                Use::Bound(binding) => binding,
+                other => {
+                    match other {
+                        Use::Detail => details.push((Datum::keyword(&fields.all[cell.field].name), cell.value.clone())),
+                        Use::Hints => self.hints = Some(cell.value.clone()),
+                        _ => has_leftovers = true,
+                    }
+                    self.used[cell.field] |= other != Use::Leftover;
+                    continue;
+                }
+            };
+            if binding.role.is_shared() {
+                self.used[cell.field] = true;
+                let said = match (binding.role, binding.style) {
+                    (Role::Error, _) if self.habits.no_error.as_ref() == Some(&cell.value) => None,
+                    (Role::Error, _) => outcome::of_error(&cell.value),
+                    (_, Style::Existence) => {
+                        is_missing |= outcome::flag(&cell.value) == Some(false);
+                        None
+                    }
+                    (_, Style::Flag) if cell.value == Datum::Bool(false) && fields.all[cell.field].parent.is_some() => {
+                        is_declined = true;
+                        None
+                    }
+                    (_, Style::EventType) if let Some(kind) = cell.value.as_name().and_then(outcome::event_type) => {
+                        event_type = Some(kind);
+                        Some([Signal::Invoked, Signal::Ok, Signal::Failed, Signal::NoAnswer][kind as usize])
+                    }
+                    // Jepsen's `type` has the last word, so other fields need not be understood.
+                    _ if event_type.is_some() && !self.is_textual => None,
+                    _ => status(&cell.value, binding, &fields.all[cell.field].name).or_else(|it| wrong(cell.at, it))?,
+                };
+                let strongest = if binding.role == Role::Error { &mut error } else { &mut signal };
+                *strongest = said.max(*strongest);
+                if binding.role == Role::Outcome || cell.value.is_nil() || (said.is_none() && self.is_textual) {
+                    continue;
+                }
+            }
+            let slot = &mut slots[binding.role as usize];
+            if slot.is_none_or(|slot| binding.rank < slot.rank) {
+                *slot = Some(Slot { cell: position, rank: binding.rank });
+            }
+        }
+        for slot in slots.iter().flatten() {
+            self.used[row.cells[usize::from(slot.cell)].field] = true;
+        }
+        let signal = Signal::combine(signal, error);
+        Ok(Slots { row, slots, signal, event_type, is_missing, is_declined, details, has_leftovers })
+    }
+
+    fn function(&mut self, slots: &mut Slots<'_>, fields: &mut Fields) -> Parsed<Text> {
+        let field = slots.cell(Role::Function).map(|cell| cell.field);
+        match slots.take(Role::Function) {
+            (Datum::Keyword(name) | Datum::Symbol(name) | Datum::Str(name), _) => {
+                Ok(functions::function(&name).map_or(name, |known| fields.names.get(known)))
+            }
+            (Datum::Nil, _) if self.mapping.layout == Layout::Events => Ok(fields.names.get("")),
+            (code, at) => {
+                let is_nested = field.is_some_and(|field| fields.all[field].parent.is_some());
+                let has_key = self.mapping.has(Role::Key);
+                let input = slots.cell(Role::Input).map(|cell| &cell.value);
+                let has_input = input.is_some_and(|input| !input.is_nil() && input.as_name() != Some(""));
+                // The operation codes of Porcupine's key-value and register models.
+                let f = match code {
+                    Datum::Int(0) if is_nested && has_key && !has_input => "get",
+                    Datum::Int(1) if is_nested && has_key && has_input => "put",
+                    Datum::Int(2) if is_nested && has_key && has_input => "append",
+                    Datum::Bool(true) if is_nested && (!has_input || input == Some(&Datum::Int(0))) => "get",
+                    Datum::Bool(false) if is_nested && has_input => "put",
+                    _ => {
+                        return wrong(
+                            at,
+                            format!("{code} is not a function\nhelp: write a name such as read or write"),
+                        );
+                    }
+                };
+                self.has_operation_codes = true;
+                Ok(fields.names.get(f))
+            }
+        }
+    }
+
+    /// Takes a key or a value. With `is_checked`, a table cell that would be misread is an error.
+    #[inline]
+    fn data(&self, slots: &mut Slots<'_>, role: Role, is_checked: bool, fields: &mut Fields) -> Parsed<Datum> {
+        let (mut value, at) = slots.take(role);
+        if self.is_textual {
+            if slots.row.is_text
+                && is_checked
+                && let Some(problem) = cell::problem(&value, &mut fields.names)
+            {
+                return wrong(at, problem);
+            }
+            if matches!(&value, Datum::Str(text) if numbers::is_nil(text)) {
+                return Ok(Datum::Nil);
+            }
+            numbers::unquote(&mut value);
+        }
+        functions::respell_micro_operations(&mut value, &mut fields.names);
+        Ok(value)
+    }
+
+    /// Logs of lock services use fields such as `owner` and `token` where Jepsen's tests use a map as the value.
+    fn lock_parts(&mut self, row: &mut Row, fields: &mut Fields) -> Datum {
+        let mut parts = Vec::new();
+        for cell in row.cells.iter_mut().filter(|cell| self.mapping.uses[cell.field] == Use::Leftover) {
+            if locks::is_part(&fields.all[cell.field].name) && !(cell.value.is_nil() && row.is_text) {
+                self.used[cell.field] = true;
+                let name = fields.names.get(&fields.all[cell.field].name);
+                parts.push((Datum::Keyword(name), std::mem::replace(&mut cell.value, Datum::Nil)));
+            }
+        }
+        parts.sort();
+        if parts.is_empty() { Datum::Nil } else { Datum::Map(parts) }
+    }
+
+    fn event(&mut self, mut record: Record, input: Datum, result: Datum, slots: &mut Slots<'_>) -> Parsed<Decoded> {
+        let is_plain = input.is_nil() && result.is_nil();
+        match (slots.event_type, slots.signal) {
+            (Some(kind), _) if is_plain && (!self.is_textual || kind != EventType::Ok) => record.kind = kind,
+            (_, None) => {
+                let problem = "this record has no event type\nhelp: give it a type of invoke, ok, fail or info";
+                return wrong(0, problem);
+            }
+            (_, Some(Signal::Invoked)) => {
+                if !input.is_nil() {
+                    record.value = input;
+                } else if record.value.is_nil() && !functions::returns_value(&record.f) {
+                    record.value = result;
+                }
+            }
+            (event_type, _) => {
+                self.complete(&mut record, input, result, slots)?;
+                if let Some(kind @ (EventType::Fail | EventType::Info)) = event_type {
+                    record.kind = kind;
+                }
+            }
+        }
+        let other = if record.kind == EventType::Invoke { Role::Start } else { Role::End };
+        let role = if slots.has(Role::Time) { Role::Time } else { other };
+        record.time = self.clock.time(slots, role, &self.mapping)?;
+        let index = match slots.take(Role::Index) {
+            (Datum::Int(index @ 0..), _) => Some(index.cast_unsigned()),
+            // Jepsen writes -1 for an operation that has no index yet.
+            (Datum::Int(-1) | Datum::Nil, _) => None,
+            (other, at) => return wrong(at, format!("{other} is not an index\nhelp: write an integer from 0 up")),
+        };
+        record.index = index.unwrap_or_default();
+        Ok(Decoded::Event(record, index.is_some()))
+    }
+
+    fn operation(&mut self, mut record: Record, input: Datum, result: Datum, slots: &mut Slots<'_>) -> Parsed<Decoded> {
+        let (start, end) = self.clock.interval(slots, &self.mapping)?;
+        let returns_value = functions::returns_value(&record.f);
+        // Go writes 0 for the unused argument of a read.
+        let input = if returns_value && input == Datum::Int(0) { Datum::Nil } else { input };
+        let claims_success = slots.signal.is_some_and(Signal::is_success);
+        if end.is_none() && slots.signal.is_none() && !(returns_value && (!result.is_nil() || !record.value.is_nil())) {
+            slots.signal = Some(Signal::NoAnswer);
+        }
+        // A log that reports successes and is silent about this operation has not seen it succeed.
+        let has_value = returns_value && !(result.is_nil() && record.value.is_nil());
+        if slots.signal.is_none() && !has_value && self.habits.confirms(&record.f) {
+            slots.signal = Some(Signal::NoAnswer);
+        }
+        let argument = if input.is_nil() && !returns_value { record.value.clone() } else { input.clone() };
+        let has_result = !result.is_nil();
+        self.complete(&mut record, input, result, slots)?;
+        if end.is_none() && record.kind == EventType::Ok {
+            let what = if claims_success { "succeeded" } else { "returned a value" };
+            return wrong(0, format!("this operation {what}, but it has no end time\nhelp: add the time"));
+        }
+        // Without this, an increment by 1 that returned 1 would look as if it only repeated its argument.
+        let is_implied = has_result && argument == Datum::Int(1) && matches!(&*record.f, "inc" | "incr" | "increment");
+        let argument = if is_implied { Datum::Nil } else { argument };
+        // Some logs have the value of a write in the result field.
+        let argument =
+            if argument.is_nil() && functions::needs_value(&record.f) { record.value.clone() } else { argument };
+        let invocation = Record {
+            kind: EventType::Invoke,
+            time: Some(start),
+            value: argument,
+            error: None,
+            version: None,
+            ..record.clone()
+        };
+        record.time = Some(end.unwrap_or(start));
+        Ok(Decoded::Operation(invocation, record))
+    }
+
+    /// Sets the type and the value of a completion.
+    fn complete(&self, record: &mut Record, input: Datum, result: Datum, slots: &Slots<'_>) -> Parsed<()> {
+        let mut signal = slots.signal.unwrap_or(Signal::Ok);
+        let f = &*record.f;
+        if functions::returns_value(f) {
+            if !result.is_nil() {
+                record.value = result;
+            }
+            if self.is_textual
+                && !self.habits.stores_error_words
+                && slots.signal != Some(Signal::Ok)
+                && let Some(error) = outcome::of_error_result(&record.value)
+            {
+                signal = signal.max(error);
+                record.error.get_or_insert(Box::new(std::mem::replace(&mut record.value, Datum::Nil)));
+            }
+        } else {
+            let argument = if input.is_nil() { std::mem::replace(&mut record.value, Datum::Nil) } else { input };
+            let only_acknowledges =
+                functions::is_write(f) || functions::is_cas(f) || matches!(f, "delete" | "d" | "append");
+            let said = match &result {
+                _ if result == argument => None,
+                _ if argument.is_nil() && self.habits.stores_error_words && functions::needs_value(f) => None,
+                // The answer of a conditional operation whose condition was false.
+                Datum::Bool(false) | Datum::Int(0) if functions::is_cas(f) => Some(Signal::Failed),
+                Datum::Bool(false) if locks::has_parts(f) => Some(Signal::Failed),
+                Datum::Bool(done) => Some(if *done { Signal::Ok } else { Signal::Error }),
+                Datum::Int(code @ 400..) if !argument.is_nil() && only_acknowledges && slots.signal.is_none() => {
+                    outcome::of_http_status(*code).map(|_| Signal::Error)
+                }
+                _ if argument.is_nil() && functions::needs_value(f) => {
+                    result.as_name().and_then(outcome::of_word).filter(|said| *said != Signal::Invoked)
+                }
+                _ => outcome::of_status(&result).filter(|_| result.as_name().is_some()),
+            };
+            if said.is_none()
+                && only_acknowledges
+                && !argument.is_nil()
+                && result != argument
+                && slots.signal.is_none()
+                && result.as_name().is_some()
+            {
+                let at = slots.cell(Role::Result).map_or(0, |cell| cell.at);
+                return wrong(
+                    at,
+                    format!(
+                        "the result {result} does not show whether this {f} succeeded\nhelp: add a field `status` \
+                             with ok, fail or timeout"
+                    ),
+                );
+            }
+            signal = signal.max(said.unwrap_or(Signal::Returned));
+            let is_acknowledgment =
+                said.is_some() || (only_acknowledges && !(argument.is_nil() && functions::needs_value(f)));
+            record.value = if result.is_nil() || is_acknowledgment { argument } else { result };
+        }
+        record.kind = match signal {
+            Signal::Returned | Signal::Ok => EventType::Ok,
+            Signal::NotFound if functions::is_read(f) => {
+                (record.value, record.error) = (Datum::Nil, None);
+                EventType::Ok
+            }
+            Signal::SaysFailed | Signal::Failed => EventType::Fail,
+            Signal::NotFound | Signal::Remark | Signal::Error | Signal::NoAnswer | Signal::Invoked => EventType::Info,
+        };
+        Ok(())
+    }
+}
+
+fn process((value, at): (Datum, usize), fields: &mut Fields) -> Parsed<Process> {
+    Ok(match value {
+        Datum::Int(number @ 0..) => Process::Client(number.cast_unsigned()),
+        Datum::Int(number) => Process::Named(fields.names.get(&number.to_string())),
+        Datum::Nil => Process::Unnamed,
+        // Data frame libraries write integers as decimals if their column has an empty cell.
+        Datum::Float(number) if number >= 0.0 && number.fract() == 0.0 && number < 9e15 => {
+            Process::Client(number as u64)
+        }
+        Datum::Exact(_) if let Some(problem) = cell::rounded(&value) => return wrong(at, problem),
+        Datum::Keyword(name) | Datum::Symbol(name) | Datum::Str(name) | Datum::Exact(name) => {
+            match name.parse::<u64>() {
+                Ok(number) if number.to_string() == *name => Process::Client(number),
+                _ => Process::Named(name),
+            }
+        }
+        other => return wrong(at, format!("{other} is not a process\nhelp: write an integer or a name")),
+    })
+}
+
+/// The signal of an outcome field. An error is a message with its help.
+fn status(value: &Datum, binding: Binding, name: &str) -> Result<Option<Signal>, String> {
+    if value.is_nil() || value.as_name() == Some("") {
+        return Ok(None);
+    }
+    let is_flag = matches!(binding.style, Style::Flag | Style::NegatedFlag) || matches!(value, Datum::Bool(_));
+    let signal = match outcome::flag(value).filter(|_| is_flag) {
+        Some(false) if binding.style == Style::NegatedFlag => return Ok(None),
+        Some(true) if binding.style != Style::NegatedFlag => Some(Signal::Ok),
+        Some(_) => Some(Signal::Error),
+        None => outcome::of_status(value),
+    };
+    signal.map(Some).ok_or_else(|| match binding.style {
+        Style::EventType => format!("{value} is not an event type\nhelp: write invoke, ok, fail or info"),
+        _ => format!(
+            "{value} in the field `{name}` is not a known outcome\nhelp: write ok, fail (certainly no effect), error or \
+             timeout; if another field has the outcome, name it with `--map outcome=FIELD`"
+        ),
+    })
+}

@@ -1,0 +1,315 @@
+//! Assigns a role to each field: the role from `--map`, or else the role that its name and its values agree on.
+//!
+//! A field without a role is left over. [`crate::formats::import::schema::audit`] checks that no leftover field could change the verdict.
+
+use std::collections::BTreeSet;
+
+use super::profile::Sample;
+use crate::formats::import::fields::functions;
+use crate::formats::import::fields::outcome::{self, Signal};
+use crate::formats::import::fields::roles::{FieldMap, Role, split_unit};
+use crate::formats::import::fields::row::{Field, Fields, Row};
+use crate::formats::import::fields::time::{Basis, Scale, Stamp, TimeUnit};
+use crate::formats::import::metadata::HINTS_FIELD;
+use crate::history::recording::datum::Datum;
+
+/// How the rows of a file relate to operations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Layout {
+    /// A row is an invocation or a completion.
+    Events,
+    /// A row is an operation with its start and end.
+    Operations,
+}
+
+/// How a field with the role `outcome` is written.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Style {
+    /// Words or HTTP status codes.
+    #[default]
+    Status,
+    /// Jepsen's `type`, whose four words mean exactly what they say.
+    EventType,
+    /// True means success.
+    Flag,
+    /// True means an error.
+    NegatedFlag,
+    /// False means that a read found no value.
+    Existence,
+}
+
+/// The role of one field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Binding {
+    pub(crate) role: Role,
+    /// Among the fields of a row that have the same role, the lowest rank counts.
+    pub(crate) rank: u8,
+    pub(crate) style: Style,
+    /// The time unit in the field's name.
+    pub(crate) unit: Option<TimeUnit>,
+}
+
+/// The way in which the importer uses a field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Use {
+    Bound(Binding),
+    /// A field of Jepsen's Kafka workload that the log model reads.
+    Detail,
+    /// See [`HINTS_FIELD`].
+    Hints,
+    Leftover,
+}
+
+impl Use {
+    pub(crate) fn role(self) -> Option<Role> {
+        if let Use::Bound(binding) = self { Some(binding.role) } else { None }
+    }
+}
+
+/// The roles of all fields of a history.
+#[derive(Clone, Debug)]
+pub(crate) struct Mapping {
+    /// Indexed by field.
+    pub(crate) uses: Vec<Use>,
+    pub(crate) layout: Layout,
+}
+
+impl Mapping {
+    pub(crate) fn infer(fields: &Fields, sample: &Sample, map: &FieldMap) -> Mapping {
+        let uses = (0..fields.all.len()).map(|field| use_of(field, fields, sample, map)).collect();
+        let mut mapping = Mapping { uses, layout: Layout::Events };
+        mapping.settle_type(fields, sample, map);
+        mapping.settle_return(fields, map);
+        mapping.settle_results(fields, sample, map);
+        mapping.drop_unrelated_results(fields, sample, map);
+        let is_invoked = |field: usize| sample.profile(field).invocations * 4 > sample.rows.len() as u64;
+        let has_invocations = mapping.fields(Role::Outcome).any(is_invoked);
+        if !has_invocations && [Role::Start, Role::End, Role::Duration].into_iter().any(|role| mapping.has(role)) {
+            mapping.layout = Layout::Operations;
+        }
+        // In a Jepsen history, `start` and `end` are not times but arguments, for example of a scan.
+        let unused: &[Role] = match mapping.layout {
+            Layout::Operations if mapping.has(Role::Start) && mapping.has(Role::End) => {
+                &[Role::Time, Role::Index, Role::Duration]
+            }
+            Layout::Operations => &[Role::Time, Role::Index],
+            Layout::Events if mapping.has(Role::Time) => &[Role::Start, Role::End, Role::Duration],
+            Layout::Events => &[Role::Duration],
+        };
+        for used in &mut mapping.uses {
+            if used.role().is_some_and(|role| unused.contains(&role)) {
+                *used = Use::Leftover;
+            }
+        }
+        mapping
+    }
+
+    /// The fields that have a role.
+    pub(crate) fn fields(&self, role: Role) -> impl Iterator<Item = usize> {
+        (0..self.uses.len()).filter(move |field| self.uses[*field].role() == Some(role))
+    }
+
+    pub(crate) fn has(&self, role: Role) -> bool {
+        self.fields(role).next().is_some()
+    }
+
+    fn set_role(&mut self, field: usize, role: Role) {
+        if let Use::Bound(binding) = &mut self.uses[field] {
+            (binding.role, binding.rank) = (role, u8::MAX - 1);
+        }
+    }
+
+    /// `type`, `kind` and `event` hold the function in some logs and the outcome in others.
+    fn settle_type(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
+        for field in self.fields(Role::Outcome).collect::<Vec<_>>() {
+            let (profile, word) = (sample.profile(field), fields.all[field].word.as_str());
+            let is_vague = matches!(word, "type" | "kind" | "event" | "event-type" | "phase");
+            if !is_vague || profile.values == 0 || map.role_of(&fields.all[field].name).is_some() {
+                continue;
+            }
+            let is_alone = word == "type" && self.fields(Role::Outcome).count() == 1 && !self.has(Role::Start);
+            if profile.most(profile.functions) && !map.has(Role::Function) {
+                self.set_role(field, Role::Function);
+            } else if !profile.most(profile.statuses) && !is_alone {
+                self.uses[field] = Use::Leftover;
+            }
+        }
+    }
+
+    /// `return` is an end time next to a start time, and a result otherwise. `returned` is the other way round.
+    fn settle_return(&mut self, fields: &Fields, map: &FieldMap) {
+        let named =
+            |word: &str| fields.all.iter().position(|field| field.word == word && map.role_of(&field.name).is_none());
+        if let Some(field) = named("return")
+            && (!self.has(Role::Start) || self.fields(Role::End).count() > 1)
+            && !map.has(Role::Result)
+        {
+            self.set_role(field, Role::Result);
+        }
+        if let Some(field) = named("returned")
+            && self.has(Role::Start)
+            && !self.has(Role::End)
+            && !self.has(Role::Duration)
+        {
+            self.set_role(field, Role::End);
+        }
+    }
+
+    /// A field named `result` holds the outcome if it has only statuses, while reads have their values elsewhere.
+    fn settle_results(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
+        for field in self.fields(Role::Result).collect::<Vec<_>>() {
+            let profile = sample.profile(field);
+            let is_status = |value: &Datum| {
+                value.is_nil() || matches!(value, Datum::Bool(_)) || outcome::of_status(value).is_some()
+            };
+            if map.role_of(&fields.all[field].name).is_some()
+                || map.has(Role::Outcome)
+                || profile.values == 0
+                || !sample.values(field).all(is_status)
+            {
+                continue;
+            }
+            let (mut reads, mut elsewhere) = (false, false);
+            for row in &sample.rows {
+                let f = self.function(row);
+                let is_success = |value: &Datum| {
+                    *value == Datum::Bool(true) || outcome::of_status(value).is_some_and(Signal::is_success)
+                };
+                if functions::returns_value(f) && row.get(field).is_some_and(is_success) {
+                    let mut others = self.fields(Role::Value).chain(self.fields(Role::Result));
+                    reads = true;
+                    elsewhere |= others.any(|other| other != field && row.get(other).is_some_and(|it| !it.is_nil()));
+                }
+            }
+            // Otherwise the statuses are data, which writes must have stored.
+            let is_written = |value: &Datum| {
+                let mut arguments = self.fields(Role::Value).chain(self.fields(Role::Input));
+                !value.is_nil() && arguments.any(|other| sample.values(other).any(|argument| argument == value))
+            };
+            let distinct: BTreeSet<&Datum> = sample.values(field).collect();
+            if reads && (elsewhere || !distinct.into_iter().any(is_written)) {
+                self.set_role(field, Role::Outcome);
+            }
+        }
+    }
+
+    /// A result field is something else, such as a return code, if reads have their values in the value field.
+    fn drop_unrelated_results(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
+        for field in self.fields(Role::Result).collect::<Vec<_>>() {
+            let value =
+                |row: &'_ Row| self.fields(Role::Value).find_map(|it| row.get(it).filter(|it| !it.is_nil()).cloned());
+            let (reads, writes): (Vec<&Row>, Vec<&Row>) =
+                sample.rows.iter().partition(|row| functions::is_read(self.function(row)));
+            let written: BTreeSet<Datum> = writes.into_iter().filter_map(value).collect();
+            let differs = |row: &&Row| {
+                let result = row.get(field).filter(|result| !result.is_nil());
+                value(row).is_some_and(|value| written.contains(&value) && result.is_some_and(|it| *it != value))
+            };
+            if map.role_of(&fields.all[field].name).is_none() && reads.iter().any(differs) {
+                self.uses[field] = Use::Leftover;
+            }
+        }
+    }
+
+    /// The function of a row in its standard spelling, or `""`.
+    pub(crate) fn function<'r>(&self, row: &'r Row) -> &'r str {
+        let f = self.fields(Role::Function).find_map(|field| row.get(field)?.as_name()).unwrap_or_default();
+        functions::function(f).unwrap_or(f)
+    }
+
+    /// The scale of the times. `unit` comes from the user.
+    pub(crate) fn scale(&self, fields: &Fields, sample: &Sample, unit: Option<TimeUnit>) -> Option<Scale> {
+        let role = [Role::Time, Role::Start, Role::End].into_iter().find(|role| self.has(*role))?;
+        let field = self.fields(role).min_by_key(|field| match self.uses[*field] {
+            Use::Bound(binding) => binding.rank,
+            _ => u8::MAX,
+        })?;
+        let has_comma = sample.rows.first().is_some_and(|row| row.has_decimal_comma);
+        let stamp = |value: &Datum| Stamp::parse(&decimal_point(value, has_comma));
+        let ends = self.fields(Role::End).flat_map(|end| sample.values(end));
+        // An end time can be a placeholder for "never", so it only shows whether the file has decimals.
+        let decimal_ends = ends.filter_map(stamp).filter(|end| matches!(end, Stamp::Number { is_decimal: true, .. }));
+        let mut stamps: Vec<Stamp> = sample.values(field).filter_map(stamp).collect();
+        stamps.extend(decimal_ends.take(1));
+        let is_jepsen = self.layout == Layout::Events && fields.all[field].word == "time";
+        match (Scale::infer(&stamps, is_jepsen), split_unit(&fields.all[field].word).1) {
+            // Next to dates, the user's unit can only be that of durations.
+            (Some(dates @ Scale::Dates { .. }), _) if unit.is_none() || self.has(Role::Duration) => Some(dates),
+            _ if let Some(unit) = unit => Some(Scale::Numbers(unit, Basis::User)),
+            (_, Some(unit)) => Some(Scale::Numbers(unit, Basis::FieldName)),
+            (scale, None) => scale,
+        }
+    }
+}
+
+/// Replaces a decimal comma in a number with a point.
+pub(crate) fn decimal_point(value: &Datum, has_comma: bool) -> Datum {
+    match value {
+        Datum::Str(text) if has_comma && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b',') => {
+            Datum::text(&text.replacen(',', ".", 1))
+        }
+        _ => value.clone(),
+    }
+}
+
+/// The use of one field, before it is compared with the other fields.
+fn use_of(number: usize, fields: &Fields, sample: &Sample, map: &FieldMap) -> Use {
+    let field = &fields.all[number];
+    let profile = sample.profile(number);
+    let bound = |role: Role, rank: u8| {
+        let style = match field.word.as_str() {
+            "type" => Style::EventType,
+            "failed" | "timed-out" | "is-error" | "unknown" => Style::NegatedFlag,
+            "found" | "exists" => Style::Existence,
+            "success" | "ok" | "succeeded" | "successful" | "is-ok" | "is-success" => Style::Flag,
+            // In a field named `status`, 0 could mean either success or failure.
+            _ if profile.all(profile.flags) && field.suggested.is_none_or(|(role, _)| role != Role::Outcome) => {
+                Style::Flag
+            }
+            _ => Style::Status,
+        };
+        Use::Bound(Binding { role, rank, style, unit: split_unit(&field.word).1 })
+    };
+    if let Some(role) = map.role_of(&field.name) {
+        return bound(role, 0);
+    }
+    match &*field.name {
+        HINTS_FIELD => return Use::Hints,
+        "rebalance-log" | "seek-to-beginning?" => return Use::Detail,
+        _ => {}
+    }
+    let Some((role, rank)) = role_by_name(field, fields) else { return Use::Leftover };
+    let is_standard = rank == 0 && field.parent.is_none();
+    let has_other_values = profile.values > 0 && profile.times == 0;
+    let role = match role {
+        // `call` can hold the function, and `completed` a flag.
+        Role::Start if profile.most(profile.functions) => Role::Function,
+        Role::End if profile.all(profile.booleans) && field.word != "return" => Role::Outcome,
+        Role::Time | Role::Index if has_other_values && !is_standard => return Use::Leftover,
+        Role::Process | Role::Function if profile.collections > 0 && !is_standard => return Use::Leftover,
+        // A constant is the version of the log format or of the program.
+        Role::Version if profile.values == sample.rows.len() as u64 && profile.values > 1 && !profile.varies => {
+            return Use::Leftover;
+        }
+        role => role,
+    };
+    // A mapped outcome field does not replace the field that tells invocations from completions.
+    if role == Role::Outcome && profile.invocations * 4 > profile.values {
+        return bound(role, rank + 1);
+    }
+    // `--map value=...` also replaces the fields that would otherwise supply arguments.
+    if map.has(role) || (role == Role::Input && map.has(Role::Value)) { Use::Leftover } else { bound(role, rank + 1) }
+}
+
+/// The role that a field's name suggests. Inside a wrapper, `value` is the argument or the result.
+fn role_by_name(field: &Field, fields: &Fields) -> Option<(Role, u8)> {
+    let (role, rank) = field.suggested?;
+    let Some(parent) = field.parent.map(|parent| &fields.all[parent]) else { return Some((role, rank)) };
+    let is_response =
+        matches!(parent.suggested, Some((Role::Result, _))) || matches!(parent.word.as_str(), "resp" | "reply");
+    match role {
+        Role::Value => Some((if is_response { Role::Result } else { Role::Input }, rank)),
+        // The fields of the record itself come first.
+        _ => Some((role, rank + 100)),
+    }
+}

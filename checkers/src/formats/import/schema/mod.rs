@@ -1,0 +1,10 @@
+//! Infers which field has which role, validates that mapping, and decodes rows into records.
+
+pub(crate) mod audit;
+pub(crate) mod clock;
+pub(crate) mod conventions;
+pub(crate) mod decode;
+pub(crate) mod flatten;
+pub(crate) mod mapping;
+pub(crate) mod profile;
+mod slots;

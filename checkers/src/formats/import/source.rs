@@ -1,0 +1,236 @@
+//! A file in pieces: parsers see a window of bytes, ask for more when something goes on beyond it, and name places in it.
+//!
+//! The window holds one form (a record) at least, so a file may be larger than memory; a form may not.
+
+use std::io::{self, Read};
+
+use super::error::ImportError;
+
+/// Longest form or line, in bytes: a file that is no history must not fill the memory.
+const FORM_BYTES_MAX: usize = 256 << 20;
+/// Bytes read at a time, while forms are short.
+const CHUNK_BYTES: usize = 128 << 10;
+
+/// Bytes of memory that one item of a list can take while the list grows.
+const ITEM_BYTES: u64 = 64;
+
+pub(crate) const NOT_UTF8: &str = "this text is not valid UTF-8\nhelp: save the file as UTF-8";
+
+/// Why a parser stopped.
+#[derive(Debug, PartialEq)]
+pub(crate) enum Stop {
+    /// The form goes on beyond the window.
+    More,
+    /// It is wrong.
+    Wrong {
+        /// Where, from the start of the window.
+        at: usize,
+        /// What is wrong and what was expected, as a sentence without its end.
+        problem: String,
+    },
+}
+
+/// What a parser returns.
+pub(crate) type Parsed<T> = Result<T, Stop>;
+
+/// A mistake at a place of the window.
+pub(crate) fn wrong<T>(at: usize, problem: impl Into<String>) -> Parsed<T> {
+    Err(Stop::Wrong { at, problem: problem.into() })
+}
+
+/// How a form ended.
+#[derive(Debug)]
+pub(crate) enum Next<T> {
+    /// It was understood.
+    Form(T),
+    /// The file ended inside of it.
+    CutOff,
+}
+
+/// The window of a file. Not generic over its reader, so that the parsers are compiled once.
+pub(crate) struct Source<'r> {
+    reader: &'r mut dyn Read,
+    buffer: Vec<u8>,
+    /// Start of the window in the buffer.
+    start: usize,
+    /// Line of the start, from 1.
+    line: u64,
+    /// Bytes between the beginning of that line and the start.
+    column: usize,
+    ended: bool,
+    /// Bytes before the buffer.
+    drained: u64,
+    /// The memory that one form may take.
+    memory_bytes_max: u64,
+    /// The number of NUL bytes that were dropped from the end of the file.
+    padding: u64,
+}
+
+impl<'r> Source<'r> {
+    pub(crate) fn new(reader: &'r mut dyn Read, memory_bytes_max: u64) -> Source<'r> {
+        let buffer = Vec::new();
+        Source { reader, buffer, start: 0, line: 1, column: 0, ended: false, drained: 0, memory_bytes_max, padding: 0 }
+    }
+
+    /// The number of bytes before the next form on its line.
+    pub(crate) fn column(&self) -> usize {
+        self.column
+    }
+
+    /// The number of bytes before the next form in the file.
+    pub(crate) fn consumed(&self) -> u64 {
+        self.drained + self.start as u64
+    }
+
+    /// The bytes of the form that was just parsed. `start` is the result of [`Source::consumed`] before that.
+    pub(crate) fn form_since(&self, start: u64) -> &[u8] {
+        &self.buffer[(start - self.drained) as usize..self.start]
+    }
+
+    /// The number of NUL bytes at the end of the file, as a power cut leaves them. Parsers never see these bytes.
+    pub(crate) fn padding(&self) -> u64 {
+        self.padding
+    }
+
+    /// Line of the next form, from 1.
+    pub(crate) fn line(&self) -> u64 {
+        self.line
+    }
+
+    /// Skips the mark that some editors put before UTF-8 text.
+    pub(crate) fn skip_byte_order_mark(&mut self) {
+        if self.window().starts_with(b"\xef\xbb\xbf") {
+            self.start += 3;
+        }
+    }
+
+    /// The bytes not yet consumed that are known.
+    pub(crate) fn window(&self) -> &[u8] {
+        &self.buffer[self.start..]
+    }
+
+    /// Parses one form and consumes it. The parser gets the window and whether the file ends with it, and returns how many
+    /// bytes it used.
+    pub(crate) fn next<T>(
+        &mut self,
+        mut parse: impl FnMut(&[u8], bool) -> Parsed<(usize, T)>,
+    ) -> Result<Next<T>, ImportError> {
+        loop {
+            match parse(&self.buffer[self.start..], self.ended) {
+                Ok((used, form)) => {
+                    self.consume(used);
+                    return Ok(Next::Form(form));
+                }
+                Err(Stop::Wrong { at, problem }) => return Err(self.error(at, problem)),
+                Err(Stop::More) if self.ended => return Ok(Next::CutOff),
+                Err(Stop::More) => self.fill()?,
+            }
+        }
+    }
+
+    /// The next line without its end, for formats of lines; `None` at the end of the file. The last line may lack its
+    /// newline: the second part of the result says so.
+    pub(crate) fn next_line<T>(
+        &mut self,
+        mut parse: impl FnMut(&[u8], bool) -> Parsed<T>,
+    ) -> Result<Option<T>, ImportError> {
+        loop {
+            let window = &self.buffer[self.start..];
+            let (used, line, whole) = match memchr::memchr(b'\n', window) {
+                Some(end) => (end + 1, &window[..end], true),
+                None if !self.ended => {
+                    self.fill()?;
+                    continue;
+                }
+                None if window.is_empty() => return Ok(None),
+                None => (window.len(), window, false),
+            };
+            return match parse(line.strip_suffix(b"\r").unwrap_or(line), whole) {
+                Ok(parsed) => {
+                    self.start += used;
+                    (self.line, self.column) = (self.line + 1, 0);
+                    Ok(Some(parsed))
+                }
+                Err(Stop::Wrong { at, problem }) => Err(self.error(at, problem)),
+                Err(Stop::More) => Err(self.error(line.len(), "the line ends too early".to_owned())),
+            };
+        }
+    }
+
+    /// An error at a place of the window.
+    pub(crate) fn error(&self, at: usize, problem: String) -> ImportError {
+        let (mut line, mut column) = (self.line, self.column);
+        advance(&self.buffer[self.start..][..at], &mut line, &mut column);
+        ImportError::Malformed { line, column: column + 1, problem }
+    }
+
+    pub(crate) fn consume(&mut self, bytes: usize) {
+        advance(&self.buffer[self.start..][..bytes], &mut self.line, &mut self.column);
+        self.start += bytes;
+    }
+
+    fn fill(&mut self) -> Result<(), ImportError> {
+        let window = self.buffer.len() - self.start;
+        if window >= FORM_BYTES_MAX {
+            return Err(self.error(0, format!("this record is longer than the limit of {} MiB", FORM_BYTES_MAX >> 20)));
+        }
+        self.drained += self.start as u64;
+        self.buffer.drain(..self.start);
+        self.start = 0;
+        // A long form is parsed again from its beginning, so every piece is as long as all before.
+        let wanted = window.max(CHUNK_BYTES);
+        let read = (&mut self.reader).take(wanted as u64).read_to_end(&mut self.buffer);
+        let read = read.map_err(|source: io::Error| ImportError::Io { line: self.line, source })?;
+        self.ended = read < wanted;
+        if let Some(nul) = memchr::memchr(0, &self.buffer[window..]) {
+            self.drop_padding(window + nul)?;
+        }
+        if window > CHUNK_BYTES && self.parsed_bytes() > self.memory_bytes_max {
+            return Err(self.error(
+                0,
+                format!(
+                    "this record needs more than the {} MB of memory that are available for it\nhelp: raise --memory, or \
+                     check that the record's brackets and quotes are closed",
+                    self.memory_bytes_max / 1_000_000
+                ),
+            ));
+        }
+        Ok(())
+    }
+
+    /// An upper estimate of the memory that the window takes as one parsed value.
+    fn parsed_bytes(&self) -> u64 {
+        let starts_item = |byte: &&u8| matches!(byte, b' ' | b',' | b'\n' | b'\t' | b'\r' | b'[' | b'(' | b'{' | b'"');
+        self.buffer.len() as u64 * 4 + self.buffer.iter().filter(starts_item).count() as u64 * ITEM_BYTES
+    }
+
+    /// Ends the file at a NUL byte, provided that only NUL bytes and blanks follow.
+    fn drop_padding(&mut self, start: usize) -> Result<(), ImportError> {
+        loop {
+            let rest = &self.buffer[start..];
+            if rest.iter().any(|byte| *byte != 0 && !byte.is_ascii_whitespace()) {
+                let problem = "the file has NUL bytes in the middle, so records may be missing here\nhelp: check the parts \
+                               before and after them separately, or remove them with `tr -d '\\0'` if nothing is missing";
+                return Err(self.error(start, problem.to_owned()));
+            }
+            self.padding += rest.len() as u64;
+            self.buffer.truncate(start);
+            let read = (&mut self.reader).take(CHUNK_BYTES as u64).read_to_end(&mut self.buffer);
+            if read.map_err(|source| ImportError::Io { line: self.line, source })? == 0 {
+                self.ended = true;
+                return Ok(());
+            }
+        }
+    }
+}
+
+fn advance(bytes: &[u8], line: &mut u64, column: &mut usize) {
+    // Most forms stand on one line.
+    match memchr::memrchr(b'\n', bytes) {
+        None => *column += bytes.len(),
+        Some(last) => {
+            *line += memchr::memchr_iter(b'\n', bytes).count() as u64;
+            *column = bytes.len() - last - 1;
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Which format a file has, from its first bytes.
+
+use super::csv::Header;
+use super::jepsen_log;
+use crate::formats::import::fields::roles::FieldMap;
+use crate::history::recording::format::Format;
+
+/// Lines that are looked through for an operation behind other text.
+const LINES_MAX: usize = 100;
+
+/// The format that the beginning of a file looks like; `None`: none that is known.
+pub(crate) fn guess(window: &[u8], map: &FieldMap) -> Option<Format> {
+    let start = beginning(window);
+    match start {
+        [b'{', ..] => Some(of_map(start)),
+        [b'[' | b'(', rest @ ..] if beginning(rest).first() == Some(&b'{') => Some(of_map(beginning(rest))),
+        // A title above the header can start with anything.
+        _ if Header::by_names(window, map).is_some() => Some(Format::Csv),
+        // Sessions of transactions, without anything around them.
+        [b'[', rest @ ..] if beginning(rest).first() == Some(&b'[') && has(start, b"\"events\"") => Some(Format::Dbcop),
+        [b'[' | b'(', ..] => Some(Format::Edn),
+        [b'#', b'{' | b'_' | b':' | b'a'..=b'z', ..] => Some(Format::Edn),
+        [b'w' | b'r', b'(', ..] => Some(Format::Plume),
+        [b'w' | b'r', b' ' | b'\t', ..] => Some(Format::Awdit),
+        _ if window.split(|byte| *byte == b'\n').any(jepsen_log::is_operation) => Some(Format::Log),
+        _ if Header::by_shape(window).is_some() => Some(Format::Csv),
+        [b'-', b'-', ..] | [b'=', b'=', ..] => Some(Format::Awdit),
+        _ => None,
+    }
+}
+
+/// Where an operation begins on its line behind other text, as log shippers put times and names there.
+pub(crate) fn behind_text(window: &[u8]) -> Option<usize> {
+    let mut start = 0;
+    for line in window.split(|byte| *byte == b'\n').take(LINES_MAX) {
+        if let Some(at) = line.iter().position(|byte| *byte == b'{')
+            && has(&line[at..], b"type")
+            && !line[..at].trim_ascii().is_empty()
+        {
+            return Some(start + at);
+        }
+        start += line.len() + 1;
+    }
+    None
+}
+
+/// An object in quotes is JSON, unless that is EDN with strings as keys, which nobody writes for operations.
+fn of_map(window: &[u8]) -> Format {
+    let first = beginning(&window[1..]);
+    if first.first() != Some(&b'"') {
+        return Format::Edn;
+    }
+    let names = |name: &[u8]| memchr::memmem::find(window, name);
+    match (names(b"\"type\""), names(b"\"data\"").or_else(|| names(b"\"params\""))) {
+        // Application logs have fields named `data`, too.
+        (op, Some(data)) if op.is_none_or(|op| data < op) && has(window, b"\"events\"") => Format::Dbcop,
+        _ => Format::Json,
+    }
+}
+
+fn has(window: &[u8], name: &[u8]) -> bool {
+    memchr::memmem::find(window, name).is_some()
+}
+
+/// What follows blanks, commas, comments and a byte order mark.
+fn beginning(mut window: &[u8]) -> &[u8] {
+    window = window.strip_prefix(b"\xef\xbb\xbf").unwrap_or(window);
+    loop {
+        match window {
+            [b' ' | b'\n' | b'\r' | b'\t' | b',', rest @ ..] => window = rest,
+            // `# a comment` and `// a comment`, as people put into JSON.
+            [b';', ..] | [b'#', b' ' | b'#' | b'!', ..] | [b'/', b'/', ..] => {
+                match window.iter().position(|byte| *byte == b'\n') {
+                    Some(end) => window = &window[end + 1..],
+                    None => return &[],
+                }
+            }
+            _ => return window,
+        }
+    }
+}
+
+impl Format {
+    /// The format that these first bytes of a file look like; `None`: none that is known.
+    pub fn guess(beginning: &[u8]) -> Option<Format> {
+        guess(beginning, &FieldMap::default())
+    }
+}

@@ -1,0 +1,5 @@
+//! Reads and writes history files.
+
+pub mod dsl;
+pub mod export;
+pub mod import;

@@ -1,0 +1,15 @@
+//! The input of a check: events, and the operations that pairs of events form.
+//!
+//! A history has four representations. `event` is the format of Hearsay's own runs. `recording`
+//! holds arbitrary values and is used for imported histories. `registers` and `transactions` are
+//! compact forms on which the models of those names run.
+
+pub(crate) mod builder;
+pub(crate) mod by_key;
+pub(crate) mod event;
+mod event_json;
+pub(crate) mod jsonl;
+pub(crate) mod nil_reads;
+pub mod recording;
+pub(crate) mod registers;
+pub(crate) mod transactions;

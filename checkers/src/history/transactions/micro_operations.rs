@@ -1,0 +1,42 @@
+//! Recognizes the reads, writes and appends inside the value of a recorded transaction.
+
+use crate::history::recording::datum::Datum;
+
+pub(crate) fn list(value: &Datum) -> &[Datum] {
+    value.untagged().as_list().unwrap_or_default()
+}
+
+/// Whether a value is a list that contains a micro-operation, in any form that is understood here.
+pub(crate) fn has_micro_operations(value: &Datum) -> bool {
+    list(value).iter().any(|micro| function(micro).is_some())
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Function {
+    Append,
+    Write,
+    Read,
+}
+
+/// Names of functions, as they are written most often first.
+const FUNCTIONS: [(&str, Function); 5] = [
+    ("append", Function::Append),
+    ("r", Function::Read),
+    ("w", Function::Write),
+    ("read", Function::Read),
+    ("write", Function::Write),
+];
+
+pub(crate) fn function(micro: &Datum) -> Option<(Function, &Datum, &Datum)> {
+    let (f, key, value) = match micro.untagged() {
+        Datum::List(items) => match items.as_slice() {
+            [f, key, value] => (f, key, value),
+            _ => return None,
+        },
+        map @ Datum::Map(_) => (map.get("f")?, map.get("key")?, map.get("value").unwrap_or(&Datum::Nil)),
+        _ => return None,
+    };
+    let name = f.as_name()?;
+    let (_, function) = FUNCTIONS.into_iter().find(|(known, _)| name.eq_ignore_ascii_case(known))?;
+    Some((function, key, value))
+}

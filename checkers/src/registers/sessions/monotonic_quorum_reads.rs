@@ -1,0 +1,35 @@
+//! Monotonic quorum reads: a read that begins after another one has ended, in whatever session, returns no older version.
+//! What blocking read repair promises when reads and writes overlap in a replica (*Database Internals*, chapter 12).
+//!
+//! Weaker than linearizability: a write that was acknowledged need not be visible until some read has returned it.
+
+use super::monotonic_reads;
+use crate::checker::case::Case;
+use crate::checker::guarantee::{Promise, SessionPromise};
+use crate::checker::{About, Checker, OfRegisters, TimeOrder};
+use crate::registers::versions::check;
+use crate::verdict::Verdict;
+use crate::verdict::options::CheckOptions;
+
+/// The checker.
+pub(crate) const CHECKER: Checker = Checker {
+    name: "monotonic-quorum-reads",
+    meaning: "A read that begins after another read has completed, in any session, never returns an older \
+        version of the key.",
+    source: "Petrov, Database Internals, 2019, chapter 12 (blocking read repair)",
+    about: About::Registers(OfRegisters {
+        promise: Some(PROMISE),
+        one_pass: Some(|seen| seen.in_time_of_reads),
+        unasked: false,
+        ..OfRegisters::BY_KEY
+    }),
+    order: TimeOrder::Known { in_sessions: Some(monotonic_reads::CHECKER.name) },
+    check,
+};
+
+const PROMISE: Promise = Promise { session: SessionPromise::Reads, real_time: true };
+
+/// Judges a case.
+fn check(case: &Case, options: &CheckOptions) -> Verdict {
+    check::judge(CHECKER.name, PROMISE, case, options)
+}

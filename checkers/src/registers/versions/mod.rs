@@ -1,0 +1,7 @@
+//! Infers the order of the versions of each key, and checks reads against that order.
+
+pub(crate) mod check;
+pub(crate) mod deletes;
+mod explanation;
+pub(crate) mod graph;
+pub(crate) mod witness;

@@ -1,0 +1,66 @@
+//! Faults as bands behind operations, each with its name in a row above them.
+
+use maud::{Markup, html};
+
+use crate::checker::case::FaultWindow;
+use crate::util::svg::{LETTER, px, shortened};
+
+const BAND: &str = "#b58a1a";
+const ROW: f64 = 16.0;
+/// Rows of names; further faults are bands without one.
+const ROWS_MAX: usize = 12;
+const NAME_LETTERS_MAX: usize = 60;
+
+/// Faults on a time axis.
+pub(super) struct Bands {
+    /// Name, from, to, and the row of the name.
+    bands: Vec<(String, f64, f64, usize)>,
+    rows: usize,
+}
+
+impl Bands {
+    /// `x_of`: where a time lies, nanoseconds to pixels.
+    pub(super) fn new<'f>(faults: impl Iterator<Item = &'f FaultWindow>, x_of: impl Fn(u64) -> f64) -> Bands {
+        let mut ends: Vec<f64> = Vec::new();
+        let band = |fault: &FaultWindow| {
+            let name = shortened(&format!("{} {}", fault.id, fault.name), NAME_LETTERS_MAX);
+            let (from, to) = (x_of(fault.from), x_of(fault.to).max(x_of(fault.from) + 1.0));
+            let end = to.max(from + name.chars().count() as f64 * LETTER) + LETTER;
+            let row = ends.iter().position(|end| *end <= from).unwrap_or(ends.len());
+            if row == ends.len() {
+                ends.push(end);
+            } else {
+                ends[row] = end;
+            }
+            (name, from, to, row)
+        };
+        let bands: Vec<_> = faults.map(band).collect();
+        let rows = ends.len().min(ROWS_MAX);
+        Bands { bands, rows }
+    }
+
+    /// Pixels that the names take.
+    pub(super) fn height(&self) -> f64 {
+        ROW * self.rows as f64
+    }
+
+    /// The furthest that a name reaches to the right.
+    pub(super) fn right(&self) -> f64 {
+        self.bands.iter().map(|(name, from, ..)| from + name.chars().count() as f64 * LETTER).fold(0.0, f64::max)
+    }
+
+    /// Names from `top` on, bands from below them down to `bottom`.
+    pub(super) fn draw(&self, top: f64, bottom: f64) -> Markup {
+        let behind = top + self.height();
+        html! {
+            @for (name, from, to, row) in &self.bands {
+                @let y = top + ROW * *row as f64;
+                rect x=(px(*from)) y=(behind) width=(px(to - from)) height=(bottom - behind) fill=(BAND) fill-opacity="0.12" {}
+                @if *row < ROWS_MAX {
+                    rect x=(px(*from)) y=(y + ROW - 4.0) width=(px(to - from)) height="2" fill=(BAND) {}
+                    text x=(px(*from)) y=(y + ROW - 6.0) font-size="11" { (name) }
+                }
+            }
+        }
+    }
+}

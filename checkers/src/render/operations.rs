@@ -1,0 +1,157 @@
+//! The operations of a case as a timeline takes them, whatever they are: where each lies in time, and its words when it is drawn.
+
+use std::collections::BTreeMap;
+
+use crate::checker::case::Case;
+use crate::history::event::{Function, OpIndex, Operation, Outcome, ProcessId};
+use crate::history::recording::pairing::RecordedOperation;
+use crate::history::transactions::{Transaction, TransactionHistory, TransactionId, notation};
+use crate::selection::relabel::start_of;
+use crate::transactions::checker::transactions;
+use crate::util::text;
+
+/// An operation's place in time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Span {
+    pub(super) index: OpIndex,
+    pub(super) process: ProcessId,
+    pub(super) outcome: Outcome,
+    pub(super) began: Moment,
+    /// `None`: it may have taken effect at any time since.
+    pub(super) ended: Option<Moment>,
+}
+
+/// A beginning or an end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Moment {
+    /// What was before what: nanoseconds, or a position in the recording.
+    pub(super) order: u64,
+    /// Nanoseconds since the start; `None`: nobody wrote it down.
+    pub(super) time: Option<u64>,
+}
+
+/// All operations of a case, in the order of their beginnings.
+pub(super) struct Told<'c> {
+    pub(super) spans: Vec<Span>,
+    words: Box<dyn Fn(usize) -> Words + 'c>,
+}
+
+/// What is written beside an operation.
+pub(super) struct Words {
+    pub(super) text: String,
+    /// Why it failed or is unknown.
+    pub(super) error: Option<String>,
+}
+
+impl<'c> Told<'c> {
+    /// `None`: there are no operations, or they do not fit together.
+    pub(super) fn of(case: &'c Case) -> Option<Told<'c>> {
+        let told = match &case.recording {
+            Some(recording) => Told::recorded(case, recording.operations().ok()?.all),
+            None => match transactions(case) {
+                Ok(history) => Told::transactions(history.into_owned()),
+                Err(_) => Told::registers(case)?,
+            },
+        };
+        Some(told).filter(|told| !told.spans.is_empty())
+    }
+
+    pub(super) fn words(&self, at: usize) -> Words {
+        (self.words)(at)
+    }
+
+    fn recorded(case: &'c Case, operations: Vec<RecordedOperation<'c>>) -> Told<'c> {
+        let start = start_of(case, &case.history);
+        let moment = |position: u32, time: Option<u64>| Moment {
+            order: u64::from(position),
+            time: time.map(|time| time.saturating_sub(start)),
+        };
+        let span = |operation: &RecordedOperation<'_>| Span {
+            index: operation.index(),
+            process: operation.client(),
+            outcome: operation.outcome,
+            began: moment(operation.began, operation.invoked_at()),
+            ended: operation.ended.map(|position| moment(position, operation.ended_at())),
+        };
+        let spans = operations.iter().map(span).collect();
+        let history = transactions(case).ok();
+        let ids: BTreeMap<OpIndex, TransactionId> =
+            history.iter().flat_map(|history| history.iter().map(|(id, of)| (of.index, id))).collect();
+        let words = move |at: usize| {
+            let operation = &operations[at];
+            let text = match (&history, ids.get(&operation.index())) {
+                (Some(history), Some(id)) => transaction_text(history, *id),
+                _ => recorded_text(operation),
+            };
+            let error = operation.completion.and_then(|record| record.error.as_ref()).map(|error| error.to_string());
+            Words { text, error }
+        };
+        Told { spans, words: Box::new(words) }
+    }
+
+    fn transactions(history: TransactionHistory) -> Told<'c> {
+        let span = |(id, transaction): (TransactionId, &Transaction)| {
+            // Where sessions alone have an order, each transaction has a moment of its own.
+            let is_timed = history.is_timed();
+            let moment = |order| Moment { order: if is_timed { order } else { u64::from(id.0) }, time: None };
+            Span {
+                index: transaction.index,
+                process: transaction.process,
+                outcome: transaction.outcome,
+                began: moment(transaction.invoked),
+                ended: transaction.completed.map(moment),
+            }
+        };
+        let spans = history.iter().map(span).collect();
+        let text = move |at| transaction_text(&history, TransactionId(at as u32));
+        Told { spans, words: Box::new(move |at| Words { text: text(at), error: None }) }
+    }
+
+    fn registers(case: &'c Case) -> Option<Told<'c>> {
+        let history =
+            case.named_history().ok().filter(|_| case.registers.as_ref().is_none_or(|it| it.values.is_none()))?;
+        let start = start_of(case, &history);
+        let moment = |time: u64| Moment { order: time, time: Some(time.saturating_sub(start)) };
+        let span = |operation: &Operation| Span {
+            index: operation.index,
+            process: operation.process,
+            outcome: operation.outcome,
+            began: moment(operation.invoked),
+            ended: operation.completed.map(moment),
+        };
+        let spans = history.operations.iter().map(span).collect();
+        let words = move |at: usize| {
+            let operation = &history.operations[at];
+            Words { text: register_text(operation), error: operation.error.clone() }
+        };
+        Some(Told { spans, words: Box::new(words) })
+    }
+}
+
+fn transaction_text(history: &TransactionHistory, id: TransactionId) -> String {
+    let operations = history.operations(id).iter();
+    operations.map(|operation| notation::operation_text(history, *operation)).collect::<Vec<_>>().join(" ")
+}
+
+fn recorded_text(operation: &RecordedOperation<'_>) -> String {
+    let (f, value) = (operation.f(), operation.value());
+    // What a read was to return nobody knows before it did.
+    let value = (operation.is_ok() || !value.is_nil()).then(|| value.to_string());
+    let joint = if matches!(f, "read" | "write") { " = " } else { " " };
+    let key = operation.key().map(|key| format!(" {key}")).unwrap_or_default();
+    match value {
+        Some(value) => format!("{f}{key}{joint}{value}"),
+        None => format!("{f}{key}"),
+    }
+}
+
+fn register_text(operation: &Operation) -> String {
+    let (f, key) = (operation.f, &operation.key);
+    let value = text::value(operation.value);
+    match f {
+        Function::Read if operation.outcome == Outcome::Ok => format!("read {key} = {value}"),
+        Function::Write => format!("write {key} = {value}"),
+        Function::Add => format!("add {key} + {value}"),
+        f => format!("{} {key}", f.as_str()),
+    }
+}

@@ -1,0 +1,324 @@
+//! Recordings of registers with compare-and-set and of texts and lists with append, taken apart by key.
+//!
+//! A list is kept as a text in which each element is one letter, so that the same model judges both.
+
+use std::collections::BTreeMap;
+
+use super::frontier::Called;
+use super::specs::append::AppendCall;
+use super::specs::register::RegisterCall;
+use super::tied_times::Touching;
+use crate::history::event::{Function, History, OpIndex, Operation, Outcome};
+use crate::history::recording::Recording;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text;
+
+/// One object of a recording, by default of one of the data types known here.
+#[derive(Clone, Debug)]
+pub(crate) struct Object<C = Calls> {
+    /// Its key, as it is written; none where the recording has no keys.
+    pub(crate) key: Option<String>,
+    pub(crate) calls: C,
+    /// Of each call.
+    pub(crate) told: Vec<Told>,
+}
+
+/// A call as explanations write it.
+#[derive(Clone, Debug)]
+pub(crate) struct Told {
+    pub(crate) index: OpIndex,
+    pub(crate) process: String,
+    /// Such as `read 3` or `set 1 to 2`.
+    pub(crate) did: String,
+}
+
+/// The calls of an object, by its data type.
+#[derive(Clone, Debug)]
+pub(crate) enum Calls {
+    /// Values by number; number 0 is nil.
+    Register {
+        calls: Vec<Called<RegisterCall>>,
+        values: Vec<Datum>,
+        /// Where the times of a session touch; positions in a recording never do.
+        touching: Option<Touching>,
+        /// Of each call, as the system said it; empty: it said none.
+        versions: Vec<Option<u64>>,
+    },
+    Text {
+        calls: Vec<Called<AppendCall>>,
+        elements: Elements,
+    },
+}
+
+/// What the letters of a text stand for.
+#[derive(Clone, Debug)]
+pub(crate) enum Elements {
+    /// For themselves.
+    Letters,
+    /// Each for one element of a list.
+    Of(Vec<Datum>),
+}
+
+impl Elements {
+    /// A part of the object as the history writes it.
+    pub(crate) fn show(&self, part: &str) -> String {
+        match self {
+            Elements::Letters => brief(&Datum::text(part)),
+            Elements::Of(elements) => {
+                let element = |letter: char| elements.get(number_of(letter)).cloned().unwrap_or(Datum::Nil);
+                let mut shown: Vec<Datum> = part.chars().take(ITEMS_SHOWN + 1).map(element).collect();
+                if shown.len() == 1 { brief(&shown.remove(0)) } else { brief(&Datum::List(shown)) }
+            }
+        }
+    }
+}
+
+/// Letters of a text, and elements of a list, that explanations write out.
+const LETTERS_SHOWN: usize = 96;
+const ITEMS_SHOWN: usize = 32;
+/// Letters that are none, between those that are.
+const SURROGATES: std::ops::Range<u32> = 0xd800..0xe000;
+
+/// The letter of an element; `None`: there are more elements than letters.
+fn letter_of(number: usize) -> Option<char> {
+    let number = u32::try_from(number).ok()?;
+    char::from_u32(if number < SURROGATES.start { number } else { number.checked_add(SURROGATES.len() as u32)? })
+}
+
+fn number_of(letter: char) -> usize {
+    let code = u32::from(letter);
+    if code < SURROGATES.start { code as usize } else { code as usize - SURROGATES.len() }
+}
+
+/// A value as it is written, the middle of a long one left out.
+fn brief(value: &Datum) -> String {
+    match value {
+        Datum::Str(text) if text.len() > LETTERS_SHOWN => {
+            let letters = text.chars().count();
+            let begin: String = text.chars().take(LETTERS_SHOWN / 2).collect();
+            let end: String = text.chars().skip(letters.saturating_sub(LETTERS_SHOWN / 4)).collect();
+            format!("{} ... {} ({letters} characters)", Datum::text(&begin), Datum::text(&end))
+        }
+        Datum::List(items) if items.len() > ITEMS_SHOWN => {
+            let (begin, end) = (&items[..ITEMS_SHOWN / 2], &items[items.len() - ITEMS_SHOWN / 4..]);
+            let written = |items: &[Datum]| items.iter().map(brief).collect::<Vec<_>>().join(" ");
+            format!("[{} ... {}] ({} elements)", written(begin), written(end), items.len())
+        }
+        value => value.to_string(),
+    }
+}
+
+/// The objects of a recording, or why it is no history of such objects.
+pub(crate) fn objects(recording: &Recording) -> Result<Vec<Object>, String> {
+    let operations = recording.operations().map_err(|error| error.to_string())?;
+    let mut by_key: BTreeMap<Option<&Datum>, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
+    for operation in &operations.all {
+        by_key.entry(operation.key()).or_default().push(operation);
+    }
+    let versioned = has_versions(&operations.all);
+    by_key.into_iter().map(|(key, operations)| object(key, &operations, versioned)).collect()
+}
+
+/// Whether the numbers that the history calls versions can be some: they are not all the same.
+fn has_versions(operations: &[RecordedOperation<'_>]) -> bool {
+    let mut versions = operations.iter().filter_map(version);
+    let Some(first) = versions.next() else { return false };
+    versions.next().is_none_or(|second| second != first || versions.any(|version| version != first))
+}
+
+/// The version that an operation came back with.
+fn version(operation: &RecordedOperation<'_>) -> Option<u64> {
+    operation.completion.filter(|_| operation.outcome != Outcome::Fail)?.version
+}
+
+/// Whether operations with appends are on a list, not on a text.
+fn is_list(operations: &[&RecordedOperation<'_>]) -> bool {
+    let is_element = |value: &Datum| !matches!(value, Datum::Str(_) | Datum::Nil);
+    operations.iter().any(|operation| match operation.f() {
+        "append" => is_element(operation.argument()),
+        _ => matches!(operation.value().untagged(), Datum::List(_)),
+    })
+}
+
+/// The text of a value, or that of the elements of a list. A get that found nothing says so in one of two ways.
+fn letters(value: &Datum, list: Option<&mut Letters>) -> Option<Box<str>> {
+    match (value.untagged(), list) {
+        (Datum::Nil, _) => Some(Box::from("")),
+        (Datum::Str(text), None) => Some(Box::from(&**text)),
+        (Datum::List(items), Some(list)) => list.text(items),
+        _ => None,
+    }
+}
+
+/// Elements of a list by number.
+#[derive(Default)]
+struct Letters {
+    elements: Vec<Datum>,
+    numbers: BTreeMap<Datum, usize>,
+}
+
+impl Letters {
+    fn text<'d>(&mut self, items: impl IntoIterator<Item = &'d Datum>) -> Option<Box<str>> {
+        let letter = |item: &Datum| {
+            let known = self.elements.len();
+            let number = match self.numbers.get(item) {
+                Some(number) => *number,
+                None => {
+                    self.numbers.insert(item.clone(), known);
+                    self.elements.push(item.clone());
+                    known
+                }
+            };
+            letter_of(number)
+        };
+        items.into_iter().map(letter).collect::<Option<String>>().map(String::into_boxed_str)
+    }
+}
+
+fn is_read(operation: &Operation) -> bool {
+    operation.f == Function::Read && operation.outcome == Outcome::Ok
+}
+
+/// The registers of a history, key by key.
+pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
+    let mut by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
+    for operation in history.operations.iter().filter(|operation| operation.f.is_of_register()) {
+        by_key.entry(&operation.key).or_default().push(operation);
+    }
+    let object = |(key, operations): (&str, Vec<&Operation>)| {
+        let mut values: Vec<Option<u64>> = operations.iter().map(|operation| operation.value).collect();
+        values.push(None);
+        values.sort_unstable();
+        values.dedup();
+        let number = |value: Option<u64>| values.binary_search(&value).expect("every value is in") as u32;
+        let (mut calls, mut told, mut sessions) = (Vec::new(), Vec::new(), Vec::new());
+        let mut read: Vec<Option<u64>> = operations.iter().filter(|op| is_read(op)).map(|op| op.value).collect();
+        read.sort_unstable();
+        for operation in operations {
+            // What may not have happened and nobody saw need not have happened.
+            if operation.outcome == Outcome::Info && read.binary_search(&operation.value).is_err() {
+                continue;
+            }
+            let call = match (operation.f, operation.outcome) {
+                (_, Outcome::Fail) | (Function::Read, Outcome::Info) => continue,
+                (Function::Read, _) => RegisterCall::Read(number(operation.value)),
+                (Function::Write | Function::Delete, _) => RegisterCall::Write(number(operation.value)),
+                (Function::Add | Function::Remove | Function::Scan, _) => continue,
+            };
+            let did = match operation.f {
+                Function::Read => format!("read {}", text::value(operation.value)),
+                Function::Write => format!("wrote {}", text::value(operation.value)),
+                Function::Delete => "deleted the key".to_owned(),
+                other => unreachable!("{} is of no register", other.as_str()),
+            };
+            told.push(Told { index: operation.index, process: operation.process.to_string(), did });
+            calls.push(Called { call, began: operation.invoked, ended: operation.completed, optional: false });
+            sessions.push((operation.process.0, operation.invoked, operation.completed));
+        }
+        let values =
+            values.into_iter().map(|value| value.map_or(Datum::Nil, |value| Datum::Exact(value.to_string().into())));
+        let touching = Touching::new(&sessions);
+        let calls = Calls::Register { calls, values: values.collect(), touching, versions: Vec::new() };
+        Object { key: Some(key.to_owned()), calls, told }
+    };
+    by_key.into_iter().map(object).collect()
+}
+
+fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned: bool) -> Result<Object, String> {
+    let is_text = operations.iter().any(|operation| operation.f() == "append");
+    let mut list = (is_text && is_list(operations)).then(Letters::default);
+    let expected = if list.is_some() { "a list" } else { "a string" };
+    let (mut told, mut versions) = (Vec::new(), Vec::new());
+    let mut tell = |operation: &RecordedOperation<'_>, mut did: String| {
+        if versioned {
+            let version = version(operation);
+            // `read 3 at version 7`, `wrote 3 as version 7`.
+            let how = if matches!(operation.f(), "read" | "r" | "get") { "at" } else { "as" };
+            did += &version.map_or_else(String::new, |version| format!(" {how} version {version}"));
+            versions.push(version);
+        }
+        told.push(Told { index: operation.index(), process: operation.process().to_string(), did });
+    };
+    let mut register = Vec::new();
+    let mut text = Vec::new();
+    let mut values = vec![Datum::Nil];
+    let mut numbers: BTreeMap<Datum, u32> = BTreeMap::from([(Datum::Nil, 0)]);
+    for operation in operations.iter().filter(|operation| operation.outcome != Outcome::Fail) {
+        let (began, ended) = (u64::from(operation.began), operation.ended.map(u64::from));
+        let problem = |expected: &str| {
+            let line = operation.invocation.line;
+            Err(format!(
+                "line {line}: `{}` has the value {}, but the model expects {expected}",
+                operation.f(),
+                operation.value()
+            ))
+        };
+        let mut number = |value: &Datum| {
+            let known = numbers.len() as u32;
+            let number = *numbers.entry(value.clone()).or_insert(known);
+            if number == known {
+                values.push(value.clone());
+            }
+            number
+        };
+        match operation.f() {
+            "read" | "r" | "get" => {
+                let Some(value) = operation.result() else { continue };
+                tell(operation, format!("read {}", brief(value)));
+                if !is_text {
+                    register.push(Called { call: RegisterCall::Read(number(value)), began, ended, optional: false });
+                } else if let Some(value) = letters(value, list.as_mut()) {
+                    text.push(Called { call: AppendCall::Get(value), began, ended, optional: false });
+                } else {
+                    return problem(expected);
+                }
+            }
+            "write" | "w" | "put" => {
+                let value = operation.argument();
+                tell(operation, format!("wrote {}", brief(value)));
+                if !is_text {
+                    register.push(Called { call: RegisterCall::Write(number(value)), began, ended, optional: false });
+                } else if let Some(value) = letters(value, list.as_mut()) {
+                    text.push(Called { call: AppendCall::Put(value), began, ended, optional: false });
+                } else {
+                    return problem(expected);
+                }
+            }
+            "append" => {
+                let value = match &mut list {
+                    Some(list) => list.text([operation.argument()]),
+                    None => letters(operation.argument(), None),
+                };
+                let Some(value) = value else { return problem(expected) };
+                tell(operation, format!("appended {}", brief(operation.argument())));
+                text.push(Called { call: AppendCall::Append(value), began, ended, optional: false });
+            }
+            "cas" | "compare-and-set" if !is_text => {
+                let Some([from, to]) = operation.argument().items() else {
+                    return problem("a pair of the expected value and the new value");
+                };
+                tell(operation, format!("changed {from} to {to}"));
+                let call = RegisterCall::CompareAndSet(number(from), number(to));
+                register.push(Called { call, began, ended, optional: false });
+            }
+            "delete" | "d" if !is_text => {
+                tell(operation, "deleted the key".to_owned());
+                register.push(Called { call: RegisterCall::Write(0), began, ended, optional: false });
+            }
+            other => {
+                let line = operation.invocation.line;
+                return Err(format!(
+                    "line {line}: unknown function `{other}`; expected read, write, cas, append or delete"
+                ));
+            }
+        }
+    }
+    let calls = if is_text {
+        let elements = list.map_or(Elements::Letters, |list| Elements::Of(list.elements));
+        Calls::Text { calls: text, elements }
+    } else {
+        Calls::Register { calls: register, values, touching: None, versions }
+    };
+    Ok(Object { key: key.map(ToString::to_string), calls, told })
+}

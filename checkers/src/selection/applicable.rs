@@ -1,0 +1,157 @@
+//! Selects the models for a recording.
+//!
+//! Each model recognizes its workload by characteristic functions and values ([`About`]). A recording that no other model
+//! recognizes is a candidate for the register models. A candidate is selected only if every client operation fits its
+//! vocabulary ([`crate::checker::vocabulary`]) or can be skipped ([`crate::selection::unrecognized`]).
+
+use std::borrow::Cow;
+
+use super::register_models::{REGISTER_MODELS, find_register_model};
+use super::registry::{checkers, find};
+use super::{unrecognized, vocabularies};
+use crate::checker::case::Case;
+use crate::checker::read_results::is_read;
+use crate::checker::vocabulary::{self, Misfit, Problem, Unfit, Vocabulary};
+use crate::checker::workload::{Seen, repeats};
+use crate::checker::{About, Checker};
+use crate::history::recording::Recording;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::history::registers::from_recording::register_function;
+use crate::registers::atomicity::{linearizable, staleness};
+use crate::transactions::level::Level;
+use crate::verdict::options::CheckOptions;
+
+/// Whether it is a model of registers that a history of another system can be judged by.
+pub(crate) fn is_of_registers(model: &str) -> bool {
+    find_register_model(model).is_some() && model != staleness::CHECKER.name
+}
+
+/// Names of the models that a case is about: those of registers where it has a history of them, else those of its recording.
+pub fn models_of(case: &Case) -> Vec<&'static str> {
+    models_for(case, &CheckOptions::default())
+}
+
+/// Like [`models_of`], but disregards the functions in [`CheckOptions::ignored_functions`].
+pub fn models_for(case: &Case, options: &CheckOptions) -> Vec<&'static str> {
+    let names = |is_it: fn(&About) -> bool| {
+        checkers().iter().filter(|checker| is_it(&checker.about)).map(|checker| checker.name).collect()
+    };
+    match &case.recording {
+        None if case.transactions.is_some() && case.history.operations.is_empty() => {
+            names(|about| matches!(about, About::Transactions))
+        }
+        Some(recording) if case.history.operations.is_empty() => select(recording, &options.ignored_functions),
+        _ => names(|about| matches!(about, About::Run | About::Registers(_))),
+    }
+}
+
+/// Returns the names of the models that recognize the workload and understand every client operation.
+pub fn applicable(recording: &Recording) -> Vec<&'static str> {
+    select(recording, &[])
+}
+
+fn select(recording: &Recording, ignored: &[String]) -> Vec<&'static str> {
+    // If the records cannot be paired, every candidate reports that error as its verdict.
+    let operations = recording.operations().unwrap_or_default().all;
+    let mut names = of_all(&essential(recording, &operations, ignored));
+    // Consecutive candidates usually share a vocabulary.
+    let mut previous: Option<(&Vocabulary, bool)> = None;
+    names.retain(|name| {
+        let Some(vocabulary) = find(name).and_then(vocabularies::of) else { return true };
+        let fits = match previous {
+            Some((known, fits)) if std::ptr::eq(known, vocabulary) => fits,
+            _ => vocabulary.unfit(&operations).iter().all(|unfit| unrecognized::is_skipped(unfit, ignored)),
+        };
+        previous = Some((vocabulary, fits));
+        fits
+    });
+    names
+}
+
+/// Returns the recording without the operations that say nothing about the workload.
+fn essential<'r>(
+    recording: &'r Recording,
+    operations: &[RecordedOperation<'r>],
+    ignored: &[String],
+) -> Cow<'r, Recording> {
+    let mut incidental =
+        operations.iter().copied().filter(|operation| unrecognized::is_incidental(operation, ignored)).peekable();
+    if incidental.peek().is_none() || (ignored.is_empty() && is_claimed(recording)) {
+        return Cow::Borrowed(recording);
+    }
+    Cow::Owned(vocabulary::without(recording, incidental))
+}
+
+/// Explains why no model fits a recording: returns the model that understands most of it, and the first operation that this
+/// model does not understand. Returns `None` if a model fits, or if no single operation is to blame.
+///
+/// ```
+/// use hearsay_checkers::{closest_model, dsl};
+///
+/// let history = "0 :invoke :write 1\n0 :ok :write 1\n0 :invoke :upsert 2\n0 :ok :upsert 2";
+/// let misfit = closest_model(&dsl::case(history).unwrap().recording.unwrap()).unwrap();
+/// assert_eq!((misfit.model, misfit.line), ("linearizable", 3));
+/// ```
+pub fn closest_model(recording: &Recording) -> Option<Misfit> {
+    if !applicable(recording).is_empty() {
+        return None;
+    }
+    let operations = recording.operations().ok()?.all;
+    let recognized = of_all(&essential(recording, &operations, &[]));
+    // These represent all register models, all isolation levels and all locks.
+    let representatives =
+        [linearizable::CHECKER.name, Level::StrictSerializable.name(), "mutex"].into_iter().filter_map(find);
+    let others = checkers().iter().filter(|checker| matches!(checker.about, About::Data(_) | About::Claims { .. }));
+    let ranked = representatives.chain(others).filter_map(|checker| {
+        let mut unfit = vocabularies::of(checker)?.unfit(&operations);
+        unfit.retain(|unfit| !unrecognized::is_skipped(unfit, &[]));
+        let is_unknown = |unfit: &&Unfit<'_>| matches!(unfit.problem, Problem::Function);
+        let unknown = unfit.iter().filter(is_unknown).count();
+        Some(((!recognized.contains(&checker.name), unknown), unfit.first()?.misfit(checker.name)))
+    });
+    ranked.min_by_key(|(distance, _)| *distance).map(|(_, misfit)| misfit)
+}
+
+/// Whether a model knows all functions of a recording, others' too, as its own.
+pub(crate) fn is_claimed(recording: &Recording) -> bool {
+    Seen::of(recording).claimed().is_some()
+}
+
+fn of_all(recording: &Recording) -> Vec<&'static str> {
+    let seen = Seen::of(recording);
+    let claimed = seen.claimed();
+    let may_be_asked = |checker: &&Checker| match (claimed, checker.about) {
+        (Some((claims, beside)), _) => checker.name == claims || beside.contains(&checker.name),
+        (None, About::Claims { .. }) => false,
+        (None, _) => true,
+    };
+    let asked = checkers().iter().filter(may_be_asked).filter(|checker| seen.is_about(checker));
+    let names: Vec<&str> = asked.map(|checker| checker.name).collect();
+    let is_of_register =
+        |f: &str| register_function(f).is_some() || is_read(f) || matches!(f, "append" | "cas" | "compare-and-set");
+    if !names.is_empty() || !seen.has_only(is_of_register) {
+        return names;
+    }
+    let is_plain =
+        seen.has_only(|f| matches!(f, "read" | "final-read" | "write" | "delete")) && !repeats(recording, "write");
+    let unasked = REGISTER_MODELS.iter().filter(|model| model.unasked).map(|model| model.name);
+    unasked.filter(|name| is_plain || *name == linearizable::CHECKER.name).collect()
+}
+
+impl<'r> Seen<'r> {
+    fn is_about(&self, checker: &Checker) -> bool {
+        match checker.about {
+            About::Data(is_about) | About::Claims { is_about, .. } => is_about(self),
+            About::Transactions => self.has_transactions(),
+            About::Run | About::Registers(_) => false,
+        }
+    }
+
+    /// The model that claims the recording, and those that may be asked beside it.
+    fn claimed(&self) -> Option<(&'static str, &'static [&'static str])> {
+        checkers().iter().find_map(|checker| match checker.about {
+            About::Claims { is_about, beside } if is_about(self) => Some((checker.name, beside)),
+            _ => None,
+        })
+    }
+}

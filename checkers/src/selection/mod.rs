@@ -1,0 +1,19 @@
+//! The registry of checkers, the choice of models for a history, and the steps that surround
+//! every check.
+//!
+//! A check passes through `preparation`, `nil_reads` and `uncertain_order` before it reaches the
+//! model. `relabel` and `unrecognized` then adjust the verdict.
+
+pub(crate) mod aliases;
+pub(crate) mod applicable;
+pub(crate) mod check;
+pub(crate) mod lattice;
+pub mod linearization;
+pub(crate) mod nil_reads;
+pub(crate) mod preparation;
+pub(crate) mod register_models;
+pub(crate) mod registry;
+pub(crate) mod relabel;
+pub(crate) mod uncertain_order;
+pub(crate) mod unrecognized;
+mod vocabularies;

@@ -1,0 +1,146 @@
+//! Prepares an imported recording for a model, and adjusts the verdict afterwards.
+//!
+//! The model sees only the operations that fit its vocabulary ([`crate::checker::vocabulary`]); [`crate::selection::unrecognized`] accounts for the others.
+//! Register models also get reads of nil in the intended meaning ([`crate::selection::nil_reads`]).
+//!
+//! The history of a run is passed on unchanged. Its campaign chose the workload and the models together, so an unexpected
+//! result is a fault of the system under test and not a sign of another workload.
+
+use std::borrow::Cow;
+use std::cell::OnceCell;
+
+use super::{applicable, uncertain_order, unrecognized, vocabularies};
+use crate::checker::Checker;
+use crate::checker::case::Case;
+use crate::checker::per_key::has_nothing_to_judge;
+use crate::checker::read_results::{is_final_read, is_read, is_write};
+use crate::checker::vocabulary::{self, Unfit, Vocabulary};
+use crate::history::event::EventType;
+use crate::history::nil_reads;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::interpretation::NilReads;
+use crate::history::recording::{Record, Recording};
+use crate::history::registers::from_recording::{ZERO_AT_FIRST, begins_as_zero};
+use crate::registers::atomicity::linearizable;
+use crate::util::text::counted;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::{Judgement, Verdict};
+
+/// A case as the models see it.
+pub(crate) struct Taken<'c> {
+    case: &'c Case,
+    /// The recording, if the case has no other form of the history.
+    recording: Option<&'c Recording>,
+    /// The preparation for the first model that was checked. Most callers check models that share a vocabulary.
+    first: OnceCell<Prepared<'c>>,
+}
+
+/// A recording divided by a vocabulary.
+struct Prepared<'c> {
+    vocabulary: &'static Vocabulary,
+    unfit: Vec<Unfit<'c>>,
+    /// The case that the model gets, if it differs from the original.
+    rest: Option<Case>,
+}
+
+impl<'c> Prepared<'c> {
+    fn new(recording: &'c Recording, vocabulary: &'static Vocabulary) -> Prepared<'c> {
+        // If the records cannot be paired, the model reports that error itself.
+        let operations = recording.operations().unwrap_or_default().all;
+        let unfit = vocabulary.unfit(&operations);
+        let renames = std::ptr::eq(vocabulary, &linearizable::OPERATIONS)
+            && operations.iter().any(|operation| is_final_read(operation.f()));
+        let rest = (renames || !unfit.is_empty()).then(|| {
+            let mut rest = vocabulary::without(recording, unfit.iter().map(|unfit| unfit.operation));
+            for record in rest.records.iter_mut().filter(|record| renames && is_final_read(&record.f)) {
+                record.f = "read".into();
+            }
+            Case { recording: Some(rest), ..Case::default() }
+        });
+        Prepared { vocabulary, unfit, rest }
+    }
+}
+
+/// A verdict on a history in which no read could have been stale. What was read could still have been something that nobody had
+/// written, so where something was read, that one order explains it is worth a `holds` to whoever has no more than that.
+fn explained(mut verdict: Verdict, recording: &Recording) -> Verdict {
+    let saw = |record: &&Record| {
+        let asks = is_read(&record.f) || matches!(&*record.f, "cas" | "compare-and-set");
+        record.kind == EventType::Ok && asks && !record.value.is_nil()
+    };
+    let seen = recording.client_records().filter(saw).count() as u64;
+    if seen > 0 && !recording.no_real_time && has_nothing_to_judge(&verdict) {
+        let seen = counted(seen, "operation");
+        let sentence =
+            format!("{seen} observed a value, and one order explains every result. No read could have been stale.");
+        verdict.explanation.clear();
+        verdict = verdict.because(Judgement::Holds, sentence);
+    }
+    verdict
+}
+
+/// Returns the recording as the register models see it.
+pub(crate) fn as_registers<'r>(recording: &'r Recording, options: &CheckOptions) -> Cow<'r, Recording> {
+    let rest = Prepared::new(recording, &linearizable::OPERATIONS).rest.and_then(|case| case.recording);
+    let rest = rest.map_or(Cow::Borrowed(recording), Cow::Owned);
+    let nil = options.nil_reads.unwrap_or_else(|| nil_reads::by_format(&rest));
+    if nil == NilReads::Unknown { Cow::Owned(nil_reads::as_unknown(&rest)) } else { rest }
+}
+
+impl<'c> Taken<'c> {
+    pub(crate) fn of(case: &'c Case) -> Taken<'c> {
+        let is_foreign = case.history.operations.is_empty() && case.registers.is_none();
+        Taken { case, recording: case.recording.as_ref().filter(|_| is_foreign), first: OnceCell::new() }
+    }
+
+    /// Returns the case as the first model that was checked saw it.
+    pub(crate) fn case(&self) -> &Case {
+        self.first.get().and_then(|prepared| prepared.rest.as_ref()).unwrap_or(self.case)
+    }
+
+    pub(crate) fn judge(&self, checker: &Checker, options: &CheckOptions) -> Verdict {
+        let is_run = !self.case.phases.is_empty();
+        let Some((recording, vocabulary)) = self.recording.zip(vocabularies::of(checker)).filter(|_| !is_run) else {
+            return self.check(checker, self.case, options);
+        };
+        let first = self.first.get_or_init(|| Prepared::new(recording, vocabulary));
+        let other = (!std::ptr::eq(first.vocabulary, vocabulary)).then(|| Prepared::new(recording, vocabulary));
+        let Prepared { unfit, rest, .. } = other.as_ref().unwrap_or(first);
+        let verdict = self.check(checker, rest.as_ref().unwrap_or(self.case), options);
+        unrecognized::settle(verdict, checker, (recording, vocabulary), unfit, options)
+    }
+
+    fn check(&self, checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
+        if checker.of_registers().is_none() {
+            return uncertain_order::judge(checker, case, options);
+        }
+        let mut verdict = super::nil_reads::judge(checker, case, options);
+        let Some(recording) = case.recording.as_ref().filter(|_| self.recording.is_some()) else { return verdict };
+        let is_linearizable = checker.name == linearizable::CHECKER.name;
+        if is_linearizable {
+            verdict = explained(verdict, recording);
+        }
+        if applicable::is_of_registers(checker.name) && begins_as_zero(recording) {
+            if !is_linearizable && verdict.judgement == Judgement::Violated {
+                verdict = unless_initial_zero_explains(verdict, case, options);
+            }
+            verdict.assume(ZERO_AT_FIRST);
+        }
+        verdict
+    }
+}
+
+/// If registers start at 0 and a client also writes 0, the weaker models attribute a read of 0 to that write, although it may
+/// have returned the initial value. `linearizable` considers both, and it implies every weaker model.
+fn unless_initial_zero_explains(violated: Verdict, case: &Case, options: &CheckOptions) -> Verdict {
+    let writes_zero = |record: &Record| is_write(&record.f) && record.value == Datum::Int(0);
+    if !case.recording.as_ref().is_some_and(|recording| recording.client_records().any(writes_zero)) {
+        return violated;
+    }
+    let options = CheckOptions { real_time_writes: true, ..options.clone() };
+    let strongest = super::nil_reads::judge(&linearizable::CHECKER, case, &options);
+    if strongest.judgement != Judgement::Holds && !has_nothing_to_judge(&strongest) {
+        return violated;
+    }
+    Verdict::new(&violated.checker).because(Judgement::Holds, "The history is linearizable, which implies this model.")
+}

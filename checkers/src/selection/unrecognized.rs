@@ -1,0 +1,137 @@
+//! Decides what a verdict is worth when some operations did not fit the model ([`crate::checker::vocabulary`]).
+//!
+//! An operation of an unknown function is *skipped* if it cannot matter: it failed, its name says that it neither changes
+//! nor reads data, or the user says so ([`crate::CheckOptions::ignored_functions`]).
+//!
+//! Any other operation that does not fit could be a write, or a read that reveals an anomaly. The model therefore never
+//! holds. A violation among the remaining operations stands only if no such operation can explain it.
+
+use super::registry::checkers;
+use super::vocabularies;
+use crate::checker::ignorable::is_harmless;
+use crate::checker::vocabulary::{Problem, Unfit, Vocabulary};
+use crate::checker::{About, Checker};
+use crate::history::event::Outcome;
+use crate::history::recording::Recording;
+use crate::history::recording::pairing::RecordedOperation;
+use crate::util::text::sentence;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
+
+fn is_ignored(operation: &RecordedOperation<'_>, ignored: &[String]) -> bool {
+    ignored.iter().any(|name| name == operation.f())
+}
+
+/// Whether the operation cannot affect the verdict.
+pub(crate) fn is_skipped(unfit: &Unfit<'_>, ignored: &[String]) -> bool {
+    let operation = &unfit.operation;
+    matches!(unfit.problem, Problem::Function)
+        && (operation.outcome == Outcome::Fail || is_harmless(operation) || is_ignored(operation, ignored))
+}
+
+/// Whether the operation says nothing about the kind of workload, so that model selection can disregard it.
+pub(crate) fn is_incidental(operation: &RecordedOperation<'_>, ignored: &[String]) -> bool {
+    let is_common = || matches!(operation.f(), "read" | "write" | "cas" | "txn");
+    is_harmless(operation)
+        || is_ignored(operation, ignored)
+        || (operation.outcome == Outcome::Fail && !is_common() && !is_known(operation))
+}
+
+/// Whether any model knows the function of the operation.
+fn is_known(operation: &RecordedOperation<'_>) -> bool {
+    checkers().iter().filter_map(vocabularies::of).any(|vocabulary| vocabulary.knows(operation))
+}
+
+/// Turns the verdict on the operations that fit into a verdict on all `operations`.
+pub(crate) fn settle(
+    mut verdict: Verdict,
+    checker: &Checker,
+    (recording, vocabulary): (&Recording, &Vocabulary),
+    unfit: &[Unfit<'_>],
+    options: &CheckOptions,
+) -> Verdict {
+    let (skipped, unsure): (Vec<&Unfit<'_>>, Vec<_>) =
+        unfit.iter().partition(|unfit| is_skipped(unfit, &options.ignored_functions));
+    for Unfit { operation, .. } in skipped {
+        if is_ignored(operation, &options.ignored_functions) {
+            verdict.assume(format!("`{}` does not affect the data, as `--ignore` specifies.", operation.f()));
+        }
+    }
+    let Some(first) = unsure.first() else { return verdict };
+    let operations = recording.operations().unwrap_or_default().all;
+    let (place, reason) = (first.place(), first.reason());
+    let is_violated = verdict.judgement == Judgement::Violated;
+    let has_order = !recording.no_real_time && options.clock_error == 0;
+    if is_violated && has_order && !may_explain(&verdict, checker, vocabulary, &operations, &unsure) {
+        verdict.assume(format!("{} was not checked, but it cannot explain the violation: {reason}.", sentence(&place)));
+        return verdict;
+    }
+    let all = match unsure.len() as u64 {
+        1 => String::new(),
+        count => format!(" In total, {count} operations do not fit."),
+    };
+    let fits_nothing = unfit.len() == operations.len();
+    let help = match first.problem {
+        Problem::Function if !fits_nothing => {
+            format!(" If `{f}` neither changes nor reads the data, pass `--ignore {f}`.", f = first.operation.f())
+        }
+        _ => String::new(),
+    };
+    let why = if fits_nothing { Reason::NotApplicable } else { Reason::Ambiguous };
+    let mut unknown =
+        Verdict::new(&verdict.checker).unknown(why, format!("{} does not fit: {reason}.{all}{help}", sentence(&place)));
+    unknown.count("operations_not_understood", unsure.len() as u64);
+    if is_violated {
+        unknown.explanation.push("The remaining operations alone would violate the model:".to_owned());
+        unknown.explanation.extend(verdict.explanation);
+    }
+    unknown
+}
+
+/// Whether one of the `unsure` operations might explain the violation.
+fn may_explain(
+    verdict: &Verdict,
+    checker: &Checker,
+    vocabulary: &Vocabulary,
+    operations: &[RecordedOperation<'_>],
+    unsure: &[&Unfit<'_>],
+) -> bool {
+    let involved: Vec<&RecordedOperation<'_>> =
+        operations.iter().filter(|operation| verdict.operations.contains(&operation.index())).collect();
+    // An unexpected value, or a function of another model, suggests a different workload, in which the violation may be legal.
+    let is_other_workload = |unfit: &&Unfit<'_>| match unfit.problem {
+        Problem::Function => is_known(&unfit.operation),
+        _ => !matches!(checker.about, About::Transactions),
+    };
+    if involved.is_empty() || vocabulary.depends_on_end || unsure.iter().any(is_other_workload) {
+        return true;
+    }
+    let is_self_contained = is_self_contained(checker.name, &involved);
+    unsure.iter().any(|Unfit { operation, .. }| {
+        let is_later = involved.iter().all(|other| other.ended.is_some_and(|ended| ended < operation.began));
+        let is_earlier = operation.ended.is_some_and(|ended| involved.iter().all(|other| ended < other.began));
+        !(is_later || (is_earlier && is_self_contained))
+    })
+}
+
+/// Whether these operations violate the model regardless of the state before the first of them.
+fn is_self_contained(model: &str, involved: &[&RecordedOperation<'_>]) -> bool {
+    match model {
+        "bank" | "unique-ids" => involved.len() > 1,
+        // Only models of real time guarantee that a completed write hides the earlier state.
+        "linearizable" | "regular" | "safe" => {
+            let overwrites =
+                |operation: &RecordedOperation<'_>| matches!(operation.f(), "write" | "w" | "put" | "delete" | "d");
+            involved.iter().all(|operation| {
+                let precedes = |write: &&RecordedOperation<'_>| {
+                    overwrites(write)
+                        && write.key() == operation.key()
+                        && write.ended.is_some_and(|ended| ended < operation.began)
+                };
+                overwrites(operation) || involved.iter().any(precedes)
+            })
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,225 @@
+//! From recordings: Jepsen's transactions (`[[:append 5 1] [:r 5 [1]] [:w 6 2]]`) and those of the text formats.
+//!
+//! An operation is a transaction if its value is a list of micro-operations, each a list of a function (`append`, `r`, `w`,
+//! `read`, `write`, in any letter case), a key and a value, or a map of them (`{:f :append, :key 1, :value 2}`). What an ok transaction did is in its completion; of others the writes are in the
+//! invocation. If operations have a key of their own, as in Jepsen's independent tests, each has its own key space. Times are positions in the recording.
+
+use thiserror::Error;
+
+use crate::checker::ignorable;
+use crate::checker::shape::{is_acknowledgement, is_composite};
+use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
+use crate::history::event::Outcome;
+use crate::history::recording::datum::Datum;
+use crate::history::recording::pairing::{PairingError, RecordedOperation};
+use crate::history::recording::{Process, Recording};
+use crate::history::transactions::micro_operations::{Function, function, has_micro_operations, list};
+use crate::history::transactions::{
+    HistoryTooLarge, Key, MicroOp, TransactionHistory, TransactionHistoryBuilder, Value,
+};
+use crate::util::text;
+
+/// A recording that is no history of transactions as it should be.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum TransactionsError {
+    /// Invocations and completions do not fit each other.
+    #[error(transparent)]
+    Pairing(#[from] PairingError),
+    /// A transaction with something in it that is no micro-operation.
+    #[error(
+        "line {line}: unknown micro-operation `{found}`; expected [:append key value], [:w key value] or [:r key value]"
+    )]
+    NotUnderstood {
+        /// Line of the record, from 1; 0 where there is no file.
+        line: u32,
+        /// What was found.
+        found: String,
+    },
+    /// Too many operations.
+    #[error(transparent)]
+    TooLarge(#[from] HistoryTooLarge),
+}
+
+impl TransactionHistory {
+    /// The transactions of a recording; `None` if it has none.
+    ///
+    /// # Errors
+    /// Records that do not fit each other, or a transaction with something else in it than appends, writes and reads.
+    pub fn from_recording(recording: &Recording) -> Result<Option<TransactionHistory>, TransactionsError> {
+        let operations = recording.operations()?;
+        let mut converter = Converter::default();
+        let mut found = 0_u64;
+        let mut others = 0_u64;
+        for operation in &operations.all {
+            if is_transaction(operation) {
+                converter.add(operation)?;
+                found += 1;
+            } else {
+                others += 1;
+                if operation.outcome != Outcome::Fail && !ignorable::is_harmless(operation) {
+                    let (line, f) = (operation.invocation.line, operation.f());
+                    converter.builder.skip(|| format!("Line {line} does not fit: `{f}` is not a transaction."));
+                }
+            }
+        }
+        if found == 0 {
+            return Ok(None);
+        }
+        let mut builder = converter.builder;
+        if recording.no_real_time {
+            builder.untimed();
+        }
+        for note in recording.notes.iter().chain(&operations.notes) {
+            builder.note(note.clone());
+        }
+        if others > 0 {
+            let others = text::counted(others, "operation");
+            builder.note(format!("Skipped {others} without micro-operations."));
+        }
+        Ok(Some(builder.finish()?))
+    }
+}
+
+/// The operations that the isolation levels understand. The name of the function does not matter.
+pub(crate) static OPERATIONS: Vocabulary =
+    Vocabulary { conflicts, ..Vocabulary::of(&[Signature::any(is_transaction)]) };
+
+/// Finds the transactions that contain anything other than reads, writes and appends of single keys.
+fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
+    let writes_collections = std::cell::LazyCell::new(|| {
+        let all = operations.iter().flat_map(micro_operations).filter_map(function);
+        all.into_iter().any(|(f, _, value)| matches!(f, Function::Write) && is_composite(value))
+    });
+    let conflict = |operation: &RecordedOperation<'_>| {
+        let all = micro_operations(operation);
+        let has_results = operation.result().is_none_or(|result| list(result).len() == all.len());
+        if !has_results && !is_acknowledgement(operation.value(), operation) {
+            return Some("the model expects the micro-operations with their results");
+        }
+        if all.len() < list(operation.argument()).len() {
+            return Some("the transaction was invoked with more micro-operations");
+        }
+        all.iter().find_map(|micro| match function(micro) {
+            None => Some("the model only knows the micro-operations `r`, `w` and `append`, each with one key"),
+            Some((Function::Read, ..)) if !has_results => Some("the results of its reads are missing"),
+            Some((Function::Read, _, Datum::Map(_) | Datum::Set(_))) if !*writes_collections => {
+                Some("the model expects each read to return one value or a list")
+            }
+            Some((Function::Write, _, Datum::Nil)) if operation.outcome != Outcome::Fail => {
+                Some("the model cannot check a write of nil")
+            }
+            Some(_) => None,
+        })
+    };
+    operations.iter().enumerate().filter_map(|(at, operation)| Some((at, conflict(operation)?))).collect()
+}
+
+/// Returns the micro-operations of the result, or those of the invocation if the result has none.
+fn micro_operations<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
+    match list(operation.value()) {
+        [] => list(operation.argument()),
+        all => all,
+    }
+}
+
+/// Whether the operation is a transaction, even if some of its micro-operations are unknown.
+fn is_transaction(operation: &RecordedOperation<'_>) -> bool {
+    let is_named = |value: &Datum| operation.f() == "txn" && value.untagged().as_list().is_some();
+    [operation.argument(), operation.value()].into_iter().any(|value| is_named(value) || has_micro_operations(value))
+}
+
+/// Keys below this are looked up by number.
+const SMALL_KEYS: i64 = 1 << 16;
+
+/// Builds a history from keys and values that are data.
+#[derive(Default)]
+pub(crate) struct Converter {
+    pub(crate) builder: TransactionHistoryBuilder,
+    small_keys: Vec<Option<Key>>,
+}
+
+impl Converter {
+    fn add(&mut self, operation: &RecordedOperation<'_>) -> Result<(), TransactionsError> {
+        let began = u64::from(operation.began);
+        match operation.process() {
+            Process::Unnamed => self.builder.begin_unnamed(operation.index(), began),
+            _ => self.builder.begin(operation.index(), operation.client(), began),
+        }
+        let version = operation.completion.and_then(|record| record.version).or(operation.invocation.version);
+        version.into_iter().for_each(|version| self.builder.version(version));
+        let is_ok = operation.outcome == Outcome::Ok;
+        let line = operation.completion.unwrap_or(operation.invocation).line;
+        let has_results = is_ok && !list(operation.value()).is_empty();
+        for micro in micro_operations(operation) {
+            let Some((f, key, value)) = function(micro) else {
+                return Err(TransactionsError::NotUnderstood { line, found: format!("{micro}") });
+            };
+            let key = match operation.key() {
+                Some(outer) => self.builder.key(&format!("{}/{}", text(outer), text(key))),
+                None => self.key(key),
+            };
+            match (f, value.untagged()) {
+                (Function::Append, value) => {
+                    let value = self.value(value);
+                    self.builder.push(MicroOp::Append(key, value));
+                }
+                (Function::Write, value) => {
+                    let value = self.value(value);
+                    self.builder.push(MicroOp::Write(key, value));
+                }
+                (Function::Read, _) if !has_results => self.builder.push(MicroOp::Unread(key)),
+                (Function::Read, Datum::Nil) => self.builder.push(MicroOp::Read(key, None)),
+                (Function::Read, Datum::List(elements)) => {
+                    let elements: Vec<Value> = elements.iter().map(|element| self.value(element)).collect();
+                    self.builder.read_list(key, elements);
+                }
+                (Function::Read, value) => {
+                    let value = self.value(value);
+                    self.builder.push(MicroOp::Read(key, Some(value)));
+                }
+            }
+        }
+        let completed = if operation.outcome == Outcome::Info { None } else { operation.ended.map(u64::from) };
+        self.builder.end(operation.outcome, completed);
+        Ok(())
+    }
+
+    /// Adds the write of a register, or the read of one.
+    pub(crate) fn register(&mut self, write: bool, key: &Datum, value: &Datum, is_ok: bool) {
+        let key = self.key(key);
+        let operation = match value {
+            value if write => MicroOp::Write(key, self.value(value)),
+            _ if !is_ok => MicroOp::Unread(key),
+            Datum::Nil => MicroOp::Read(key, None),
+            value => MicroOp::Read(key, Some(self.value(value))),
+        };
+        self.builder.push(operation);
+    }
+
+    fn key(&mut self, key: &Datum) -> Key {
+        let small = key.as_int().filter(|number| (0..SMALL_KEYS).contains(number));
+        let Some(small) = small else { return self.builder.key(&text(key)) };
+        let small = small as usize;
+        if self.small_keys.len() <= small {
+            self.small_keys.resize(small + 1, None);
+        }
+        let builder = &mut self.builder;
+        *self.small_keys[small].get_or_insert_with(|| builder.key(&small.to_string()))
+    }
+
+    fn value(&mut self, value: &Datum) -> Value {
+        match value {
+            Datum::Int(number) => self.builder.integer(*number),
+            other => self.builder.value(&text(other)),
+        }
+    }
+}
+
+/// Names as they are, everything else as it is written.
+fn text(datum: &Datum) -> String {
+    match datum {
+        Datum::Keyword(name) | Datum::Symbol(name) => name.to_string(),
+        Datum::Str(text) if text.parse::<i64>().is_err() => text.to_string(),
+        other => format!("{other}"),
+    }
+}

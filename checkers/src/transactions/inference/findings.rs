@@ -1,0 +1,82 @@
+//! Collects the anomalies found during inference, and formats transactions and keys for them.
+
+use std::collections::BTreeMap;
+
+use crate::history::event::Outcome;
+use crate::history::transactions::notation::operation_text;
+use crate::history::transactions::{Key, TransactionHistory, TransactionId};
+use crate::transactions::finding::Finding;
+use crate::util::text::sentence;
+use crate::verdict::anomaly::Anomaly;
+
+/// Anomalies that are not cycles: of each the first, and how many.
+#[derive(Debug, Default)]
+pub(crate) struct Findings {
+    pub(crate) by_anomaly: BTreeMap<Anomaly, Finding>,
+    /// What `history` was judged, for the texts.
+    transactions: BTreeMap<Anomaly, Vec<TransactionId>>,
+}
+
+impl Findings {
+    /// Counts an anomaly; the first of a kind is told.
+    pub(crate) fn add(&mut self, anomaly: Anomaly, transactions: &[TransactionId], tell: impl FnOnce() -> String) {
+        if let Some(finding) = self.by_anomaly.get_mut(&anomaly) {
+            finding.count += 1;
+            return;
+        }
+        let mut finding = Finding::new(anomaly);
+        finding.sentences.push(tell());
+        self.by_anomaly.insert(anomaly, finding);
+        let mut different: Vec<TransactionId> = Vec::new();
+        different.extend(transactions.iter().filter(|id| !different.contains(id)).copied().collect::<Vec<_>>());
+        different.dedup();
+        self.transactions.insert(anomaly, different);
+    }
+
+    /// The findings, with the transactions before the sentences.
+    pub(crate) fn told(self, history: &TransactionHistory) -> BTreeMap<Anomaly, Finding> {
+        let Findings { mut by_anomaly, transactions } = self;
+        for (anomaly, ids) in transactions {
+            let finding = by_anomaly.get_mut(&anomaly).expect("both are made together");
+            finding.operations = ids.iter().map(|id| history.transaction(*id).index).collect();
+            finding.transactions.clone_from(&ids);
+            let told = std::mem::take(&mut finding.sentences);
+            finding.sentences =
+                ids.iter().map(|id| contents(history, *id)).chain(told.iter().map(|text| sentence(text))).collect();
+        }
+        by_anomaly
+    }
+}
+
+/// `op 12`.
+pub(crate) fn name(history: &TransactionHistory, id: TransactionId) -> String {
+    history.transaction(id).index.to_string()
+}
+
+/// `x`, and `key 7` where the bare name would read as a value.
+pub(crate) fn key_text(history: &TransactionHistory, key: Key) -> String {
+    let name = history.key_name(key);
+    let is_number = name.starts_with(|letter: char| letter.is_ascii_digit() || letter == '-');
+    if is_number { format!("key {name}") } else { name.to_owned() }
+}
+
+/// Operations of a transaction that are told.
+const OPERATIONS_MAX: usize = 12;
+
+/// `Op 12 of process 3: append(x, 1), r(y)=[2].`
+pub(crate) fn contents(history: &TransactionHistory, id: TransactionId) -> String {
+    let transaction = history.transaction(id);
+    let operations = history.operations(id);
+    let mut words: Vec<String> =
+        operations.iter().take(OPERATIONS_MAX).map(|operation| operation_text(history, *operation)).collect();
+    if operations.len() > OPERATIONS_MAX {
+        words.push(format!("and {} more", operations.len() - OPERATIONS_MAX));
+    }
+    let outcome = match transaction.outcome {
+        Outcome::Ok => "",
+        Outcome::Fail => " (aborted)",
+        Outcome::Info => " (indeterminate)",
+    };
+    let process = if transaction.is_unnamed() { String::new() } else { format!(" of {}", transaction.process) };
+    format!("Op {}{process}{outcome}: {}.", transaction.index.0, words.join(", "))
+}

@@ -1,0 +1,296 @@
+//! Lists show their history: the longest list that was read of a key is the order of its versions.
+//!
+//! Appends that no read shows follow all that are in the longest list (otherwise it would contain them); their order among
+//! themselves is not known. Elements of aborted transactions are left out of the order, they are anomalies by themselves.
+//!
+//! Source: Kingsbury and Alvaro, Elle, 2020, section 4 (traceability).
+
+use std::collections::BTreeSet;
+
+use super::findings::{Findings, key_text, name};
+use super::observations::{ListRead, Observed, Writer, source, value_of};
+use crate::history::event::Outcome;
+use crate::history::transactions::notation::list_text;
+use crate::history::transactions::{Key, List, TransactionHistory, TransactionId};
+use crate::transactions::graph::{Edge, RW, WR, WW};
+use crate::verdict::anomaly::Anomaly;
+
+/// Appends of one key that nobody saw are all linked with each other's readers up to this many.
+const UNSEEN_MAX: usize = 32;
+
+/// Orders of the versions of lists.
+#[derive(Debug, Default)]
+pub(crate) struct Lists {
+    /// ww, wr and rw.
+    pub(crate) edges: Vec<Edge>,
+    /// The longest list of each key that is one; of those that contradict each other what they begin with.
+    pub(crate) longest: Vec<List>,
+    /// Per key: transactions in the order of their versions, once per run of elements.
+    pub(crate) writers: Vec<Vec<u32>>,
+    /// Per key: transactions whose appends nobody saw.
+    pub(crate) unseen: Vec<Vec<u32>>,
+    /// Those of [`Lists::edges`] that commit numbers alone say, of keys whose writers have no whole order.
+    pub(crate) numbered: Vec<Edge>,
+    /// Keys of which more appends were not seen than can be linked.
+    pub(crate) left_out: Option<Key>,
+    /// Keys of which some lists have an element twice: the first place counts.
+    pub(crate) repeated: BTreeSet<u32>,
+    /// Keys whose lists contradict each other: only what all of them begin with is an order.
+    pub(crate) disputed: BTreeSet<u32>,
+}
+
+impl Lists {
+    /// A key of which several appends were not seen, so that their order is open.
+    pub(crate) fn open_key(&self) -> Option<Key> {
+        self.unseen.iter().position(|unseen| unseen.len() > 1).map(|key| Key(key as u32))
+    }
+}
+
+/// Orders the versions of every list.
+pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findings: &mut Findings) -> Lists {
+    let keys = history.key_count();
+    let mut lists = Lists {
+        longest: vec![List::EMPTY; keys],
+        writers: vec![Vec::new(); keys],
+        unseen: vec![Vec::new(); keys],
+        ..Lists::default()
+    };
+    // Reads by key, those of one key in the order of the history.
+    let mut reads: Vec<ListRead> = observed.list_reads.clone();
+    reads.sort_by_key(|read| read.key);
+    let mut seen_in = vec![0_u32; observed.writers.by_number.len()];
+    let mut looks = 0;
+    for reads in reads.chunk_by(|one, other| one.key == other.key) {
+        // The first of the longest ones.
+        let mut longest = reads[0];
+        for read in reads {
+            if read.list.len() > longest.list.len() {
+                longest = *read;
+            }
+        }
+        looks += 1;
+        if element_writers(history, observed, findings, longest, &mut seen_in, looks) {
+            lists.repeated.insert(longest.key);
+        }
+        let order = history.list(longest.list);
+        let mut agreed = order.len();
+        for read in reads {
+            let list = history.list(read.list);
+            if !order.starts_with(list) {
+                looks += 1;
+                element_writers(history, observed, findings, *read, &mut seen_in, looks);
+                agreed = agreed.min(order.iter().zip(list).take_while(|(one, other)| one == other).count());
+                lists.disputed.insert(read.key);
+                findings.add(
+                    Anomaly::IncompatibleOrder,
+                    &[TransactionId(longest.reader), TransactionId(read.reader)],
+                    || incompatible(history, longest, *read),
+                );
+            }
+        }
+        if agreed < order.len() {
+            let beyond = reads.iter().filter(|read| read.list.len() as usize > agreed);
+            observed.odd.extend(beyond.map(|read| (Anomaly::IncompatibleOrder, read.reader, read.key)));
+        }
+        lists.longest[longest.key as usize] = longest.list.first(agreed as u32);
+    }
+    lists
+}
+
+fn incompatible(history: &TransactionHistory, longest: ListRead, read: ListRead) -> String {
+    let key = key_text(history, Key(read.key));
+    let (long, short) = (history.list(longest.list), history.list(read.list));
+    let at = long.iter().zip(short).position(|(one, other)| one != other).expect("none is a prefix of the other");
+    format!(
+        "{} read {key} = {} and {} read {}. The lists differ at element {}.",
+        name(history, TransactionId(longest.reader)),
+        list_text(history, long),
+        name(history, TransactionId(read.reader)),
+        list_text(history, short),
+        at + 1
+    )
+}
+
+/// Looks up who appended the elements of a list; they count as seen. Returns whether one of them is there twice.
+fn element_writers(
+    history: &TransactionHistory,
+    observed: &mut Observed,
+    findings: &mut Findings,
+    read: ListRead,
+    seen_in: &mut [u32],
+    look: u32,
+) -> bool {
+    let mut has_twice = false;
+    let (reader, key) = (TransactionId(read.reader), Key(read.key));
+    let elements = history.list(read.list);
+    let shown = || format!("{} = {}", key_text(history, key), list_text(history, elements));
+    let (mut aborted, mut is_told) = (None, false);
+    for (at, element) in elements.iter().enumerate() {
+        let number = observed.writers.number(key.0, *element);
+        if let Some(number) = number {
+            let writer = observed.writers.by_number[number as usize];
+            if std::mem::replace(&mut seen_in[number as usize], look) == look {
+                has_twice = true;
+                observed.odd.push((Anomaly::DuplicateElements, read.reader, read.key));
+                findings.add(Anomaly::DuplicateElements, &[reader], || {
+                    let element = history.value_text(*element);
+                    format!("{} read {}, which contains {element} twice.", name(history, reader), shown())
+                });
+            }
+            if writer.transaction == read.reader {
+                continue;
+            }
+            let Writer { transaction, previous, .. } = writer;
+            if seen_in.get(previous as usize).is_some_and(|seen| *seen != look) {
+                findings.add(Anomaly::IncompatibleOrder, &[TransactionId(transaction), reader], || {
+                    let (writer, element) = (name(history, TransactionId(transaction)), history.value_text(*element));
+                    let previous = value_of(history, observed, previous as usize);
+                    let previous = previous.map_or_else(|| "element".to_owned(), |value| history.value_text(value));
+                    let reader = name(history, reader);
+                    format!(
+                        "{reader} read {}, which contains {element} from {writer} but not {previous}, which {writer} appended first.",
+                        shown()
+                    )
+                });
+            }
+            let writer = &mut observed.writers.by_number[number as usize];
+            let outcome = history.transaction(TransactionId(writer.transaction)).outcome;
+            if outcome != Outcome::Fail {
+                writer.is_seen = true;
+                if let Some((aborted, value)) = aborted.filter(|_| !is_told) {
+                    is_told = true;
+                    let writer = TransactionId(writer.transaction);
+                    findings.add(Anomaly::DirtyUpdate, &[aborted, writer, reader], || {
+                        let (element, value) = (history.value_text(*element), history.value_text(value));
+                        format!(
+                            "{} appended {element} after {value} from {}, which aborted: {} read {}.",
+                            name(history, writer),
+                            name(history, aborted),
+                            name(history, reader),
+                            shown()
+                        )
+                    });
+                }
+                continue;
+            }
+            aborted = Some((TransactionId(writer.transaction), *element));
+        }
+        // The last external one was looked at with the read.
+        if at + 1 != elements.len() {
+            source(history, observed, findings, reader, key, *element, false, &shown);
+        }
+    }
+    has_twice
+}
+
+/// The writers of a list in the order of their versions, once per run of elements, and how many of them a read has seen that
+/// returned the first n elements. Whoever saw a part of a run has seen its writer.
+pub(crate) fn runs(history: &TransactionHistory, observed: &Observed, lists: &Lists, key: u32) -> (Vec<u32>, Vec<u32>) {
+    let elements = history.list(lists.longest[key as usize]);
+    let is_repeated = !lists.repeated.is_empty() && lists.repeated.contains(&key);
+    let mut met = BTreeSet::new();
+    let mut order: Vec<u32> = Vec::new();
+    let mut seen = Vec::with_capacity(elements.len() + 1);
+    seen.push(0);
+    for element in elements {
+        let number = observed.writers.number(key, *element);
+        let writer = number.map(|number| observed.writers.by_number[number as usize].transaction);
+        if let Some(writer) = writer.filter(|writer| observed.took_part[*writer as usize])
+            && order.last() != Some(&writer)
+            && (!is_repeated || number.is_some_and(|number| met.insert(number)))
+        {
+            order.push(writer);
+        }
+        seen.push(order.len() as u32);
+    }
+    (order, seen)
+}
+
+/// The edges, once it is known who took part.
+pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mut Lists) {
+    let keys = history.key_count();
+    // Per key and number of elements that were read: how many writers that is.
+    let mut seen: Vec<Vec<u32>> = vec![Vec::new(); keys];
+    let mut is_shown = vec![false; history.transactions().len()];
+    // Transactions that wrote lists, by key.
+    let mut by_key: Vec<Vec<u32>> = vec![Vec::new(); keys];
+    for (id, _) in history.iter() {
+        for key in observed.writes.of(id.0).iter().filter(|key| observed.is_list[**key as usize]) {
+            by_key[*key as usize].push(id.0);
+        }
+    }
+    for key in 0..keys {
+        let elements = history.list(lists.longest[key]);
+        let order;
+        (order, seen[key]) = runs(history, observed, lists, key as u32);
+        for pair in order.windows(2) {
+            lists.edges.push(Edge { from: pair[0], to: pair[1], kind: WW, origin: key as u32 });
+        }
+        // Shown is whose last append is, or who appended last of all that was seen: what follows of it changes no order.
+        let finals = elements.iter().filter_map(|element| observed.writers.number(key as u32, *element));
+        let finals = finals.map(|number| observed.writers.by_number[number as usize]);
+        let finals = finals.filter(|writer| writer.is_final).map(|writer| writer.transaction);
+        let finals: Vec<u32> = finals.chain(order.last().copied()).collect();
+        finals.iter().for_each(|writer| is_shown[*writer as usize] = true);
+        let mut unseen: Vec<u32> = by_key[key].iter().copied().filter(|writer| !is_shown[*writer as usize]).collect();
+        finals.iter().for_each(|writer| is_shown[*writer as usize] = false);
+        if unseen.len() > UNSEEN_MAX {
+            lists.left_out.get_or_insert(Key(key as u32));
+            // Who ended first is missed by most: of several that had ended when a read began, that is one.
+            let completed = |id: &u32| history.transaction(TransactionId(*id)).completed.unwrap_or(u64::MAX);
+            unseen.sort_by_cached_key(|id| (completed(id), *id));
+        }
+        if let Some(from) = order.last() {
+            let linked = unseen.iter().take(UNSEEN_MAX);
+            lists.edges.extend(linked.map(|to| Edge { from: *from, to: *to, kind: WW, origin: key as u32 }));
+        }
+        lists.writers[key] = order;
+        lists.unseen[key] = unseen;
+    }
+    for read in &observed.list_reads {
+        let key = read.key as usize;
+        let list = history.list(read.list);
+        if !history.list(lists.longest[key]).starts_with(list) {
+            continue;
+        }
+        if let Some(from) = last_writer(history, observed, read) {
+            lists.edges.push(Edge { from, to: read.reader, kind: WR, origin: read.key });
+        }
+        match lists.writers[key].get(seen[key][list.len()] as usize) {
+            None => {
+                let unseen = lists.unseen[key].iter().take(UNSEEN_MAX).filter(|to| **to != read.reader);
+                let edges = unseen.map(|to| Edge { from: read.reader, to: *to, kind: RW, origin: read.key });
+                lists.edges.extend(edges);
+            }
+            Some(to) if *to != read.reader => {
+                lists.edges.push(Edge { from: read.reader, to: *to, kind: RW, origin: read.key });
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Orders appends that no other transaction read, for the levels that forbid cycles with one rw edge.
+///
+/// If a transaction read the longest list of a key and appended to that key, its element comes directly after that list.
+/// Otherwise it would have both missed and followed another append, which is such a cycle.
+pub(crate) fn first_unseen(history: &TransactionHistory, observed: &Observed, lists: &Lists) -> Vec<Edge> {
+    let mut edges = Vec::new();
+    for read in &observed.list_reads {
+        let unseen = &lists.unseen[read.key as usize];
+        let unseen = &unseen[..unseen.len().min(UNSEEN_MAX)];
+        if unseen.contains(&read.reader) && history.list(read.list) == history.list(lists.longest[read.key as usize]) {
+            let others = unseen.iter().filter(|other| **other != read.reader);
+            edges.extend(others.map(|to| Edge { from: read.reader, to: *to, kind: WW, origin: read.key }));
+        }
+    }
+    edges
+}
+
+/// Who appended the last element of a list that was read, if it is another one that took part.
+pub(crate) fn last_writer(history: &TransactionHistory, observed: &Observed, read: &ListRead) -> Option<u32> {
+    let last = history.list(read.list).last()?;
+    let number = observed.writers.number(read.key, *last)?;
+    let from = observed.writers.by_number[number as usize].transaction;
+    (from != read.reader && observed.took_part[from as usize]).then_some(from)
+}

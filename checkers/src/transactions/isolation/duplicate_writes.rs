@@ -1,0 +1,360 @@
+//! Checks transactions that write the same value to a key more than once.
+//!
+//! A read then does not identify its writer, so there is no dependency graph. Instead, a depth-first search executes the
+//! transactions in every admissible serial order (Wing and Gong, 1993, with Lowe's memoization). If it finds an order, the level
+//! holds. If there is none, the serializable levels are violated, and the weaker levels stay undecided.
+//!
+//! Groups of transactions that share no key (and no session, where sessions matter) are searched separately.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::history::event::Outcome;
+use crate::history::transactions::notation::operation_text;
+use crate::history::transactions::{MicroOp, Transaction, TransactionHistory, TransactionId, Value};
+use crate::transactions::budget::{Effort, out_of_budget};
+use crate::transactions::finding::{Finding, LevelVerdict};
+use crate::transactions::inference::findings::name;
+use crate::transactions::level::{Cycles, Level};
+use crate::util::text::counted;
+use crate::verdict::Judgement;
+use crate::verdict::anomaly::{Anomaly, Scope};
+use crate::verdict::budget::Budget;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::{NotKnown, Reason};
+
+/// The steps that each transaction adds to the budget, so that a long history without much backtracking is decided.
+const STEPS_PER_TRANSACTION: u64 = 200;
+/// The factor by which the budget is smaller for a level below serializability.
+const WEAKER_LEVEL_DIVISOR: u64 = 16;
+/// An upper estimate of the memory that one step can allocate.
+const BYTES_PER_STEP: u64 = 32;
+
+/// The result of a search.
+pub(crate) enum Searched {
+    /// This order of the transactions explains every read.
+    Order(Vec<u32>),
+    /// No order exists. The longest attempt could not execute this transaction.
+    Blocked(u32),
+    OutOfBudget,
+}
+
+/// Checks a level. `repetition` is a sentence that names a repeated value.
+pub(crate) fn judge(
+    history: &TransactionHistory,
+    (level, scope): (Level, Scope),
+    repetition: &str,
+    options: &CheckOptions,
+) -> LevelVerdict {
+    let verdict = |judgement, reason, broken_by| LevelVerdict { level, judgement, reason, unknown: None, broken_by };
+    let unknown = |reason, more: &str| {
+        verdict(Judgement::Unknown, String::new(), None).not_known(NotKnown::new(reason, format!("{repetition}{more}")))
+    };
+    let reads = |(id, transaction): (TransactionId, &Transaction)| {
+        transaction.outcome == Outcome::Ok
+            && history.operations(id).iter().any(|it| matches!(it, MicroOp::Read(..) | MicroOp::ReadList(..)))
+    };
+    if !history.iter().any(reads) {
+        return unknown(Reason::NothingToJudge, " No committed transaction read anything.");
+    }
+    let is_timed = scope != Scope::RealTime || history.is_timed();
+    let scope = if is_timed { scope } else { Scope::Session };
+    // For a weaker level, the search can only find a proof that it holds, which is not worth the full budget.
+    let steps = steps(history, options) / if level.cycles() == Cycles::Any { 1 } else { WEAKER_LEVEL_DIVISOR };
+    match search(history, scope, steps, &options.budget) {
+        Searched::Order(_) if !is_timed => unknown(Reason::NoRealTime, " The history has no real-time order."),
+        Searched::Order(_) if history.has_versions() && options.transactions.versions => {
+            unknown(Reason::Ambiguous, " The commit numbers cannot be checked without unique values.")
+        }
+        Searched::Order(order) => {
+            let count = counted(order.len() as u64, "transaction");
+            verdict(
+                Judgement::Holds,
+                format!("Values repeat, but a serial order of {count} explains every read."),
+                None,
+            )
+        }
+        Searched::Blocked(id) if level.cycles() == Cycles::Any && options.transactions.allow.is_empty() => {
+            let finding = finding(history, scope, TransactionId(id));
+            verdict(Judgement::Violated, finding.reason(), Some(finding))
+        }
+        Searched::Blocked(_) => {
+            unknown(Reason::Ambiguous, " No serial order exists, and deciding this level requires unique values.")
+        }
+        Searched::OutOfBudget => {
+            let why = out_of_budget(options);
+            unknown(why.reason, &format!(" {}", why.sentence))
+        }
+    }
+}
+
+fn finding(history: &TransactionHistory, scope: Scope, blocked: TransactionId) -> Finding {
+    let mut finding = Finding::new(Anomaly::NoOrder(scope));
+    let constraint = match scope {
+        Scope::Plain => "",
+        Scope::Session => " that respects the sessions",
+        Scope::RealTime => " that respects real time",
+    };
+    let operations: Vec<String> = history.operations(blocked).iter().map(|it| operation_text(history, *it)).collect();
+    let (name, operations) = (name(history, blocked), operations.join(" "));
+    finding.sentences = vec![
+        format!("The longest partial order cannot be extended with {name}: {operations}."),
+        format!("No serial order{constraint} explains every read."),
+    ];
+    // Only in real time does the blocked transaction bound the part of the history that is inconsistent.
+    if scope == Scope::RealTime {
+        finding.operations = vec![history.transaction(blocked).index];
+    }
+    finding
+}
+
+/// Searches for a serial order that respects `scope`.
+pub(crate) fn order(history: &TransactionHistory, scope: Scope, options: &CheckOptions) -> Searched {
+    search(history, scope, steps(history, options), &options.budget)
+}
+
+fn steps(history: &TransactionHistory, options: &CheckOptions) -> u64 {
+    let extra = STEPS_PER_TRANSACTION * history.transactions().len() as u64;
+    options.transactions.search_steps_max.saturating_add(extra).min(options.budget.memory_bytes_max / BYTES_PER_STEP)
+}
+
+/// Each group gets `steps` for a real-time order, which is the quickest to find and satisfies every scope. All groups share
+/// another `steps` for the orders of a weaker scope.
+fn search(history: &TransactionHistory, scope: Scope, steps: u64, budget: &Budget) -> Searched {
+    let keys = history.key_count();
+    let mut state = State { values: vec![Vec::new(); keys], hashes: vec![0; keys], hash: 0 };
+    let mut shared = Effort::new(budget, steps);
+    let (mut all, mut is_complete) = (Vec::new(), true);
+    for members in groups(history, scope) {
+        let in_real_time = history
+            .is_timed()
+            .then(|| Search::new(history, Scope::RealTime, &members).run(&mut state, &mut Effort::new(budget, steps)));
+        let found = in_real_time.filter(|found| scope == Scope::RealTime || matches!(found, Searched::Order(_)));
+        match found.unwrap_or_else(|| Search::new(history, scope, &members).run(&mut state, &mut shared)) {
+            Searched::Order(order) => {
+                // Each transaction takes effect once it and all its predecessors have been invoked.
+                let mut instant = 0;
+                all.extend(order.into_iter().map(|id| {
+                    instant = history.transaction(TransactionId(id)).invoked.max(instant);
+                    (instant, id)
+                }));
+            }
+            blocked @ Searched::Blocked(_) => return blocked,
+            Searched::OutOfBudget => is_complete = false,
+        }
+    }
+    all.sort_by_key(|(instant, _)| *instant);
+    if is_complete { Searched::Order(all.into_iter().map(|(_, id)| id).collect()) } else { Searched::OutOfBudget }
+}
+
+fn writes(history: &TransactionHistory, id: u32) -> bool {
+    history.operations(TransactionId(id)).iter().any(|it| matches!(it, MicroOp::Write(..) | MicroOp::Append(..)))
+}
+
+/// Divides the transactions that may have had an effect into groups that do not constrain each other.
+fn groups(history: &TransactionHistory, scope: Scope) -> Vec<Vec<u32>> {
+    fn root(parents: &mut [usize], mut node: usize) -> usize {
+        while parents[node] != node {
+            parents[node] = parents[parents[node]];
+            node = parents[node];
+        }
+        node
+    }
+    let mut parents: Vec<usize> = (0..history.key_count() + history.session_count()).collect();
+    let mut members = Vec::new();
+    for (id, transaction) in history.iter() {
+        let counts =
+            transaction.outcome == Outcome::Ok || (transaction.outcome == Outcome::Info && writes(history, id.0));
+        let Some(first) = history.operations(id).first().filter(|_| counts) else { continue };
+        let first = first.key().0 as usize;
+        let session = (scope == Scope::Session).then(|| history.key_count() + transaction.session as usize);
+        for node in history.operations(id).iter().map(|operation| operation.key().0 as usize).chain(session) {
+            let (a, b) = (root(&mut parents, first), root(&mut parents, node));
+            parents[b] = a;
+        }
+        members.push((first, id.0));
+    }
+    let mut groups: BTreeMap<usize, Vec<u32>> = BTreeMap::new();
+    for (key, id) in members {
+        groups.entry(root(&mut parents, key)).or_default().push(id);
+    }
+    groups.into_values().collect()
+}
+
+/// Mixes a number into a 128-bit hash, which is wide enough that collisions between states are negligible.
+fn mix(hash: u128, number: u64) -> u128 {
+    let scramble = |value: u128| (value ^ (value >> 67)).wrapping_mul(0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645);
+    scramble(scramble(scramble(hash.wrapping_add(0x9e37_79b9_7f4a_7c15)) ^ u128::from(number)))
+}
+
+/// The contents of the database. A register is a list of at most one value.
+struct State {
+    values: Vec<Vec<Value>>,
+    hashes: Vec<u128>,
+    /// The combination of all `hashes` and of the committed transactions that have been executed.
+    hash: u128,
+}
+
+/// The information needed to undo a write: the key, its previous hash, and its previous value unless the write appended.
+type Undo = (usize, u128, Option<Vec<Value>>);
+
+impl State {
+    /// Executes a transaction. Returns `None`, and changes nothing, if a read does not match.
+    fn execute(&mut self, history: &TransactionHistory, id: u32) -> Option<Vec<Undo>> {
+        let is_ok = history.transaction(TransactionId(id)).outcome == Outcome::Ok;
+        let mut undo = Vec::new();
+        for operation in history.operations(TransactionId(id)) {
+            let key = operation.key().0 as usize;
+            let (hash, values) = (self.hashes[key], &mut self.values[key]);
+            let matches = match *operation {
+                MicroOp::Append(_, value) => {
+                    values.push(value);
+                    undo.push((key, hash, None));
+                    self.set_hash(key, mix(mix(hash, key as u64), value.0.cast_unsigned()));
+                    true
+                }
+                MicroOp::Write(_, value) => {
+                    undo.push((key, hash, Some(std::mem::replace(values, vec![value]))));
+                    self.set_hash(key, mix(mix(0, key as u64), value.0.cast_unsigned()));
+                    true
+                }
+                MicroOp::ReadList(_, list) => *values == history.list(list),
+                MicroOp::Read(_, value) => values.iter().eq(&value),
+                MicroOp::Unread(_) => true,
+            };
+            if is_ok && !matches {
+                self.undo(undo);
+                return None;
+            }
+        }
+        Some(undo)
+    }
+
+    fn undo(&mut self, undo: Vec<Undo>) {
+        for (key, hash, previous) in undo.into_iter().rev() {
+            self.set_hash(key, hash);
+            match previous {
+                Some(previous) => self.values[key] = previous,
+                None => drop(self.values[key].pop()),
+            }
+        }
+    }
+
+    fn set_hash(&mut self, key: usize, hash: u128) {
+        self.hash ^= std::mem::replace(&mut self.hashes[key], hash) ^ hash;
+    }
+}
+
+/// The search in one group.
+struct Search<'h> {
+    history: &'h TransactionHistory,
+    scope: Scope,
+    /// The transactions that have not been executed, in order of invocation.
+    waiting: BTreeSet<u32>,
+    /// The waiting transactions that committed, in order of completion.
+    required: BTreeSet<(u64, u32)>,
+    /// For each transaction, the previous committed transaction of its session.
+    previous: BTreeMap<u32, u32>,
+    /// The indeterminate transactions that have been executed.
+    used: BTreeSet<u32>,
+    /// For each state, the values of `used` with which it was reached. Reaching it with a superset cannot help.
+    visited: BTreeMap<u128, Vec<Vec<u32>>>,
+}
+
+impl<'h> Search<'h> {
+    fn new(history: &'h TransactionHistory, scope: Scope, members: &[u32]) -> Search<'h> {
+        let (waiting, required, previous, used, visited) = Default::default();
+        let mut search = Search { history, scope, waiting, required, previous, used, visited };
+        let mut last: BTreeMap<u32, u32> = BTreeMap::new();
+        for &id in members {
+            let Transaction { session, outcome, .. } = *history.transaction(TransactionId(id));
+            search.waiting.insert(id);
+            search.previous.extend(last.get(&session).map(|previous| (id, *previous)));
+            if outcome == Outcome::Ok {
+                search.required.insert((search.end(id), id));
+                last.insert(session, id);
+            }
+        }
+        search
+    }
+
+    fn end(&self, id: u32) -> u64 {
+        let transaction = self.history.transaction(TransactionId(id));
+        transaction.completed.filter(|_| transaction.outcome == Outcome::Ok).unwrap_or(u64::MAX)
+    }
+
+    /// Moves a transaction between the waiting and the executed transactions, in either direction.
+    fn toggle(&mut self, id: u32, state: &mut State) {
+        fn flip<T: Ord>(set: &mut BTreeSet<T>, item: T) {
+            if !set.remove(&item) {
+                set.insert(item);
+            }
+        }
+        flip(&mut self.waiting, id);
+        if self.history.transaction(TransactionId(id)).outcome == Outcome::Ok {
+            let end = self.end(id);
+            flip(&mut self.required, (end, id));
+            state.hash ^= mix(u128::MAX, u64::from(id));
+        } else {
+            flip(&mut self.used, id);
+        }
+    }
+
+    /// Returns the transactions to try next, the most promising one last.
+    fn candidates(&self, state: &mut State, effort: &mut Effort<'_>) -> Vec<u32> {
+        let deadline =
+            self.required.first().filter(|_| self.scope == Scope::RealTime).map_or(u64::MAX, |(end, _)| *end);
+        let mut candidates = Vec::new();
+        for &id in
+            self.waiting.iter().take_while(|id| self.history.transaction(TransactionId(**id)).invoked <= deadline)
+        {
+            effort.spend(1);
+            if self.scope != Scope::Plain && self.previous.get(&id).is_some_and(|it| self.waiting.contains(it)) {
+                continue;
+            }
+            if writes(self.history, id) {
+                candidates.push(id);
+            } else if state.execute(self.history, id).is_some() {
+                // Executing a read-only transaction as early as possible never rules out an order.
+                return vec![id];
+            }
+        }
+        candidates.sort_by_key(|id| std::cmp::Reverse((self.end(*id), *id)));
+        candidates
+    }
+
+    /// Records the current state, and returns whether it is worth exploring.
+    fn is_new(&mut self, state: &State, effort: &mut Effort<'_>) -> bool {
+        let known = self.visited.entry(state.hash).or_default();
+        effort.spend((1 + known.len() + self.used.len()) as u64);
+        let is_new = !known.iter().any(|used| used.iter().all(|id| self.used.contains(id)));
+        if is_new {
+            known.push(self.used.iter().copied().collect());
+        }
+        is_new
+    }
+
+    fn run(mut self, state: &mut State, effort: &mut Effort<'_>) -> Searched {
+        let mut path: Vec<(u32, Vec<Undo>, Vec<u32>)> = Vec::new();
+        let mut candidates = self.candidates(state, effort);
+        let mut furthest = (0, 0);
+        while let Some(&next) = self.required.first() {
+            furthest = furthest.max(next);
+            if !effort.spend(1) {
+                path.into_iter().rev().for_each(|(_, undo, _)| state.undo(undo));
+                return Searched::OutOfBudget;
+            }
+            let Some(id) = candidates.pop() else {
+                let Some((id, undo, alternatives)) = path.pop() else { return Searched::Blocked(furthest.1) };
+                self.toggle(id, state);
+                state.undo(undo);
+                candidates = alternatives;
+                continue;
+            };
+            let Some(undo) = state.execute(self.history, id) else { continue };
+            self.toggle(id, state);
+            let following = if self.is_new(state, effort) { self.candidates(state, effort) } else { Vec::new() };
+            path.push((id, undo, std::mem::replace(&mut candidates, following)));
+        }
+        Searched::Order(path.into_iter().map(|(id, ..)| id).collect())
+    }
+}

@@ -1,0 +1,44 @@
+//! Transactions: which isolation levels a history of transactions satisfies, which it breaks, and why.
+//!
+//! The way of a history: [`TransactionHistory`](crate::history::transactions::TransactionHistory) (lists that are appended to, registers that are written, or both) -> what
+//! was read from whom and in which order versions followed each other (`lists`, `registers`, `versions`) -> a graph of
+//! dependencies (`graph`, `precedence`) -> cycles (`cycles`) -> levels ([`Level`](crate::transactions::level::Level); `study`) -> the shortest proof (`proof`) in
+//! sentences (`story`) and as a picture. What a database does on purpose is taken out of the levels ([`Allowed`](crate::verdict::allowed_anomalies::Allowed)).
+//!
+//! Sources: Adya, Weak consistency, 1999 (phenomena); Cerone, Bernardi and Gotsman 2015 and Cerone and Gotsman 2018 (levels
+//! by allowed cycles); Biswas and Enea 2019 and Moldt et al. 2025 (polynomial levels of registers); Kingsbury and Alvaro,
+//! Elle, 2020 (inferring the order of versions from lists, explanations).
+//!
+//! Invariants: values are unique per key (where they are not, `repeated` searches for a serial order); what is violated is violated under
+//! every order of versions that the history allows; what holds has an order of versions that shows it. Predicates are left
+//! out: reads are of single keys, so repeatable read and serializability are the same here.
+//!
+//! ```
+//! use hearsay_checkers::transactions::{Anomaly, Level, Scope, analyse, notation};
+//! use hearsay_checkers::{CheckOptions, Judgement};
+//!
+//! // Write skew: each of two transactions reads what the other one changes.
+//! let text = "p0 txn r(x)=[] append(y,1) [0..10]\np1 txn r(y)=[] append(x,1) [0..10]\np2 txn r(x)=[1] r(y)=[1] [20..30]";
+//! let history = notation::transactions(text).unwrap();
+//! let analysis = analyse(&history, &CheckOptions::default());
+//! assert_eq!(analysis.level(Level::SnapshotIsolation).judgement, Judgement::Holds);
+//! assert_eq!(analysis.level(Level::Serializable).judgement, Judgement::Violated);
+//! assert!(analysis.findings.iter().any(|finding| finding.anomaly == Anomaly::G2Item(Scope::Plain)));
+//! ```
+
+mod analysis;
+mod budget;
+pub(crate) mod checker;
+pub(crate) mod finding;
+pub(crate) mod from_recording;
+mod graph;
+pub(crate) mod inference;
+pub(crate) mod isolation;
+pub(crate) mod level;
+pub(crate) mod serial_order;
+
+pub use crate::compat::transactions_items::*;
+pub use analysis::{Analysis, analyse};
+pub use finding::{Finding, FindingEdge, LevelVerdict};
+pub use from_recording::TransactionsError;
+pub use level::Level;

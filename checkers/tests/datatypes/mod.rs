@@ -1,0 +1,8 @@
+//! Tests of the models for data types other than registers and transactions.
+
+mod definitions;
+mod jepsen_workloads;
+mod locks;
+mod logs;
+mod queues;
+mod watch;

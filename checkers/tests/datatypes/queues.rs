@@ -1,0 +1,159 @@
+//! The models of stacks and priority queues against their definitions, every order of small histories tried one by one; which histories
+//! they are for; and that a large one needs no search.
+
+use crate::support::brute_force::{System, has_order, lines, run, spoil, verdict};
+use hearsay_checkers::import::{ImportOptions, read_recording};
+use hearsay_checkers::record::{Datum, Recording};
+use hearsay_checkers::{Budget, CheckOptions, Judgement, applicable};
+use proptest::prelude::*;
+
+use crate::soak;
+
+/// A container that works.
+struct Container {
+    inside: Vec<i64>,
+    is_stack: bool,
+    /// Whether elements come again, and whether clients look.
+    repeats: bool,
+    looks: bool,
+    asked: std::cell::Cell<i64>,
+}
+
+impl Container {
+    fn next(&self) -> Option<usize> {
+        if self.is_stack {
+            self.inside.len().checked_sub(1)
+        } else {
+            (0..self.inside.len()).min_by_key(|at| self.inside[*at])
+        }
+    }
+}
+
+impl System for Container {
+    fn ask(&self, _: u64, choice: u8) -> (&'static str, Datum) {
+        match choice % 8 {
+            0..4 => {
+                let number = self.asked.get();
+                self.asked.set(number + 1);
+                // Neither in rising nor in falling order.
+                let number = if self.repeats { number % 2 } else { number * 5 % 11 };
+                ("push", Datum::Int(number))
+            }
+            4 if self.looks => ("peek", Datum::Nil),
+            _ => ("pop", Datum::Nil),
+        }
+    }
+
+    fn act(&mut self, _: u64, f: &str, argument: &Datum) -> Option<Datum> {
+        let next = self.next();
+        match (f, next) {
+            ("push", _) => {
+                self.inside.push(argument.as_int()?);
+                Some(argument.clone())
+            }
+            (_, None) => Some(Datum::Nil),
+            ("peek", Some(at)) => Some(Datum::Int(self.inside[at])),
+            (_, Some(at)) => Some(Datum::Int(self.inside.remove(at))),
+        }
+    }
+}
+
+/// By the definition: an order in which each operation finds what comes next.
+fn fits(recording: &Recording, is_stack: bool) -> bool {
+    let operations = recording.operations().unwrap().all;
+    has_order(&operations, Vec::new(), &|inside: &Vec<i64>, operation| {
+        let mut after = inside.clone();
+        if operation.f() == "push" {
+            after.push(operation.argument().as_int().unwrap());
+            if !is_stack {
+                after.sort_unstable_by(|a, b| b.cmp(a));
+            }
+            return vec![after];
+        }
+        let next = if operation.f() == "pop" { after.pop() } else { after.last().copied() };
+        let seen = operation.result().map(Datum::as_int);
+        if seen.is_none_or(|seen| seen == next) { vec![after] } else { Vec::new() }
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: soak::cases(3_000), failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn containers_are_judged_by_their_definition(
+        choices in proptest::collection::vec(any::<u8>(), 0..42),
+        changes in prop_oneof![Just(Vec::new()), proptest::collection::vec((0_usize..64, any::<u8>()), 1..4)],
+        clients in 2_u64..5, is_stack: bool, repeats in 0_u8..4, looks in 0_u8..4,
+    ) {
+        let container = Container {
+            inside: Vec::new(), is_stack, repeats: repeats == 0, looks: looks == 0, asked: std::cell::Cell::new(0),
+        };
+        let mut recording = run(container, clients, &choices, true);
+        spoil(&mut recording, &changes, &|number| Datum::Int(i64::from(number) % 11));
+        let verdict = verdict(&recording, if is_stack { "stack" } else { "priority-queue" }, &CheckOptions::default());
+        let came_out = recording.operations().unwrap().all.iter().any(|it| it.f() != "push" && it.is_ok());
+        // The search calls a history without evidence unknown.
+        let is_thin = verdict.explanation[0].starts_with("No operation could have returned anything else");
+        let expected = match fits(&recording, is_stack) {
+            false => Judgement::Violated,
+            true if !came_out || is_thin => Judgement::Unknown,
+            true => Judgement::Holds,
+        };
+        prop_assert_eq!(verdict.judgement, expected, "{:?}\n{}", verdict.explanation, lines(&recording));
+    }
+}
+
+fn read(lines: &str) -> Recording {
+    read_recording(lines.as_bytes(), &ImportOptions::default()).unwrap()
+}
+
+fn ok(process: usize, f: &str, argument: &str, result: &str) -> String {
+    format!("{process} :invoke :{f} {argument}\n{process} :ok :{f} {result}\n")
+}
+
+#[test]
+fn each_history_gets_the_model_that_it_is_about() {
+    let cases = [
+        (ok(0, "push", "1", "1") + &ok(0, "pop", "nil", "1"), "stack"),
+        (ok(0, "push", "1", "1") + &ok(0, "pop", "nil", ":empty") + &ok(0, "peek", "nil", "1"), "stack"),
+        (ok(0, "insert", "1", "1") + &ok(0, "delete-min", "nil", "1"), "priority-queue"),
+        (ok(0, "add", "[3 \"a\"]", "nil") + &ok(0, "extractMin", "nil", "\"a\""), "priority-queue"),
+        (ok(0, "enqueue", "{:priority 3, :value 9}", "nil") + &ok(0, "dequeue", "nil", "9"), "priority-queue"),
+        (ok(0, "enqueue", "1", "1") + &ok(0, "dequeue", "nil", "1"), "queue"),
+        (ok(0, "enqueue", "[1 2]", "[1 2]") + &ok(0, "dequeue", "nil", "[1 2]"), "queue"),
+        (ok(0, "add", "1", "1") + &ok(0, "read", "nil", "[1]"), "set"),
+    ];
+    for (lines, model) in cases {
+        assert_eq!(applicable(&read(&lines))[0], model, "{lines}");
+    }
+}
+
+/// Clients put in and take out by turns, more in than out at first.
+fn many(operations: usize, is_stack: bool) -> Recording {
+    let (mut text, mut inside) = (String::new(), std::collections::BTreeMap::new());
+    for turn in 0..operations {
+        // Scattered priorities that never come again.
+        let element = turn * 48_271 % 2_147_483_647;
+        if turn < operations / 2 && turn % 3 < 2 || inside.is_empty() {
+            inside.insert(if is_stack { turn } else { element }, element);
+            text += &ok(turn % 10, "push", &element.to_string(), "nil");
+        } else {
+            let next = if is_stack { inside.pop_last() } else { inside.pop_first() };
+            text += &ok(turn % 10, "pop", "nil", &next.unwrap().1.to_string());
+        }
+    }
+    read(&text)
+}
+
+#[test]
+fn a_hundred_thousand_operations_need_no_search() {
+    // One step is all that a search would have.
+    let options = CheckOptions { budget: Budget { steps_max: 1, ..Budget::default() }, ..CheckOptions::default() };
+    for (is_stack, model, other) in [(true, "stack", "priority-queue"), (false, "priority-queue", "stack")] {
+        let recording = many(100_000, is_stack);
+        assert_eq!(verdict(&recording, model, &options).judgement, Judgement::Holds, "{model}");
+        let wrong = verdict(&recording, other, &options);
+        assert_eq!(wrong.judgement, Judgement::Violated, "{other}");
+        assert!(wrong.explanation.len() <= 6, "{:?}", wrong.explanation);
+    }
+}

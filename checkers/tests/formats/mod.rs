@@ -1,0 +1,9 @@
+//! Tests of reading and writing history files.
+
+mod application_logs;
+mod equivalence;
+mod fixtures;
+mod import;
+mod jsonl;
+mod random_logs;
+mod record_order;

@@ -1,0 +1,7 @@
+//! Tests of the register models.
+
+mod definitions;
+mod duplicate_writes;
+mod sessions;
+mod stream;
+mod two_atomic;

@@ -1,0 +1,4 @@
+//! Tests of the SVG diagrams.
+
+mod anomaly;
+mod timeline;

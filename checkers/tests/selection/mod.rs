@@ -1,0 +1,5 @@
+//! Tests of the choice of models, and of the relations between their verdicts.
+
+mod agreement;
+mod applicable;
+mod lattice;

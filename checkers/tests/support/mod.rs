@@ -1,0 +1,5 @@
+//! History generators and reference implementations that the tests share.
+
+pub(crate) mod brute_force;
+pub(crate) mod clients;
+pub(crate) mod database;

@@ -1,0 +1,7 @@
+//! Tests of the isolation levels.
+
+mod databases;
+mod definitions;
+mod explanations;
+mod import;
+mod serial_order;
