@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::event::{History, Operation, ProcessId};
 use crate::history::recording::Recording;
-use crate::history::registers::{Clock, OPEN, Registers, SESSIONS, TEXT_VALUES};
+use crate::history::registers::{Clock, OPEN, Registers, SESSION_PROCESS_BASE, TEXT_VALUES};
 use crate::history::transactions::TransactionHistory;
 use crate::verdict::Verdict;
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::reason::{Inconclusive, Reason};
 
 /// What is judged: the history, and what was observed around it.
 #[derive(Clone, Debug, Default)]
@@ -32,11 +32,11 @@ pub struct Case {
 
 /// Why there is nothing to judge for a model of registers.
 #[derive(Clone, Debug)]
-pub(crate) struct NoRegisters(NotKnown);
+pub(crate) struct NoRegisters(Inconclusive);
 
 impl NoRegisters {
     fn of_other_data(sentence: impl Into<String>) -> NoRegisters {
-        NoRegisters(NotKnown::new(Reason::NotApplicable, sentence))
+        NoRegisters(Inconclusive::new(Reason::NotApplicable, sentence))
     }
 
     fn collections() -> NoRegisters {
@@ -44,7 +44,7 @@ impl NoRegisters {
     }
 
     pub(crate) fn verdict(&self, checker: &str) -> Verdict {
-        Verdict::new(checker).not_known(self.0.clone())
+        Verdict::new(checker).inconclusive(self.0.clone())
     }
 }
 
@@ -213,10 +213,10 @@ const POSITION: u64 = 1_000_000;
 
 impl Registers {
     /// As [`Registers::to_history`], but a value that is text becomes a number from [`TEXT_VALUES`] on.
-    pub(crate) fn named(&self) -> Result<History, NotKnown> {
+    pub(crate) fn named(&self) -> Result<History, Inconclusive> {
         let first_value = if self.values.is_some() { TEXT_VALUES } else { 0 };
         if self.clock == Clock::Nothing {
-            return Err(NotKnown::new(
+            return Err(Inconclusive::new(
                 Reason::NoRealTime,
                 "The history has no real-time order, which this model requires.",
             ));
@@ -227,7 +227,11 @@ impl Registers {
         let mut taken = std::collections::BTreeSet::new();
         let operations = self.ops.iter().map(|op| {
             let process = *process_of[op.session as usize].get_or_insert_with(|| {
-                if taken.insert(op.process) { op.process } else { ProcessId(SESSIONS + u64::from(op.session)) }
+                if taken.insert(op.process) {
+                    op.process
+                } else {
+                    ProcessId(SESSION_PROCESS_BASE + u64::from(op.session))
+                }
             });
             Operation {
                 index: op.index,
@@ -254,6 +258,6 @@ impl Registers {
         if self.values.is_some() {
             return Err("This model requires every value to be a non-negative integer or nil.".to_owned());
         }
-        self.named().map_err(|why| why.sentence)
+        self.named().map_err(|why| why.message)
     }
 }

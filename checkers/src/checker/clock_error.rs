@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::case::Case;
 use crate::history::event::{History, ProcessId};
-use crate::history::recording::clients::CODED;
+use crate::history::recording::clients::SYNTHETIC_PROCESS_BASE;
 use crate::history::recording::interpretation::Bound;
 use crate::history::registers::{Clock, OPEN, Registers};
 use crate::verdict::options::CheckOptions;
@@ -13,7 +13,7 @@ use crate::verdict::witness::Orders;
 use crate::verdict::{Judgement, Verdict};
 
 /// `5 ms`, `1.5 s`, `250 us`.
-pub(crate) fn length(nanoseconds: u64) -> String {
+pub(crate) fn format_duration(nanoseconds: u64) -> String {
     let (unit, name) = match nanoseconds {
         1_000_000_000.. => (1e9, "s"),
         1_000_000.. => (1e6, "ms"),
@@ -23,14 +23,14 @@ pub(crate) fn length(nanoseconds: u64) -> String {
     format!("{} {name}", nanoseconds as f64 / unit)
 }
 
-pub(crate) fn without_times(error: &str) -> String {
+pub(crate) fn no_timestamps_message(error: &str) -> String {
     format!(
         "A clock error of {error} cannot be applied to a history without timestamps. Omit `--clock-error` if the \
          records are in real-time order, or give each record a `time`."
     )
 }
 
-pub(crate) fn not_surely(error: &str) -> String {
+pub(crate) fn clock_dependent_message(error: &str) -> String {
     format!(
         "This is a violation if the client clocks are synchronized, but it may not be one if they differ by up \
          to {error}. A smaller `--clock-error` may give a definite verdict."
@@ -38,7 +38,7 @@ pub(crate) fn not_surely(error: &str) -> String {
 }
 
 /// The verdict on a recording by a model that is in no registry: `judge` is asked with the intervals that the clocks allow.
-pub(crate) fn whatever_clocks_said(
+pub(crate) fn check_with_clock_error(
     name: &str,
     case: &Case,
     options: &CheckOptions,
@@ -47,24 +47,27 @@ pub(crate) fn whatever_clocks_said(
     let Some(recording) = case.recording.as_ref().filter(|it| options.clock_error > 0 && !it.no_real_time) else {
         return judge(case);
     };
-    let error = length(options.clock_error);
+    let error = format_duration(options.clock_error);
     if !recording.has_times() {
-        return Verdict::new(name).unknown(Reason::Order, without_times(&error));
+        return Verdict::new(name).unknown(Reason::Order, no_timestamps_message(&error));
     }
-    let tight = judge(&bounded(case, Bound::Tight, options.clock_error));
+    let tight = judge(&with_bound(case, Bound::Tight, options.clock_error));
     if tight.judgement != Judgement::Violated {
-        return assume(tight, options);
+        return note_clock_error(tight, options);
     }
     // The order that was looked for between equal clocks is none to show.
     options.orders.as_ref().map(Orders::take);
-    let loose = judge(&bounded(case, Bound::Loose, options.clock_error));
-    let verdict =
-        if loose.judgement == Judgement::Violated { loose } else { undecided(name, tight, not_surely(&error)) };
-    assume(verdict, options)
+    let loose = judge(&with_bound(case, Bound::Loose, options.clock_error));
+    let verdict = if loose.judgement == Judgement::Violated {
+        loose
+    } else {
+        undecided_order(name, tight, clock_dependent_message(&error))
+    };
+    note_clock_error(verdict, options)
 }
 
 /// What was found under the tight bound, and is not sure.
-pub(crate) fn undecided(name: &str, tight: Verdict, why: String) -> Verdict {
+pub(crate) fn undecided_order(name: &str, tight: Verdict, why: String) -> Verdict {
     let mut verdict = Verdict::new(name);
     verdict.evidence = tight.evidence;
     verdict.assumptions = tight.assumptions;
@@ -74,16 +77,16 @@ pub(crate) fn undecided(name: &str, tight: Verdict, why: String) -> Verdict {
 }
 
 /// A verdict with the error of the clocks under which it stands, if there is one.
-pub(crate) fn assume(mut verdict: Verdict, options: &CheckOptions) -> Verdict {
+pub(crate) fn note_clock_error(mut verdict: Verdict, options: &CheckOptions) -> Verdict {
     if options.clock_error > 0 {
-        let error = length(options.clock_error);
+        let error = format_duration(options.clock_error);
         verdict.assumptions.push(format!("Client clocks differ by at most {error}."));
     }
     verdict
 }
 
 /// The same under a bound.
-pub(crate) fn bounded(case: &Case, bound: Bound, clock_error: u64) -> Case {
+pub(crate) fn with_bound(case: &Case, bound: Bound, clock_error: u64) -> Case {
     let mut case = case.clone();
     if let Some(recording) = &mut case.recording {
         (recording.reading.bound, recording.reading.clock_error) = (bound, clock_error);
@@ -103,7 +106,7 @@ fn widen(history: &mut History, bound: Bound, clock_error: u64) {
         let process = operation.process;
         operation.completed = match bound {
             Bound::Loose => {
-                operation.process = ProcessId(CODED + at as u64);
+                operation.process = ProcessId(SYNTHETIC_PROCESS_BASE + at as u64);
                 end
             }
             Bound::Late => end,

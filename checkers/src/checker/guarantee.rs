@@ -18,16 +18,16 @@ pub(crate) struct Evidence {
 
 /// What a model promises about the versions that reads return.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Promise {
+pub(crate) struct Guarantee {
     /// Within a session.
-    pub(crate) session: SessionPromise,
+    pub(crate) session: SessionGuarantee,
     /// The same for what sessions did that was over before: operations that do not overlap, in any session.
     pub(crate) real_time: bool,
 }
 
 /// What a session must not fall behind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SessionPromise {
+pub(crate) enum SessionGuarantee {
     /// What it read before.
     Reads,
     /// What it wrote and deleted before.
@@ -36,18 +36,18 @@ pub(crate) enum SessionPromise {
     Everything,
 }
 
-impl SessionPromise {
+impl SessionGuarantee {
     /// Whether a read (or else an acknowledged write or delete) binds what comes after it.
     pub(crate) fn binds(self, is_read: bool) -> bool {
         match self {
-            SessionPromise::Reads => is_read,
-            SessionPromise::OwnWrites => !is_read,
-            SessionPromise::Everything => true,
+            SessionGuarantee::Reads => is_read,
+            SessionGuarantee::OwnWrites => !is_read,
+            SessionGuarantee::Everything => true,
         }
     }
 
     /// Whether a read (or else an acknowledged write or delete) is bound by what came before it.
     pub(crate) fn is_bound(self, is_read: bool) -> bool {
-        is_read || self == SessionPromise::Everything
+        is_read || self == SessionGuarantee::Everything
     }
 }

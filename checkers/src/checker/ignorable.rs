@@ -4,7 +4,7 @@ use super::shape::is_acknowledgement;
 use crate::history::recording::pairing::RecordedOperation;
 
 /// Functions whose names say that they neither change nor read data.
-pub(crate) const HARMLESS: [&str; 31] = [
+pub(crate) const IGNORABLE: [&str; 31] = [
     "barrier",
     "checkpoint",
     "close",
@@ -42,7 +42,7 @@ pub(crate) const HARMLESS: [&str; 31] = [
 const MAY_READ: [&str; 4] = ["checkpoint", "refresh", "snapshot", "sync"];
 
 /// Whether the name of the operation says that it neither changes nor reads data.
-pub(crate) fn is_harmless(operation: &RecordedOperation<'_>) -> bool {
+pub(crate) fn is_ignorable(operation: &RecordedOperation<'_>) -> bool {
     let returns_data = || operation.result().is_some_and(|result| !is_acknowledgement(result, operation));
-    HARMLESS.contains(&operation.f()) && !(MAY_READ.contains(&operation.f()) && returns_data())
+    IGNORABLE.contains(&operation.f()) && !(MAY_READ.contains(&operation.f()) && returns_data())
 }

@@ -16,8 +16,8 @@ pub(crate) mod workload;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 use case::Case;
-use guarantee::{Evidence, Promise};
-use workload::Seen;
+use guarantee::{Evidence, Guarantee};
+use workload::Workload;
 
 /// A checker.
 #[derive(Clone, Copy, Debug)]
@@ -29,7 +29,7 @@ pub struct Checker {
     /// Where the model comes from.
     pub source: &'static str,
     /// What it judges.
-    pub(crate) about: About,
+    pub(crate) domain: Domain,
     /// What it asks of the order between clients.
     pub(crate) order: TimeOrder,
     /// Judges a case.
@@ -38,40 +38,40 @@ pub struct Checker {
 
 /// What a model judges.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum About {
+pub(crate) enum Domain {
     /// What was seen of a cluster and its clients beside what the registers returned.
     Run,
     /// Registers.
-    Registers(OfRegisters),
+    Registers(RegisterProperties),
     /// Transactions.
     Transactions,
     /// Another data type: whether a recording is of it.
-    Data(fn(&Seen<'_>) -> bool),
-    /// A data type whose functions others take for theirs, too. If a recording is of it, only the models `beside` it are asked as
+    Data(fn(&Workload<'_>) -> bool),
+    /// A data type whose functions others take for theirs, too. If a recording is of it, only the models `compatible` it are asked as
     /// well, if it is also of those.
-    Claims { is_about: fn(&Seen<'_>) -> bool, beside: &'static [&'static str] },
+    Exclusive { applies: fn(&Workload<'_>) -> bool, compatible: &'static [&'static str] },
 }
 
 /// What else is known of a model of registers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct OfRegisters {
+pub(crate) struct RegisterProperties {
     /// Whether each key is judged by itself.
     pub(crate) by_key: bool,
     /// Whether a history of another system is judged by it unasked.
-    pub(crate) unasked: bool,
+    pub(crate) is_default: bool,
     /// What it promises about versions, if that is all of it.
-    pub(crate) promise: Option<Promise>,
+    pub(crate) guarantee: Option<Guarantee>,
     /// Of a model that holds where each register is linearizable, so that one pass over a history can show it: how much of what
     /// that pass saw could have broken it.
     pub(crate) one_pass: Option<fn(&Evidence) -> u64>,
 }
 
-impl OfRegisters {
+impl RegisterProperties {
     /// A model that looks at all keys at once.
-    pub(crate) const ALL_KEYS: OfRegisters =
-        OfRegisters { by_key: false, unasked: true, promise: None, one_pass: None };
+    pub(crate) const ALL_KEYS: RegisterProperties =
+        RegisterProperties { by_key: false, is_default: true, guarantee: None, one_pass: None };
     /// A model that judges each key by itself.
-    pub(crate) const BY_KEY: OfRegisters = OfRegisters { by_key: true, ..OfRegisters::ALL_KEYS };
+    pub(crate) const BY_KEY: RegisterProperties = RegisterProperties { by_key: true, ..RegisterProperties::ALL_KEYS };
 }
 
 /// What a model asks of the order in time between operations of different clients.
@@ -90,9 +90,9 @@ pub(crate) enum TimeOrder {
 
 impl Checker {
     /// What else is known of it, if it is a model of registers.
-    pub(crate) fn of_registers(&self) -> Option<&OfRegisters> {
-        match &self.about {
-            About::Registers(of_registers) => Some(of_registers),
+    pub(crate) fn register_properties(&self) -> Option<&RegisterProperties> {
+        match &self.domain {
+            Domain::Registers(of_registers) => Some(of_registers),
             _ => None,
         }
     }

@@ -32,17 +32,21 @@ pub(crate) const IDLE_KEYS: &str = "idle_keys";
 /// assert!(has_nothing_to_judge(&verdicts[0]));
 /// ```
 pub fn has_nothing_to_judge(verdict: &Verdict) -> bool {
-    verdict.reason().is_some_and(Reason::leaves_others_alone)
+    verdict.reason().is_some_and(Reason::is_vacuous)
 }
 
 /// Judges each key of a case's recording by `check`, which gets the operations in the order of their beginnings and a
 /// verdict without a judgement, and ends it.
-pub(crate) fn judge(name: &str, case: &Case, check: impl Fn(&[RecordedOperation<'_>], Verdict) -> Verdict) -> Verdict {
-    judge_only(name, case, |_| true, &check)
+pub(crate) fn check_each_key(
+    name: &str,
+    case: &Case,
+    check: impl Fn(&[RecordedOperation<'_>], Verdict) -> Verdict,
+) -> Verdict {
+    check_each_key_filtered(name, case, |_| true, &check)
 }
 
 /// The same, of the operations whose function `counts`.
-pub(crate) fn judge_only(
+pub(crate) fn check_each_key_filtered(
     name: &str,
     case: &Case,
     counts: fn(&str) -> bool,
@@ -58,7 +62,7 @@ pub(crate) fn judge_only(
     let operations = match recording.operations() {
         Ok(operations) => operations,
         Err(error) => {
-            let problem = text::sentence(&error.to_string());
+            let problem = text::capitalized(&error.to_string());
             return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
         }
     };
@@ -100,7 +104,7 @@ fn combine(mut verdict: Verdict, of_keys: Vec<(Option<&Datum>, Verdict)>) -> Ver
     let keys = of_keys.len() as u64;
     // A key that has nothing to judge takes nothing from what is said of the others.
     let reasons = || of_keys.iter().filter_map(|(_, of_key)| of_key.reason());
-    let reason = reasons().find(|reason| !reason.leaves_others_alone()).or_else(|| reasons().next());
+    let reason = reasons().find(|reason| !reason.is_vacuous()).or_else(|| reasons().next());
     let mut told = false;
     for (key, of_key) in of_keys {
         verdict.add_evidence(of_key.evidence);
@@ -145,7 +149,7 @@ fn combine(mut verdict: Verdict, of_keys: Vec<(Option<&Datum>, Verdict)>) -> Ver
 }
 
 /// Names of functions that occur in client operations.
-pub(crate) fn functions(recording: &Recording) -> Vec<&str> {
+pub(crate) fn function_names(recording: &Recording) -> Vec<&str> {
     let mut names: Vec<&str> = Vec::new();
     for record in recording.client_records() {
         if !names.contains(&record.f.as_ref()) && names.len() < 64 {
@@ -156,13 +160,13 @@ pub(crate) fn functions(recording: &Recording) -> Vec<&str> {
 }
 
 /// `process 3 (op 912)`, or with a time `process 3 at 12.301 s (op 912)`.
-pub(crate) fn who(operation: &RecordedOperation<'_>) -> String {
-    let at = operation.invoked_at().map_or_else(String::new, |time| format!(" at {}", text::at(time)));
+pub(crate) fn operation_label(operation: &RecordedOperation<'_>) -> String {
+    let at = operation.invoked_at().map_or_else(String::new, |time| format!(" at {}", text::format_seconds(time)));
     format!("{}{at} ({})", operation.process(), operation.index())
 }
 
 /// `1, 2, 3 and 4 more`.
-pub(crate) fn some<'d>(elements: impl IntoIterator<Item = &'d Datum>) -> String {
+pub(crate) fn abbreviated_list<'d>(elements: impl IntoIterator<Item = &'d Datum>) -> String {
     let mut elements = elements.into_iter();
     let named: Vec<String> = elements.by_ref().take(NAMED_MAX).map(ToString::to_string).collect();
     match elements.count() {
@@ -177,7 +181,7 @@ pub(crate) fn ms_between(from: Option<u64>, to: Option<u64>) -> Option<f64> {
 }
 
 /// Writes median, 99th percentile and maximum of latencies in milliseconds as evidence.
-pub(crate) fn distribution(verdict: &mut Verdict, name: &str, mut latencies: Vec<f64>) {
+pub(crate) fn record_distribution(verdict: &mut Verdict, name: &str, mut latencies: Vec<f64>) {
     latencies.sort_by(f64::total_cmp);
     for (percent, suffix) in [(50, "p50_ms"), (99, "p99_ms"), (100, "max_ms")] {
         let rank = (latencies.len() * percent).div_ceil(100).max(1);

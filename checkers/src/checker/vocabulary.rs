@@ -64,7 +64,7 @@ pub(crate) enum Problem {
 
 /// An operation that does not fit a model.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Unfit<'r> {
+pub(crate) struct Mismatch<'r> {
     pub(crate) operation: RecordedOperation<'r>,
     pub(crate) problem: Problem,
 }
@@ -81,14 +81,14 @@ impl Vocabulary {
     }
 
     /// Returns the operations that do not fit, in their original order.
-    pub(crate) fn unfit<'r>(&self, operations: &[RecordedOperation<'r>]) -> Vec<Unfit<'r>> {
+    pub(crate) fn mismatches<'r>(&self, operations: &[RecordedOperation<'r>]) -> Vec<Mismatch<'r>> {
         let problems = operations.iter().enumerate().filter_map(|(at, operation)| Some((at, self.problem(operation)?)));
         let mut problems: BTreeMap<usize, Problem> = problems.collect();
         accept_constants(operations, &mut problems);
         for (at, clause) in (self.conflicts)(operations) {
             problems.entry(at).or_insert(Problem::Conflict(clause));
         }
-        problems.into_iter().map(|(at, problem)| Unfit { operation: operations[at], problem }).collect()
+        problems.into_iter().map(|(at, problem)| Mismatch { operation: operations[at], problem }).collect()
     }
 
     fn problem(&self, operation: &RecordedOperation<'_>) -> Option<Problem> {
@@ -156,7 +156,7 @@ fn is_status(calls: &[&RecordedOperation<'_>]) -> bool {
     !is_refusal && calls.iter().all(|call| call.value() == first.value())
 }
 
-impl Unfit<'_> {
+impl Mismatch<'_> {
     /// The record that shows the problem.
     fn record(&self) -> &Record {
         match self.problem {
@@ -202,7 +202,7 @@ fn quoted(value: &Datum) -> String {
 }
 
 /// Returns a copy of the recording without these operations, which must be operations of that recording.
-pub(crate) fn without<'r>(
+pub(crate) fn without_operations<'r>(
     recording: &'r Recording,
     operations: impl IntoIterator<Item = RecordedOperation<'r>>,
 ) -> Recording {

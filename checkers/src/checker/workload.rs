@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::per_key::functions;
+use super::per_key::function_names;
 use super::read_results::{self, is_read, is_write, results};
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
@@ -11,7 +11,7 @@ use crate::history::recording::{Record, Recording};
 use crate::history::transactions::micro_operations;
 
 /// What models look at to know whether a recording is theirs. What takes a look at all records is found out once.
-pub(crate) struct Seen<'r> {
+pub(crate) struct Workload<'r> {
     pub(crate) recording: &'r Recording,
     /// Names of the functions of clients.
     functions: Vec<&'r str>,
@@ -20,11 +20,11 @@ pub(crate) struct Seen<'r> {
     has_transactions: OnceCell<bool>,
 }
 
-impl<'r> Seen<'r> {
-    pub(crate) fn of(recording: &'r Recording) -> Seen<'r> {
-        let functions = functions(recording);
+impl<'r> Workload<'r> {
+    pub(crate) fn of(recording: &'r Recording) -> Workload<'r> {
+        let functions = function_names(recording);
         let (adds_numbers, collects_writes, has_transactions) = Default::default();
-        Seen { recording, functions, adds_numbers, collects_writes, has_transactions }
+        Workload { recording, functions, adds_numbers, collects_writes, has_transactions }
     }
 
     /// Whether clients call that function.
@@ -48,7 +48,7 @@ impl<'r> Seen<'r> {
             let mut results = results(self.recording).peekable();
             !read_results::any_collection(self.recording)
                 && if results.peek().is_none() {
-                    repeats(self.recording, "add")
+                    has_repeated_operation(self.recording, "add")
                 } else {
                     results.any(|value| value.as_int().is_some())
                 }
@@ -59,7 +59,7 @@ impl<'r> Seen<'r> {
     pub(crate) fn collects_writes(&self) -> bool {
         *self.collects_writes.get_or_init(|| {
             self.has_only(|f| is_write(f) || is_read(f))
-                && !is_about(self)
+                && !is_long_fork(self)
                 && !self.has_transactions()
                 && read_results::collects_writes(self.recording)
         })
@@ -67,7 +67,9 @@ impl<'r> Seen<'r> {
 
     /// Whether there are transactions that are no workload of their own.
     pub(crate) fn has_transactions(&self) -> bool {
-        *self.has_transactions.get_or_init(|| !is_about(self) && self.recording.client_records().any(is_transaction))
+        *self
+            .has_transactions
+            .get_or_init(|| !is_long_fork(self) && self.recording.client_records().any(is_transaction))
     }
 }
 
@@ -76,7 +78,7 @@ fn is_transaction(record: &Record) -> bool {
 }
 
 /// Whether two operations of that function have equal keys and values.
-pub(crate) fn repeats(recording: &Recording, f: &str) -> bool {
+pub(crate) fn has_repeated_operation(recording: &Recording, f: &str) -> bool {
     let mut seen = BTreeSet::new();
     let begins = |record: &&Record| record.kind == EventType::Invoke && record.f.as_ref() == f;
     !recording.client_records().filter(begins).all(|record| seen.insert((&record.key, &record.value)))
@@ -85,7 +87,7 @@ pub(crate) fn repeats(recording: &Recording, f: &str) -> bool {
 /// Whether the history is Jepsen's long-fork workload: each key is set to 1 by a single write, and the reads divide the
 /// keys into disjoint groups. Any other history of register transactions is checked against the isolation levels, and so is
 /// a history in which a read returns a value that no write can have stored.
-pub(crate) fn is_about(seen: &Seen<'_>) -> bool {
+pub(crate) fn is_long_fork(seen: &Workload<'_>) -> bool {
     let mut groups: BTreeMap<(Option<&Datum>, &Datum), BTreeSet<&Datum>> = BTreeMap::new();
     let (mut invoked, mut acknowledged, mut failed, mut read) =
         (BTreeSet::new(), BTreeSet::new(), BTreeSet::new(), BTreeSet::new());

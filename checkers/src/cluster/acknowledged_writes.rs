@@ -13,10 +13,10 @@ use std::collections::BTreeMap;
 
 use super::final_state::{FinalKey, Lost, final_keys, survival};
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::by_key::by_key;
 use crate::history::event::{Function, OpIndex, Operation, Outcome};
-use crate::util::text::{counted, listed, value};
+use crate::util::text::{counted, format_value, listed};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -27,7 +27,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "No acknowledged write or delete is lost: the final value of each key is not older than any \
         acknowledged write or delete of that key.",
     source: "Kingsbury, Jepsen: lost updates",
-    about: About::Run,
+    domain: Domain::Run,
     order: TimeOrder::Needed,
     check,
 };
@@ -97,7 +97,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut clearest: Option<(Lost, Observation)> = None;
     for key in &final_keys(case, &histories) {
         let Some(history) = key.history else { continue };
-        if let Some(sentence) = history.doubled_sentence() {
+        if let Some(sentence) = history.duplicate_message() {
             not_judged.get_or_insert(sentence);
             continue;
         }
@@ -159,7 +159,7 @@ fn observations(case: &Case, key: &FinalKey<'_>, final_reads: &[&Operation]) -> 
         held.sort_unstable();
         held.dedup();
         if !held.is_empty() {
-            let words: Vec<String> = held.iter().map(|held| value(*held)).collect();
+            let words: Vec<String> = held.iter().map(|held| format_value(*held)).collect();
             let words = format!("the final reads returned {}", listed(&words));
             observations.push(Observation { held, words, operation: None });
         }
@@ -176,7 +176,7 @@ fn observations(case: &Case, key: &FinalKey<'_>, final_reads: &[&Operation]) -> 
     if state.converged_after.is_some() {
         observations.extend(reads.map(|read| Observation {
             held: vec![read.value],
-            words: format!("a final read by {} returned {} ({})", read.process, value(read.value), read.index),
+            words: format!("a final read by {} returned {} ({})", read.process, format_value(read.value), read.index),
             operation: Some(read.index),
         }));
     }

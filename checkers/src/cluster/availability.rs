@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use crate::checker::case::{Case, Phase};
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::event::Outcome;
 use crate::util::text::{self, counted};
 use crate::verdict::options::CheckOptions;
@@ -21,7 +21,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "The share of successful operations meets a minimum in each phase (by default 99% in phases without \
         faults, and no minimum during faults), and no outage exceeds `outage_ms_max`, if that is set.",
     source: "Kingsbury, Jepsen: checker/stats and checker/perf",
-    about: About::Run,
+    domain: Domain::Run,
     order: TimeOrder::Any,
     check,
 };
@@ -78,7 +78,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         }
     }
     if let Some((from, length)) = outage {
-        let text = format!("{} ms, starting at {}", length / 1_000_000, text::at(from));
+        let text = format!("{} ms, starting at {}", length / 1_000_000, text::format_seconds(from));
         told.push(format!("The longest outage (time without a successful operation) lasted {text}."));
         if let (Some(most), true) = (bounds.outage_ms_max, total.begun() >= bounds.operations_min) {
             judged += 1;

@@ -7,9 +7,9 @@
 
 use super::final_state::{FinalKey, final_keys, survival};
 use crate::checker::case::{Case, FinalState};
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::by_key::{Origin, by_key};
-use crate::util::text::{at, counted, listed};
+use crate::util::text::{counted, format_seconds, listed};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -20,7 +20,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "After all faults are healed and the workload stops, all replicas of each key converge before the \
         deadline on a value that was written and not overwritten.",
     source: "Shapiro et al., Conflict-free replicated data types, 2011 (strong eventual consistency)",
-    about: About::Run,
+    domain: Domain::Run,
     order: TimeOrder::Needed,
     check,
 };
@@ -53,7 +53,8 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         }
         if let Some((kind, sentences)) = impossible(key) {
             wrong.push((kind, sentences, Vec::new()));
-        } else if let (true, true, Some(history)) = (equal, everyone, key.history.filter(|key| key.doubled.is_none())) {
+        } else if let (true, true, Some(history)) = (equal, everyone, key.history.filter(|key| key.duplicate.is_none()))
+        {
             let held = key.entries.first().and_then(|entry| entry.value);
             let survival = survival(history, &[held], options.real_time_writes);
             if let Some(lost) = survival.lost.first() {
@@ -97,7 +98,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             verdict.found("not-equal", violations.max(1));
             verdict
                 .explanation
-                .push(format!("The replicas were not observed to converge within {}.", at(state.deadline)));
+                .push(format!("The replicas were not observed to converge within {}.", format_seconds(state.deadline)));
             if differing.is_empty() {
                 verdict
                     .explanation
@@ -110,7 +111,8 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         Some(after) if !differing.is_empty() => {
             verdict.violations = violations;
             verdict.found("equal-no-longer", violations);
-            let sentence = format!("The replicas converged after {}, but they differ in the final state.", at(after));
+            let sentence =
+                format!("The replicas converged after {}, but they differ in the final state.", format_seconds(after));
             verdict.explanation.push(sentence);
             verdict.explanation.extend(differ.chain(more));
             verdict.judgement = Judgement::Violated;
@@ -127,7 +129,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             let sentence = format!(
                 "All {} replicas of {keys} converged {} after the workload stopped{end}.",
                 state.replication,
-                at(after)
+                format_seconds(after)
             );
             verdict.because(Judgement::Holds, sentence)
         }
@@ -156,7 +158,7 @@ fn impossible(key: &FinalKey<'_>) -> Option<(&'static str, Vec<String>)> {
     key.entries.iter().filter(|entry| entry.content.is_none()).find_map(|entry| {
         let held = entry.value?;
         let claim = format!("Key {}: {} holds {held} in the final state.", key.key, entry.node);
-        let (kind, reason) = match key.history.map_or(Origin::Nobody, |history| history.origin(held, u64::MAX)) {
+        let (kind, reason) = match key.history.map_or(Origin::Unwritten, |history| history.origin(held, u64::MAX)) {
             Origin::Written(_) | Origin::LaterWrite(_) => return None,
             Origin::FailedWrite(write) => {
                 let write = key.history?.operation(write);
@@ -164,7 +166,7 @@ fn impossible(key: &FinalKey<'_>) -> Option<(&'static str, Vec<String>)> {
                     format!("The only write of {held}, by {} ({}), definitely failed.", write.process, write.index);
                 ("failed-write-kept", failed)
             }
-            Origin::Nobody => ("unwritten-value", format!("No client wrote {held} to {}.", key.key)),
+            Origin::Unwritten => ("unwritten-value", format!("No client wrote {held} to {}.", key.key)),
         };
         Some((kind, vec![claim, reason]))
     })

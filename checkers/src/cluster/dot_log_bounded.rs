@@ -5,7 +5,7 @@
 //! process saw: made itself or received. Dots of a process that ended count for nothing. No dots: unknown.
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -17,7 +17,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Dot logs (used by dotted causal containers) are pruned: at the end of the run, each log is within \
         its size limit and holds at most 20 dots or 10% of the dots that its node saw, whichever is more.",
     source: "Goncalves et al., DottedDB, 2017 (bitmap version vectors)",
-    about: About::Run,
+    domain: Domain::Run,
     order: TimeOrder::Any,
     check,
 };

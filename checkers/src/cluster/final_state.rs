@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use crate::checker::case::{Case, FinalEntry};
 use crate::history::by_key::{KeyHistory, Origin};
 use crate::history::event::{Function, OpIndex};
-use crate::util::text::{self, at, listed, value};
+use crate::util::text::{self, format_seconds, format_value, listed};
 
 /// Letters of a set or counter that an explanation shows.
 const CONTENT_SHOWN: usize = 60;
@@ -134,9 +134,9 @@ pub(crate) fn survival(key: &KeyHistory<'_>, held: &[Option<u64>], real_time_wri
             survival.superseded += u64::from(!held.contains(&its_own));
             continue;
         }
-        let when = at(operation.acknowledged().unwrap_or_default());
+        let when = format_seconds(operation.acknowledged().unwrap_or_default());
         let (process, index) = (operation.process, operation.index);
-        let what = value(operation.value);
+        let what = format_value(operation.value);
         let did = if is_delete { "deleted the key".to_owned() } else { format!("wrote {what}") };
         let claim = format!("Key {}: {process} {did}, acknowledged at {when} ({index})", key.key);
         let (kind, gone) = if is_delete {
@@ -152,17 +152,19 @@ pub(crate) fn survival(key: &KeyHistory<'_>, held: &[Option<u64>], real_time_wri
                 Some((held, settled, by)) => {
                     operations.push(by.index);
                     let did = if by.f == Function::Read { "had read" } else { "had written" };
-                    let settled = at(settled);
+                    let settled = format_seconds(settled);
                     reasons.push(format!("{held} is older: {} {did} it by {settled} ({})", by.process, by.index));
                 }
-                None => reasons
-                    .extend(last_delete_end.map(|end| format!("the last delete had been acknowledged by {}", at(end)))),
+                None => reasons.extend(
+                    last_delete_end
+                        .map(|end| format!("the last delete had been acknowledged by {}", format_seconds(end))),
+                ),
             }
         }
         let mut proof = Vec::new();
         if !reasons.is_empty() {
-            let reasons = text::sentence(&listed(&reasons));
-            proof.push(format!("{reasons}, before {it} began at {}.", at(operation.invoked)));
+            let reasons = text::capitalized(&listed(&reasons));
+            proof.push(format!("{reasons}, before {it} began at {}.", format_seconds(operation.invoked)));
         }
         if held.contains(&None) && last_delete_end.is_none() {
             proof.push("The key was never deleted.".to_owned());

@@ -7,7 +7,7 @@
 //! it without any bound. Too few deliveries, or no bound and nothing that could contradict itself: unknown.
 
 use crate::checker::case::{Case, Gossip};
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::util::text;
 use crate::verdict::options::{CheckOptions, GossipBounds};
 use crate::verdict::reason::Reason;
@@ -20,7 +20,7 @@ pub(crate) const CHECKER: Checker = Checker {
         messages, evictions, incarnation increases and leftover table entries, and each node's broadcast peers \
         match its neighbors.",
     source: "Leitão et al., Epidemic broadcast trees, 2007; Demers et al., Epidemic algorithms, 1987",
-    about: About::Run,
+    domain: Domain::Run,
     order: TimeOrder::Any,
     check,
 };

@@ -4,7 +4,7 @@
 //! From what every node says of itself after the load. Nothing was ever kept: unknown.
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::util::text::{self, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -16,7 +16,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Hinted handoff completes: at the end of the run, no node still stores hints (writes held for \
         another node).",
     source: "DeCandia et al., Dynamo, 2007, section 4.6 (hinted handoff)",
-    about: About::Run,
+    domain: Domain::Run,
     order: TimeOrder::Any,
     check,
 };

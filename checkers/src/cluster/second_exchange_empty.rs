@@ -5,7 +5,7 @@
 //! break it: a tree that does not show what is stored, or a repair that repairs nothing. Neighbours left out: unknown.
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::util::text::{counted, listed};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -17,7 +17,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Anti-entropy repairs every difference: when all replicas are compared twice in a row after the \
         workload stops, the second exchange finds no differences and transfers no keys.",
     source: "Demers et al., Epidemic algorithms, 1987; DeCandia et al., Dynamo, 2007, section 4.7 (Merkle trees)",
-    about: About::Run,
+    domain: Domain::Run,
     order: TimeOrder::Any,
     check,
 };

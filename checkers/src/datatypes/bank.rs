@@ -13,12 +13,12 @@ use crate::checker::case::Case;
 use crate::checker::read_results::{is_read, is_write, results};
 use crate::checker::shape::{Shape, is_acknowledgement};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary, has_invocation};
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::{CheckOptions, DataOptions};
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -28,7 +28,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "bank",
     meaning: "Transfers never change the total of all balances, and no balance is negative.",
     source: "Kingsbury, Jepsen: tests.bank",
-    about: About::Data(is_about),
+    domain: Domain::Data(is_about),
     order: TimeOrder::Known { in_sessions: None },
     check,
 };
@@ -89,7 +89,7 @@ fn account_name(account: &Datum) -> String {
 }
 
 /// Whether money is transferred, or reads return balances that nobody writes.
-fn is_about(seen: &Seen<'_>) -> bool {
+fn is_about(seen: &Workload<'_>) -> bool {
     let balances = || results(seen.recording);
     let is_read_only = seen.has_any(is_read) && !seen.has_any(is_write);
     seen.has("transfer") || (is_read_only && balances().next().is_some() && balances().all(are_named_balances))
@@ -97,7 +97,7 @@ fn is_about(seen: &Seen<'_>) -> bool {
 
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    per_key::judge(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, &options.data))
+    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, &options.data))
 }
 
 const KINDS: [&str; 4] = ["unexpected-account", "missing-balance", "wrong-total", "negative-balance"];
@@ -156,13 +156,13 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
         let Some(balances) = balances(read.value()) else {
             let reason = format!(
                 "{} read {}, but the model expects balances such as {{0 10, 1 10}}, [10 10] or [[0 10] [1 10]].",
-                sentence(&per_key::who(read)),
+                capitalized(&per_key::operation_label(read)),
                 read.value()
             );
             return verdict.unknown(Reason::Malformed, reason);
         };
         if let Some((account, balance)) = balances.iter().find(|(_, it)| !it.is_nil() && number(it).is_none()) {
-            let who = sentence(&per_key::who(read));
+            let who = capitalized(&per_key::operation_label(read));
             let reason = format!("{who} read {balance} for account {account}, which is not an integer.");
             return verdict.unknown(Reason::Malformed, reason);
         }
@@ -202,7 +202,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
         let negative: Vec<&(Datum, Datum)> =
             entries.iter().filter(|(_, balance)| number(balance).is_some_and(|balance| balance < 0)).collect();
         let sum: i128 = total_of(entries);
-        let who = || sentence(&per_key::who(read));
+        let who = || capitalized(&per_key::operation_label(read));
         // As in Jepsen, the first of these that applies.
         let found = if !strange.is_empty() {
             (
@@ -210,11 +210,11 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
                 format!(
                     "{} read account {}, which neither the first read nor any transfer names.",
                     who(),
-                    per_key::some(strange)
+                    per_key::abbreviated_list(strange)
                 ),
             )
         } else if !missing.is_empty() {
-            (1, format!("{} read no balance for account {}.", who(), per_key::some(missing)))
+            (1, format!("{} read no balance for account {}.", who(), per_key::abbreviated_list(missing)))
         } else if sum != total {
             (2, format!("{} read a total of {sum}, but the total must be {total}.", who()))
         } else if let (Some((account, balance)), false) = (negative.first(), options.bank_negative_balances) {
@@ -246,7 +246,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
         }
         if kind == 2 && options.bank_total.is_none() {
             verdict.involve(first.index());
-            verdict.explanation.push(format!("{} read a total of {total}.", sentence(&per_key::who(first))));
+            verdict
+                .explanation
+                .push(format!("{} read a total of {total}.", capitalized(&per_key::operation_label(first))));
         }
         return verdict.because(Judgement::Violated, told);
     }

@@ -3,9 +3,9 @@
 //! Unknown: no operation `echo` was acknowledged.
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -15,14 +15,14 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "echo",
     meaning: "Every echo response contains the same value as its request.",
     source: "Kingsbury, Maelstrom, 2020: workload echo",
-    about: About::Data(|seen| seen.has("echo")),
+    domain: Domain::Data(|seen| seen.has("echo")),
     order: TimeOrder::Any,
     check,
 };
 
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::judge(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
@@ -33,7 +33,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     if let Some(first) = wrong.first() {
         verdict.found("other-answer", wrong.len() as u64);
         verdict.involve(first.index());
-        let who = sentence(&per_key::who(first));
+        let who = capitalized(&per_key::operation_label(first));
         return verdict
             .because(Judgement::Violated, format!("{who} sent {} but received {}.", first.argument(), first.value()));
     }

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::sentence;
+use crate::util::text::capitalized;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -20,7 +20,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "unique-ids",
     meaning: "No ID is generated twice.",
     source: "Kingsbury, Jepsen: checker/unique-ids",
-    about: About::Data(|seen| seen.has("generate")),
+    domain: Domain::Data(|seen| seen.has("generate")),
     order: TimeOrder::Any,
     check,
 };
@@ -31,7 +31,7 @@ pub(crate) static OPERATIONS: Vocabulary =
 
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::judge(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
@@ -53,9 +53,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         verdict.found("duplicated", given_twice as u64);
         for operation in [first[id], others[0]] {
             verdict.involve(operation.index());
-            verdict.explanation.push(format!("{} received {id}.", sentence(&per_key::who(operation))));
+            verdict.explanation.push(format!("{} received {id}.", capitalized(&per_key::operation_label(operation))));
         }
-        let ids = per_key::some(again.keys().copied());
+        let ids = per_key::abbreviated_list(again.keys().copied());
         return verdict.because(Judgement::Violated, format!("IDs generated more than once: {ids}."));
     }
     if first.len() < 2 {

@@ -75,7 +75,7 @@ pub fn case(text: &str) -> Result<Case, String> {
                 case.final_state.get_or_insert_default().unreachable.push((*node).to_owned());
                 Ok(())
             }
-            _ if notation::is_ours(line) => {
+            _ if notation::is_transaction_line(line) => {
                 transactions.push_str(line);
                 Ok(())
             }

@@ -21,7 +21,7 @@ pub(crate) struct KeyHistory<'h> {
     /// Reads that are ok, in the order of the history.
     pub(crate) reads: Vec<u32>,
     /// Two writes of one value: reads-from is not known.
-    pub(crate) doubled: Option<(u32, u32)>,
+    pub(crate) duplicate: Option<(u32, u32)>,
 }
 
 /// What a value that was read or found stored says about its write.
@@ -34,7 +34,7 @@ pub(crate) enum Origin {
     /// The only write of it, an operation, certainly did not happen.
     FailedWrite(u32),
     /// Nobody wrote it.
-    Nobody,
+    Unwritten,
 }
 
 /// Takes a history apart, keys in order.
@@ -63,7 +63,7 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
                     failed_writes: Vec::new(),
                     deletes: Vec::new(),
                     reads: Vec::new(),
-                    doubled: None,
+                    duplicate: None,
                 });
             }
         }
@@ -84,7 +84,7 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
         key.writes.sort_by_cached_key(|position| (operation(position).value, *position));
         key.failed_writes.sort_by_cached_key(|position| (operation(position).value, *position));
         key.deletes.sort_by_cached_key(|position| (operation(position).invoked, *position));
-        key.doubled = key
+        key.duplicate = key
             .writes
             .windows(2)
             .find(|pair| operation(&pair[0]).value == operation(&pair[1]).value)
@@ -107,7 +107,7 @@ impl<'h> KeyHistory<'h> {
             Ok(at) => Origin::Written(at as u32),
             Err(_) => match find(&self.failed_writes) {
                 Ok(at) => Origin::FailedWrite(self.failed_writes[at]),
-                Err(_) => Origin::Nobody,
+                Err(_) => Origin::Unwritten,
             },
         }
     }
@@ -127,8 +127,8 @@ impl<'h> KeyHistory<'h> {
     }
 
     /// A sentence for a key whose values are not unique.
-    pub(crate) fn doubled_sentence(&self) -> Option<String> {
-        let (first, second) = self.doubled?;
+    pub(crate) fn duplicate_message(&self) -> Option<String> {
+        let (first, second) = self.duplicate?;
         let (first, second) = (self.operation(first), self.operation(second));
         Some(format!(
             "Key {}: {} was written twice ({} and {}), so a read cannot be matched to its write. This model \

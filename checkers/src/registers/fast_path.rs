@@ -5,7 +5,7 @@
 
 use super::reads_from::{Graph, INITIAL, Node, UNKNOWN};
 use super::zones::zones_by_key;
-use crate::checker::guarantee::{Promise, SessionPromise};
+use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::history::event::Outcome;
 use crate::history::registers::{Clock, OPEN, Registers};
 use crate::util::hash::{Table, hash_pair};
@@ -13,7 +13,7 @@ use crate::util::text::counted;
 use crate::verdict::{Judgement, Verdict};
 
 /// The verdict `holds`, if zones show it and there is evidence.
-pub(crate) fn holds(verdict: Verdict, promise: Promise, registers: &Registers) -> Option<Verdict> {
+pub(crate) fn holds(verdict: Verdict, promise: Guarantee, registers: &Registers) -> Option<Verdict> {
     if registers.clock == Clock::Nothing {
         return None;
     }
@@ -27,7 +27,7 @@ pub(crate) fn holds(verdict: Verdict, promise: Promise, registers: &Registers) -
     }
     let changes = graph.nodes.len() as u64 - graph.reads;
     let counts = Counts { keys: registers.keys.len() as u64, reads: graph.reads, changes, possibly_stale };
-    Some(held(verdict, &counts))
+    Some(holding_verdict(verdict, &counts))
 }
 
 /// Whether one order of all operations, each between its beginning and its end, has every read return the latest version.
@@ -62,7 +62,7 @@ pub(crate) struct Counts {
 }
 
 /// The verdict `holds` of a promise, with its evidence.
-pub(crate) fn held(mut verdict: Verdict, counts: &Counts) -> Verdict {
+pub(crate) fn holding_verdict(mut verdict: Verdict, counts: &Counts) -> Verdict {
     let Counts { keys, reads, changes, possibly_stale } = *counts;
     verdict.count("keys_judged", keys);
     verdict.count("operations_judged", reads + changes);
@@ -82,11 +82,11 @@ pub(crate) fn held(mut verdict: Verdict, counts: &Counts) -> Verdict {
 
 /// Reads before which the session (in real time, anyone) had seen or made a version that was begun after another had been
 /// acknowledged: the older one could have been returned.
-fn possibly_stale(graph: &Graph<'_>, promise: Promise) -> u64 {
+fn possibly_stale(graph: &Graph<'_>, promise: Guarantee) -> u64 {
     let binds = |is_read: bool| match promise.session {
-        SessionPromise::Reads => is_read,
-        SessionPromise::OwnWrites => !is_read,
-        SessionPromise::Everything => true,
+        SessionGuarantee::Reads => is_read,
+        SessionGuarantee::OwnWrites => !is_read,
+        SessionGuarantee::Everything => true,
     };
     let keys = graph.registers.keys.len();
     let mut first_acknowledged = vec![OPEN; keys];

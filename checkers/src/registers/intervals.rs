@@ -13,7 +13,7 @@ use crate::verdict::{Judgement, Verdict};
 
 /// What a read is promised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Promise {
+pub(crate) enum Guarantee {
     Regular,
     /// Nothing for a read that overlaps a write.
     Safe,
@@ -102,7 +102,12 @@ impl<'h> Changes<'h> {
 }
 
 /// Judges registers read by read.
-pub(crate) fn judge(checker: &str, promise: Promise, registers: &Registers, options: &CheckOptions) -> Verdict {
+pub(crate) fn check_intervals(
+    checker: &str,
+    promise: Guarantee,
+    registers: &Registers,
+    options: &CheckOptions,
+) -> Verdict {
     let mut verdict = Verdict::new(checker);
     verdict.assume_one_clock(options);
     if registers.clock == Clock::Nothing {
@@ -119,7 +124,7 @@ pub(crate) fn judge(checker: &str, promise: Promise, registers: &Registers, opti
     for read in registers.ops.iter().filter(|op| op.is_read()) {
         reads += 1;
         let changes = &changes[read.key as usize];
-        if promise == Promise::Safe && changes.overlaps(read) {
+        if promise == Guarantee::Safe && changes.overlaps(read) {
             continue;
         }
         judged += 1;
@@ -151,13 +156,13 @@ pub(crate) fn judge(checker: &str, promise: Promise, registers: &Registers, opti
     }
     if possibly_stale == 0 {
         let reason = match promise {
-            Promise::Regular => {
+            Guarantee::Regular => {
                 format!(
                     "No read could have been stale ({} checked): none began after a write had completed.",
                     counted(reads, "read")
                 )
             }
-            Promise::Safe => {
+            Guarantee::Safe => {
                 format!(
                     "No read could have been stale ({} checked): each one either overlapped a write or began \
                      before any write had completed.",
@@ -197,7 +202,7 @@ fn explain(
     };
     if let Some(returned) = returned {
         verdict.involve(returned.index);
-        verdict.explanation.push(text::sentence(&format!("{} {}.", returned.process, did(returned))));
+        verdict.explanation.push(text::capitalized(&format!("{} {}.", returned.process, did(returned))));
     }
     if let Some(missed) = missed {
         verdict.involve(missed.index);
@@ -207,7 +212,7 @@ fn explain(
         } else {
             after
         };
-        verdict.explanation.push(text::sentence(&format!(
+        verdict.explanation.push(text::capitalized(&format!(
             "{} {}{after}. That operation completed before the read began, so the read of {value} is stale.",
             missed.process,
             did(missed)

@@ -9,9 +9,9 @@ use crate::checker::case::Case;
 use crate::history::transactions::TransactionHistory;
 use crate::transactions::checker::transactions;
 use crate::transactions::finding::Finding;
-use crate::transactions::inference::findings::contents;
-use crate::transactions::isolation::check::Study;
-use crate::transactions::isolation::exemptions::judge;
+use crate::transactions::inference::findings::transaction_text;
+use crate::transactions::isolation::check::LevelChecker;
+use crate::transactions::isolation::exemptions::check_with_exemptions;
 use crate::transactions::level::Level;
 use crate::util::svg::{LINE, MARGIN, Panel, WRONG, arrow, heading, picture, shortened};
 use crate::verdict::options::CheckOptions;
@@ -38,7 +38,7 @@ pub(crate) fn title(finding: &Finding) -> String {
 /// The transactions of an anomaly, and what leads from one to the next.
 pub(crate) fn anomaly_panel(history: &TransactionHistory, finding: &Finding) -> Panel {
     let short = |text: String| shortened(&text, LETTERS_MAX);
-    let boxes: Vec<String> = finding.transactions.iter().map(|id| short(contents(history, *id))).collect();
+    let boxes: Vec<String> = finding.transactions.iter().map(|id| short(transaction_text(history, *id))).collect();
     let reasons: Vec<String> =
         finding.edges.iter().map(|edge| short(format!("{}: {}", edge.label, edge.reason))).collect();
     let is_cycle = boxes.len() > 1 && reasons.len() == boxes.len();
@@ -94,7 +94,7 @@ fn colour(label: &str) -> &'static str {
 /// What breaks a level: its name with its meaning, and its picture.
 pub(crate) fn broken_panel(case: &Case, level: Level, options: &CheckOptions) -> Option<(String, Panel)> {
     let history = transactions(case).ok()?;
-    let study = Study::new(&history, &options.transactions);
-    let broken_by = judge(&study, level, options).verdict.broken_by?;
+    let study = LevelChecker::new(&history, &options.transactions);
+    let broken_by = check_with_exemptions(&study, level, options).verdict.broken_by?;
     Some((title(&broken_by), anomaly_panel(&history, &broken_by)))
 }

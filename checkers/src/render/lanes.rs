@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use maud::html;
 
 use super::faults::Bands;
-use super::operations::{Moment, Span, Told, Words};
+use super::operations::{DrawnOperations, Moment, OperationText, Span};
 use crate::checker::case::Case;
 use crate::history::event::{OpIndex, Outcome, ProcessId};
-use crate::selection::relabel::Retelling;
+use crate::selection::relabel::Relabeler;
 use crate::util::svg::{FAINT, INK, LETTER, MARGIN, Panel, SOFT, WRONG, px, shortened};
 use crate::util::text;
 
@@ -49,7 +49,7 @@ struct Bar {
 }
 
 impl Bar {
-    fn new(span: Span, lane: usize, Words { text, error }: Words) -> Bar {
+    fn new(span: Span, lane: usize, OperationText { text, error }: OperationText) -> Bar {
         let ending = match span.outcome {
             Outcome::Ok => "",
             Outcome::Fail => ", failed",
@@ -120,7 +120,7 @@ impl Axis {
     fn ticks(&self) -> Vec<(f64, String)> {
         let mut ticks: Vec<(f64, String)> = Vec::new();
         for (_, time, x) in &self.events {
-            let Some(label) = time.map(text::at) else { continue };
+            let Some(label) = time.map(text::format_seconds) else { continue };
             let has_room =
                 |(last, text): &(f64, String)| *x > last + SMALL * (text.len() as f64 + 1.0) && *text != label;
             if ticks.last().is_none_or(has_room) {
@@ -132,7 +132,7 @@ impl Axis {
 }
 
 /// The operations at the places `shown`. `checker`: whose verdict they explain.
-pub(super) fn lanes(case: &Case, checker: &str, told: &Told<'_>, shown: &[usize], marks: &Marks) -> Panel {
+pub(super) fn lanes(case: &Case, checker: &str, told: &DrawnOperations<'_>, shown: &[usize], marks: &Marks) -> Panel {
     let mut processes: Vec<ProcessId> = Vec::new();
     let bar = |at: &usize| {
         let span = told.spans[*at];
@@ -150,7 +150,7 @@ pub(super) fn lanes(case: &Case, checker: &str, told: &Told<'_>, shown: &[usize]
     let bands = Bands::new(in_force, |time| axis.x_between(time));
     let top = bands.height() + 20.0;
     let bottom = top + LANE * processes.len() as f64;
-    let mut names = Retelling::new(case, checker);
+    let mut names = Relabeler::new(case, checker);
     let names: Vec<String> = processes.iter().map(|process| names.names(&process.to_string())).collect();
     let points = points(&bars, &axis, marks);
     let body = html! {

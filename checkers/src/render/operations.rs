@@ -6,7 +6,7 @@ use crate::checker::case::Case;
 use crate::history::event::{Function, OpIndex, Operation, Outcome, ProcessId};
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::transactions::{Transaction, TransactionHistory, TransactionId, notation};
-use crate::selection::relabel::start_of;
+use crate::selection::relabel::time_origin;
 use crate::transactions::checker::transactions;
 use crate::util::text;
 
@@ -31,37 +31,37 @@ pub(super) struct Moment {
 }
 
 /// All operations of a case, in the order of their beginnings.
-pub(super) struct Told<'c> {
+pub(super) struct DrawnOperations<'c> {
     pub(super) spans: Vec<Span>,
-    words: Box<dyn Fn(usize) -> Words + 'c>,
+    words: Box<dyn Fn(usize) -> OperationText + 'c>,
 }
 
 /// What is written beside an operation.
-pub(super) struct Words {
+pub(super) struct OperationText {
     pub(super) text: String,
     /// Why it failed or is unknown.
     pub(super) error: Option<String>,
 }
 
-impl<'c> Told<'c> {
+impl<'c> DrawnOperations<'c> {
     /// `None`: there are no operations, or they do not fit together.
-    pub(super) fn of(case: &'c Case) -> Option<Told<'c>> {
+    pub(super) fn of(case: &'c Case) -> Option<DrawnOperations<'c>> {
         let told = match &case.recording {
-            Some(recording) => Told::recorded(case, recording.operations().ok()?.all),
+            Some(recording) => DrawnOperations::recorded(case, recording.operations().ok()?.all),
             None => match transactions(case) {
-                Ok(history) => Told::transactions(history.into_owned()),
-                Err(_) => Told::registers(case)?,
+                Ok(history) => DrawnOperations::transactions(history.into_owned()),
+                Err(_) => DrawnOperations::registers(case)?,
             },
         };
         Some(told).filter(|told| !told.spans.is_empty())
     }
 
-    pub(super) fn words(&self, at: usize) -> Words {
+    pub(super) fn words(&self, at: usize) -> OperationText {
         (self.words)(at)
     }
 
-    fn recorded(case: &'c Case, operations: Vec<RecordedOperation<'c>>) -> Told<'c> {
-        let start = start_of(case, &case.history);
+    fn recorded(case: &'c Case, operations: Vec<RecordedOperation<'c>>) -> DrawnOperations<'c> {
+        let start = time_origin(case, &case.history);
         let moment = |position: u32, time: Option<u64>| Moment {
             order: u64::from(position),
             time: time.map(|time| time.saturating_sub(start)),
@@ -84,12 +84,12 @@ impl<'c> Told<'c> {
                 _ => recorded_text(operation),
             };
             let error = operation.completion.and_then(|record| record.error.as_ref()).map(|error| error.to_string());
-            Words { text, error }
+            OperationText { text, error }
         };
-        Told { spans, words: Box::new(words) }
+        DrawnOperations { spans, words: Box::new(words) }
     }
 
-    fn transactions(history: TransactionHistory) -> Told<'c> {
+    fn transactions(history: TransactionHistory) -> DrawnOperations<'c> {
         let span = |(id, transaction): (TransactionId, &Transaction)| {
             // Where sessions alone have an order, each transaction has a moment of its own.
             let is_timed = history.is_timed();
@@ -104,13 +104,13 @@ impl<'c> Told<'c> {
         };
         let spans = history.iter().map(span).collect();
         let text = move |at| transaction_text(&history, TransactionId(at as u32));
-        Told { spans, words: Box::new(move |at| Words { text: text(at), error: None }) }
+        DrawnOperations { spans, words: Box::new(move |at| OperationText { text: text(at), error: None }) }
     }
 
-    fn registers(case: &'c Case) -> Option<Told<'c>> {
+    fn registers(case: &'c Case) -> Option<DrawnOperations<'c>> {
         let history =
             case.named_history().ok().filter(|_| case.registers.as_ref().is_none_or(|it| it.values.is_none()))?;
-        let start = start_of(case, &history);
+        let start = time_origin(case, &history);
         let moment = |time: u64| Moment { order: time, time: Some(time.saturating_sub(start)) };
         let span = |operation: &Operation| Span {
             index: operation.index,
@@ -122,9 +122,9 @@ impl<'c> Told<'c> {
         let spans = history.operations.iter().map(span).collect();
         let words = move |at: usize| {
             let operation = &history.operations[at];
-            Words { text: register_text(operation), error: operation.error.clone() }
+            OperationText { text: register_text(operation), error: operation.error.clone() }
         };
-        Some(Told { spans, words: Box::new(words) })
+        Some(DrawnOperations { spans, words: Box::new(words) })
     }
 }
 
@@ -147,7 +147,7 @@ fn recorded_text(operation: &RecordedOperation<'_>) -> String {
 
 fn register_text(operation: &Operation) -> String {
     let (f, key) = (operation.f, &operation.key);
-    let value = text::value(operation.value);
+    let value = text::format_value(operation.value);
     match f {
         Function::Read if operation.outcome == Outcome::Ok => format!("read {key} = {value}"),
         Function::Write => format!("write {key} = {value}"),

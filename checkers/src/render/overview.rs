@@ -6,7 +6,7 @@ use std::fmt::Write;
 use maud::html;
 
 use super::faults::Bands;
-use super::operations::{Span, Told};
+use super::operations::{DrawnOperations, Span};
 use crate::checker::case::FaultWindow;
 use crate::history::event::Outcome;
 use crate::util::svg::{FAINT, MARGIN, Panel, SOFT, WRONG, px};
@@ -18,7 +18,7 @@ const UNSURE: &str = "#c2560c";
 
 /// `shown`: places of the operations that are drawn below; `is_named`: which of them are marked. `None`: there are no times.
 pub(super) fn overview(
-    told: &Told<'_>,
+    told: &DrawnOperations<'_>,
     faults: &[FaultWindow],
     shown: &[usize],
     is_named: impl Fn(&Span) -> bool,

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::anomaly::broken_panel;
 use super::lanes::{Marks, lanes};
-use super::operations::{Span, Told};
+use super::operations::{DrawnOperations, Span};
 use super::overview::overview;
 use crate::checker::case::Case;
 use crate::history::event::OpIndex;
@@ -41,14 +41,14 @@ pub fn violation_svg(case: &Case, verdict: &Verdict, options: &CheckOptions) -> 
     };
     let (anomaly, cycle) = broken_panel(case, level, options)?;
     let mut panels = vec![heading(&title(verdict), &[anomaly]), cycle];
-    panels.extend(Told::of(case).and_then(|told| timeline(case, &told, verdict)).into_iter().flatten());
+    panels.extend(DrawnOperations::of(case).and_then(|told| timeline(case, &told, verdict)).into_iter().flatten());
     Some(picture(&title(verdict), &panels))
 }
 
 /// The operations that a verdict names, each with the one before and after it of its process, on a timeline. The named ones
 /// are marked. `None` if the verdict names none.
 pub fn timeline_svg(case: &Case, verdict: &Verdict) -> Option<String> {
-    let told = Told::of(case)?;
+    let told = DrawnOperations::of(case)?;
     let mut panels = timeline(case, &told, verdict)?;
     let mut sentences = verdict.explanation.clone();
     let named = named_places(&told, &verdict.operations).len();
@@ -64,7 +64,7 @@ fn title(verdict: &Verdict) -> String {
     format!("{}: {}", verdict.checker, verdict.judgement)
 }
 
-fn timeline(case: &Case, told: &Told<'_>, verdict: &Verdict) -> Option<Vec<Panel>> {
+fn timeline(case: &Case, told: &DrawnOperations<'_>, verdict: &Verdict) -> Option<Vec<Panel>> {
     let mut shown: BTreeSet<usize> = named_places(told, &verdict.operations).into_iter().take(SHOWN_MAX).collect();
     for at in shown.clone() {
         let of_process = |other: &usize| told.spans[*other].process == told.spans[at].process;
@@ -78,20 +78,20 @@ fn timeline(case: &Case, told: &Told<'_>, verdict: &Verdict) -> Option<Vec<Panel
     (!shown.is_empty()).then(|| panels(case, &verdict.checker, told, &Vec::from_iter(shown), &marks))
 }
 
-fn named_places(told: &Told<'_>, named: &[OpIndex]) -> Vec<usize> {
+fn named_places(told: &DrawnOperations<'_>, named: &[OpIndex]) -> Vec<usize> {
     let named: BTreeSet<OpIndex> = named.iter().copied().collect();
     (0..told.spans.len()).filter(|at| named.contains(&told.spans[*at].index)).collect()
 }
 
 /// What a picture without a time axis says.
-fn untimed(told: &Told<'_>) -> Option<String> {
+fn untimed(told: &DrawnOperations<'_>) -> Option<String> {
     let is_timed = told.spans.iter().any(|span| span.began.time.is_some());
     (!is_timed)
         .then(|| "The history has no timestamps, so the horizontal axis shows only the order of events.".to_owned())
 }
 
 /// The operations shown, below all of the history if that is long, or faults are known.
-fn panels(case: &Case, checker: &str, told: &Told<'_>, shown: &[usize], marks: &Marks) -> Vec<Panel> {
+fn panels(case: &Case, checker: &str, told: &DrawnOperations<'_>, shown: &[usize], marks: &Marks) -> Vec<Panel> {
     let is_named = |span: &Span| marks.named.contains(&span.index);
     let is_large = told.spans.len() > SHOWN_MAX || !case.faults.is_empty();
     let above = if is_large { overview(told, &case.faults, shown, is_named) } else { None };
@@ -100,7 +100,7 @@ fn panels(case: &Case, checker: &str, told: &Told<'_>, shown: &[usize], marks: &
 
 /// The beginning of a history on a timeline, what its verdicts name, and an order that explains it.
 fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Option<String> {
-    let told = Told::of(case)?;
+    let told = DrawnOperations::of(case)?;
     let with = |judgement| verdicts.iter().filter(move |verdict| verdict.judgement == judgement);
     let explained = with(Judgement::Holds).find_map(|verdict| {
         let orders = linearizations(case, &verdict.checker, options);
@@ -122,7 +122,7 @@ fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Opt
     for judgement in [Judgement::Violated, Judgement::Holds, Judgement::Unknown] {
         let names: Vec<&str> = with(judgement).map(|verdict| verdict.checker.as_str()).collect();
         if verdicts.len() > 1 && !names.is_empty() {
-            sentences.push(format!("{}: {}.", text::sentence(&judgement.to_string()), names.join(", ")));
+            sentences.push(format!("{}: {}.", text::capitalized(&judgement.to_string()), names.join(", ")));
         }
     }
     if let Some((verdict, _)) = &explained {
@@ -147,7 +147,7 @@ fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Opt
 }
 
 /// The places of the operations shown in one order of all keys.
-fn order(told: &Told<'_>, shown: &[usize], orders: &[Linearization]) -> BTreeMap<OpIndex, usize> {
+fn order(told: &DrawnOperations<'_>, shown: &[usize], orders: &[Linearization]) -> BTreeMap<OpIndex, usize> {
     let began: BTreeMap<OpIndex, u64> = told.spans.iter().map(|span| (span.index, span.began.order)).collect();
     let is_shown: BTreeSet<OpIndex> = shown.iter().map(|at| told.spans[*at].index).collect();
     // Each operation can take effect when all that come before it on its key have begun. By that moment the orders of all keys become

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::counterexample::{Borrowed, Core, Why, core};
-use super::explanation::{named, tell_core};
+use super::explanation::{explain_core, named};
 use super::frontier::{Called, Effect, Ended, Limits, SequentialModel};
 use super::objects::{Calls, Elements, Object, objects, objects_of_history};
 use super::shortcuts::known_order::Decided;
@@ -16,12 +16,12 @@ use super::tied_times::{Touched, Touching, linearize_touching};
 use crate::history::event::History;
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;
-use crate::history::registers::from_recording::ZERO_AT_FIRST;
+use crate::history::registers::from_recording::INITIAL_ZERO_ASSUMPTION;
 use crate::util::parallel;
 use crate::util::text::{self, counted};
-use crate::verdict::budget::{Budget, steps_ended, time_ended};
+use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
 
 /// States that are few enough to begin from any of them.
@@ -33,35 +33,35 @@ const EXPLAINED_STEPS_MAX: u64 = 2_000_000;
 
 /// What was found about one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Judged {
+pub(crate) enum ObjectResult {
     Holds,
     Violated {
         /// Position of the call that can't have ended as it did.
         failed: usize,
         core: Core,
     },
-    Unknown(NotKnown),
+    Unknown(Inconclusive),
 }
 
 /// Judges one object from any of the states in `initial`; `any` are all the states that there can be, if they are few.
-pub(crate) fn judge_object<M: SequentialModel>(
+pub(crate) fn check_object<M: SequentialModel>(
     model: &M,
     initial: &[M::State],
     any: Option<&[M::State]>,
     calls: &[Called<M::Call>],
     touching: Option<&Touching>,
     budget: &Budget,
-) -> Judged
+) -> ObjectResult
 where
     M::Call: Clone,
 {
     match linearize_touching(model, initial, calls, touching, Limits { budget }) {
-        Touched::Ended(Ended::Linearizable) => Judged::Holds,
+        Touched::Ended(Ended::Linearizable) => ObjectResult::Holds,
         Touched::Ended(Ended::Impossible(failed)) => {
-            Judged::Violated { failed, core: core(model, initial, any, calls, failed, budget) }
+            ObjectResult::Violated { failed, core: core(model, initial, any, calls, failed, budget) }
         }
-        Touched::Ended(Ended::Unknown(why)) => Judged::Unknown(why),
-        Touched::Impossible { failed, core } => Judged::Violated { failed, core },
+        Touched::Ended(Ended::Unknown(why)) => ObjectResult::Unknown(why),
+        Touched::Impossible { failed, core } => ObjectResult::Violated { failed, core },
     }
 }
 
@@ -69,7 +69,7 @@ where
 ///
 /// # Errors
 /// It is no such recording: why.
-pub(crate) fn judge_recording(checker: &str, recording: &Recording, options: &CheckOptions) -> Result<Verdict, String> {
+pub(crate) fn check_recording(checker: &str, recording: &Recording, options: &CheckOptions) -> Result<Verdict, String> {
     let objects = objects(recording)?;
     let mut verdict = Verdict::new(checker);
     verdict.assumptions.push("The records are in real-time order.".to_owned());
@@ -82,7 +82,7 @@ pub(crate) fn judge_recording(checker: &str, recording: &Recording, options: &Ch
 }
 
 /// Judges the keys of a history whose values are not unique, and adds what is found to the verdict on all other keys.
-pub(crate) fn judge_equal_values(history: &History, options: &CheckOptions, others: Verdict) -> Verdict {
+pub(crate) fn check_duplicate_writes(history: &History, options: &CheckOptions, others: Verdict) -> Verdict {
     let objects = objects_of_history(history);
     let mut verdict = Verdict::new(&others.checker);
     verdict.assume_one_clock(options);
@@ -96,7 +96,7 @@ pub(crate) fn judge_equal_values(history: &History, options: &CheckOptions, othe
 
 /// Orders the operations on keys whose versions show no violation. What contradicts the verdict on them, or can't be found
 /// out, replaces it; the evidence stays.
-pub(crate) fn confirm(history: &History, options: &CheckOptions, verdict: Verdict) -> Verdict {
+pub(crate) fn confirm_by_search(history: &History, options: &CheckOptions, verdict: Verdict) -> Verdict {
     let objects = objects_of_history(history);
     let begun = Verdict { assumptions: verdict.assumptions.clone(), ..Verdict::new(&verdict.checker) };
     let found = judge_objects(&objects, options, begun);
@@ -128,7 +128,7 @@ pub(crate) fn is_linearizable(of_key: &History, budget: &Budget) -> bool {
 
 /// What was found about keys that were judged before.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Counted {
+pub(crate) struct PriorCounts {
     pub(crate) keys: u64,
     pub(crate) operations: u64,
     /// Operations that saw what was there after a change.
@@ -137,62 +137,69 @@ pub(crate) struct Counted {
 
 /// Judges whether each read of a history may be of one of the last two versions. Of the keys that are counted in `before`
 /// that is known.
-pub(crate) fn judge_last_two(checker: &str, history: &History, options: &CheckOptions, before: Counted) -> Verdict {
+pub(crate) fn check_two_atomic(
+    checker: &str,
+    history: &History,
+    options: &CheckOptions,
+    before: PriorCounts,
+) -> Verdict {
     let objects = objects_of_history(history);
     let mut verdict = Verdict::new(checker);
     verdict.assume_one_clock(options);
-    judge_each(&objects, verdict, options, "not-2-atomic", before, |object| match &object.calls {
+    check_objects(&objects, verdict, options, "not-2-atomic", before, |object| match &object.calls {
         Calls::Register { calls, touching, .. } => {
             let judged = judge_last_two_of(calls, touching.as_ref(), &options.budget);
             (judged, count_observations(&CasRegister, calls), None)
         }
         Calls::Text { .. } => {
-            (Judged::Unknown(NotKnown::new(Reason::NotApplicable, "The key is not a register.")), 0, None)
+            (ObjectResult::Unknown(Inconclusive::new(Reason::NotApplicable, "The key is not a register.")), 0, None)
         }
     })
 }
 
-fn judge_last_two_of(calls: &[Called<RegisterCall>], touching: Option<&Touching>, budget: &Budget) -> Judged {
+fn judge_last_two_of(calls: &[Called<RegisterCall>], touching: Option<&Touching>, budget: &Budget) -> ObjectResult {
     let two = LastVersions { versions: 2 };
     let by_search =
-        |calls: &[Called<RegisterCall>], budget: &Budget| judge_object(&two, &[vec![0]], None, calls, touching, budget);
+        |calls: &[Called<RegisterCall>], budget: &Budget| check_object(&two, &[vec![0]], None, calls, touching, budget);
     if calls.len() as u64 > budget.steps_max {
-        return Judged::Unknown(steps_ended(budget));
+        return ObjectResult::Unknown(step_limit_reached(budget));
     }
     if budget.is_over() {
-        return Judged::Unknown(time_ended());
+        return ObjectResult::Unknown(time_limit_reached());
     }
     let accesses: Vec<Access> = calls.iter().map(access).collect();
     match fit_last_two(&accesses) {
         Fit::Fits => match touching {
-            None => Judged::Holds,
+            None => ObjectResult::Holds,
             // Such calls put apart may be ordered too much: an order of them is one, and none says nothing.
-            Some(touching) if fit_last_two(&touching.put_apart(&accesses)) == Fit::Fits => Judged::Holds,
+            Some(touching) if fit_last_two(&touching.put_apart(&accesses)) == Fit::Fits => ObjectResult::Holds,
             Some(_) => by_search(calls, budget),
         },
         Fit::Breaks(chosen) => {
             // The search tells it best, and may take long where the zones do not.
             let short = Budget { steps_max: budget.steps_max.min(EXPLAINED_STEPS_MAX), ..budget.clone() };
             if calls.len() <= EXPLAINED_CALLS_MAX
-                && let violated @ Judged::Violated { .. } = by_search(calls, &short)
+                && let violated @ ObjectResult::Violated { .. } = by_search(calls, &short)
             {
                 return violated;
             }
             let of_them: Vec<Called<RegisterCall>> = chosen.iter().map(|at| calls[*at].clone()).collect();
-            if let Judged::Violated { failed, core } = judge_object(&two, &[vec![0]], None, &of_them, None, &short) {
+            if let ObjectResult::Violated { failed, core } =
+                check_object(&two, &[vec![0]], None, &of_them, None, &short)
+            {
                 let positions = |all: Vec<usize>| all.into_iter().map(|at| chosen[at]).collect();
                 let core = Core { needed: positions(core.needed), others: positions(core.others), ..core };
-                return Judged::Violated { failed: chosen[failed], core };
+                return ObjectResult::Violated { failed: chosen[failed], core };
             }
             let failed = chosen.iter().copied().max_by_key(|at| (calls[*at].ended.unwrap_or(0), *at));
             let core = Core { needed: chosen, ..Core::default() };
-            Judged::Violated { failed: failed.expect("what has no order is not nothing"), core }
+            ObjectResult::Violated { failed: failed.expect("what has no order is not nothing"), core }
         }
         Fit::Unsure => {
             // What one version explains, two do.
             let one = linearize_touching(&CasRegister, &[0], calls, touching, Limits { budget });
             if matches!(one, Touched::Ended(Ended::Linearizable)) {
-                return Judged::Holds;
+                return ObjectResult::Holds;
             }
             by_search(calls, budget)
         }
@@ -224,14 +231,14 @@ fn judge_objects(objects: &[Object], options: &CheckOptions, verdict: Verdict) -
     let part = Budget { memory_bytes_max: options.budget.memory_bytes_max / side_by_side, ..options.budget.clone() };
     let mut results = parallel::map(objects, options.threads, |object| judge(object, &part));
     for (object, result) in objects.iter().zip(&mut results).filter(|_| side_by_side > 1) {
-        if matches!(&result.0.0, Judged::Unknown(why) if why.reason == Reason::Memory) {
+        if matches!(&result.0.0, ObjectResult::Unknown(why) if why.reason == Reason::Memory) {
             *result = judge(object, &options.budget);
         }
     }
     let mut by = [0_u64; 3];
     results.iter().for_each(|(_, how)| by[*how as usize] += 1);
     let results = results.into_iter().map(|(result, _)| result).collect();
-    let mut verdict = conclude(objects, results, verdict, "not-linearizable", Counted::default());
+    let mut verdict = conclude(objects, results, verdict, "not-linearizable", PriorCounts::default());
     for (name, count) in ["keys_by_version", "keys_by_time", "keys_by_search"].into_iter().zip(by) {
         verdict.count(name, count);
     }
@@ -272,9 +279,9 @@ fn tell_how([by_version, by_time, by_search]: [u64; 3]) -> Option<String> {
 fn judge_text(calls: &[Called<AppendCall>], elements: &Elements, budget: &Budget) -> (OfObject, How) {
     let evidence = count_observations(&AppendModel, calls);
     match appends::decide(calls, &|part| elements.show(part), budget) {
-        Decided::Holds => return ((Judged::Holds, evidence, None), How::Versions),
+        Decided::Holds => return ((ObjectResult::Holds, evidence, None), How::Versions),
         Decided::Violated { failed, core } => {
-            return ((Judged::Violated { failed, core }, evidence, None), How::Versions);
+            return ((ObjectResult::Violated { failed, core }, evidence, None), How::Versions);
         }
         Decided::Open => {}
     }
@@ -288,19 +295,19 @@ fn judge_text(calls: &[Called<AppendCall>], elements: &Elements, budget: &Budget
         optional: call.optional,
     });
     let seen: Vec<Called<&AppendCall>> = seen.collect();
-    let judged = judge_object(&Borrowed::new(&AppendModel), &["".into()], None, &seen, None, budget);
+    let judged = check_object(&Borrowed::new(&AppendModel), &["".into()], None, &seen, None, budget);
     ((judged, evidence, None), How::Search)
 }
 
 /// What was found about an object, how many operations saw something, and what had to be assumed for it.
-pub(crate) type OfObject = (Judged, u64, Option<&'static str>);
+pub(crate) type OfObject = (ObjectResult, u64, Option<&'static str>);
 
-pub(crate) fn judge_each<C: Sync>(
+pub(crate) fn check_objects<C: Sync>(
     objects: &[Object<C>],
     verdict: Verdict,
     options: &CheckOptions,
     kind: &str,
-    before: Counted,
+    before: PriorCounts,
     judge: impl Fn(&Object<C>) -> OfObject + Sync,
 ) -> Verdict {
     conclude(objects, parallel::map(objects, options.threads, judge), verdict, kind, before)
@@ -312,28 +319,28 @@ fn conclude<C>(
     results: Vec<OfObject>,
     mut verdict: Verdict,
     kind: &str,
-    before: Counted,
+    before: PriorCounts,
 ) -> Verdict {
-    let Counted { mut keys, mut operations, mut observations } = before;
+    let PriorCounts { mut keys, mut operations, mut observations } = before;
     keys += objects.len() as u64;
     let mut unknown = None;
     let mut clearest: Option<(usize, &Object<C>, usize, Core)> = None;
     let mut violated = 0;
     let mut kinds: Vec<&'static str> = Vec::new();
     for (object, of_object) in objects.iter().zip(results) {
-        operations += object.told.len() as u64;
+        operations += object.labels.len() as u64;
         let (judged, evidence, assumption) = of_object;
         observations += evidence;
         assumption.into_iter().for_each(|assumption| verdict.assume(assumption));
         match judged {
-            Judged::Holds => {}
-            Judged::Unknown(why) => {
+            ObjectResult::Holds => {}
+            ObjectResult::Unknown(why) => {
                 unknown.get_or_insert_with(|| match &object.key {
-                    Some(key) => NotKnown::new(why.reason, format!("Key {key}: {}", why.sentence)),
+                    Some(key) => Inconclusive::new(why.reason, format!("Key {key}: {}", why.message)),
                     None => why,
                 });
             }
-            Judged::Violated { failed, core } => {
+            ObjectResult::Violated { failed, core } => {
                 violated += 1;
                 kinds.extend(core.why.as_ref().map(|why| why.kind));
                 if clearest.as_ref().is_none_or(|(needed, ..)| core.needed.len() < *needed) {
@@ -355,14 +362,14 @@ fn conclude<C>(
         if others > 0 {
             verdict.found(kind, others);
         }
-        verdict.explanation = tell_core(object.key.as_deref(), &object.told, failed, &core);
+        verdict.explanation = explain_core(object.key.as_deref(), &object.labels, failed, &core);
         for at in named(&core, failed) {
-            verdict.involve(object.told[at].index);
+            verdict.involve(object.labels[at].index);
         }
         return verdict;
     }
     if let Some(why) = unknown {
-        return verdict.not_known(why);
+        return verdict.inconclusive(why);
     }
     if observations == 0 {
         let reason = format!(
@@ -386,13 +393,13 @@ fn judge_register(register: &Calls, any_nil: bool, budget: &Budget) -> (OfObject
     let touching = touching.as_ref();
     let evidence = count_observations(&CasRegister, calls) + count_compared(calls);
     let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !any_nil).map(|zero| zero as u32);
-    let assumed = |initial: u32| (initial > 0).then_some(ZERO_AT_FIRST);
+    let assumed = |initial: u32| (initial > 0).then_some(INITIAL_ZERO_ASSUMPTION);
     let begins = std::iter::once(0).chain(zero);
     for initial in begins.clone() {
         match versioned::decide(Register { calls, versions, initial }) {
-            Decided::Holds => return ((Judged::Holds, evidence, assumed(initial)), How::Versions),
+            Decided::Holds => return ((ObjectResult::Holds, evidence, assumed(initial)), How::Versions),
             Decided::Violated { failed, core } => {
-                return ((Judged::Violated { failed, core }, evidence, None), How::Versions);
+                return ((ObjectResult::Violated { failed, core }, evidence, None), How::Versions);
             }
             Decided::Open => {}
         }
@@ -401,7 +408,7 @@ fn judge_register(register: &Calls, any_nil: bool, budget: &Budget) -> (OfObject
     let mut broken = None;
     for initial in begins {
         match by_time(initial) {
-            Fit::Fits => return ((Judged::Holds, evidence, assumed(initial)), How::Time),
+            Fit::Fits => return ((ObjectResult::Holds, evidence, assumed(initial)), How::Time),
             Fit::Breaks(found) => broken = Some((initial, found)),
             Fit::Unsure => {
                 broken = None;
@@ -414,16 +421,18 @@ fn judge_register(register: &Calls, any_nil: bool, budget: &Budget) -> (OfObject
         return ((tell_by_time(calls, initial, any.as_deref(), &found, budget), evidence, assumed(initial)), How::Time);
     }
     let result = match linearize_touching(&CasRegister, &[0], calls, touching, Limits { budget }) {
-        Touched::Ended(Ended::Linearizable) => (Judged::Holds, evidence, None),
-        Touched::Ended(Ended::Unknown(why)) => (Judged::Unknown(why), evidence, None),
-        Touched::Impossible { failed, core } if zero.is_none() => (Judged::Violated { failed, core }, evidence, None),
+        Touched::Ended(Ended::Linearizable) => (ObjectResult::Holds, evidence, None),
+        Touched::Ended(Ended::Unknown(why)) => (ObjectResult::Unknown(why), evidence, None),
+        Touched::Impossible { failed, core } if zero.is_none() => {
+            (ObjectResult::Violated { failed, core }, evidence, None)
+        }
         Touched::Ended(Ended::Impossible(failed)) if zero.is_none() => {
             let core = core(&CasRegister, &[0], any.as_deref(), calls, failed, budget);
-            (Judged::Violated { failed, core }, evidence, None)
+            (ObjectResult::Violated { failed, core }, evidence, None)
         }
         Touched::Ended(Ended::Impossible(_)) | Touched::Impossible { .. } => {
             let initial = zero.unwrap_or(0);
-            let judged = judge_object(&CasRegister, &[initial], any.as_deref(), calls, touching, budget);
+            let judged = check_object(&CasRegister, &[initial], any.as_deref(), calls, touching, budget);
             (judged, evidence, assumed(initial))
         }
     };
@@ -455,12 +464,12 @@ fn tell_by_time(
     any: Option<&[u32]>,
     found: &[usize],
     budget: &Budget,
-) -> Judged {
+) -> ObjectResult {
     let over = found.iter().copied().filter(|at| calls[*at].ended.is_some());
     let failed = over.max_by_key(|at| (calls[*at].ended, *at)).expect("what contradicts was over");
     let told = core(&CasRegister, &[initial], any, calls, failed, budget);
     if !told.is_cut_short || found.len() < 2 {
-        return Judged::Violated { failed, core: told };
+        return ObjectResult::Violated { failed, core: told };
     }
     let why = Why {
         kind: "not-linearizable",
@@ -469,7 +478,7 @@ fn tell_by_time(
                    neither can be the older one."
                 .to_owned(),
     };
-    Judged::Violated { failed, core: Core { needed: found.to_vec(), why: Some(why), ..Core::default() } }
+    ObjectResult::Violated { failed, core: Core { needed: found.to_vec(), why: Some(why), ..Core::default() } }
 }
 
 /// Calls whose result depends on the state, and that began after a change had ended.

@@ -9,7 +9,7 @@
 
 use std::marker::PhantomData;
 
-use super::frontier::{Called, Effect, Ended, Guide, Limits, SequentialModel, explore};
+use super::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};
 use crate::verdict::budget::Budget;
 
 /// Searches for one core.
@@ -157,7 +157,7 @@ impl<'c, M: SequentialModel> Shrinking<'_, 'c, M> {
         let calls: Vec<Called<&M::Call>> = calls.iter().map(|(_, call)| call.clone()).collect();
         let budget = Budget { steps_max: STEPS_MAX.min(self.steps_left), ..self.budget.clone() };
         // The search also goes through calls that take no step.
-        let explored = explore(self.model, initial, &calls, Limits { budget: &budget }, Guide::default());
+        let explored = explore(self.model, initial, &calls, Limits { budget: &budget }, SearchHints::default());
         self.steps_left = self.steps_left.saturating_sub(explored.steps + calls.len() as u64);
         matches!(explored.ended, Ended::Impossible(_))
     }

@@ -2,8 +2,8 @@
 //! index, then why they contradict each other.
 
 use super::counterexample::Core;
-use super::objects::Told;
-use crate::util::text::{counted, sentence};
+use super::objects::OperationLabel;
+use crate::util::text::{capitalized, counted};
 
 /// Operations that an explanation names.
 const NAMED_MAX: usize = 8;
@@ -20,17 +20,17 @@ pub(crate) fn named(core: &Core, failed: usize) -> Vec<usize> {
 }
 
 /// A violation in sentences.
-pub(crate) fn tell_core(key: Option<&str>, told: &[Told], failed: usize, core: &Core) -> Vec<String> {
+pub(crate) fn explain_core(key: Option<&str>, told: &[OperationLabel], failed: usize, core: &Core) -> Vec<String> {
     let named = named(core, failed);
     let mut sentences = Vec::new();
     let place = key.map_or_else(String::new, |key| format!("Key {key}: "));
     for (at, call) in named.iter().enumerate() {
-        let Told { index, process, did } = &told[*call];
+        let OperationLabel { index, process, action: did } = &told[*call];
         let text = format!("{process} {did} ({index}).");
         sentences.push(if at == 0 {
-            format!("{place}{}", if place.is_empty() { sentence(&text) } else { text })
+            format!("{place}{}", if place.is_empty() { capitalized(&text) } else { text })
         } else {
-            sentence(&text)
+            capitalized(&text)
         });
     }
     if let Some(why) = &core.why {

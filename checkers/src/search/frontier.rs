@@ -4,8 +4,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::trail::{self, NOTHING, Trails};
 use crate::util::hash::{Table, hash_pair};
-use crate::verdict::budget::{Budget, steps_ended, time_ended};
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
+use crate::verdict::reason::{Inconclusive, Reason};
 
 /// Operations under way at once, indeterminate ones included.
 const SLOTS: usize = 128;
@@ -99,27 +99,27 @@ pub(crate) struct Turn {
 
 /// What a search does beyond its answer; by default nothing.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Guide<'g> {
+pub(crate) struct SearchHints<'g> {
     /// Ways that are kept at most: beyond it those that are least out of turn. An order that is not found may exist then.
     pub(crate) width: usize,
     /// Of each call; empty: nothing is likely.
     pub(crate) turns: &'g [Option<Turn>],
     /// Whether the order found is wanted.
-    pub(crate) remembers: bool,
+    pub(crate) records_order: bool,
     /// Whether a call that can't have ended as it did is left out, and the search goes on.
-    pub(crate) leaves_out: bool,
+    pub(crate) skips_misfits: bool,
 }
 
-impl Default for Guide<'_> {
+impl Default for SearchHints<'_> {
     fn default() -> Self {
-        Guide { width: usize::MAX, turns: &[], remembers: false, leaves_out: false }
+        SearchHints { width: usize::MAX, turns: &[], records_order: false, skips_misfits: false }
     }
 }
 
 /// What a guided search found.
 #[derive(Clone, Debug)]
 pub(crate) struct Explored {
-    pub(crate) ended: Ended<NotKnown>,
+    pub(crate) ended: Ended<Inconclusive>,
     /// Whether ways were given up, so that what is not found may exist.
     pub(crate) narrowed: bool,
     /// If it is linearizable and the order was wanted: positions of the calls.
@@ -305,10 +305,10 @@ pub fn linearize<M: SequentialModel>(
     calls: &[Called<M::Call>],
     limits: Limits<'_>,
 ) -> Ended {
-    match explore(model, initial, calls, limits, Guide::default()).ended {
+    match explore(model, initial, calls, limits, SearchHints::default()).ended {
         Ended::Linearizable => Ended::Linearizable,
         Ended::Impossible(failed) => Ended::Impossible(failed),
-        Ended::Unknown(why) => Ended::Unknown(why.sentence),
+        Ended::Unknown(why) => Ended::Unknown(why.message),
     }
 }
 
@@ -318,16 +318,16 @@ pub(crate) fn explore<M: SequentialModel>(
     initial: &[M::State],
     calls: &[Called<M::Call>],
     limits: Limits<'_>,
-    guide: Guide<'_>,
+    guide: SearchHints<'_>,
 ) -> Explored {
-    assert!(initial.len() == 1 || !guide.remembers, "an order begins with one state");
+    assert!(initial.len() == 1 || !guide.records_order, "an order begins with one state");
     let mut search = Search::new(model, calls, limits, guide);
     for state in initial {
         let state = search.states.number(state.clone());
         search.frontier.push(Way { state, trail: NOTHING, strain: 0, used: 0, free: 0 });
     }
     let ended = search.run();
-    let found = search.frontier.first().filter(|_| guide.remembers && ended == Ended::Linearizable);
+    let found = search.frontier.first().filter(|_| guide.records_order && ended == Ended::Linearizable);
     let order = found.map(|way| {
         let trail = search.trails.to(way.trail);
         trail::order(model, &initial[0], calls, &trail, &search.gone)
@@ -345,7 +345,7 @@ struct Search<'s, M: SequentialModel> {
     model: &'s M,
     calls: &'s [Called<M::Call>],
     limits: Limits<'s>,
-    guide: Guide<'s>,
+    guide: SearchHints<'s>,
     trails: Trails,
     narrowed: bool,
     /// Calls that were left out.
@@ -375,7 +375,7 @@ struct Search<'s, M: SequentialModel> {
 }
 
 impl<'s, M: SequentialModel> Search<'s, M> {
-    fn new(model: &'s M, calls: &'s [Called<M::Call>], limits: Limits<'s>, guide: Guide<'s>) -> Search<'s, M> {
+    fn new(model: &'s M, calls: &'s [Called<M::Call>], limits: Limits<'s>, guide: SearchHints<'s>) -> Search<'s, M> {
         let with = |effect: Effect| calls.iter().filter(move |call| model.effect(&call.call) == effect);
         let mut observations: Vec<u32> = (0..calls.len() as u32)
             .filter(|at| {
@@ -417,7 +417,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
     }
 
     /// Goes through the history event by event.
-    fn run(&mut self) -> Ended<NotKnown> {
+    fn run(&mut self) -> Ended<Inconclusive> {
         // Beginnings before ends where times touch: then calls overlap.
         let mut events: Vec<(u64, bool, u32)> = Vec::with_capacity(self.calls.len() * 2);
         for (at, call) in self.calls.iter().enumerate() {
@@ -428,19 +428,19 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         for (time, is_end, call) in events {
             self.now = time;
             let slot = self.slot_of[call as usize];
-            let before = if self.guide.leaves_out && is_end { self.frontier.clone() } else { Vec::new() };
+            let before = if self.guide.skips_misfits && is_end { self.frontier.clone() } else { Vec::new() };
             let done = if is_end { self.end(call) } else { self.begin(call) };
             match done {
                 Ok(true) => {}
                 Ok(false) if self.left_out => {
-                    return Ended::Unknown(NotKnown::new(
+                    return Ended::Unknown(Inconclusive::new(
                         Reason::Undecided,
                         format!(
                             "More than {SLOTS} operations were in flight or indeterminate at once, so the search omitted some. In a campaign, set a shorter `key_life`."
                         ),
                     ));
                 }
-                Ok(false) if self.guide.leaves_out => self.leave_out(call, slot, before),
+                Ok(false) if self.guide.skips_misfits => self.leave_out(call, slot, before),
                 Ok(false) => return Ended::Impossible(self.no_future_for.unwrap_or(call) as usize),
                 Err(why) => return Ended::Unknown(why),
             }
@@ -460,12 +460,12 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         self.frontier = ways.living();
     }
 
-    fn spend(&mut self, steps: u64, open: &Ways, ended: &Ways) -> Result<(), NotKnown> {
+    fn spend(&mut self, steps: u64, open: &Ways, ended: &Ways) -> Result<(), Inconclusive> {
         self.steps += steps;
         self.work += 1;
         let budget = self.limits.budget;
         if self.steps > budget.steps_max {
-            return Err(steps_ended(budget));
+            return Err(step_limit_reached(budget));
         }
         if self.work + self.states.made / BYTES_PER_WORK < WORK_PER_QUESTION {
             return Ok(());
@@ -476,13 +476,13 @@ impl<'s, M: SequentialModel> Search<'s, M> {
                 "The search reached its memory limit of {} MB. Raise `--memory`, or set a shorter `key_life` in the campaign.",
                 budget.memory_bytes_max >> 20
             );
-            return Err(NotKnown::new(Reason::Memory, sentence));
+            return Err(Inconclusive::new(Reason::Memory, sentence));
         }
-        if budget.is_over() { Err(time_ended()) } else { Ok(()) }
+        if budget.is_over() { Err(time_limit_reached()) } else { Ok(()) }
     }
 
     /// A call begins. False never.
-    fn begin(&mut self, at: u32) -> Result<bool, NotKnown> {
+    fn begin(&mut self, at: u32) -> Result<bool, Inconclusive> {
         let call = &self.calls[at as usize];
         let effect = self.model.effect(&call.call);
         let is_free = call.optional || call.ended.is_none();
@@ -497,7 +497,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             let sentence = format!(
                 "More than {SLOTS} operations were in flight or indeterminate at once. In a campaign, use fewer clients or set a shorter `key_life`."
             );
-            return Err(NotKnown::new(Reason::Undecided, sentence));
+            return Err(Inconclusive::new(Reason::Undecided, sentence));
         }
         let slot = (!self.live).trailing_zeros() as usize;
         let bit = 1_u128 << slot;
@@ -520,7 +520,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
     }
 
     /// A call ends: every way in which it took effect stays. False if there is none.
-    fn end(&mut self, at: u32) -> Result<bool, NotKnown> {
+    fn end(&mut self, at: u32) -> Result<bool, Inconclusive> {
         while let Some(first) = self.observations.get(self.next_observation)
             && self.calls[*first as usize].ended <= Some(self.now)
             && *first != at
@@ -572,14 +572,14 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         way.used >> slot & 1 == 1 || (self.observing & way.free) >> slot & 1 == 1
     }
 
-    fn keep(&mut self, open: &Ways, ended: &mut Ways, mut way: Way, slot: usize) -> Result<(), NotKnown> {
+    fn keep(&mut self, open: &Ways, ended: &mut Ways, mut way: Way, slot: usize) -> Result<(), Inconclusive> {
         way.clear(slot);
         let (_, compared) = ended.add(way);
         self.spend(1 + compared, open, ended)
     }
 
     /// All that one more call can lead to.
-    fn expand(&mut self, way: Way, slot: usize, open: &mut Ways, ended: &mut Ways) -> Result<(), NotKnown> {
+    fn expand(&mut self, way: Way, slot: usize, open: &mut Ways, ended: &mut Ways) -> Result<(), Inconclusive> {
         let possible = self.live & !self.observing & !way.used;
         let mut left = possible;
         while left != 0 {
@@ -597,7 +597,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             let (used, free) = (way.used | bit, way.free & !bit);
             let strain = way.strain + self.out_of_turn(&way, candidate);
             let mut after = Way { state: self.states.number(state), trail: way.trail, strain, used, free };
-            if self.guide.remembers {
+            if self.guide.records_order {
                 after.trail = self.trails.add(way.trail, self.slots[candidate], self.now);
             }
             if self.overwriting & bit != 0 {
@@ -666,7 +666,7 @@ impl<'s, M: SequentialModel> Search<'s, M> {
 
     /// Whether the first observation that is still to come can be made, unless something overwrites the state before.
     fn has_future(&mut self, way: &Way) -> bool {
-        if self.guide.leaves_out {
+        if self.guide.skips_misfits {
             // Whether that observation stays is not known yet.
             return true;
         }

@@ -21,16 +21,16 @@ pub(crate) struct Object<C = Calls> {
     pub(crate) key: Option<String>,
     pub(crate) calls: C,
     /// Of each call.
-    pub(crate) told: Vec<Told>,
+    pub(crate) labels: Vec<OperationLabel>,
 }
 
 /// A call as explanations write it.
 #[derive(Clone, Debug)]
-pub(crate) struct Told {
+pub(crate) struct OperationLabel {
     pub(crate) index: OpIndex,
     pub(crate) process: String,
     /// Such as `read 3` or `set 1 to 2`.
-    pub(crate) did: String,
+    pub(crate) action: String,
 }
 
 /// The calls of an object, by its data type.
@@ -207,12 +207,12 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
                 (Function::Add | Function::Remove | Function::Scan, _) => continue,
             };
             let did = match operation.f {
-                Function::Read => format!("read {}", text::value(operation.value)),
-                Function::Write => format!("wrote {}", text::value(operation.value)),
+                Function::Read => format!("read {}", text::format_value(operation.value)),
+                Function::Write => format!("wrote {}", text::format_value(operation.value)),
                 Function::Delete => "deleted the key".to_owned(),
                 other => unreachable!("{} is of no register", other.as_str()),
             };
-            told.push(Told { index: operation.index, process: operation.process.to_string(), did });
+            told.push(OperationLabel { index: operation.index, process: operation.process.to_string(), action: did });
             calls.push(Called { call, began: operation.invoked, ended: operation.completed, optional: false });
             sessions.push((operation.process.0, operation.invoked, operation.completed));
         }
@@ -220,7 +220,7 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
             values.into_iter().map(|value| value.map_or(Datum::Nil, |value| Datum::Exact(value.to_string().into())));
         let touching = Touching::new(&sessions);
         let calls = Calls::Register { calls, values: values.collect(), touching, versions: Vec::new() };
-        Object { key: Some(key.to_owned()), calls, told }
+        Object { key: Some(key.to_owned()), calls, labels: told }
     };
     by_key.into_iter().map(object).collect()
 }
@@ -238,7 +238,7 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
             did += &version.map_or_else(String::new, |version| format!(" {how} version {version}"));
             versions.push(version);
         }
-        told.push(Told { index: operation.index(), process: operation.process().to_string(), did });
+        told.push(OperationLabel { index: operation.index(), process: operation.process().to_string(), action: did });
     };
     let mut register = Vec::new();
     let mut text = Vec::new();
@@ -320,5 +320,5 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
     } else {
         Calls::Register { calls: register, values, touching: None, versions }
     };
-    Ok(Object { key: key.map(ToString::to_string), calls, told })
+    Ok(Object { key: key.map(ToString::to_string), calls, labels: told })
 }

@@ -9,10 +9,10 @@
 use std::collections::BTreeSet;
 
 use super::counterexample::Core;
-use super::frontier::{Called, Effect, Ended, Guide, Limits, SequentialModel, explore};
+use super::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};
 use super::shortcuts::two_atomic::Access;
-use crate::verdict::budget::{Budget, time_ended};
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::budget::{Budget, time_limit_reached};
+use crate::verdict::reason::{Inconclusive, Reason};
 
 /// Calls of which all orders are tried.
 const CALLS_MAX: usize = 128;
@@ -84,7 +84,7 @@ impl Touching {
 /// What is known of calls some of which touch.
 pub(crate) enum Touched {
     /// As the search ended.
-    Ended(Ended<NotKnown>),
+    Ended(Ended<Inconclusive>),
     /// There is no order, by what sessions say.
     Impossible { failed: usize, core: Core },
 }
@@ -100,7 +100,7 @@ pub(crate) fn linearize_touching<M: SequentialModel>(
 where
     M::Call: Clone,
 {
-    let linearize = |calls: &[Called<M::Call>]| explore(model, initial, calls, limits, Guide::default()).ended;
+    let linearize = |calls: &[Called<M::Call>]| explore(model, initial, calls, limits, SearchHints::default()).ended;
     let ended = linearize(calls);
     let Some(touching) = touching.filter(|_| ended == Ended::Linearizable) else { return Touched::Ended(ended) };
     match linearize(&touching.calls_apart(calls)) {
@@ -116,8 +116,8 @@ where
             let is_cut_short = limits.budget.is_over();
             Touched::Impossible { failed, core: Core { needed, is_cut_short, ..Core::default() } }
         }
-        None if limits.budget.is_over() => Touched::Ended(Ended::Unknown(time_ended())),
-        None => Touched::Ended(Ended::Unknown(NotKnown::new(
+        None if limits.budget.is_over() => Touched::Ended(Ended::Unknown(time_limit_reached())),
+        None => Touched::Ended(Ended::Unknown(Inconclusive::new(
             Reason::Undecided,
             "Operations of one session begin at the same moment as others end, and whether their order in the session \
              fits takes too long to find out.",

@@ -1,6 +1,6 @@
 //! Builds and validates the operation order that a search reports.
 
-use super::frontier::{Called, Effect, Ended, Explored, Guide, Limits, SequentialModel, explore};
+use super::frontier::{Called, Effect, Ended, Explored, Limits, SearchHints, SequentialModel, explore};
 use super::objects::Object;
 use crate::verdict::budget::Budget;
 use crate::verdict::witness::{Linearization, Orders};
@@ -19,7 +19,7 @@ pub(crate) struct Order {
 impl Order {
     pub(crate) fn of<C>(mut self, object: &Object<C>) -> Linearization {
         self.left_out.sort_unstable();
-        let index = |calls: Vec<u32>| calls.into_iter().map(|at| object.told[at as usize].index).collect();
+        let index = |calls: Vec<u32>| calls.into_iter().map(|at| object.labels[at as usize].index).collect();
         Linearization { key: object.key.clone(), order: index(self.order), left_out: index(self.left_out) }
     }
 
@@ -60,7 +60,7 @@ where
         let is_in = |at: &u32| !out.contains(at);
         let positions: Vec<u32> = (0..calls.len() as u32).filter(is_in).collect();
         let chosen: Vec<Called<M::Call>> = positions.iter().map(|at| calls[*at as usize].clone()).collect();
-        let guide = Guide { width: WIDTH, remembers: true, leaves_out: true, ..Guide::default() };
+        let guide = SearchHints { width: WIDTH, records_order: true, skips_misfits: true, ..SearchHints::default() };
         let found = explore(model, std::slice::from_ref(initial), &chosen, Limits { budget }, guide);
         let of = |at: &u32| positions[*at as usize];
         let left_out = found.left_out.iter().map(of).chain(out.iter().copied()).collect();

@@ -7,7 +7,7 @@
 use super::registry::{self, checkers};
 use super::uncertain_order;
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::transactions::level::Level;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -92,7 +92,7 @@ const fn checker<const AT: usize>() -> Checker {
         name: BOUNDED[AT].name,
         meaning: "An isolation level that is decided through a weaker and a stronger level.",
         source: "Kingsbury and Alvaro, Elle, 2020",
-        about: About::Transactions,
+        domain: Domain::Transactions,
         // The two neighbors handle uncertain clocks and missing sessions themselves.
         order: TimeOrder::Any,
         check: |case, options| check(&BOUNDED[AT], case, options),
@@ -102,7 +102,7 @@ const fn checker<const AT: usize>() -> Checker {
 fn check(level: &Bounded, case: &Case, options: &CheckOptions) -> Verdict {
     let judge = |neighbor: Level| {
         let checker = registry::find(neighbor.name()).expect("every level has a checker");
-        Verdict { checker: level.name.to_owned(), ..uncertain_order::judge(checker, case, options) }
+        Verdict { checker: level.name.to_owned(), ..uncertain_order::check_model(checker, case, options) }
     };
     let (name, weaker_name, stronger_name) = (level.name, level.weaker.name(), level.stronger.name());
     let stronger = judge(level.stronger);

@@ -1,6 +1,6 @@
 //! Selects the models for a recording.
 //!
-//! Each model recognizes its workload by characteristic functions and values ([`About`]). A recording that no other model
+//! Each model recognizes its workload by characteristic functions and values ([`Domain`]). A recording that no other model
 //! recognizes is a candidate for the register models. A candidate is selected only if every client operation fits its
 //! vocabulary ([`crate::checker::vocabulary`]) or can be skipped ([`crate::selection::unrecognized`]).
 
@@ -11,9 +11,9 @@ use super::registry::{checkers, find};
 use super::{unrecognized, vocabularies};
 use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
-use crate::checker::vocabulary::{self, Misfit, Problem, Unfit, Vocabulary};
-use crate::checker::workload::{Seen, repeats};
-use crate::checker::{About, Checker};
+use crate::checker::vocabulary::{self, Misfit, Mismatch, Problem, Vocabulary};
+use crate::checker::workload::{Workload, has_repeated_operation};
+use crate::checker::{Checker, Domain};
 use crate::history::recording::Recording;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::registers::from_recording::register_function;
@@ -33,15 +33,15 @@ pub fn models_of(case: &Case) -> Vec<&'static str> {
 
 /// Like [`models_of`], but disregards the functions in [`CheckOptions::ignored_functions`].
 pub fn models_for(case: &Case, options: &CheckOptions) -> Vec<&'static str> {
-    let names = |is_it: fn(&About) -> bool| {
-        checkers().iter().filter(|checker| is_it(&checker.about)).map(|checker| checker.name).collect()
+    let names = |is_it: fn(&Domain) -> bool| {
+        checkers().iter().filter(|checker| is_it(&checker.domain)).map(|checker| checker.name).collect()
     };
     match &case.recording {
         None if case.transactions.is_some() && case.history.operations.is_empty() => {
-            names(|about| matches!(about, About::Transactions))
+            names(|about| matches!(about, Domain::Transactions))
         }
         Some(recording) if case.history.operations.is_empty() => select(recording, &options.ignored_functions),
-        _ => names(|about| matches!(about, About::Run | About::Registers(_))),
+        _ => names(|about| matches!(about, Domain::Run | Domain::Registers(_))),
     }
 }
 
@@ -60,7 +60,7 @@ fn select(recording: &Recording, ignored: &[String]) -> Vec<&'static str> {
         let Some(vocabulary) = find(name).and_then(vocabularies::of) else { return true };
         let fits = match previous {
             Some((known, fits)) if std::ptr::eq(known, vocabulary) => fits,
-            _ => vocabulary.unfit(&operations).iter().all(|unfit| unrecognized::is_skipped(unfit, ignored)),
+            _ => vocabulary.mismatches(&operations).iter().all(|unfit| unrecognized::is_skipped(unfit, ignored)),
         };
         previous = Some((vocabulary, fits));
         fits
@@ -79,7 +79,7 @@ fn essential<'r>(
     if incidental.peek().is_none() || (ignored.is_empty() && is_claimed(recording)) {
         return Cow::Borrowed(recording);
     }
-    Cow::Owned(vocabulary::without(recording, incidental))
+    Cow::Owned(vocabulary::without_operations(recording, incidental))
 }
 
 /// Explains why no model fits a recording: returns the model that understands most of it, and the first operation that this
@@ -101,11 +101,12 @@ pub fn closest_model(recording: &Recording) -> Option<Misfit> {
     // These represent all register models, all isolation levels and all locks.
     let representatives =
         [linearizable::CHECKER.name, Level::StrictSerializable.name(), "mutex"].into_iter().filter_map(find);
-    let others = checkers().iter().filter(|checker| matches!(checker.about, About::Data(_) | About::Claims { .. }));
+    let others =
+        checkers().iter().filter(|checker| matches!(checker.domain, Domain::Data(_) | Domain::Exclusive { .. }));
     let ranked = representatives.chain(others).filter_map(|checker| {
-        let mut unfit = vocabularies::of(checker)?.unfit(&operations);
+        let mut unfit = vocabularies::of(checker)?.mismatches(&operations);
         unfit.retain(|unfit| !unrecognized::is_skipped(unfit, &[]));
-        let is_unknown = |unfit: &&Unfit<'_>| matches!(unfit.problem, Problem::Function);
+        let is_unknown = |unfit: &&Mismatch<'_>| matches!(unfit.problem, Problem::Function);
         let unknown = unfit.iter().filter(is_unknown).count();
         Some(((!recognized.contains(&checker.name), unknown), unfit.first()?.misfit(checker.name)))
     });
@@ -114,15 +115,15 @@ pub fn closest_model(recording: &Recording) -> Option<Misfit> {
 
 /// Whether a model knows all functions of a recording, others' too, as its own.
 pub(crate) fn is_claimed(recording: &Recording) -> bool {
-    Seen::of(recording).claimed().is_some()
+    Workload::of(recording).claimed().is_some()
 }
 
 fn of_all(recording: &Recording) -> Vec<&'static str> {
-    let seen = Seen::of(recording);
+    let seen = Workload::of(recording);
     let claimed = seen.claimed();
-    let may_be_asked = |checker: &&Checker| match (claimed, checker.about) {
+    let may_be_asked = |checker: &&Checker| match (claimed, checker.domain) {
         (Some((claims, beside)), _) => checker.name == claims || beside.contains(&checker.name),
-        (None, About::Claims { .. }) => false,
+        (None, Domain::Exclusive { .. }) => false,
         (None, _) => true,
     };
     let asked = checkers().iter().filter(may_be_asked).filter(|checker| seen.is_about(checker));
@@ -132,25 +133,27 @@ fn of_all(recording: &Recording) -> Vec<&'static str> {
     if !names.is_empty() || !seen.has_only(is_of_register) {
         return names;
     }
-    let is_plain =
-        seen.has_only(|f| matches!(f, "read" | "final-read" | "write" | "delete")) && !repeats(recording, "write");
+    let is_plain = seen.has_only(|f| matches!(f, "read" | "final-read" | "write" | "delete"))
+        && !has_repeated_operation(recording, "write");
     let unasked = REGISTER_MODELS.iter().filter(|model| model.unasked).map(|model| model.name);
     unasked.filter(|name| is_plain || *name == linearizable::CHECKER.name).collect()
 }
 
-impl<'r> Seen<'r> {
+impl<'r> Workload<'r> {
     fn is_about(&self, checker: &Checker) -> bool {
-        match checker.about {
-            About::Data(is_about) | About::Claims { is_about, .. } => is_about(self),
-            About::Transactions => self.has_transactions(),
-            About::Run | About::Registers(_) => false,
+        match checker.domain {
+            Domain::Data(is_about) | Domain::Exclusive { applies: is_about, .. } => is_about(self),
+            Domain::Transactions => self.has_transactions(),
+            Domain::Run | Domain::Registers(_) => false,
         }
     }
 
     /// The model that claims the recording, and those that may be asked beside it.
     fn claimed(&self) -> Option<(&'static str, &'static [&'static str])> {
-        checkers().iter().find_map(|checker| match checker.about {
-            About::Claims { is_about, beside } if is_about(self) => Some((checker.name, beside)),
+        checkers().iter().find_map(|checker| match checker.domain {
+            Domain::Exclusive { applies: is_about, compatible: beside } if is_about(self) => {
+                Some((checker.name, beside))
+            }
             _ => None,
         })
     }

@@ -1,7 +1,7 @@
 //! The entry point that runs checkers by name.
 
 use super::aliases;
-use super::preparation::Taken;
+use super::preparation::PreparedCase;
 use super::registry::{UnknownChecker, find};
 use crate::checker::Checker;
 use crate::checker::case::Case;
@@ -18,9 +18,9 @@ pub fn judge<S: AsRef<str>>(case: &Case, names: &[S], options: &CheckOptions) ->
         find(name).ok_or_else(|| UnknownChecker { name: name.to_owned() })
     });
     let checkers = checkers.collect::<Result<Vec<_>, _>>()?;
-    let taken = Taken::of(case);
+    let taken = PreparedCase::of(case);
     let check = |(checker, name): (&Checker, &S)| {
-        let mut verdict = taken.judge(checker, options);
+        let mut verdict = taken.check(checker, options);
         verdict.assumptions.extend(aliases::note(name.as_ref()));
         verdict
     };

@@ -7,7 +7,7 @@
 //! Session guarantees here ask for one order of versions per key, as last-write-wins gives; PRAM, causal consistency and
 //! causal memory do not, so these do not imply those.
 
-use super::preparation::Taken;
+use super::preparation::PreparedCase;
 use super::registry::find;
 use crate::checker::case::Case;
 use crate::transactions::checker::has_transactions;
@@ -84,11 +84,11 @@ pub fn strongest(case: &Case, options: &CheckOptions) -> Lattice {
 
 /// As [`strongest`]; `options` is asked before each model, so that each can have a deadline of its own.
 pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice {
-    let taken = Taken::of(case);
+    let taken = PreparedCase::of(case);
     let ask = |model: &'static str| {
         let mut options = options();
         options.real_time_writes |= model == "linearizable";
-        let verdict = taken.judge(find(model).expect("every model has a checker"), &options);
+        let verdict = taken.check(find(model).expect("every model has a checker"), &options);
         Standing { model, judgement: verdict.judgement, follows_from: None, verdict: Some(verdict) }
     };
     let (models, implied): (Vec<_>, Vec<_>) = models_of(case).into_iter().unzip();

@@ -11,13 +11,13 @@
 //!
 //! Transactions have one order for all keys (`transactions::serial`).
 
-use super::preparation::{Taken, as_registers};
+use super::preparation::{PreparedCase, as_registers};
 use super::registry::find;
 use crate::checker::case::Case;
 use crate::history::recording::datum::Datum;
 use crate::registers::atomicity::linearizable;
 use crate::registers::versions::witness;
-use crate::search::frontier::{Called, Ended, Guide, Limits, SequentialModel, explore};
+use crate::search::frontier::{Called, Ended, Limits, SearchHints, SequentialModel, explore};
 use crate::search::objects::{Calls, Object, objects, objects_of_history};
 use crate::search::specs::append::{AppendCall, AppendModel};
 use crate::search::specs::register::{CasRegister, RegisterCall};
@@ -55,8 +55,8 @@ fn transactions(case: &Case, level: Level, options: &CheckOptions) -> Option<Lin
     if !serial_order::is_serial(level) {
         return None;
     }
-    let taken = Taken::of(case);
-    let verdict = taken.judge(find(level.name())?, options);
+    let taken = PreparedCase::of(case);
+    let verdict = taken.check(find(level.name())?, options);
     let (order, left_out) = match verdict.judgement {
         Judgement::Holds => (serial_order::order(taken.case(), level, options)?, Vec::new()),
         Judgement::Violated if !verdict.operations.is_empty() => (Vec::new(), verdict.operations),
@@ -131,7 +131,7 @@ fn any_order<M: SequentialModel>(
 where
     M::Call: Clone,
 {
-    let guide = Guide { remembers: true, ..Guide::default() };
+    let guide = SearchHints { records_order: true, ..SearchHints::default() };
     let found = explore(model, std::slice::from_ref(initial), calls, Limits { budget }, guide);
     match found.ended {
         Ended::Linearizable => Some(Order { order: found.order, left_out: Vec::new() }),

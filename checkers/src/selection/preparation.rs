@@ -14,20 +14,20 @@ use crate::checker::Checker;
 use crate::checker::case::Case;
 use crate::checker::per_key::has_nothing_to_judge;
 use crate::checker::read_results::{is_final_read, is_read, is_write};
-use crate::checker::vocabulary::{self, Unfit, Vocabulary};
+use crate::checker::vocabulary::{self, Mismatch, Vocabulary};
 use crate::history::event::EventType;
 use crate::history::nil_reads;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::interpretation::NilReads;
 use crate::history::recording::{Record, Recording};
-use crate::history::registers::from_recording::{ZERO_AT_FIRST, begins_as_zero};
+use crate::history::registers::from_recording::{INITIAL_ZERO_ASSUMPTION, begins_as_zero};
 use crate::registers::atomicity::linearizable;
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::{Judgement, Verdict};
 
 /// A case as the models see it.
-pub(crate) struct Taken<'c> {
+pub(crate) struct PreparedCase<'c> {
     case: &'c Case,
     /// The recording, if the case has no other form of the history.
     recording: Option<&'c Recording>,
@@ -38,7 +38,7 @@ pub(crate) struct Taken<'c> {
 /// A recording divided by a vocabulary.
 struct Prepared<'c> {
     vocabulary: &'static Vocabulary,
-    unfit: Vec<Unfit<'c>>,
+    unfit: Vec<Mismatch<'c>>,
     /// The case that the model gets, if it differs from the original.
     rest: Option<Case>,
 }
@@ -47,11 +47,11 @@ impl<'c> Prepared<'c> {
     fn new(recording: &'c Recording, vocabulary: &'static Vocabulary) -> Prepared<'c> {
         // If the records cannot be paired, the model reports that error itself.
         let operations = recording.operations().unwrap_or_default().all;
-        let unfit = vocabulary.unfit(&operations);
+        let unfit = vocabulary.mismatches(&operations);
         let renames = std::ptr::eq(vocabulary, &linearizable::OPERATIONS)
             && operations.iter().any(|operation| is_final_read(operation.f()));
         let rest = (renames || !unfit.is_empty()).then(|| {
-            let mut rest = vocabulary::without(recording, unfit.iter().map(|unfit| unfit.operation));
+            let mut rest = vocabulary::without_operations(recording, unfit.iter().map(|unfit| unfit.operation));
             for record in rest.records.iter_mut().filter(|record| renames && is_final_read(&record.f)) {
                 record.f = "read".into();
             }
@@ -83,14 +83,14 @@ fn explained(mut verdict: Verdict, recording: &Recording) -> Verdict {
 pub(crate) fn as_registers<'r>(recording: &'r Recording, options: &CheckOptions) -> Cow<'r, Recording> {
     let rest = Prepared::new(recording, &linearizable::OPERATIONS).rest.and_then(|case| case.recording);
     let rest = rest.map_or(Cow::Borrowed(recording), Cow::Owned);
-    let nil = options.nil_reads.unwrap_or_else(|| nil_reads::by_format(&rest));
+    let nil = options.nil_reads.unwrap_or_else(|| nil_reads::default_for_recording(&rest));
     if nil == NilReads::Unknown { Cow::Owned(nil_reads::as_unknown(&rest)) } else { rest }
 }
 
-impl<'c> Taken<'c> {
-    pub(crate) fn of(case: &'c Case) -> Taken<'c> {
+impl<'c> PreparedCase<'c> {
+    pub(crate) fn of(case: &'c Case) -> PreparedCase<'c> {
         let is_foreign = case.history.operations.is_empty() && case.registers.is_none();
-        Taken { case, recording: case.recording.as_ref().filter(|_| is_foreign), first: OnceCell::new() }
+        PreparedCase { case, recording: case.recording.as_ref().filter(|_| is_foreign), first: OnceCell::new() }
     }
 
     /// Returns the case as the first model that was checked saw it.
@@ -98,23 +98,23 @@ impl<'c> Taken<'c> {
         self.first.get().and_then(|prepared| prepared.rest.as_ref()).unwrap_or(self.case)
     }
 
-    pub(crate) fn judge(&self, checker: &Checker, options: &CheckOptions) -> Verdict {
+    pub(crate) fn check(&self, checker: &Checker, options: &CheckOptions) -> Verdict {
         let is_run = !self.case.phases.is_empty();
         let Some((recording, vocabulary)) = self.recording.zip(vocabularies::of(checker)).filter(|_| !is_run) else {
-            return self.check(checker, self.case, options);
+            return self.check_case(checker, self.case, options);
         };
         let first = self.first.get_or_init(|| Prepared::new(recording, vocabulary));
         let other = (!std::ptr::eq(first.vocabulary, vocabulary)).then(|| Prepared::new(recording, vocabulary));
         let Prepared { unfit, rest, .. } = other.as_ref().unwrap_or(first);
-        let verdict = self.check(checker, rest.as_ref().unwrap_or(self.case), options);
+        let verdict = self.check_case(checker, rest.as_ref().unwrap_or(self.case), options);
         unrecognized::settle(verdict, checker, (recording, vocabulary), unfit, options)
     }
 
-    fn check(&self, checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
-        if checker.of_registers().is_none() {
-            return uncertain_order::judge(checker, case, options);
+    fn check_case(&self, checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
+        if checker.register_properties().is_none() {
+            return uncertain_order::check_model(checker, case, options);
         }
-        let mut verdict = super::nil_reads::judge(checker, case, options);
+        let mut verdict = super::nil_reads::check_model(checker, case, options);
         let Some(recording) = case.recording.as_ref().filter(|_| self.recording.is_some()) else { return verdict };
         let is_linearizable = checker.name == linearizable::CHECKER.name;
         if is_linearizable {
@@ -124,7 +124,7 @@ impl<'c> Taken<'c> {
             if !is_linearizable && verdict.judgement == Judgement::Violated {
                 verdict = unless_initial_zero_explains(verdict, case, options);
             }
-            verdict.assume(ZERO_AT_FIRST);
+            verdict.assume(INITIAL_ZERO_ASSUMPTION);
         }
         verdict
     }
@@ -138,7 +138,7 @@ fn unless_initial_zero_explains(violated: Verdict, case: &Case, options: &CheckO
         return violated;
     }
     let options = CheckOptions { real_time_writes: true, ..options.clone() };
-    let strongest = super::nil_reads::judge(&linearizable::CHECKER, case, &options);
+    let strongest = super::nil_reads::check_model(&linearizable::CHECKER, case, &options);
     if strongest.judgement != Judgement::Holds && !has_nothing_to_judge(&strongest) {
         return violated;
     }

@@ -1,7 +1,7 @@
 //! The models of registers by name, as callers see them: made of what each says of itself in its file.
 
 use super::registry::{CHECKERS, find};
-use crate::checker::{About, Checker, OfRegisters};
+use crate::checker::{Checker, Domain, RegisterProperties};
 
 /// A model of registers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub const REGISTER_MODELS: &[RegisterModel] = &models::<{ count() }>();
 const fn count() -> usize {
     let (mut at, mut count) = (0, 0);
     while at < CHECKERS.len() {
-        count += matches!(CHECKERS[at].about, About::Registers(_)) as usize;
+        count += matches!(CHECKERS[at].domain, Domain::Registers(_)) as usize;
         at += 1;
     }
     count
@@ -32,9 +32,9 @@ const fn models<const COUNT: usize>() -> [RegisterModel; COUNT] {
     let mut models = [RegisterModel { name: "", by_key: false, one_pass: false, unasked: false }; COUNT];
     let (mut at, mut next) = (0, 0);
     while at < CHECKERS.len() {
-        if let Checker { name, about: About::Registers(of), .. } = CHECKERS[at] {
+        if let Checker { name, domain: Domain::Registers(of), .. } = CHECKERS[at] {
             let one_pass = of.one_pass.is_some();
-            models[next] = RegisterModel { name, by_key: of.by_key, one_pass, unasked: of.unasked };
+            models[next] = RegisterModel { name, by_key: of.by_key, one_pass, unasked: of.is_default };
             next += 1;
         }
         at += 1;
@@ -43,6 +43,6 @@ const fn models<const COUNT: usize>() -> [RegisterModel; COUNT] {
 }
 
 /// What is known of the model of that name, if it is one of registers.
-pub(crate) fn find_register_model(name: &str) -> Option<&'static OfRegisters> {
-    find(name).and_then(Checker::of_registers)
+pub(crate) fn find_register_model(name: &str) -> Option<&'static RegisterProperties> {
+    find(name).and_then(Checker::register_properties)
 }

@@ -1,17 +1,17 @@
 //! The last word on sentences: names in place of numbers that only the checkers know, and times that a reader can find.
 //!
 //! Models know a client by a number. Those whose process has a name or none, and those that went on after an indeterminate
-//! operation, have numbers from [`CODED`] on, which no explanation may show. Models of registers that were given positions
+//! operation, have numbers from [`SYNTHETIC_PROCESS_BASE`] on, which no explanation may show. Models of registers that were given positions
 //! for times tell one position as a thousandth of a second: here that becomes the time of the record, or its line where the
 //! history has no times. Unix times are told from the first one on.
 
 use super::register_models::find_register_model;
 use crate::checker::case::Case;
 use crate::history::event::{History, OpIndex, Operation, ProcessId};
-use crate::history::recording::clients::CODED;
+use crate::history::recording::clients::SYNTHETIC_PROCESS_BASE;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::history::registers::{Clock, SESSIONS, TEXT_VALUE_DIGITS};
-use crate::util::text::{self, UNIX};
+use crate::history::registers::{Clock, SESSION_PROCESS_BASE, TEXT_VALUE_DIGITS};
+use crate::util::text::{self, UNIX_TIME_MIN};
 use crate::verdict::Verdict;
 
 /// What the times in sentences are.
@@ -27,7 +27,7 @@ enum Times {
 }
 
 /// Where names and times come from.
-pub(crate) struct Retelling<'c> {
+pub(crate) struct Relabeler<'c> {
     case: &'c Case,
     /// The history of this program as it was recorded.
     history: &'c History,
@@ -37,37 +37,37 @@ pub(crate) struct Retelling<'c> {
 }
 
 /// Unix times count from their first second here; others from where they do.
-pub(crate) fn start_of(case: &Case, history: &History) -> u64 {
+pub(crate) fn time_origin(case: &Case, history: &History) -> u64 {
     let first = case.recording.iter().flat_map(|recording| &recording.records).find_map(|record| record.time);
-    if first.is_some_and(|first| first < UNIX) {
+    if first.is_some_and(|first| first < UNIX_TIME_MIN) {
         return 0;
     }
     let recorded = case.recording.iter().flat_map(|recording| &recording.records).filter_map(|record| record.time);
     let registers = case.registers.iter().filter(|registers| registers.clock == Clock::Nanoseconds);
     let compact = registers.flat_map(|registers| &registers.ops).map(|op| op.invoked);
     let start = recorded.chain(history.operations.iter().map(|operation| operation.invoked)).chain(compact).min();
-    start.filter(|start| *start >= UNIX).map_or(0, |start| start / 1_000_000_000 * 1_000_000_000)
+    start.filter(|start| *start >= UNIX_TIME_MIN).map_or(0, |start| start / 1_000_000_000 * 1_000_000_000)
 }
 
-impl<'c> Retelling<'c> {
+impl<'c> Relabeler<'c> {
     /// For the verdicts of a checker on this case.
-    pub(crate) fn new(case: &'c Case, checker: &str) -> Retelling<'c> {
+    pub(crate) fn new(case: &'c Case, checker: &str) -> Relabeler<'c> {
         let recorded = case.recording.is_some() && case.history.operations.is_empty();
         let positions = case.registers.as_ref().map_or(recorded, |registers| registers.clock == Clock::Positions);
         let times =
             if positions && find_register_model(checker).is_some() { Times::Positions } else { Times::Nanoseconds };
-        Retelling { case, history: &case.history, operations: None, times, start: 0 }
+        Relabeler { case, history: &case.history, operations: None, times, start: 0 }
     }
 
     /// The case was made of this history, whose operations have other ends, and perhaps a process each.
-    pub(crate) fn of_later_ends(self, history: &'c History) -> Retelling<'c> {
+    pub(crate) fn with_widened_times(self, history: &'c History) -> Relabeler<'c> {
         let times = if history.operations.is_empty() { self.times } else { Times::Later };
-        Retelling { history, times, ..self }
+        Relabeler { history, times, ..self }
     }
 
     /// The case has no times any more; the history that it was made of has.
-    pub(crate) fn of_no_times(self, history: &'c History) -> Retelling<'c> {
-        Retelling { history, times: Times::Nothing, ..self }
+    pub(crate) fn with_removed_times(self, history: &'c History) -> Relabeler<'c> {
+        Relabeler { history, times: Times::Nothing, ..self }
     }
 
     /// Tells a verdict anew.
@@ -75,7 +75,7 @@ impl<'c> Retelling<'c> {
         let is_time = |letters: &[u8]| letters[0].is_ascii_digit() && letters[1..] == *b" s";
         let is_coded = |sentence: &String| sentence.contains("rocess ") || sentence.as_bytes().windows(3).any(is_time);
         if verdict.explanation.iter().any(is_coded) {
-            self.start = start_of(self.case, self.history);
+            self.start = time_origin(self.case, self.history);
             for sentence in &mut verdict.explanation {
                 let named = self.names(sentence);
                 *sentence = self.times(&named, &verdict.operations);
@@ -99,13 +99,13 @@ impl<'c> Retelling<'c> {
 
     /// What a reader calls the client of that number.
     fn name(&mut self, mut process: ProcessId) -> String {
-        if let Some(session) = process.0.checked_sub(SESSIONS)
+        if let Some(session) = process.0.checked_sub(SESSION_PROCESS_BASE)
             && let Ok(registers) = self.case.registers()
             && let Some(op) = registers.ops.iter().find(|op| u64::from(op.session) == session)
         {
             process = op.process;
         }
-        let Some(code) = process.0.checked_sub(CODED) else { return process.to_string() };
+        let Some(code) = process.0.checked_sub(SYNTHETIC_PROCESS_BASE) else { return process.to_string() };
         if !self.history.operations.is_empty() {
             let operation = usize::try_from(code).ok().and_then(|code| self.history.operations.get(code));
             let is_coded = matches!(self.times, Times::Later);
@@ -123,12 +123,12 @@ impl<'c> Retelling<'c> {
             let digits = &rest[at + 7..];
             let end = digits.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(digits.len());
             match digits[..end].parse() {
-                Ok(number) if number >= CODED && rest[..at].ends_with(['p', 'P']) => {
+                Ok(number) if number >= SYNTHETIC_PROCESS_BASE && rest[..at].ends_with(['p', 'P']) => {
                     let name = self.name(ProcessId(number));
                     told.push_str(&rest[..at - 1]);
                     // A name stays as it is written, at the beginning of a sentence too.
                     let is_first = rest[..at].ends_with('P') && (name == "a client" || name.starts_with("process "));
-                    told.push_str(&if is_first { text::sentence(&name) } else { name });
+                    told.push_str(&if is_first { text::capitalized(&name) } else { name });
                 }
                 _ => told.push_str(&rest[..at + 7 + end]),
             }
@@ -171,7 +171,7 @@ impl<'c> Retelling<'c> {
     /// A time as a reader finds it; `None`: as it is. `rest`: the words after it.
     fn time(&mut self, milliseconds: u64, rest: &[&str], named: &[OpIndex]) -> Option<String> {
         let start = self.start;
-        let since = |time: u64| text::at(time.saturating_sub(start));
+        let since = |time: u64| text::format_seconds(time.saturating_sub(start));
         match self.times {
             Times::Nanoseconds => (start > 0).then(|| since(milliseconds * 1_000_000)),
             Times::Positions => Some(self.position(milliseconds)),
@@ -216,7 +216,7 @@ fn place(operation: &RecordedOperation<'_>, begins: bool, start: u64) -> String 
         _ => (operation.invoked_at(), operation.invocation),
     };
     match time {
-        Some(time) => text::at(time.saturating_sub(start)),
+        Some(time) => text::format_seconds(time.saturating_sub(start)),
         None if record.line > 0 => format!("line {}", record.line),
         None => format!("record {}", record.index + 1),
     }

@@ -13,15 +13,17 @@
 //! What is neither is `unknown`, with the reason. Models of sessions are not judged where operations have no process.
 
 use super::registry::find;
-use super::relabel::Retelling;
+use super::relabel::Relabeler;
 use crate::checker::case::Case;
-use crate::checker::clock_error::{assume, bounded, length, not_surely, undecided, without_times};
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::clock_error::{
+    clock_dependent_message, format_duration, no_timestamps_message, note_clock_error, undecided_order, with_bound,
+};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::event::EventType;
 use crate::history::recording::interpretation::Bound;
 use crate::history::recording::{Process, Recording};
 use crate::history::registers::{Clock, OPEN, Registers};
-use crate::registers::versions::check;
+use crate::registers::versions::check::check_guarantee;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -37,12 +39,12 @@ fn without_real_time(checker: &Checker) -> Option<&'static Checker> {
 
 /// Whether a model of sessions orders versions: it knows of no history without times, but of one whose times all touch.
 fn is_by_version(checker: &Checker) -> bool {
-    let has_promise = checker.of_registers().is_some_and(|model| model.promise.is_some());
+    let has_promise = checker.register_properties().is_some_and(|model| model.guarantee.is_some());
     checker.order == TimeOrder::Sessions && has_promise
 }
 
 /// Judges a case by one model.
-pub(crate) fn judge(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
+pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
     let recording = case.recording.as_ref();
     let is_recorded = case.history.operations.is_empty() && case.registers.is_none() && case.transactions.is_none();
     if let Some(recording) = recording.filter(|_| is_recorded && checker.order == TimeOrder::Sessions)
@@ -69,7 +71,8 @@ pub(crate) fn judge(checker: &Checker, case: &Case, options: &CheckOptions) -> V
     }
     let Some(recording) = recording.filter(|recording| !recording.no_real_time) else { return verdict };
     let unnamed = Some(recording).filter(|recording| !recording.has_sessions());
-    let unsure = unnamed.and_then(|recording| recording.operations().ok()).and_then(|operations| operations.unsure);
+    let unsure =
+        unnamed.and_then(|recording| recording.operations().ok()).and_then(|operations| operations.ambiguous_line);
     let why = match unsure {
         Some(line) => format!(
             "Line {line} could be the completion of any of several operations that began at different times, and \
@@ -88,7 +91,7 @@ pub(crate) fn judge(checker: &Checker, case: &Case, options: &CheckOptions) -> V
 /// What the checker says, in the words of the reader.
 fn check(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = (checker.check)(case, options);
-    Retelling::new(case, checker.name).verdict(&mut verdict);
+    Relabeler::new(case, checker.name).verdict(&mut verdict);
     verdict
 }
 
@@ -123,30 +126,30 @@ fn judge_sessions(checker: &Checker, case: &Case, options: &CheckOptions) -> Ver
     let untimed = untimed(case, checker);
     let options = CheckOptions { real_time_writes: false, ..options.clone() };
     let mut verdict = (checker.check)(&untimed, &options);
-    Retelling::new(&untimed, checker.name).of_no_times(&case.history).verdict(&mut verdict);
+    Relabeler::new(&untimed, checker.name).with_removed_times(&case.history).verdict(&mut verdict);
     verdict
 }
 
 fn with_clock_error(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
-    let error = length(options.clock_error);
+    let error = format_duration(options.clock_error);
     let is_untimed = |recording: &Recording| !recording.no_real_time && !recording.has_times();
     let of_records = case.history.operations.is_empty() && case.registers.is_none() && case.transactions.is_none();
     if of_records && case.recording.as_ref().is_some_and(is_untimed) {
         let recording = case.recording.clone().map(|recording| Recording { no_real_time: true, ..recording });
         let untimed = Case { recording, ..case.clone() };
-        let mut verdict = judge(checker, &untimed, &CheckOptions { clock_error: 0, ..options.clone() });
+        let mut verdict = check_model(checker, &untimed, &CheckOptions { clock_error: 0, ..options.clone() });
         if verdict.judgement == Judgement::Unknown {
-            verdict.explanation.push(without_times(&error));
+            verdict.explanation.push(no_timestamps_message(&error));
         }
         return verdict;
     }
     let tight = judge_bounded(checker, case, Bound::Tight, options);
     let verdict = if tight.judgement == Judgement::Violated {
-        surely(checker, case, options, tight, not_surely(&error))
+        surely(checker, case, options, tight, clock_dependent_message(&error))
     } else {
         tight
     };
-    assume(verdict, options)
+    note_clock_error(verdict, options)
 }
 
 /// The verdict on what was violated under the tight bound: violated only if it is whatever the order was.
@@ -170,7 +173,7 @@ fn surely(checker: &Checker, case: &Case, options: &CheckOptions, tight: Verdict
             return verdict;
         }
     }
-    undecided(checker.name, tight, why)
+    undecided_order(checker.name, tight, why)
 }
 
 /// The verdict on late ends, of a model that takes the order of a session from its process and not from times; `None`: it does
@@ -179,13 +182,13 @@ fn late(checker: &Checker, case: &Case, options: &CheckOptions) -> Option<Verdic
     if !case.recording.as_ref().is_none_or(Recording::has_sessions) {
         return None;
     }
-    if matches!(checker.about, About::Transactions) {
+    if matches!(checker.domain, Domain::Transactions) {
         return Some(judge_bounded(checker, case, Bound::Late, options));
     }
-    let promise = checker.of_registers()?.promise?;
-    let bounded = bounded(case, Bound::Late, options.clock_error);
-    let mut verdict = check::judge(checker.name, promise, &bounded, options);
-    Retelling::new(&bounded, checker.name).of_later_ends(&case.history).verdict(&mut verdict);
+    let promise = checker.register_properties()?.guarantee?;
+    let bounded = with_bound(case, Bound::Late, options.clock_error);
+    let mut verdict = check_guarantee(checker.name, promise, &bounded, options);
+    Relabeler::new(&bounded, checker.name).with_widened_times(&case.history).verdict(&mut verdict);
     Some(verdict)
 }
 
@@ -213,8 +216,8 @@ fn untimed(case: &Case, checker: &Checker) -> Case {
 }
 
 fn judge_bounded(checker: &Checker, case: &Case, bound: Bound, options: &CheckOptions) -> Verdict {
-    let bounded = bounded(case, bound, options.clock_error);
+    let bounded = with_bound(case, bound, options.clock_error);
     let mut verdict = (checker.check)(&bounded, options);
-    Retelling::new(&bounded, checker.name).of_later_ends(&case.history).verdict(&mut verdict);
+    Relabeler::new(&bounded, checker.name).with_widened_times(&case.history).verdict(&mut verdict);
     verdict
 }

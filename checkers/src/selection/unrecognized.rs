@@ -8,13 +8,13 @@
 
 use super::registry::checkers;
 use super::vocabularies;
-use crate::checker::ignorable::is_harmless;
-use crate::checker::vocabulary::{Problem, Unfit, Vocabulary};
-use crate::checker::{About, Checker};
+use crate::checker::ignorable::is_ignorable;
+use crate::checker::vocabulary::{Mismatch, Problem, Vocabulary};
+use crate::checker::{Checker, Domain};
 use crate::history::event::Outcome;
 use crate::history::recording::Recording;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::sentence;
+use crate::util::text::capitalized;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -24,16 +24,16 @@ fn is_ignored(operation: &RecordedOperation<'_>, ignored: &[String]) -> bool {
 }
 
 /// Whether the operation cannot affect the verdict.
-pub(crate) fn is_skipped(unfit: &Unfit<'_>, ignored: &[String]) -> bool {
+pub(crate) fn is_skipped(unfit: &Mismatch<'_>, ignored: &[String]) -> bool {
     let operation = &unfit.operation;
     matches!(unfit.problem, Problem::Function)
-        && (operation.outcome == Outcome::Fail || is_harmless(operation) || is_ignored(operation, ignored))
+        && (operation.outcome == Outcome::Fail || is_ignorable(operation) || is_ignored(operation, ignored))
 }
 
 /// Whether the operation says nothing about the kind of workload, so that model selection can disregard it.
 pub(crate) fn is_incidental(operation: &RecordedOperation<'_>, ignored: &[String]) -> bool {
     let is_common = || matches!(operation.f(), "read" | "write" | "cas" | "txn");
-    is_harmless(operation)
+    is_ignorable(operation)
         || is_ignored(operation, ignored)
         || (operation.outcome == Outcome::Fail && !is_common() && !is_known(operation))
 }
@@ -48,12 +48,12 @@ pub(crate) fn settle(
     mut verdict: Verdict,
     checker: &Checker,
     (recording, vocabulary): (&Recording, &Vocabulary),
-    unfit: &[Unfit<'_>],
+    unfit: &[Mismatch<'_>],
     options: &CheckOptions,
 ) -> Verdict {
-    let (skipped, unsure): (Vec<&Unfit<'_>>, Vec<_>) =
+    let (skipped, unsure): (Vec<&Mismatch<'_>>, Vec<_>) =
         unfit.iter().partition(|unfit| is_skipped(unfit, &options.ignored_functions));
-    for Unfit { operation, .. } in skipped {
+    for Mismatch { operation, .. } in skipped {
         if is_ignored(operation, &options.ignored_functions) {
             verdict.assume(format!("`{}` does not affect the data, as `--ignore` specifies.", operation.f()));
         }
@@ -64,7 +64,8 @@ pub(crate) fn settle(
     let is_violated = verdict.judgement == Judgement::Violated;
     let has_order = !recording.no_real_time && options.clock_error == 0;
     if is_violated && has_order && !may_explain(&verdict, checker, vocabulary, &operations, &unsure) {
-        verdict.assume(format!("{} was not checked, but it cannot explain the violation: {reason}.", sentence(&place)));
+        verdict
+            .assume(format!("{} was not checked, but it cannot explain the violation: {reason}.", capitalized(&place)));
         return verdict;
     }
     let all = match unsure.len() as u64 {
@@ -79,8 +80,8 @@ pub(crate) fn settle(
         _ => String::new(),
     };
     let why = if fits_nothing { Reason::NotApplicable } else { Reason::Ambiguous };
-    let mut unknown =
-        Verdict::new(&verdict.checker).unknown(why, format!("{} does not fit: {reason}.{all}{help}", sentence(&place)));
+    let mut unknown = Verdict::new(&verdict.checker)
+        .unknown(why, format!("{} does not fit: {reason}.{all}{help}", capitalized(&place)));
     unknown.count("operations_not_understood", unsure.len() as u64);
     if is_violated {
         unknown.explanation.push("The remaining operations alone would violate the model:".to_owned());
@@ -95,20 +96,20 @@ fn may_explain(
     checker: &Checker,
     vocabulary: &Vocabulary,
     operations: &[RecordedOperation<'_>],
-    unsure: &[&Unfit<'_>],
+    unsure: &[&Mismatch<'_>],
 ) -> bool {
     let involved: Vec<&RecordedOperation<'_>> =
         operations.iter().filter(|operation| verdict.operations.contains(&operation.index())).collect();
     // An unexpected value, or a function of another model, suggests a different workload, in which the violation may be legal.
-    let is_other_workload = |unfit: &&Unfit<'_>| match unfit.problem {
+    let is_other_workload = |unfit: &&Mismatch<'_>| match unfit.problem {
         Problem::Function => is_known(&unfit.operation),
-        _ => !matches!(checker.about, About::Transactions),
+        _ => !matches!(checker.domain, Domain::Transactions),
     };
     if involved.is_empty() || vocabulary.depends_on_end || unsure.iter().any(is_other_workload) {
         return true;
     }
     let is_self_contained = is_self_contained(checker.name, &involved);
-    unsure.iter().any(|Unfit { operation, .. }| {
+    unsure.iter().any(|Mismatch { operation, .. }| {
         let is_later = involved.iter().all(|other| other.ended.is_some_and(|ended| ended < operation.began));
         let is_earlier = operation.ended.is_some_and(|ended| involved.iter().all(|other| ended < other.began));
         !(is_later || (is_earlier && is_self_contained))

@@ -6,7 +6,7 @@
 use crate::checker::read_results::is_read;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::{About, Checker};
+use crate::checker::{Checker, Domain};
 use crate::datatypes::anomalies::{adya_g2, long_fork};
 use crate::datatypes::counters::counter;
 use crate::datatypes::queues::{queue, total_queue};
@@ -19,10 +19,10 @@ use crate::transactions::from_recording;
 
 /// Returns the vocabulary of a model. Models of a run, such as `availability`, accept every operation and have none.
 pub(crate) fn of(checker: &Checker) -> Option<&'static Vocabulary> {
-    Some(match (checker.about, checker.name) {
-        (About::Run, _) => return None,
-        (About::Registers(_), _) => &linearizable::OPERATIONS,
-        (About::Transactions, _) => &from_recording::OPERATIONS,
+    Some(match (checker.domain, checker.name) {
+        (Domain::Run, _) => return None,
+        (Domain::Registers(_), _) => &linearizable::OPERATIONS,
+        (Domain::Transactions, _) => &from_recording::OPERATIONS,
         (_, "set" | "set-full") => &set::OPERATIONS,
         (_, "comments") => &COMMENTS,
         (_, "removals") => &removals::OPERATIONS,

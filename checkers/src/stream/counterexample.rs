@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::single_pass::Passed;
 use crate::checker::case::Case;
 use crate::history::event::{EventType, Function, Outcome};
-use crate::history::registers::events::{Begun, Events, Said};
+use crate::history::registers::events::{Events, PendingOperation, RegisterEvent};
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
 use crate::selection::registry::find;
 use crate::selection::uncertain_order;
@@ -56,7 +56,7 @@ pub(crate) fn tell<E: Events>(
     let mut processes = events.processes();
     let mut names = Interner::default();
     let mut found: BTreeMap<Option<u64>, OfValue> = values.iter().map(|value| (*value, OfValue::default())).collect();
-    let op = |begun: Begun, event: &Said<'_>, session, value: Option<u64>, ended| {
+    let op = |begun: PendingOperation, event: &RegisterEvent<'_>, session, value: Option<u64>, ended| {
         let (outcome, completed) = ended;
         RegisterOp {
             invoked: begun.invoked,
@@ -107,7 +107,7 @@ pub(crate) fn tell<E: Events>(
         notes: Vec::new(),
     };
     let case = Case { registers: Some(registers), ..Case::default() };
-    let mut verdict = uncertain_order::judge(find("linearizable").expect("it is a model"), &case, options);
+    let mut verdict = uncertain_order::check_model(find("linearizable").expect("it is a model"), &case, options);
     if verdict.judgement != Judgement::Violated {
         return Ok(None);
     }

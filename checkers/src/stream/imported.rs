@@ -14,18 +14,18 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 
 use super::JudgeFileError;
-use crate::formats::import::assembly::sort::{Apart, Order};
+use crate::formats::import::assembly::sort::{ClientGrouping, OrderTracker};
 use crate::formats::import::importer::record_bytes;
 use crate::formats::import::options::Settings;
 use crate::history::event::{EventType, Function, ProcessId};
 use crate::history::nil_reads;
 use crate::history::recording::datum::{Datum, Text};
 use crate::history::recording::interpretation::NilReads;
-use crate::history::recording::keyed::Pairs;
+use crate::history::recording::keyed::KeyedDetector;
 use crate::history::recording::pairing::reused_note;
 use crate::history::recording::{Process, Record, Recording, split_notes};
 use crate::history::registers::Clock;
-use crate::history::registers::events::{Events, Said};
+use crate::history::registers::events::{Events, RegisterEvent};
 use crate::history::registers::from_recording::register_function;
 use crate::util::hash::Interner;
 
@@ -80,7 +80,7 @@ pub(crate) fn survey<R: Read>(
         let mut reader = open().map_err(JudgeFileError::Open)?;
         settings.stream(&mut reader, sink).map_err(JudgeFileError::Import)
     };
-    let mut pairs = Pairs::default();
+    let mut pairs = KeyedDetector::default();
     let keyed = match settings.options.keyed {
         Some(keyed) => keyed,
         None => {
@@ -95,7 +95,7 @@ pub(crate) fn survey<R: Read>(
     let mut zeros: BTreeMap<Box<str>, u64> = BTreeMap::new();
     let mut unfit = None;
     let is_plain = |value: &Datum| value.is_nil() || value.as_int().is_some_and(|value| value >= 0);
-    let (mut order, mut apart) = (Order::default(), Apart::default());
+    let (mut order, mut apart) = (OrderTracker::default(), ClientGrouping::default());
     let (mut has_integers, mut has_floats, mut is_complete) = (false, false, true);
     let mut sample_bytes = 0;
     let (streamed, facts) = read(&mut |mut record, is_in_order| {
@@ -163,7 +163,7 @@ pub(crate) fn survey<R: Read>(
     }
     let (format, records) = (streamed.format, if is_complete { pairing.position } else { 0 });
     sample.format = Some(format);
-    let by_format = || nil_reads::of_format(format, !streamed.numbered.is_empty(), is_bare);
+    let by_format = || nil_reads::default_for_format(format, !streamed.numbered.is_empty(), is_bare);
     let survey = Survey {
         sample,
         records,
@@ -312,7 +312,7 @@ impl Pairing {
 }
 
 /// A file as a stream of events.
-pub(crate) struct Foreign<F> {
+pub(crate) struct ImportedEvents<F> {
     open: F,
     settings: Settings,
     pub(crate) survey: Survey,
@@ -322,9 +322,9 @@ pub(crate) struct Foreign<F> {
     text_bytes_max: u64,
 }
 
-impl<R: Read, F: FnMut() -> io::Result<R>> Foreign<F> {
-    pub(crate) fn new(open: F, settings: Settings, survey: Survey, text_bytes_max: u64) -> Foreign<F> {
-        Foreign { open, settings, survey, texts: Interner::default(), text_bytes: 0, text_bytes_max }
+impl<R: Read, F: FnMut() -> io::Result<R>> ImportedEvents<F> {
+    pub(crate) fn new(open: F, settings: Settings, survey: Survey, text_bytes_max: u64) -> ImportedEvents<F> {
+        ImportedEvents { open, settings, survey, texts: Interner::default(), text_bytes: 0, text_bytes_max }
     }
 }
 
@@ -350,17 +350,20 @@ fn number(value: &Datum, plain: bool, texts: &mut Interner, left: &mut u64) -> R
     }
 }
 
-impl<R: Read, F: FnMut() -> io::Result<R>> Events for Foreign<F> {
+impl<R: Read, F: FnMut() -> io::Result<R>> Events for ImportedEvents<F> {
     type Error = NoStream;
 
-    fn read(&mut self, mut sink: impl FnMut(&Said<'_>) -> Result<(), String>) -> Result<Vec<String>, NoStream> {
-        let Foreign { open, settings, survey, texts, text_bytes, text_bytes_max } = self;
+    fn read(
+        &mut self,
+        mut sink: impl FnMut(&RegisterEvent<'_>) -> Result<(), String>,
+    ) -> Result<Vec<String>, NoStream> {
+        let ImportedEvents { open, settings, survey, texts, text_bytes, text_bytes_max } = self;
         let mut pairing = Pairing::new(survey.keyed);
         let mut unfit = None;
         let mut left = *text_bytes_max - *text_bytes;
         let mut take = |record: &mut Record| -> Result<(), String> {
             pairing.split(record);
-            if survey.nil_reads == Some(NilReads::Unknown) && nil_reads::is_of_nil(record) {
+            if survey.nil_reads == Some(NilReads::Unknown) && nil_reads::is_nil_read(record) {
                 record.kind = EventType::Fail;
             }
             let time = pairing.position;
@@ -372,7 +375,7 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for Foreign<F> {
                 Some(Step::Begins(Open { f, key, argument, .. })) => {
                     let value = if *f == Function::Write { number(argument)? } else { None };
                     let f = if *f == Function::Write && value.is_none() { Function::Delete } else { *f };
-                    sink(&Said { index, time, kind, process, f, key, value })
+                    sink(&RegisterEvent { index, time, kind, process, f, key, value })
                 }
                 Some(Step::Ends(open)) => {
                     let is_read = open.f == Function::Read;
@@ -386,7 +389,7 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for Foreign<F> {
                         None
                     };
                     let f = if open.f == Function::Write && open.argument.is_nil() { Function::Delete } else { open.f };
-                    sink(&Said { index, time, kind, process, f, key: &open.key, value })
+                    sink(&RegisterEvent { index, time, kind, process, f, key: &open.key, value })
                 }
             }
         };

@@ -31,15 +31,15 @@ use thiserror::Error;
 
 use crate::checker::case::Case;
 use crate::checker::per_key::has_nothing_to_judge;
-use crate::checker::{OfRegisters, clock_error};
+use crate::checker::{RegisterProperties, clock_error};
 use crate::formats::import;
 use crate::formats::import::error::ImportError;
 use crate::formats::import::options::{ImportOptions, Settings};
 use crate::history::jsonl::ReadError;
 use crate::history::recording::format::Format;
 use crate::history::recording::interpretation::NilReads;
-use crate::history::registers::events::{Events, Said, read_events};
-use crate::history::registers::from_recording::ZERO_AT_FIRST;
+use crate::history::registers::events::{Events, RegisterEvent, read_events};
+use crate::history::registers::from_recording::INITIAL_ZERO_ASSUMPTION;
 use crate::history::registers::jsonl::registers_of_keys;
 use crate::history::transactions::TransactionHistory;
 use crate::registers::fast_path;
@@ -52,7 +52,7 @@ use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
-use imported::{Foreign, NoStream, survey};
+use imported::{ImportedEvents, NoStream, survey};
 use single_pass::{Fit, Pace, Passed, pass};
 
 /// Bytes that judging takes for an operation that is held in memory, with what the widest model of one key at a time builds
@@ -136,7 +136,10 @@ struct Own<F>(F);
 impl<R: BufRead, F: FnMut() -> io::Result<R>> Events for Own<F> {
     type Error = JudgeFileError;
 
-    fn read(&mut self, sink: impl FnMut(&Said<'_>) -> Result<(), String>) -> Result<Vec<String>, JudgeFileError> {
+    fn read(
+        &mut self,
+        sink: impl FnMut(&RegisterEvent<'_>) -> Result<(), String>,
+    ) -> Result<Vec<String>, JudgeFileError> {
         Ok(read_events((self.0)().map_err(JudgeFileError::Open)?, sink)?)
     }
 }
@@ -256,7 +259,7 @@ pub fn check_stream<'r>(
     }
     let is_zero_first = survey.zeros.is_some();
     let is_zero_written = survey.zeros.as_ref().is_some_and(|zeros| !zeros.is_empty());
-    let mut file = Foreign::new(open, settings.clone(), survey, memory_max / 4);
+    let mut file = ImportedEvents::new(open, settings.clone(), survey, memory_max / 4);
     let mut judged = match judge_events(&mut file, &models, options) {
         Ok(judged) => judged,
         Err(NoStream::Unfit(why)) => return Ok(unknown(models, &why, records, notes)),
@@ -278,7 +281,7 @@ pub fn check_stream<'r>(
             *verdict = Verdict::new("linearizable").unknown(Reason::Memory, why).unknown(Reason::Memory, help);
         }
         if is_zero_first {
-            verdict.assume(ZERO_AT_FIRST);
+            verdict.assume(INITIAL_ZERO_ASSUMPTION);
         }
     }
     Ok(JudgedForeign { format, records, needs_whole: false, judged })
@@ -289,7 +292,7 @@ pub fn check_stream<'r>(
 fn nil_reads_decide<R: Read>(
     verdicts: &mut [Verdict],
     taken: NilReads,
-    mut file: Foreign<impl FnMut() -> io::Result<R>>,
+    mut file: ImportedEvents<impl FnMut() -> io::Result<R>>,
     options: &CheckOptions,
 ) -> Result<u64, JudgeFileError> {
     let other = if taken == NilReads::Absent { NilReads::Unknown } else { NilReads::Absent };
@@ -330,7 +333,7 @@ fn judge_events<E: Events, S: AsRef<str>>(
 ) -> Result<JudgedFile, E::Error> {
     let names = || models.iter().map(AsRef::as_ref);
     let by_session = |model: &str| {
-        let is_timed = |model: &OfRegisters| model.promise.is_some_and(|promise| promise.real_time);
+        let is_timed = |model: &RegisterProperties| model.guarantee.is_some_and(|promise| promise.real_time);
         find_register_model(model).is_some_and(|model| model.one_pass.is_some() && !is_timed(model))
     };
     let with_sessions = names().any(by_session);
@@ -338,7 +341,7 @@ fn judge_events<E: Events, S: AsRef<str>>(
     let passed = pass(events, with_sessions, Pace { bytes_max: memory_max, ..Pace::default() })?;
     let mut passes = 1;
     // What fits clocks that are equal fits clocks that differ.
-    let shown = |model| shown(model, &passed, options).map(|verdict| clock_error::assume(verdict, options));
+    let shown = |model| shown(model, &passed, options).map(|verdict| clock_error::note_clock_error(verdict, options));
     let mut verdicts: Vec<Option<Verdict>> = names().map(shown).collect();
     let left = |verdicts: &[Option<Verdict>], wanted: &dyn Fn(&str) -> bool| -> Vec<usize> {
         let at = |at: &usize| verdicts[*at].is_none() && wanted(models[*at].as_ref());
@@ -364,7 +367,7 @@ fn judge_events<E: Events, S: AsRef<str>>(
             let case = Case { registers: Some(registers), ..Case::default() };
             for at in &wanted {
                 let checker = find(models[*at].as_ref()).expect("looked for above");
-                verdicts_by_part[*at].push(uncertain_order::judge(checker, &case, options));
+                verdicts_by_part[*at].push(uncertain_order::check_model(checker, &case, options));
             }
         }
         for at in wanted {
@@ -398,7 +401,7 @@ fn shown(model: &str, passed: &Passed, options: &CheckOptions) -> Option<Verdict
         return None;
     }
     let keys = passed.keys.len() as u64;
-    let Some(promise) = of_registers.promise else {
+    let Some(promise) = of_registers.guarantee else {
         let counts = Counts {
             keys,
             sessions: u64::from(passed.sessions),
@@ -407,13 +410,16 @@ fn shown(model: &str, passed: &Passed, options: &CheckOptions) -> Option<Verdict
             unknown_reads: 0,
             evidence: count,
         };
-        return Some(check::held(check::begin(model, &counts), &counts));
+        return Some(check::holding_verdict(check::initial_verdict(model, &counts), &counts));
     };
     let real_time_writes = options.real_time_writes && model != "sequential";
-    let verdict =
-        crate::registers::versions::check::begin(model, promise, &CheckOptions { real_time_writes, ..options.clone() });
+    let verdict = crate::registers::versions::check::initial_verdict(
+        model,
+        promise,
+        &CheckOptions { real_time_writes, ..options.clone() },
+    );
     let counts = fast_path::Counts { keys, reads: passed.reads, changes: passed.changes, possibly_stale: count };
-    Some(fast_path::held(verdict, &counts))
+    Some(fast_path::holding_verdict(verdict, &counts))
 }
 
 /// A group for each key so that every group fits the memory; `None`: one key alone does not.

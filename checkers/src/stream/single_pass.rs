@@ -6,7 +6,7 @@
 use super::versions::{Horizon, Misfit, Versions};
 use crate::checker::guarantee::Evidence;
 use crate::history::event::{EventType, Function};
-use crate::history::registers::events::{Begun, Events, Processes, Said};
+use crate::history::registers::events::{Events, PendingOperation, Processes, RegisterEvent};
 use crate::util::hash::{Interner, Table, hash_pair};
 
 /// How often the pass looks back, and how much it may remember.
@@ -190,7 +190,7 @@ impl Pass {
     }
 
     /// Time goes by.
-    fn time(&mut self, event: &Said<'_>, processes: &Processes) {
+    fn time(&mut self, event: &RegisterEvent<'_>, processes: &Processes) {
         if event.time < self.horizon.events {
             let late = self.pace.late_events;
             self.unknown(|| format!("Event {} is recorded more than {late} events after later ones.", event.index));
@@ -236,7 +236,7 @@ impl Pass {
         }
     }
 
-    fn begin(&mut self, begun: &Begun) {
+    fn begin(&mut self, begun: &PendingOperation) {
         if self.fit != Fit::Linearizable {
             return;
         }
@@ -260,7 +260,7 @@ impl Pass {
         }
     }
 
-    fn end(&mut self, session: u32, begun: &Begun, event: &Said<'_>) {
+    fn end(&mut self, session: u32, begun: &PendingOperation, event: &RegisterEvent<'_>) {
         let is_ok = event.kind == EventType::Ok;
         if begun.f == Function::Read {
             self.reads += u64::from(is_ok);
@@ -297,7 +297,7 @@ impl Pass {
     }
 
     /// Whether the read could have been stale, by what each model promises; and what it shows.
-    fn count_read(&mut self, session: u32, begun: &Begun, event: &Said<'_>, written: Option<u64>) {
+    fn count_read(&mut self, session: u32, begun: &PendingOperation, event: &RegisterEvent<'_>, written: Option<u64>) {
         let key = &mut self.keys[begun.key as usize].0;
         self.evidence.in_time += u64::from(begun.invoked > key.shown);
         self.evidence.in_time_of_reads += u64::from(begun.invoked > key.shown_by_read);

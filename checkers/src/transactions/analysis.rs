@@ -5,14 +5,14 @@
 use std::collections::BTreeMap;
 
 use super::finding::{Finding, LevelVerdict};
-use super::isolation::check::Study;
-use super::isolation::exemptions::judge;
+use super::isolation::check::LevelChecker;
+use super::isolation::exemptions::check_with_exemptions;
 use super::level::Level;
 use crate::history::transactions::TransactionHistory;
 use crate::verdict::Judgement;
 use crate::verdict::anomaly::Anomaly;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::reason::{Inconclusive, Reason};
 
 /// All that is known of a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,11 +50,11 @@ impl Analysis {
 
 /// Judges every level and looks for every anomaly.
 pub fn analyse(history: &TransactionHistory, options: &CheckOptions) -> Analysis {
-    let study = Study::new(history, &options.transactions);
+    let study = LevelChecker::new(history, &options.transactions);
     let mut levels: Vec<LevelVerdict> =
-        Level::ALL.into_iter().map(|level| judge(&study, level, options).verdict).collect();
+        Level::ALL.into_iter().map(|level| check_with_exemptions(&study, level, options).verdict).collect();
     if let Some(skipped) = &history.skipped {
-        let unknown = |verdict: LevelVerdict| verdict.not_known(NotKnown::new(Reason::Ambiguous, skipped));
+        let unknown = |verdict: LevelVerdict| verdict.inconclusive(Inconclusive::new(Reason::Ambiguous, skipped));
         return Analysis { findings: Vec::new(), levels: levels.into_iter().map(unknown).collect() };
     }
     spread(&mut levels, !options.transactions.allow.is_empty());

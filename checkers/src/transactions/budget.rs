@@ -3,21 +3,24 @@
 //! A loop that can explode tells how many steps it took and ends when it may not go on. Whoever calls it says what is known
 //! then: a verdict that is sure stands, with a shorter explanation; one that is not is `unknown`.
 
-use crate::verdict::budget::{Budget, steps_help, time_ended};
+use crate::verdict::budget::{Budget, steps_help, time_limit_reached};
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::reason::{Inconclusive, Reason};
 
 /// Steps between two looks at the caller's clock.
 const STEPS_PER_QUESTION: u64 = 1 << 16;
 
 /// Explains why the search for an order of the transactions stopped, and what helps.
-pub(crate) fn out_of_budget(options: &CheckOptions) -> NotKnown {
+pub(crate) fn out_of_budget(options: &CheckOptions) -> Inconclusive {
     if options.budget.is_over() {
-        return time_ended();
+        return time_limit_reached();
     }
     let is_general = options.budget.steps_max < options.transactions.search_steps_max;
     let help = steps_help(if is_general { "budget.steps_max" } else { "transactions.search_steps_max" });
-    NotKnown::new(Reason::Steps, format!("The search for an order of the transactions reached its step limit. {help}"))
+    Inconclusive::new(
+        Reason::Steps,
+        format!("The search for an order of the transactions reached its step limit. {help}"),
+    )
 }
 
 /// Work that is left.

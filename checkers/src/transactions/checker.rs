@@ -2,16 +2,16 @@
 
 use std::borrow::Cow;
 
-use super::isolation::check::Study;
-use super::isolation::exemptions::{Allowing, judge};
+use super::isolation::check::LevelChecker;
+use super::isolation::exemptions::{ExemptedVerdict, check_with_exemptions};
 use super::level::Level;
 use crate::checker::case::Case;
-use crate::checker::{About, Checker};
+use crate::checker::{Checker, Domain};
 use crate::history::transactions::TransactionHistory;
 use crate::util::text::counted;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::reason::{Inconclusive, Reason};
 
 /// The registry's entry of the level with that number.
 pub(crate) const fn checker<const LEVEL: usize>() -> Checker {
@@ -20,21 +20,21 @@ pub(crate) const fn checker<const LEVEL: usize>() -> Checker {
         name: level.name(),
         meaning: level.meaning(),
         source: level.source(),
-        about: About::Transactions,
+        domain: Domain::Transactions,
         order: level.order(),
         check: |case, options| check(Level::ALL[LEVEL], case, options),
     }
 }
 
 /// The transactions of a case; else why there are none.
-pub(crate) fn transactions(case: &Case) -> Result<Cow<'_, TransactionHistory>, NotKnown> {
-    let none = || NotKnown::new(Reason::NotApplicable, "The history has no transactions.");
+pub(crate) fn transactions(case: &Case) -> Result<Cow<'_, TransactionHistory>, Inconclusive> {
+    let none = || Inconclusive::new(Reason::NotApplicable, "The history has no transactions.");
     match (&case.transactions, &case.recording) {
         (Some(history), _) => Ok(Cow::Borrowed(history)),
         (None, Some(recording)) => match TransactionHistory::from_recording(recording) {
             Ok(Some(history)) => Ok(Cow::Owned(history)),
             Ok(None) => Err(none()),
-            Err(error) => Err(NotKnown::new(Reason::Malformed, format!("{error}."))),
+            Err(error) => Err(Inconclusive::new(Reason::Malformed, format!("{error}."))),
         },
         (None, None) => Err(none()),
     }
@@ -49,13 +49,13 @@ fn check(level: Level, case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(level.name());
     let history = match transactions(case) {
         Ok(history) => history,
-        Err(why) => return verdict.not_known(why),
+        Err(why) => return verdict.inconclusive(why),
     };
     if let Some(skipped) = &history.skipped {
         return verdict.unknown(Reason::Ambiguous, skipped);
     }
-    let study = Study::new(&history, &options.transactions);
-    let Allowing { verdict: found, seen } = judge(&study, level, options);
+    let study = LevelChecker::new(&history, &options.transactions);
+    let ExemptedVerdict { verdict: found, seen } = check_with_exemptions(&study, level, options);
     let (transactions, indeterminate) = study.counts();
     let (reads, writes) = study.operations();
     verdict.count("transactions", transactions);

@@ -5,7 +5,7 @@ use crate::history::event::OpIndex;
 use crate::history::transactions::TransactionId;
 use crate::verdict::Judgement;
 use crate::verdict::anomaly::Anomaly;
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::reason::{Inconclusive, Reason};
 
 /// Why one transaction of a cycle must come before another.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,8 +67,8 @@ pub struct LevelVerdict {
 
 impl LevelVerdict {
     /// Ends it as unknown.
-    pub(crate) fn not_known(self, why: NotKnown) -> LevelVerdict {
-        let NotKnown { reason, sentence } = why;
+    pub(crate) fn inconclusive(self, why: Inconclusive) -> LevelVerdict {
+        let Inconclusive { reason, message: sentence } = why;
         LevelVerdict { judgement: Judgement::Unknown, reason: sentence, unknown: Some(reason), broken_by: None, ..self }
     }
 

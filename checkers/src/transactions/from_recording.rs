@@ -13,7 +13,9 @@ use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::{PairingError, RecordedOperation};
 use crate::history::recording::{Process, Recording};
-use crate::history::transactions::micro_operations::{Function, function, has_micro_operations, list};
+use crate::history::transactions::micro_operations::{
+    Function, has_micro_operations, list_items, parse_micro_operation,
+};
 use crate::history::transactions::{
     HistoryTooLarge, Key, MicroOp, TransactionHistory, TransactionHistoryBuilder, Value,
 };
@@ -56,7 +58,7 @@ impl TransactionHistory {
                 found += 1;
             } else {
                 others += 1;
-                if operation.outcome != Outcome::Fail && !ignorable::is_harmless(operation) {
+                if operation.outcome != Outcome::Fail && !ignorable::is_ignorable(operation) {
                     let (line, f) = (operation.invocation.line, operation.f());
                     converter.builder.skip(|| format!("Line {line} does not fit: `{f}` is not a transaction."));
                 }
@@ -87,19 +89,19 @@ pub(crate) static OPERATIONS: Vocabulary =
 /// Finds the transactions that contain anything other than reads, writes and appends of single keys.
 fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
     let writes_collections = std::cell::LazyCell::new(|| {
-        let all = operations.iter().flat_map(micro_operations).filter_map(function);
+        let all = operations.iter().flat_map(micro_operations).filter_map(parse_micro_operation);
         all.into_iter().any(|(f, _, value)| matches!(f, Function::Write) && is_composite(value))
     });
     let conflict = |operation: &RecordedOperation<'_>| {
         let all = micro_operations(operation);
-        let has_results = operation.result().is_none_or(|result| list(result).len() == all.len());
+        let has_results = operation.result().is_none_or(|result| list_items(result).len() == all.len());
         if !has_results && !is_acknowledgement(operation.value(), operation) {
             return Some("the model expects the micro-operations with their results");
         }
-        if all.len() < list(operation.argument()).len() {
+        if all.len() < list_items(operation.argument()).len() {
             return Some("the transaction was invoked with more micro-operations");
         }
-        all.iter().find_map(|micro| match function(micro) {
+        all.iter().find_map(|micro| match parse_micro_operation(micro) {
             None => Some("the model only knows the micro-operations `r`, `w` and `append`, each with one key"),
             Some((Function::Read, ..)) if !has_results => Some("the results of its reads are missing"),
             Some((Function::Read, _, Datum::Map(_) | Datum::Set(_))) if !*writes_collections => {
@@ -116,8 +118,8 @@ fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
 
 /// Returns the micro-operations of the result, or those of the invocation if the result has none.
 fn micro_operations<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
-    match list(operation.value()) {
-        [] => list(operation.argument()),
+    match list_items(operation.value()) {
+        [] => list_items(operation.argument()),
         all => all,
     }
 }
@@ -149,9 +151,9 @@ impl Converter {
         version.into_iter().for_each(|version| self.builder.version(version));
         let is_ok = operation.outcome == Outcome::Ok;
         let line = operation.completion.unwrap_or(operation.invocation).line;
-        let has_results = is_ok && !list(operation.value()).is_empty();
+        let has_results = is_ok && !list_items(operation.value()).is_empty();
         for micro in micro_operations(operation) {
-            let Some((f, key, value)) = function(micro) else {
+            let Some((f, key, value)) = parse_micro_operation(micro) else {
                 return Err(TransactionsError::NotUnderstood { line, found: format!("{micro}") });
             };
             let key = match operation.key() {

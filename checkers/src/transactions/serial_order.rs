@@ -6,7 +6,7 @@
 //! histories with anomalies that are allowed ([`crate::verdict::allowed_anomalies::Allowed`]), where no order explains all reads.
 
 use super::checker::transactions;
-use super::isolation::check::Study;
+use super::isolation::check::LevelChecker;
 use super::isolation::duplicate_writes::{self, Searched};
 use super::isolation::search::Outcome::Order;
 use super::level::{Cycles, Level};
@@ -24,7 +24,7 @@ pub(crate) fn is_serial(level: Level) -> bool {
 /// The order by which such a level holds; `None`: there is none, or the budget ended.
 pub(crate) fn order(case: &Case, level: Level, options: &CheckOptions) -> Option<Vec<OpIndex>> {
     let history = transactions(case).ok()?;
-    let study = Study::new(&history, &options.transactions);
+    let study = LevelChecker::new(&history, &options.transactions);
     let order = if study.observed.ambiguous.is_some() {
         let Searched::Order(order) = duplicate_writes::order(&history, level.scope(), options) else { return None };
         order

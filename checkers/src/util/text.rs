@@ -1,12 +1,12 @@
 //! Words for times and values in explanations.
 
 /// `12.301 s`.
-pub(crate) fn at(nanoseconds: u64) -> String {
+pub(crate) fn format_seconds(nanoseconds: u64) -> String {
     format!("{}.{:03} s", nanoseconds / 1_000_000_000, nanoseconds / 1_000_000 % 1_000)
 }
 
 /// `7`, or `null`.
-pub(crate) fn value(value: Option<u64>) -> String {
+pub(crate) fn format_value(value: Option<u64>) -> String {
     value.map_or_else(|| "null".to_owned(), |value| value.to_string())
 }
 
@@ -28,10 +28,10 @@ pub(crate) fn listed<S: AsRef<str>>(words: &[S]) -> String {
 }
 
 /// The text with its first letter as a capital.
-pub(crate) fn sentence(text: &str) -> String {
+pub(crate) fn capitalized(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
 /// Times from here on are no times since a start: three years.
-pub(crate) const UNIX: u64 = 100_000_000_000_000_000;
+pub(crate) const UNIX_TIME_MIN: u64 = 100_000_000_000_000_000;

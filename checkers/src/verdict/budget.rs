@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::reason::{NotKnown, Reason};
+use super::reason::{Inconclusive, Reason};
 
 /// Limits of a model's work, for each verdict.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -65,15 +65,15 @@ pub(crate) fn steps_help(limit: &str) -> String {
 }
 
 /// The end of a search that the caller wanted no more of.
-pub(crate) fn time_ended() -> NotKnown {
-    NotKnown::new(
+pub(crate) fn time_limit_reached() -> Inconclusive {
+    Inconclusive::new(
         Reason::Time,
         "The check reached its time limit. Allow more time with `--budget`, or set a shorter `key_life` in the campaign so that each key has fewer operations.",
     )
 }
 
 /// The end of a search that may take no more steps.
-pub(crate) fn steps_ended(budget: &Budget) -> NotKnown {
+pub(crate) fn step_limit_reached(budget: &Budget) -> Inconclusive {
     let help = steps_help("budget.steps_max");
-    NotKnown::new(Reason::Steps, format!("The search reached its limit of {} steps. {help}", budget.steps_max))
+    Inconclusive::new(Reason::Steps, format!("The search reached its limit of {} steps. {help}", budget.steps_max))
 }

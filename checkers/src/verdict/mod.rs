@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::event::OpIndex;
 use options::CheckOptions;
-use reason::{NotKnown, Reason};
+use reason::{Inconclusive, Reason};
 
 /// Ends of the names of evidence that is the greatest of something: of several parts it is the greatest, and not the sum.
 const GREATEST: [&str; 2] = ["_ms", "_max"];
@@ -166,8 +166,8 @@ impl Verdict {
     }
 
     /// Ends as unknown.
-    pub(crate) fn not_known(self, why: NotKnown) -> Verdict {
-        self.unknown(why.reason, why.sentence)
+    pub(crate) fn inconclusive(self, why: Inconclusive) -> Verdict {
+        self.unknown(why.reason, why.message)
     }
 
     /// Adds the evidence of another part of the history, without the reason that its verdict may have.

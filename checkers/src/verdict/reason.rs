@@ -87,20 +87,20 @@ impl Reason {
     }
 
     /// Whether a verdict takes nothing from what other models found: the history could not have broken this one.
-    pub(crate) fn leaves_others_alone(self) -> bool {
+    pub(crate) fn is_vacuous(self) -> bool {
         matches!(self, Reason::NothingToJudge | Reason::NoRealTime | Reason::NoSessions | Reason::OtherValues)
     }
 }
 
 /// That something is not known: why, and the sentence that tells it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct NotKnown {
+pub(crate) struct Inconclusive {
     pub(crate) reason: Reason,
-    pub(crate) sentence: String,
+    pub(crate) message: String,
 }
 
-impl NotKnown {
-    pub(crate) fn new(reason: Reason, sentence: impl Into<String>) -> NotKnown {
-        NotKnown { reason, sentence: sentence.into() }
+impl Inconclusive {
+    pub(crate) fn new(reason: Reason, sentence: impl Into<String>) -> Inconclusive {
+        Inconclusive { reason, message: sentence.into() }
     }
 }

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -24,7 +24,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "adya-g2",
     meaning: "Of the transactions that insert a row only if its key has none, at most one per key commits (no G2).",
     source: "Kingsbury, Jepsen: tests.adya; Adya, Weak consistency, 1999",
-    about: About::Data(is_about),
+    domain: Domain::Data(is_about),
     order: TimeOrder::Any,
     check,
 };
@@ -36,7 +36,7 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature {
     result: Shape::Acknowledgement,
 }]);
 
-fn is_about(seen: &Seen<'_>) -> bool {
+fn is_about(seen: &Workload<'_>) -> bool {
     seen.has_only(|f| f == "insert")
         && seen
             .recording
@@ -55,7 +55,7 @@ fn key_of<'r>(key: Option<&'r Datum>, value: &'r Datum) -> Option<&'r Datum> {
 }
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::judge(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
@@ -79,7 +79,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         verdict.found("G2", verdict.violations);
         for insert in inserts {
             verdict.involve(insert.index());
-            let who = sentence(&per_key::who(insert));
+            let who = capitalized(&per_key::operation_label(insert));
             verdict.explanation.push(format!("{who} found no row for key {key}, inserted one and committed."));
         }
         return verdict

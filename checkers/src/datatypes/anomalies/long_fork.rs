@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::workload::{is_about, micro_operations};
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::workload::{is_long_fork, micro_operations};
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -24,7 +24,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "long-fork",
     meaning: "For any two reads of the same keys, one observes every write that the other observes.",
     source: "Kingsbury, Jepsen: tests.long-fork; Sovran et al., Walter, 2011",
-    about: About::Data(is_about),
+    domain: Domain::Data(is_long_fork),
     order: TimeOrder::Known { in_sessions: None },
     check,
 };
@@ -38,7 +38,7 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature {
 
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::judge(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
 /// What one read saw: the keys of its group, sorted, with values; `nil` is nothing yet.
@@ -110,7 +110,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
                     told = true;
                     for (read, saw, value, missed) in [(first, x, a, y), (second, y, b, x)] {
                         verdict.involve(read.index());
-                        let who = sentence(&per_key::who(read));
+                        let who = capitalized(&per_key::operation_label(read));
                         verdict
                             .explanation
                             .push(format!("{who} read {value} from key {saw} but found no value for key {missed}."));

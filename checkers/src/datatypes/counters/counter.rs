@@ -13,13 +13,13 @@ use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
 use crate::checker::shape::{Shape, is_acknowledgement};
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::datatypes::sets::removals;
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -29,7 +29,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "counter",
     meaning: "Each read of a counter lies between the sum of the acknowledged adds and the sum of all attempted adds.",
     source: "Kingsbury, Jepsen: checker/counter",
-    about: About::Data(is_about),
+    domain: Domain::Data(is_about),
     order: TimeOrder::Needed,
     check,
 };
@@ -48,7 +48,7 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[
 
 const INTEGER: Shape = Shape::Custom("an integer", |value, _| matches!(value, Datum::Nil | Datum::Int(_)));
 
-fn is_about(seen: &Seen<'_>) -> bool {
+fn is_about(seen: &Workload<'_>) -> bool {
     if seen.has("add") || seen.has("broadcast") {
         return !removals::is_about(seen) && seen.adds_numbers();
     }
@@ -57,7 +57,7 @@ fn is_about(seen: &Seen<'_>) -> bool {
 
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let by_bounds = || per_key::judge(CHECKER.name, case, check_one);
+    let by_bounds = || per_key::check_each_key(CHECKER.name, case, check_one);
     let Some(Ok(operations)) = case.recording.as_ref().map(|recording| recording.operations()) else {
         return by_bounds();
     };
@@ -119,8 +119,10 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             f if is_read(f) && operation.is_ok() && !operation.value().is_nil() => {
                 let Some(value) = operation.value().as_int() else {
                     let value = operation.value();
-                    let reason =
-                        format!("{} read {value}, which is not an integer.", sentence(&per_key::who(operation)));
+                    let reason = format!(
+                        "{} read {value}, which is not an integer.",
+                        capitalized(&per_key::operation_label(operation))
+                    );
                     return verdict.unknown(Reason::Malformed, reason);
                 };
                 acknowledged += 1;
@@ -134,7 +136,10 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         };
         let Some(amount) = adds_what else {
             let value = operation.argument();
-            let reason = format!("{} added {value}, which is not an integer.", sentence(&per_key::who(operation)));
+            let reason = format!(
+                "{} added {value}, which is not an integer.",
+                capitalized(&per_key::operation_label(operation))
+            );
             return verdict.unknown(Reason::Malformed, reason);
         };
         if operation.outcome == Outcome::Fail {
@@ -186,7 +191,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         }
         kinds.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
         verdict.involve(read.index());
-        let reader = sentence(&per_key::who(read));
+        let reader = capitalized(&per_key::operation_label(read));
         verdict.explanation.push(format!("{reader} read {value}."));
         return verdict.because(
             Judgement::Violated,

@@ -14,8 +14,8 @@ use crate::checker::per_key;
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::search::model::{Call, Model, judge_as_recorded};
-use crate::util::text::{counted, sentence};
+use crate::search::model::{Call, Model, check_as_recorded};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -61,9 +61,11 @@ pub(crate) fn check(
     });
     let under = |convention: Convention| {
         let mut verdict = if is_simple {
-            per_key::judge(CHECKER.name, case, |operations, verdict| check_by_position(operations, verdict, convention))
+            per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
+                check_by_position(operations, verdict, convention)
+            })
         } else {
-            judge_as_recorded(CHECKER.name, &convention, case, options)
+            check_as_recorded(CHECKER.name, &convention, case, options)
         };
         verdict.assume(convention.description);
         verdict
@@ -133,7 +135,7 @@ impl Observation<'_, '_> {
 
     fn describe(&self) -> String {
         let verb = if self.is_read { "read" } else { "incremented the counter and received" };
-        format!("{} {verb} {}.", sentence(&per_key::who(self.operation)), self.operation.value())
+        format!("{} {verb} {}.", capitalized(&per_key::operation_label(self.operation)), self.operation.value())
     }
 }
 

@@ -19,11 +19,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::{Process, Record, Recording};
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -35,7 +35,7 @@ pub(crate) const CHECKER: Checker = Checker {
         every message that any other node delivered. No node delivers a message twice, or one that was never \
         published.",
     source: "Hadzilacos and Toueg, 1994; Cachin, Guerraoui and Rodrigues, 2011, chapter 3",
-    about: About::Data(|seen| seen.has("deliver")),
+    domain: Domain::Data(|seen| seen.has("deliver")),
     order: TimeOrder::Needed,
     check,
 };
@@ -189,7 +189,7 @@ impl<'r> Broadcast<'r> {
         verdict.count("created", created.len() as u64);
         verdict.count("missing_at_origin", invalid.len() as u64);
         verdict.count("missing", disagreed.len() as u64);
-        per_key::distribution(&mut verdict, "latency", latencies);
+        per_key::record_distribution(&mut verdict, "latency", latencies);
         if let Some(last_hop) = self.hops.values().max() {
             verdict.measure("last_hop_mean", self.hops.values().sum::<i64>() as f64 / self.hops.len() as f64);
             verdict.measure("last_hop_max", *last_hop as f64);
@@ -235,7 +235,7 @@ impl<'r> Broadcast<'r> {
                 "There is nothing to check: fewer than two nodes took part, or no message was delivered.",
             );
         }
-        let deliveries = sentence(&counted(self.delivered, "delivery").replace("deliverys", "deliveries"));
+        let deliveries = capitalized(&counted(self.delivered, "delivery").replace("deliverys", "deliveries"));
         let messages = counted(self.messages.len() as u64, "message");
         verdict.because(
             Judgement::Holds,

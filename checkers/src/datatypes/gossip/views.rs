@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::{Process, Record, Recording};
@@ -27,7 +27,7 @@ pub(crate) const CHECKER: Checker = Checker {
         contain neither duplicates nor the node itself. The final active views are symmetric and connect all \
         nodes.",
     source: "Leitao, Pereira and Rodrigues, HyParView, 2007",
-    about: About::Data(|seen| seen.has("view")),
+    domain: Domain::Data(|seen| seen.has("view")),
     order: TimeOrder::Any,
     check,
 };
@@ -120,7 +120,7 @@ fn judge(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> 
         let told = format!(
             "The active views form {} disconnected components: {} cannot be reached from the other nodes.",
             components.len(),
-            per_key::some(&named)
+            per_key::abbreviated_list(&named)
         );
         broken.found("disconnected", &[], told);
     }

@@ -4,10 +4,10 @@
 //! the revision move. Unknown: it was never asked for after it had been seen to grow.
 
 use crate::checker::case::Case;
-use crate::checker::per_key::{self, IDLE_KEYS, who};
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::per_key::{self, IDLE_KEYS, operation_label};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -18,21 +18,21 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "The store's revision number never decreases: no request returns a lower revision than a request \
         that completed before it began.",
     source: "etcd, issue 17780, 2024: revision decreasing after panic during compaction",
-    about: About::Claims { is_about: |seen| seen.has("revision") && !seen.has("read"), beside: &[] },
+    domain: Domain::Exclusive { applies: |seen| seen.has("revision") && !seen.has("read"), compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
 
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::judge_only(CHECKER.name, case, |f| f == "revision", &check_one)
+    per_key::check_each_key_filtered(CHECKER.name, case, |f| f == "revision", &check_one)
 }
 
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let mut told = Vec::new();
     for operation in operations.iter().filter(|operation| operation.is_ok()) {
         let Some(revision) = operation.value().as_int() else {
-            let (who, value) = (sentence(&who(operation)), operation.value());
+            let (who, value) = (capitalized(&operation_label(operation)), operation.value());
             return verdict
                 .unknown(Reason::Malformed, format!("{who} received the revision {value}, which is not an integer."));
         };
@@ -63,7 +63,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         verdict.found("revision-went-back", verdict.violations);
         for (revision, operation) in both {
             verdict.involve(operation.index());
-            verdict.explanation.push(format!("{} received revision {revision}.", sentence(&who(operation))));
+            verdict
+                .explanation
+                .push(format!("{} received revision {revision}.", capitalized(&operation_label(operation))));
         }
         let back = format!(
             "The first request completed before the second began, so the revision decreased from {from} to {to}."

@@ -16,11 +16,11 @@
 use std::collections::BTreeMap;
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -31,7 +31,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "A range scan returns its rows in key order, omits no key in its range up to its row limit, and \
         returns only values that a read of each key could have returned during the scan.",
     source: "Petrov, Database Internals, 2019, chapter 12 (short-read protection); Lamport, On interprocess communication, 1986",
-    about: About::Data(|seen| seen.has("scan")),
+    domain: Domain::Data(|seen| seen.has("scan")),
     order: TimeOrder::Needed,
     check,
 };
@@ -80,7 +80,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let operations = match recording.operations() {
         Ok(operations) => operations.all,
         Err(error) => {
-            let problem = sentence(&error.to_string());
+            let problem = capitalized(&error.to_string());
             return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
         }
     };
@@ -108,7 +108,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             let reason = format!(
                 "{} returned {}, but this model expects a scan to have a key prefix and to return a list of [key \
                  value] rows.",
-                sentence(&per_key::who(scan)),
+                capitalized(&per_key::operation_label(scan)),
                 scan.value()
             );
             return verdict.unknown(Reason::Malformed, reason);
@@ -171,7 +171,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if due == 0 {
         return verdict.unknown(
             Reason::NothingToJudge,
-            format!("{} returned no rows, so there is nothing to check.", sentence(&counted(judged, "scan"))),
+            format!("{} returned no rows, so there is nothing to check.", capitalized(&counted(judged, "scan"))),
         );
     }
     let none = if options.siblings { "none was missing" } else { "none was missing, stale or previously deleted" };
@@ -249,11 +249,11 @@ fn tell(verdict: &mut Verdict, wrong: &Wrong<'_, '_>) {
             "write" => format!("wrote {key} = {}", change.argument()),
             _ => format!("deleted {key}"),
         };
-        let who = sentence(&per_key::who(change));
+        let who = capitalized(&per_key::operation_label(change));
         verdict.explanation.push(format!("{who} {did}, and the operation was acknowledged."));
     }
     verdict.involve(wrong.scan.index());
     let prefix = wrong.scan.key().and_then(Datum::as_name).unwrap_or_default();
-    let who = sentence(&per_key::who(wrong.scan));
+    let who = capitalized(&per_key::operation_label(wrong.scan));
     verdict.explanation.push(format!("{who} scanned the prefix {prefix} and {}.", wrong.did));
 }

@@ -14,13 +14,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checker::case::Case;
-use crate::checker::per_key::{self, who};
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::per_key::{self, operation_label};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::event::{Function, Outcome, ProcessId};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::registers::from_recording::register_function;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -31,7 +31,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Every client that watches a key sees each change exactly once and without gaps, and all clients \
         see the changes in the same order, which respects real time.",
     source: "Kingsbury, Jepsen: etcd, the watch workload",
-    about: About::Claims { is_about: |seen| seen.has_any(is_watch), beside: &[] },
+    domain: Domain::Exclusive { applies: |seen| seen.has_any(is_watch), compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
@@ -47,7 +47,7 @@ fn is_watch(f: &str) -> bool {
 
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::judge(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
 /// A change of the key: a write that took effect, or may have.
@@ -93,7 +93,8 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     let changes_it = |operation: &&RecordedOperation<'_>| operation.outcome != Outcome::Fail;
     let is = |operation: &RecordedOperation<'_>, f| register_function(operation.f()) == Some(f);
     if let Some(delete) = operations.iter().filter(changes_it).find(|operation| is(operation, Function::Delete)) {
-        let reason = format!("{} deleted the key, but this model supports only writes.", sentence(&who(delete)));
+        let reason =
+            format!("{} deleted the key, but this model supports only writes.", capitalized(&operation_label(delete)));
         return verdict.unknown(Reason::NotApplicable, reason);
     }
     let mut all: Vec<Change<'_, '_>> = Vec::new();
@@ -127,7 +128,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         let Some(log) = value.get("log").unwrap_or(value).items().or_else(|| value.is_nil().then_some(&[])) else {
             let reason = format!(
                 "{} returned {value}, but this model expects a list of the values that the watch saw.",
-                sentence(&who(watch))
+                capitalized(&operation_label(watch))
             );
             return verdict.unknown(Reason::Malformed, reason);
         };
@@ -150,13 +151,18 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             let change = &mut changes.all[at as usize];
             (change.is_seen, change.ended) = (true, change.ended.min(ended));
             if let Some(write) = change.write.filter(|write| ended < write.began) {
-                let saw = format!("{} saw {seen}.", sentence(&who(watch)));
-                let wrote =
-                    format!("The only write of {seen}, by {}, began after that watch had completed.", who(write));
+                let saw = format!("{} saw {seen}.", capitalized(&operation_label(watch)));
+                let wrote = format!(
+                    "The only write of {seen}, by {}, began after that watch had completed.",
+                    operation_label(write)
+                );
                 broken.push(("read-before-write", vec![saw, wrote], vec![watch, write]));
             }
             if !changes.seen_by.insert((process, at)) {
-                let again = format!("{} saw {seen}, which the same process had already seen.", sentence(&who(watch)));
+                let again = format!(
+                    "{} saw {seen}, which the same process had already seen.",
+                    capitalized(&operation_label(watch))
+                );
                 broken.push(("repeated", vec![again], vec![watch]));
                 last_seen.remove(&process);
                 continue;
@@ -207,11 +213,11 @@ fn unwritten<'o, 'r>(
     watch: &'o RecordedOperation<'r>,
     seen: &Datum,
 ) -> Broken<'o, 'r> {
-    let saw = format!("{} saw {seen}.", sentence(&who(watch)));
+    let saw = format!("{} saw {seen}.", capitalized(&operation_label(watch)));
     let is_it = |operation: &&RecordedOperation<'_>| !is_watch(operation.f()) && operation.argument() == seen;
     match operations.iter().find(|operation| is_it(operation) && operation.outcome == Outcome::Fail) {
         Some(failed) => {
-            let failed_it = format!("The only write of {seen}, by {}, definitely failed.", who(failed));
+            let failed_it = format!("The only write of {seen}, by {}, definitely failed.", operation_label(failed));
             ("failed-write-read", vec![saw, failed_it], vec![watch, failed])
         }
         None => ("thin-air", vec![saw, format!("No client wrote {seen}.")], vec![watch]),
@@ -261,7 +267,7 @@ impl<'o, 'r> Changes<'o, 'r> {
     fn tell_fork(&self, fork: &Fork<'o, 'r>) -> Broken<'o, 'r> {
         let side = if fork.is_after { "after" } else { "before" };
         let saw = |step: &Step<'o, 'r>| {
-            let (who, other) = (sentence(&who(step.watch)), self.value(step.other));
+            let (who, other) = (capitalized(&operation_label(step.watch)), self.value(step.other));
             format!("{who} saw {other} immediately {side} {}.", self.value(fork.change))
         };
         let mut sentences: Vec<String> = fork.steps.iter().map(saw).collect();
@@ -273,7 +279,7 @@ impl<'o, 'r> Changes<'o, 'r> {
         let kind = match missed {
             Some((short, whole)) => {
                 let (who, value) = (short.watch.process(), self.value(whole.other));
-                sentences.push(sentence(&format!(
+                sentences.push(capitalized(&format!(
                     "{who} therefore missed {value} at that point: the other process saw both values."
                 )));
                 "missed-change"
@@ -331,7 +337,11 @@ impl<'o, 'r> Changes<'o, 'r> {
         let step = change.previous.expect("the first of a run is not late");
         let (began, by) = self.tell_began(run);
         let kind = if run.is_watch { "missed-change" } else { "other-order" };
-        let saw = format!("{} saw {value} immediately after {}.", sentence(&who(step.watch)), self.value(step.other));
+        let saw = format!(
+            "{} saw {value} immediately after {}.",
+            capitalized(&operation_label(step.watch)),
+            self.value(step.other)
+        );
         let over = format!("But the write of {value} had taken effect before {began}.");
         (kind, vec![saw, over], [Some(step.watch), change.write, by].into_iter().flatten().collect())
     }
@@ -341,9 +351,12 @@ impl<'o, 'r> Changes<'o, 'r> {
         let change = &self.all[run.began.1 as usize];
         if run.is_watch {
             let watch = change.last_of.expect("it began last");
-            return (format!("{} began a final watch whose last value was {}", who(watch), change.value), Some(watch));
+            return (
+                format!("{} began a final watch whose last value was {}", operation_label(watch), change.value),
+                Some(watch),
+            );
         }
-        let write = change.write.map_or_else(|| "an unknown client".to_owned(), who);
+        let write = change.write.map_or_else(|| "an unknown client".to_owned(), operation_label);
         (format!("{write} began to write {}", change.value), change.write)
     }
 
@@ -354,7 +367,7 @@ impl<'o, 'r> Changes<'o, 'r> {
                 sentences.push("The remaining steps are not shown.".to_owned());
                 break;
             }
-            let (who, after) = (sentence(&who(step.watch)), self.value(step.other));
+            let (who, after) = (capitalized(&operation_label(step.watch)), self.value(step.other));
             sentences.push(format!("{who} saw {after} immediately after {}.", self.value(at)));
             involved.push(step.watch);
             at = step.other;

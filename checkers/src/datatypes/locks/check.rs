@@ -1,7 +1,7 @@
 //! Locks from their deeds to a verdict in sentences: what mutexes, reentrant ones and semaphores share.
 
 use super::holders::{Flaw, Found, Holder, Rules, judge as find};
-use super::operations::{Deeds, Named, by_lock, deeds};
+use super::operations::{LockOperations, Named, by_lock, lock_operations};
 use super::search::search;
 use crate::checker::case::Case;
 use crate::checker::per_key;
@@ -9,7 +9,7 @@ use crate::history::event::Outcome;
 use crate::history::recording::Process;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::search::frontier::Ended;
-use crate::util::text::{at, counted, listed, sentence};
+use crate::util::text::{capitalized, counted, format_seconds, listed};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -19,7 +19,7 @@ pub(super) fn judge(
     name: &str,
     case: &Case,
     options: &CheckOptions,
-    rules: impl Fn(&[RecordedOperation<'_>], &Deeds<'_, '_>, &mut Verdict) -> Result<Rules, String>,
+    rules: impl Fn(&[RecordedOperation<'_>], &LockOperations<'_, '_>, &mut Verdict) -> Result<Rules, String>,
 ) -> Verdict {
     each_lock(name, case, |operations, deeds, mut verdict| {
         let acquires = deeds.all.iter().filter(|deed| deed.acquires && deed.ended().is_some()).count() as u64;
@@ -46,16 +46,18 @@ pub(super) fn judge(
 pub(super) fn each_lock(
     name: &str,
     case: &Case,
-    check: impl Fn(&[RecordedOperation<'_>], &Deeds<'_, '_>, Verdict) -> Verdict,
+    check: impl Fn(&[RecordedOperation<'_>], &LockOperations<'_, '_>, Verdict) -> Verdict,
 ) -> Verdict {
-    let Some(recording) = &case.recording else { return per_key::judge(name, case, |_, verdict| verdict) };
+    let Some(recording) = &case.recording else { return per_key::check_each_key(name, case, |_, verdict| verdict) };
     if recording.no_real_time {
         return Verdict::new(name)
             .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
     let named = Named::of(recording);
     let judge = |case: &Case| {
-        per_key::judge(name, case, |operations, verdict| check(operations, &deeds(operations, named), verdict))
+        per_key::check_each_key(name, case, |operations, verdict| {
+            check(operations, &lock_operations(operations, named), verdict)
+        })
     };
     match by_lock(recording, named) {
         std::borrow::Cow::Borrowed(_) => judge(case),
@@ -63,7 +65,7 @@ pub(super) fn each_lock(
     }
 }
 
-fn judge_one(deeds: &Deeds<'_, '_>, rules: Rules, mut verdict: Verdict, options: &CheckOptions) -> Verdict {
+fn judge_one(deeds: &LockOperations<'_, '_>, rules: Rules, mut verdict: Verdict, options: &CheckOptions) -> Verdict {
     let acquires = deeds.all.iter().filter(|deed| deed.acquires && deed.ended().is_some()).count() as u64;
     let mut found = find(deeds, rules);
     // Permits of no named owner are not bound to the process that acquired them.
@@ -84,11 +86,11 @@ fn judge_one(deeds: &Deeds<'_, '_>, rules: Rules, mut verdict: Verdict, options:
                     (false, true) => "released a lock that it did not hold",
                     (false, false) => "released a permit that no owner held",
                 };
-                let who = sentence(&per_key::who(failed.operation));
+                let who = capitalized(&per_key::operation_label(failed.operation));
                 let reason = format!("{who} {what}, in every possible order of the preceding operations.");
                 return verdict.because(Judgement::Violated, reason);
             }
-            Ended::Unknown(why) => return verdict.not_known(why),
+            Ended::Unknown(why) => return verdict.inconclusive(why),
         }
     }
     verdict.count("held_max", found.held_max);
@@ -122,7 +124,7 @@ fn has_stranger(found: &Found) -> bool {
 }
 
 /// Why a release by a process that held nothing may be right: it may be another one that went on under a new number.
-fn went_on(deeds: &Deeds<'_, '_>, release: usize) -> Option<String> {
+fn went_on(deeds: &LockOperations<'_, '_>, release: usize) -> Option<String> {
     let by = &deeds.all[release];
     if deeds.are_named || !matches!(by.operation.process(), Process::Client(_)) {
         return None;
@@ -138,12 +140,12 @@ fn went_on(deeds: &Deeds<'_, '_>, release: usize) -> Option<String> {
         "{} released a lock or permit that it had not acquired ({index}). It may be the same client as {of}, \
          which stopped after an indeterminate operation ({last}). To resolve this, name the owner in each \
          operation's value.",
-        sentence(&who.to_string()),
+        capitalized(&who.to_string()),
     ))
 }
 
 /// `process 3`, or `"alice" (process 3)`.
-fn name(deeds: &Deeds<'_, '_>, deed: usize) -> String {
+fn name(deeds: &LockOperations<'_, '_>, deed: usize) -> String {
     let deed = &deeds.all[deed];
     let process = deed.operation.process();
     let owner = &deeds.owners[deed.owner as usize];
@@ -153,7 +155,7 @@ fn name(deeds: &Deeds<'_, '_>, deed: usize) -> String {
 /// `since 1.200 s (op 3)`, or `since op 3`.
 fn moment(word: &str, time: Option<u64>, operation: &RecordedOperation<'_>) -> String {
     let index = operation.index();
-    time.map_or_else(|| format!("{word} {index}"), |time| format!("{word} {} ({index})", at(time)))
+    time.map_or_else(|| format!("{word} {index}"), |time| format!("{word} {} ({index})", format_seconds(time)))
 }
 
 /// Formats a duration. The unit is spelled out because [`crate::selection::relabel`] treats `1.200 s` as a
@@ -162,7 +164,7 @@ fn duration(nanoseconds: u64) -> String {
     format!("{}.{:03} seconds", nanoseconds / 1_000_000_000, nanoseconds / 1_000_000 % 1_000)
 }
 
-fn tell(deeds: &Deeds<'_, '_>, flaw: &Flaw, rules: Rules, violations: u64, mut verdict: Verdict) -> Verdict {
+fn tell(deeds: &LockOperations<'_, '_>, flaw: &Flaw, rules: Rules, violations: u64, mut verdict: Verdict) -> Verdict {
     verdict.violations = violations;
     let operation = |deed: usize| deeds.all[deed].operation;
     match flaw {
@@ -179,7 +181,7 @@ fn tell(deeds: &Deeds<'_, '_>, flaw: &Flaw, rules: Rules, violations: u64, mut v
             }
             let by_whom = operation(*by);
             verdict.involve(by_whom.index());
-            let who = sentence(&name(deeds, *by));
+            let who = capitalized(&name(deeds, *by));
             let what = match (rules.is_exclusive, deeds.all[*by].permits) {
                 (true, _) => "the lock".to_owned(),
                 (false, permits) => format!("{permits} more"),
@@ -204,7 +206,7 @@ fn tell(deeds: &Deeds<'_, '_>, flaw: &Flaw, rules: Rules, violations: u64, mut v
             let (first, second) = (operation(*since), operation(*again));
             verdict.involve(first.index());
             verdict.involve(second.index());
-            let who = sentence(&name(deeds, *since));
+            let who = capitalized(&name(deeds, *since));
             let since = moment("since", first.ended_at(), first);
             verdict.explanation.push(format!("{who} had held the lock {since}."));
             let when = moment("at", second.ended_at(), second).replace("at op", "in op");
@@ -218,7 +220,7 @@ fn tell(deeds: &Deeds<'_, '_>, flaw: &Flaw, rules: Rules, violations: u64, mut v
             verdict.found("not-held", violations);
             let by = operation(*release);
             verdict.involve(by.index());
-            let who = sentence(&name(deeds, *release));
+            let who = capitalized(&name(deeds, *release));
             let when = moment("at", by.invoked_at(), by).replace("at op", "in op");
             let mut before = deeds.all[..*release].iter().rev().filter(|deed| deed.owner == deeds.all[*release].owner);
             let what = if rules.is_exclusive { "the lock" } else { "permits" };
@@ -239,8 +241,8 @@ fn tell(deeds: &Deeds<'_, '_>, flaw: &Flaw, rules: Rules, violations: u64, mut v
 /// Holders that are named.
 const NAMED_MAX: usize = 4;
 
-fn held(deeds: &Deeds<'_, '_>, holder: &Holder, rules: Rules) -> String {
-    let who = sentence(&name(deeds, holder.since));
+fn held(deeds: &LockOperations<'_, '_>, holder: &Holder, rules: Rules) -> String {
+    let who = capitalized(&name(deeds, holder.since));
     let operation = |deed: usize| deeds.all[deed].operation;
     let since = operation(holder.since);
     let what = if rules.is_exclusive { "the lock".to_owned() } else { counted(holder.held, "permit") };

@@ -10,11 +10,11 @@
 
 use super::check::each_lock;
 use super::holders::{Flaw, Rules, judge as find};
-use super::operations::{self, Deed, Deeds};
+use super::operations::{self, LockOperation, LockOperations};
 use crate::checker::case::Case;
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder, per_key};
-use crate::util::text::{counted, sentence};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -25,13 +25,13 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Fencing tokens increase: each acquire returns a higher token than every acquire that completed \
         before it began, unless the holder re-enters the lock, and no two owners receive the same token.",
     source: "Kleppmann, How to do distributed locking, 2016; Kingsbury, Jepsen: hazelcast (fenced lock), 2019",
-    about: About::Claims { is_about, beside: &[] },
+    domain: Domain::Exclusive { applies: is_about, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
 
 /// Tokens are there for locks whose holder may lose them without knowing: a history with tokens is judged by its tokens.
-fn is_about(seen: &Seen<'_>) -> bool {
+fn is_about(seen: &Workload<'_>) -> bool {
     operations::is_about(seen.recording) && operations::has_tokens(seen.recording)
 }
 
@@ -40,9 +40,10 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     each_lock(CHECKER.name, case, |_, deeds, verdict| check_one(deeds, verdict))
 }
 
-fn check_one(deeds: &Deeds<'_, '_>, mut verdict: Verdict) -> Verdict {
+fn check_one(deeds: &LockOperations<'_, '_>, mut verdict: Verdict) -> Verdict {
     // In the order of their beginnings, and those that ended in the order of their ends.
-    let got: Vec<(&Deed<'_, '_>, i64)> = deeds.all.iter().filter_map(|deed| Some((deed, deed.token?))).collect();
+    let got: Vec<(&LockOperation<'_, '_>, i64)> =
+        deeds.all.iter().filter_map(|deed| Some((deed, deed.token?))).collect();
     let mut ended: Vec<usize> = (0..got.len()).collect();
     ended.sort_by_cached_key(|at| got[*at].0.ended());
     verdict.count("tokens", got.len() as u64);
@@ -52,7 +53,7 @@ fn check_one(deeds: &Deeds<'_, '_>, mut verdict: Verdict) -> Verdict {
     }
     releases.iter_mut().for_each(|ends| ends.sort_unstable());
     // Whether the owner had released between two acquires of its own.
-    let released = |before: &Deed<'_, '_>, after: &Deed<'_, '_>| {
+    let released = |before: &LockOperation<'_, '_>, after: &LockOperation<'_, '_>| {
         let ends = &releases[before.owner as usize];
         let next = ends.partition_point(|end| Some(*end) <= before.ended());
         ends.get(next).is_some_and(|end| *end < after.began())
@@ -89,7 +90,10 @@ fn check_one(deeds: &Deeds<'_, '_>, mut verdict: Verdict) -> Verdict {
             let (deed, token) = got[*at];
             let owner = &deeds.owners[deed.owner as usize];
             let whose = if deeds.are_named { format!(" for {owner}") } else { String::new() };
-            format!("{} acquired the lock{whose} with token {token}", sentence(&per_key::who(deed.operation)))
+            format!(
+                "{} acquired the lock{whose} with token {token}",
+                capitalized(&per_key::operation_label(deed.operation))
+            )
         };
         verdict.involve(got[*before].0.operation.index());
         verdict.involve(got[*after].0.operation.index());

@@ -12,7 +12,7 @@
 //! - an owner with both kinds left may have let go and come back in the middle of a hold. Only the search ([`crate::datatypes::locks::search`]) can tell
 //!   then, and so it does where operations of one owner overlap.
 
-use super::operations::{Deed, Deeds};
+use super::operations::{LockOperation, LockOperations};
 
 /// What a lock allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,7 +100,7 @@ struct Holding {
 }
 
 /// Finds out whether an order of the deeds on one lock keeps its rules.
-pub(super) fn judge(deeds: &Deeds<'_, '_>, rules: Rules) -> Found {
+pub(super) fn judge(deeds: &LockOperations<'_, '_>, rules: Rules) -> Found {
     let mut of_owners: Vec<Vec<usize>> = vec![Vec::new(); deeds.owners.len()];
     for (at, deed) in deeds.all.iter().enumerate() {
         of_owners[deed.owner as usize].push(at);
@@ -164,7 +164,7 @@ fn taken(change: &Change, held: &[(u64, usize)], later: &[Change]) -> Flaw {
 
 impl Holding {
     /// Goes through what one owner did.
-    fn add_owner(&mut self, all: &[Deed<'_, '_>], of_owner: &[usize], rules: Rules) {
+    fn add_owner(&mut self, all: &[LockOperation<'_, '_>], of_owner: &[usize], rules: Rules) {
         // What is held after each deed that took effect: time, amount, deed.
         let mut points: Vec<(u64, u64, usize)> = Vec::with_capacity(of_owner.len());
         let (mut balance, mut ended) = (0_u64, 0_u64);
@@ -225,7 +225,13 @@ impl Holding {
     }
 
     /// What is surely held between the points, when the releases that are left take effect as soon as later ones allow it.
-    fn add_points(&mut self, all: &[Deed<'_, '_>], points: &[(u64, u64, usize)], left: &[usize], rules: Rules) {
+    fn add_points(
+        &mut self,
+        all: &[LockOperation<'_, '_>],
+        points: &[(u64, u64, usize)],
+        left: &[usize],
+        rules: Rules,
+    ) {
         let mut least_later = vec![0; points.len()];
         let mut least = u64::MAX;
         for (position, (_, balance, _)) in points.iter().enumerate().rev() {

@@ -13,13 +13,13 @@ use std::collections::BTreeMap;
 
 use super::operations::{self, entry, is_called};
 use crate::checker::case::Case;
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::recording::{Process, Recording};
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -29,7 +29,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "leader-election",
     meaning: "Election safety: no term has more than one leader.",
     source: "Ongaro and Ousterhout, In search of an understandable consensus algorithm, 2014 (election safety)",
-    about: About::Claims { is_about, beside: &[] },
+    domain: Domain::Exclusive { applies: is_about, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
@@ -56,7 +56,7 @@ const TELLS: [&str; 14] = [
 const LEADER: [&str; 4] = ["leader", "leaderid", "master", "primary"];
 const TERM: [&str; 6] = ["term", "epoch", "ballot", "view", "generation", "raftterm"];
 
-fn is_about(seen: &Seen<'_>) -> bool {
+fn is_about(seen: &Workload<'_>) -> bool {
     let recording = seen.recording;
     // Leaders without terms can't be judged, which this model says.
     tells_terms(recording) || (!operations::is_about(recording) && speaks_of_leaders(recording))
@@ -64,7 +64,7 @@ fn is_about(seen: &Seen<'_>) -> bool {
 
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::judge(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
 fn becomes(f: &str) -> bool {
@@ -203,11 +203,11 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         verdict.found("two-leaders", second.len() as u64);
         for testimony in [first[term], *other] {
             verdict.involve(testimony.by.index());
-            let who = sentence(&per_key::who(testimony.by));
+            let who = capitalized(&per_key::operation_label(testimony.by));
             verdict.explanation.push(format!("{who} reported {} as the leader of term {term}.", testimony.leader));
         }
         let terms: Vec<Datum> = second.keys().map(|term| Datum::Int(*term)).collect();
-        let terms = per_key::some(&terms);
+        let terms = per_key::abbreviated_list(&terms);
         return verdict.because(Judgement::Violated, format!("Terms with more than one leader: {terms}."));
     }
     if first.len() < 2 && again == 0 {

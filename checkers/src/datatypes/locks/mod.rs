@@ -22,11 +22,11 @@ mod search;
 pub(crate) mod semaphore;
 
 /// Whether what a function did may be said in several fields.
-pub(crate) fn has_parts(f: &str) -> bool {
+pub(crate) fn has_compound_value(f: &str) -> bool {
     operations::acquires(f).is_some() || leader_election::speaks(f)
 }
 
 /// Whether a field says a part of what such a function did.
-pub(crate) fn is_part(field: &str) -> bool {
+pub(crate) fn is_value_field(field: &str) -> bool {
     operations::is_field(field) || leader_election::is_field(field)
 }

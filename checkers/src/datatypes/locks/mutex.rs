@@ -9,7 +9,7 @@ use super::check::judge;
 use super::holders::Rules;
 use super::operations;
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -19,7 +19,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Mutual exclusion: at most one owner holds a lock at any time, the holder cannot acquire it again, \
         and only the holder releases it.",
     source: "Dijkstra, Solution of a problem in concurrent programming control, 1965; Kingsbury, Knossos: model/mutex",
-    about: About::Claims { is_about: |seen| operations::is_about(seen.recording), beside: &[] },
+    domain: Domain::Exclusive { applies: |seen| operations::is_about(seen.recording), compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };

@@ -205,7 +205,7 @@ pub(super) fn by_lock(recording: &Recording, named: Named) -> Cow<'_, Recording>
 
 /// An acquire or release that happened, or may have.
 #[derive(Clone, Debug)]
-pub(super) struct Deed<'o, 'r> {
+pub(super) struct LockOperation<'o, 'r> {
     pub(super) operation: &'o RecordedOperation<'r>,
     pub(super) acquires: bool,
     /// Its number among all owners.
@@ -215,7 +215,7 @@ pub(super) struct Deed<'o, 'r> {
     pub(super) token: Option<i64>,
 }
 
-impl Deed<'_, '_> {
+impl LockOperation<'_, '_> {
     pub(super) fn began(&self) -> u64 {
         u64::from(self.operation.began)
     }
@@ -228,9 +228,9 @@ impl Deed<'_, '_> {
 
 /// The deeds of one lock.
 #[derive(Debug, Default)]
-pub(super) struct Deeds<'o, 'r> {
+pub(super) struct LockOperations<'o, 'r> {
     /// In the order of their beginnings. Those that failed did nothing and are left out.
-    pub(super) all: Vec<Deed<'o, 'r>>,
+    pub(super) all: Vec<LockOperation<'o, 'r>>,
     /// What to call each owner.
     pub(super) owners: Vec<String>,
     /// Whether owners are named, rather than taken to be the processes.
@@ -295,7 +295,7 @@ pub(super) fn has_tokens(recording: &Recording) -> bool {
 const IDS_MIN: usize = 12;
 
 /// What the operations on one lock did.
-pub(super) fn deeds<'o, 'r>(operations: &'o [RecordedOperation<'r>], named: Named) -> Deeds<'o, 'r> {
+pub(super) fn lock_operations<'o, 'r>(operations: &'o [RecordedOperation<'r>], named: Named) -> LockOperations<'o, 'r> {
     // An operation that does not name its owner is of the one that its process had before, or else has next.
     let mut next_owner: BTreeMap<&Process, &Datum> = BTreeMap::new();
     for operation in operations.iter().rev() {
@@ -306,7 +306,7 @@ pub(super) fn deeds<'o, 'r>(operations: &'o [RecordedOperation<'r>], named: Name
     let are_named = !next_owner.is_empty();
     let are_answers = are_answers(operations);
     let says_no = |operation: &RecordedOperation<'_>| are_answers && number(operation) == Some(0);
-    let mut deeds = Deeds { are_named, ..Deeds::default() };
+    let mut deeds = LockOperations { are_named, ..LockOperations::default() };
     let mut numbers: BTreeMap<(Option<&Datum>, Option<&Process>), u32> = BTreeMap::new();
     for operation in operations {
         if are_named && let Some(owner) = owner(operation, named) {
@@ -325,7 +325,7 @@ pub(super) fn deeds<'o, 'r>(operations: &'o [RecordedOperation<'r>], named: Name
         });
         let permits = permits(operation, named);
         let token = if acquires { token(operation, are_answers) } else { None };
-        deeds.all.push(Deed { operation, acquires, owner: number, permits, token });
+        deeds.all.push(LockOperation { operation, acquires, owner: number, permits, token });
     }
     deeds
 }

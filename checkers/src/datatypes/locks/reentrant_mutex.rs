@@ -4,10 +4,10 @@
 
 use super::check::judge;
 use super::holders::Rules;
-use super::operations::{self, Named, by_lock, deeds};
+use super::operations::{self, Named, by_lock, lock_operations};
 use crate::checker::case::Case;
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::recording::{Process, Recording};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
@@ -18,12 +18,12 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "At most one owner holds a lock at any time. The holder may acquire the lock again, and must \
         release it once for each acquire.",
     source: "Kingsbury, Jepsen: hazelcast (reentrant CP lock), 2019",
-    about: About::Claims { is_about, beside: &[] },
+    domain: Domain::Exclusive { applies: is_about, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
 
-fn is_about(seen: &Seen<'_>) -> bool {
+fn is_about(seen: &Workload<'_>) -> bool {
     operations::is_about(seen.recording) && enters_again(seen.recording)
 }
 
@@ -42,7 +42,7 @@ fn enters_again(recording: &Recording) -> bool {
         of_locks.entry(operation.key().cloned()).or_insert_with(Vec::new).push(operation);
     }
     of_locks.values().any(|operations| {
-        let deeds = deeds(operations, named);
+        let deeds = lock_operations(operations, named);
         let mut holds = vec![false; deeds.owners.len()];
         deeds.all.iter().filter(|deed| *deed.operation.process() != Process::Unnamed || deeds.are_named).any(|deed| {
             let is_sure = deed.acquires && deed.ended().is_some();

@@ -1,10 +1,10 @@
 //! Locks by search: an order of acquires and releases that keeps the rules, for the histories that [`crate::datatypes::locks::holders`] can't decide.
 
 use super::holders::Rules;
-use super::operations::{Deed, Deeds};
-use crate::search::frontier::{Called, Effect, Ended, Guide, Limits, SequentialModel, explore};
+use super::operations::{LockOperation, LockOperations};
+use crate::search::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};
 use crate::verdict::budget::Budget;
-use crate::verdict::reason::NotKnown;
+use crate::verdict::reason::Inconclusive;
 
 struct Lock {
     rules: Rules,
@@ -60,13 +60,18 @@ impl SequentialModel for Lock {
 
 /// Whether an order keeps the rules; `is_shared`: anybody may release what anybody acquired. Of what is impossible it names the
 /// position among the deeds.
-pub(super) fn search(deeds: &Deeds<'_, '_>, rules: Rules, is_shared: bool, budget: &Budget) -> Ended<NotKnown> {
+pub(super) fn search(
+    deeds: &LockOperations<'_, '_>,
+    rules: Rules,
+    is_shared: bool,
+    budget: &Budget,
+) -> Ended<Inconclusive> {
     let mut last_release = vec![0; deeds.owners.len()];
     for deed in deeds.all.iter().filter(|deed| !deed.acquires) {
         let owner = if is_shared { 0 } else { deed.owner as usize };
         last_release[owner] = last_release[owner].max(deed.ended().unwrap_or(0));
     }
-    let called = |deed: &Deed<'_, '_>| Called {
+    let called = |deed: &LockOperation<'_, '_>| Called {
         call: LockCall {
             acquires: deed.acquires,
             owner: if is_shared { 0 } else { deed.owner },
@@ -77,13 +82,13 @@ pub(super) fn search(deeds: &Deeds<'_, '_>, rules: Rules, is_shared: bool, budge
         optional: false,
     };
     // An indeterminate acquire that no release needs would only be in the way.
-    let is_of_use = |deed: &&Deed<'_, '_>| {
+    let is_of_use = |deed: &&LockOperation<'_, '_>| {
         let owner = if is_shared { 0 } else { deed.owner as usize };
         !deed.acquires || deed.ended().is_some() || deed.began() < last_release[owner]
     };
     let chosen: Vec<usize> = (0..deeds.all.len()).filter(|at| is_of_use(&&deeds.all[*at])).collect();
     let calls: Vec<Called<LockCall>> = chosen.iter().map(|at| called(&deeds.all[*at])).collect();
-    match explore(&Lock { rules, is_shared }, &[Vec::new()], &calls, Limits { budget }, Guide::default()).ended {
+    match explore(&Lock { rules, is_shared }, &[Vec::new()], &calls, Limits { budget }, SearchHints::default()).ended {
         Ended::Impossible(failed) => Ended::Impossible(chosen[failed]),
         other => other,
     }

@@ -7,10 +7,10 @@
 
 use super::check::judge;
 use super::holders::{Rules, judge as find};
-use super::operations::{self, Deeds, Named, acquires, entry, is_called};
+use super::operations::{self, LockOperations, Named, acquires, entry, is_called};
 use crate::checker::case::Case;
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder};
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
@@ -23,19 +23,19 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "The number of permits held at any time never exceeds the number that the semaphore has, and only \
         acquired permits are released.",
     source: "Dijkstra, Cooperating sequential processes, 1965; Kingsbury, Jepsen: hazelcast (CP semaphore), 2019",
-    about: About::Claims { is_about, beside: &[] },
+    domain: Domain::Exclusive { applies: is_about, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
 
-fn is_about(seen: &Seen<'_>) -> bool {
+fn is_about(seen: &Workload<'_>) -> bool {
     operations::is_about(seen.recording) && has_permits(seen.recording)
 }
 
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let said = case.recording.as_ref().and_then(permits_said);
-    judge(CHECKER.name, case, options, |_: &[RecordedOperation<'_>], deeds: &Deeds<'_, '_>, verdict| {
+    judge(CHECKER.name, case, options, |_: &[RecordedOperation<'_>], deeds: &LockOperations<'_, '_>, verdict| {
         let rules = |permits| Rules { is_exclusive: false, is_reentrant: true, permits };
         if let Some(permits) = options.data.semaphore_permits.or(said) {
             verdict.count("permits", permits);

@@ -16,14 +16,14 @@
 
 use super::intern::Numbered;
 use crate::checker::case::Case;
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::datatypes::sets::{set, set_full};
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::Record;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -33,7 +33,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "comments",
     meaning: "A read that sees a write also sees every write that was acknowledged before that write began.",
     source: "Kingsbury, Jepsen: cockroachdb comments, tests.causal-reverse",
-    about: About::Claims { is_about, beside: &[set::CHECKER.name, set_full::CHECKER.name] },
+    domain: Domain::Exclusive { applies: is_about, compatible: &[set::CHECKER.name, set_full::CHECKER.name] },
     order: TimeOrder::Needed,
     check,
 };
@@ -43,7 +43,7 @@ const KIND: &str = "causal-reverse";
 
 /// Whether clients write or append single elements and read all of them at once. Not claimed: sets with `add`, which may
 /// promise no more than that an element gets there in the end; the model can be named for those that promise more.
-fn is_about(seen: &Seen<'_>) -> bool {
+fn is_about(seen: &Workload<'_>) -> bool {
     let recording = seen.recording;
     let is_write = |f: &str| matches!(f, "write" | "append" | "insert");
     if !seen.has_any(is_write) || !seen.has_only(|f| is_write(f) || matches!(f, "read" | "get")) {
@@ -70,7 +70,7 @@ fn is_about(seen: &Seen<'_>) -> bool {
 
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::judge(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
 /// Whether a function writes one element.
@@ -119,7 +119,7 @@ fn elements<'o, 'r>(
 
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     if let Some(removal) = operations.iter().find(|operation| removes(operation.f())) {
-        let (who, f) = (sentence(&per_key::who(removal)), removal.f());
+        let (who, f) = (capitalized(&per_key::operation_label(removal)), removal.f());
         let reason =
             format!("{who} called `{f}`, but this model applies only if elements are never removed or replaced.");
         return verdict.unknown(Reason::NotApplicable, reason);
@@ -144,7 +144,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             }
             let reason = format!(
                 "{} read {}, but this model expects a set or list of all elements.",
-                sentence(&per_key::who(read)),
+                capitalized(&per_key::operation_label(read)),
                 read.value()
             );
             return verdict.unknown(Reason::Malformed, reason);
@@ -228,9 +228,18 @@ impl Counterexample<'_, '_> {
             verdict.involve(operation.index());
         }
         verdict.explanation.extend([
-            format!("{} wrote {earlier}, and the write was acknowledged.", sentence(&per_key::who(self.earlier))),
-            format!("{} began to write {later} after that acknowledgment.", sentence(&per_key::who(self.later))),
-            format!("{} read a result that contains {later} but not {earlier}.", sentence(&per_key::who(self.read))),
+            format!(
+                "{} wrote {earlier}, and the write was acknowledged.",
+                capitalized(&per_key::operation_label(self.earlier))
+            ),
+            format!(
+                "{} began to write {later} after that acknowledgment.",
+                capitalized(&per_key::operation_label(self.later))
+            ),
+            format!(
+                "{} read a result that contains {later} but not {earlier}.",
+                capitalized(&per_key::operation_label(self.read))
+            ),
         ]);
     }
 }

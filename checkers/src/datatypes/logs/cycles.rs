@@ -12,7 +12,7 @@ use super::offsets::Order;
 use crate::history::event::Outcome;
 
 /// Operations of which each is before the next, and the last before the first.
-pub(super) struct Circle {
+pub(super) struct PollCycle {
     /// Numbers of steps.
     pub(super) steps: Vec<usize>,
     /// For each the message that the next one polled from it; `None`: it had ended before the next one began.
@@ -30,7 +30,7 @@ struct Edge {
 }
 
 /// The clearest circle.
-pub(super) fn find(messages: &Messages<'_, '_>, order: &Order) -> Option<Circle> {
+pub(super) fn find(messages: &Messages<'_, '_>, order: &Order) -> Option<PollCycle> {
     let edges = edges(messages, order);
     let leaving = |from: usize| &edges[edges.partition_point(|edge| edge.from < from)..];
     let leaving = |from: usize| leaving(from).iter().take_while(move |edge| edge.from == from);
@@ -72,7 +72,7 @@ pub(super) fn find(messages: &Messages<'_, '_>, order: &Order) -> Option<Circle>
         steps.extend(way.last().map(|edge| edge.to));
         messages.push(None);
     }
-    Some(Circle { steps, messages, count })
+    Some(PollCycle { steps, messages, count })
 }
 
 /// Who polled from whom, each pair once, sorted.

@@ -25,18 +25,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::cycles::{self, Circle};
+use super::cycles::{self, PollCycle};
 use super::messages::{self, Did, From, Messages, Moved, Step};
 use super::offsets::{Fate, Order, Slot};
 use super::sessions::{Found, Jump, Sessions};
 use crate::checker::case::Case;
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{self, counted, sentence};
+use crate::util::text::{self, capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -47,13 +47,13 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "A Kafka-style log: each message has one offset and each offset one message, committed messages are \
         not lost, and consumers poll them in offset order without skipping any.",
     source: "Kingsbury, Jepsen: tests.kafka; Kreps et al., Kafka, 2011",
-    about: About::Claims { is_about, beside: &[] },
+    domain: Domain::Exclusive { applies: is_about, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
 
 /// Whether clients send messages and poll them, or get offsets for what they append.
-fn is_about(seen: &Seen<'_>) -> bool {
+fn is_about(seen: &Workload<'_>) -> bool {
     let (recording, any) = (seen.recording, |is_it: fn(&str) -> bool| seen.has_any(is_it));
     if any(|f| matches!(f, "send" | "poll" | "txn")) {
         let mut records = recording.client_records();
@@ -90,7 +90,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let operations = match recording.operations() {
         Ok(operations) => operations,
         Err(error) => {
-            let problem = sentence(&error.to_string());
+            let problem = capitalized(&error.to_string());
             return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
         }
     };
@@ -229,7 +229,7 @@ impl Log<'_, '_, '_> {
     }
 
     fn who(&self, step: usize) -> String {
-        per_key::who(self.messages.steps[step].operation)
+        per_key::operation_label(self.messages.steps[step].operation)
     }
 
     /// `c at offset 3`.
@@ -320,7 +320,7 @@ impl Log<'_, '_, '_> {
                 let reader = self.witness(polled).expect("it was polled");
                 let sentence = format!(
                     "{} sent {}{}, but no consumer polled it, although {} polled {}.",
-                    sentence(&self.who(sender)),
+                    capitalized(&self.who(sender)),
                     self.at(last),
                     self.messages.of_key(last.key),
                     self.who(reader),
@@ -337,7 +337,7 @@ impl Log<'_, '_, '_> {
             |step: &Step<'_, '_>, moved: &Moved| !moved.is_send && moved.message == message && step.operation.is_ok();
         let step = self.witness(polled).expect("it was polled");
         let key = self.messages.of_key(self.messages.key_of(message));
-        (format!("{} polled {}{key}", sentence(&self.who(step)), self.messages.value(message)), step)
+        (format!("{} polled {}{key}", capitalized(&self.who(step)), self.messages.value(message)), step)
     }
 
     fn aborted_reads(&self) -> Findings {
@@ -392,7 +392,7 @@ impl Log<'_, '_, '_> {
                 found.told.get_or_insert_with(|| {
                     let (value, key) =
                         (self.messages.value(own.message), self.messages.of_key(self.messages.key_of(own.message)));
-                    let who = sentence(&self.who(at));
+                    let who = capitalized(&self.who(at));
                     let sentence =
                         format!("{who} polled {value}{key}, which the same operation had sent but not yet committed.");
                     Told { sentence, steps: vec![at] }
@@ -429,7 +429,7 @@ impl Log<'_, '_, '_> {
                 let sentence = format!(
                     "{} sent {}{}. Later, {} rewound to the beginning and polled to the end of the log, but \
                      never received that message.",
-                    sentence(&self.who(sender)),
+                    capitalized(&self.who(sender)),
                     self.messages.value(message),
                     self.messages.of_key(self.messages.key_of(message)),
                     self.who(reader)
@@ -473,7 +473,7 @@ impl Log<'_, '_, '_> {
     }
 
     fn circle(&self) -> Findings {
-        let Some(Circle { steps, messages, count }) = cycles::find(self.messages, self.order) else {
+        let Some(PollCycle { steps, messages, count }) = cycles::find(self.messages, self.order) else {
             return Findings::default();
         };
         let polled = |at: usize| {
@@ -489,7 +489,7 @@ impl Log<'_, '_, '_> {
         };
         let all: Vec<String> = (0..steps.len()).map(polled).collect();
         let sentence =
-            format!("{}. These dependencies form a cycle, so no valid order exists.", sentence(&all.join("; ")));
+            format!("{}. These dependencies form a cycle, so no valid order exists.", capitalized(&all.join("; ")));
         Findings { count, told: Some(Told { sentence, steps }) }
     }
 
@@ -499,7 +499,7 @@ impl Log<'_, '_, '_> {
             let (first, then) = jump.steps;
             let index = self.messages.steps[then].operation.index();
             let next = if first == then { String::new() } else { format!(" ({index})") };
-            let (who, key) = (sentence(&self.who(first)), self.messages.of_key(jump.before.key));
+            let (who, key) = (capitalized(&self.who(first)), self.messages.of_key(jump.before.key));
             let between = self.order.between(&jump.before, &jump.after);
             let passed = between.map_or_else(String::new, |slot| format!(", skipping {}", self.at(slot)));
             let (before, after) = (self.at(&jump.before), self.at(&jump.after));

@@ -18,7 +18,7 @@ use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::util::hash::{Interner, Table, hash_pair};
-use crate::util::text::sentence;
+use crate::util::text::capitalized;
 
 /// One message where an operation sent or polled it.
 #[derive(Clone, Copy, Debug)]
@@ -127,7 +127,7 @@ impl<'o, 'r> Messages<'o, 'r> {
             let Some(did) = messages.operation(operation, pairs).map_err(|problem| {
                 let line = operation.completion.unwrap_or(operation.invocation).line;
                 let line = if line == 0 { String::new() } else { format!(", line {line}") };
-                format!("{}{line}: {problem}.", sentence(&per_key::who(operation)))
+                format!("{}{line}: {problem}.", capitalized(&per_key::operation_label(operation)))
             })?
             else {
                 continue;

@@ -11,7 +11,7 @@ use crate::checker::per_key;
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::sentence;
+use crate::util::text::capitalized;
 use crate::verdict::budget::Budget;
 use crate::verdict::{Judgement, Verdict};
 
@@ -20,7 +20,7 @@ pub(super) const NEVER: u64 = u64::MAX;
 
 /// What an operation on a container does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Deed {
+pub(super) enum ElementOperation {
     Insert,
     Remove,
     /// Looks at what would be removed next.
@@ -29,7 +29,7 @@ pub(super) enum Deed {
 
 /// An element from its insertion to its removal.
 #[derive(Clone, Debug)]
-pub(super) struct Life<'o, 'r> {
+pub(super) struct Lifetime<'o, 'r> {
     pub(super) inserted: &'o RecordedOperation<'r>,
     pub(super) removed: Option<&'o RecordedOperation<'r>>,
     /// Beginning and end of the removal; both [`NEVER`] where there is none.
@@ -37,7 +37,7 @@ pub(super) struct Life<'o, 'r> {
     pub(super) looks: Vec<&'o RecordedOperation<'r>>,
 }
 
-impl Life<'_, '_> {
+impl Lifetime<'_, '_> {
     /// From when to when it is surely inside; `None`: there need be no such time.
     pub(super) fn inside(&self) -> Option<(u64, u64)> {
         let ends = self.looks.iter().map(|look| end(look)).chain([end(self.inserted), self.removal.1]);
@@ -60,7 +60,7 @@ pub(super) fn end(operation: &RecordedOperation<'_>) -> u64 {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Elements<'o, 'r> {
     /// In the order of their insertions.
-    pub(super) lives: Vec<Life<'o, 'r>>,
+    pub(super) lives: Vec<Lifetime<'o, 'r>>,
     /// Removals and looks that found nothing.
     pub(super) found_empty: Vec<&'o RecordedOperation<'r>>,
     /// Indeterminate removals: each may have taken one element, or none.
@@ -90,7 +90,7 @@ pub(super) fn says_empty(value: &Datum) -> bool {
 /// one that was surely in first comes out first, or else the newest.
 pub(super) fn elements<'o, 'r>(
     operations: &'o [RecordedOperation<'r>],
-    deed: impl Fn(&str) -> Option<Deed>,
+    deed: impl Fn(&str) -> Option<ElementOperation>,
     name_inserted: impl Fn(&'r Datum) -> &'r Datum,
     name_removed: impl Fn(&'r Datum) -> &'r Datum,
     newest_first: bool,
@@ -98,23 +98,23 @@ pub(super) fn elements<'o, 'r>(
     let mut elements = Elements::default();
     let mut by_name: BTreeMap<&Datum, Vec<usize>> = BTreeMap::new();
     let happened = || operations.iter().filter(|operation| operation.outcome != Outcome::Fail);
-    for inserted in happened().filter(|operation| deed(operation.f()) == Some(Deed::Insert)) {
+    for inserted in happened().filter(|operation| deed(operation.f()) == Some(ElementOperation::Insert)) {
         let name = name_inserted(inserted.argument());
         let known = by_name.entry(name).or_default();
         if !known.is_empty() {
             elements.repeated = Some(name);
         }
         known.push(elements.lives.len());
-        elements.lives.push(Life { inserted, removed: None, removal: (NEVER, NEVER), looks: Vec::new() });
+        elements.lives.push(Lifetime { inserted, removed: None, removal: (NEVER, NEVER), looks: Vec::new() });
     }
     for lives in by_name.values_mut().filter(|lives| lives.len() > 1) {
         lives.sort_by_cached_key(|at| (end(elements.lives[*at].inserted), begin(elements.lives[*at].inserted)));
     }
     let mut removals: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
     for operation in happened() {
-        let Some(deed) = deed(operation.f()).filter(|deed| *deed != Deed::Insert) else { continue };
+        let Some(deed) = deed(operation.f()).filter(|deed| *deed != ElementOperation::Insert) else { continue };
         let Some(result) = operation.result() else {
-            if deed == Deed::Remove {
+            if deed == ElementOperation::Remove {
                 elements.open.push(operation);
             }
             continue;
@@ -133,7 +133,7 @@ pub(super) fn elements<'o, 'r>(
         if begin(inserted) > end(operation) {
             return Err(Impossible { kind: "too-early", element: result, operations: vec![operation, inserted] });
         }
-        if deed == Deed::Look {
+        if deed == ElementOperation::Look {
             elements.looks += 1;
             elements.lives[first].looks.push(operation);
         } else {
@@ -148,14 +148,14 @@ pub(super) fn elements<'o, 'r>(
         }
         elements.is_unmatched |= !match_equals(&mut elements.lives, lives, &removals, newest_first);
     }
-    let is_seen = |life: &Life<'_, '_>| life.removed.is_some() || !life.looks.is_empty();
+    let is_seen = |life: &Lifetime<'_, '_>| life.removed.is_some() || !life.looks.is_empty();
     elements.lives.retain(|life| life.inserted.is_ok() || is_seen(life));
     Ok(elements)
 }
 
 /// Of the removals of equal elements those that are more than had begun to be put in; `None`: there are no such.
 fn too_many<'o, 'r>(
-    all: &[Life<'o, 'r>],
+    all: &[Lifetime<'o, 'r>],
     lives: &[usize],
     removals: &[&'o RecordedOperation<'r>],
 ) -> Option<Vec<&'o RecordedOperation<'r>>> {
@@ -170,7 +170,7 @@ fn too_many<'o, 'r>(
 
 /// Gives each removal one of some equal elements. False: one was left without.
 fn match_equals<'o, 'r>(
-    all: &mut [Life<'o, 'r>],
+    all: &mut [Lifetime<'o, 'r>],
     lives: &[usize],
     removals: &[&'o RecordedOperation<'r>],
     newest_first: bool,
@@ -257,7 +257,7 @@ impl Impossible<'_, '_> {
         for operation in &operations {
             verdict.involve(operation.index());
         }
-        let who = |at: usize| sentence(&per_key::who(operations[at]));
+        let who = |at: usize| capitalized(&per_key::operation_label(operations[at]));
         let last = match kind {
             "unexpected" => format!("{} received {element}, which was never inserted.", who(0)),
             "too-early" => {
@@ -281,20 +281,20 @@ impl Impossible<'_, '_> {
 
 /// Names those of the elements that left no moment to an operation; `spans` is when each was in its way.
 pub(super) fn tell_inside(
-    lives: &[Life<'_, '_>],
+    lives: &[Lifetime<'_, '_>],
     spans: &[(u64, u64)],
     operation: &RecordedOperation<'_>,
     verdict: &mut Verdict,
 ) {
     let in_the_way = chain(spans, begin(operation), end(operation));
     for at in in_the_way.iter().take(CORE_MAX) {
-        let Life { inserted, removed, .. } = &lives[*at];
+        let Lifetime { inserted, removed, .. } = &lives[*at];
         verdict.involve(inserted.index());
-        let taken = removed.map_or_else(|| "no completed operation".to_owned(), per_key::who);
+        let taken = removed.map_or_else(|| "no completed operation".to_owned(), per_key::operation_label);
         if let Some(removed) = removed {
             verdict.involve(removed.index());
         }
-        let (who, element) = (sentence(&per_key::who(inserted)), inserted.argument());
+        let (who, element) = (capitalized(&per_key::operation_label(inserted)), inserted.argument());
         verdict.explanation.push(format!("{who} inserted {element}; {taken} removed it."));
     }
     if in_the_way.len() > CORE_MAX {
@@ -306,7 +306,7 @@ pub(super) fn tell_inside(
 
 /// Says that an operation found nothing though something was there all the time.
 pub(super) fn tell_not_empty(
-    lives: &[Life<'_, '_>],
+    lives: &[Lifetime<'_, '_>],
     found: &RecordedOperation<'_>,
     what: &str,
     mut verdict: Verdict,
@@ -314,7 +314,7 @@ pub(super) fn tell_not_empty(
     let spans: Vec<(u64, u64)> = lives.iter().map(|life| life.inside().unwrap_or((0, 0))).collect();
     tell_inside(lives, &spans, found, &mut verdict);
     verdict.involve(found.index());
-    let who = sentence(&per_key::who(found));
+    let who = capitalized(&per_key::operation_label(found));
     verdict.because(
         Judgement::Violated,
         format!("{who} found the {what} empty, but the {what} held at least one element throughout that operation."),

@@ -13,17 +13,19 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use super::interval_cover::Cover;
-use super::lifetimes::{self, Deed, Elements, Life, begin, elements, end, says_empty, tell_inside, tell_not_empty};
+use super::lifetimes::{
+    self, ElementOperation, Elements, Lifetime, begin, elements, end, says_empty, tell_inside, tell_not_empty,
+};
 use super::stack::{FOR_SEARCH, searched};
 use crate::checker::case::Case;
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::recording::{Record, Recording};
-use crate::search::model::{Call, Model, judge_as_recorded};
-use crate::util::text::{counted, sentence};
+use crate::search::model::{Call, Model, check_as_recorded};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -35,22 +37,25 @@ pub(crate) const CHECKER: Checker = Checker {
         priority in the queue (the largest, if a function name ends in `max`).",
     source: "Herlihy and Wing, Linearizability, 1990; Bouajjani, Enea and Wang, Checking linearizability of concurrent \
                  priority queues, 2017",
-    about: About::Claims { is_about, beside: &[] },
+    domain: Domain::Exclusive { applies: is_about, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
 
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let Some(recording) = &case.recording else { return per_key::judge(CHECKER.name, case, |_, verdict| verdict) };
+    let Some(recording) = &case.recording else {
+        return per_key::check_each_key(CHECKER.name, case, |_, verdict| verdict);
+    };
     if recording.no_real_time {
         return Verdict::new(CHECKER.name)
             .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
     let form = Form::of(recording);
-    let verdict = per_key::judge(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, form));
+    let verdict =
+        per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, form));
     searched(verdict, || match Queue::of(recording, form) {
-        Some(queue) => judge_as_recorded(CHECKER.name, &queue, case, options),
+        Some(queue) => check_as_recorded(CHECKER.name, &queue, case, options),
         None => Verdict::new(CHECKER.name).unknown(
             Reason::Ambiguous,
             "An indeterminate removal may have taken any of several elements with equal priority, which leaves \
@@ -64,35 +69,35 @@ fn letters(f: &str) -> String {
     f.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
 }
 
-fn deed(f: &str) -> Option<Deed> {
+fn deed(f: &str) -> Option<ElementOperation> {
     match f {
-        "insert" | "add" | "push" | "enqueue" | "offer" => return Some(Deed::Insert),
-        "pop" | "dequeue" | "poll" => return Some(Deed::Remove),
-        "peek" => return Some(Deed::Look),
+        "insert" | "add" | "push" | "enqueue" | "offer" => return Some(ElementOperation::Insert),
+        "pop" | "dequeue" | "poll" => return Some(ElementOperation::Remove),
+        "peek" => return Some(ElementOperation::Look),
         _ => {}
     }
     let name = letters(f);
     let of = name.strip_suffix("min").or_else(|| name.strip_suffix("max"))?;
     match of {
-        "delete" | "extract" | "remove" | "pop" | "poll" | "dequeue" | "take" => Some(Deed::Remove),
-        "peek" | "find" | "get" | "" => Some(Deed::Look),
+        "delete" | "extract" | "remove" | "pop" | "poll" | "dequeue" | "take" => Some(ElementOperation::Remove),
+        "peek" | "find" | "get" | "" => Some(ElementOperation::Look),
         _ => None,
     }
 }
 
 /// Whether a recording is about a priority queue: by the names of its functions, or since elements name their priorities.
-fn is_about(seen: &Seen<'_>) -> bool {
+fn is_about(seen: &Workload<'_>) -> bool {
     // Most other histories end this at their first records.
     if !seen.recording.client_records().all(|record| deed(&record.f).is_some()) {
         return false;
     }
-    let functions = per_key::functions(seen.recording);
-    let has = |wanted: Deed| functions.iter().any(|f| deed(f) == Some(wanted));
-    if !has(Deed::Insert) || !has(Deed::Remove) {
+    let functions = per_key::function_names(seen.recording);
+    let has = |wanted: ElementOperation| functions.iter().any(|f| deed(f) == Some(wanted));
+    if !has(ElementOperation::Insert) || !has(ElementOperation::Remove) {
         return false;
     }
-    let names_end = |f: &&str| deed(f) == Some(Deed::Remove) && !matches!(*f, "pop" | "dequeue" | "poll");
-    let inserts = |record: &&Record| deed(&record.f) == Some(Deed::Insert);
+    let names_end = |f: &&str| deed(f) == Some(ElementOperation::Remove) && !matches!(*f, "pop" | "dequeue" | "poll");
+    let inserts = |record: &&Record| deed(&record.f) == Some(ElementOperation::Insert);
     functions.iter().any(names_end)
         || (functions.contains(&"insert") && functions.contains(&"pop"))
         || seen.recording.client_records().filter(inserts).any(|record| record.value.get("priority").is_some())
@@ -122,15 +127,15 @@ fn parts(element: &Datum) -> Option<(&Datum, &Datum)> {
 
 impl Form {
     fn of(recording: &Recording) -> Form {
-        let of = |wanted: Deed, kind: EventType| {
+        let of = |wanted: ElementOperation, kind: EventType| {
             let records = recording.client_records();
             records
                 .filter(move |record| record.kind == kind && deed(&record.f) == Some(wanted))
                 .map(|record| &record.value)
         };
-        let has_priorities = of(Deed::Insert, EventType::Invoke).all(|value| parts(value).is_some());
-        let mut removed = of(Deed::Remove, EventType::Ok).filter(|value| !says_empty(value));
-        let is_max = per_key::functions(recording).iter().any(|f| letters(f).ends_with("max"));
+        let has_priorities = of(ElementOperation::Insert, EventType::Invoke).all(|value| parts(value).is_some());
+        let mut removed = of(ElementOperation::Remove, EventType::Ok).filter(|value| !says_empty(value));
+        let is_max = per_key::function_names(recording).iter().any(|f| letters(f).ends_with("max"));
         Form { has_priorities, returns_value: has_priorities && removed.any(|value| parts(value).is_none()), is_max }
     }
 
@@ -256,7 +261,7 @@ fn breaches<'o, 'r>(elements: &Elements<'o, 'r>, places: &[usize]) -> Vec<Breach
     let mut breaches = Vec::new();
     for equals in in_order.chunk_by(|a, b| places[*a] == places[*b]) {
         for at in equals {
-            let Life { inserted, removed, removal, looks } = &lives[*at];
+            let Lifetime { inserted, removed, removal, looks } = &lives[*at];
             let gone_by = cover.last_gap(removal.0.max(begin(inserted)), removal.1);
             let mut breach = |operation: &'o RecordedOperation<'r>| {
                 let is_sure = cover.first_gap(begin(operation), end(operation)).is_none();
@@ -306,7 +311,7 @@ fn tell(
     let spans: Vec<(u64, u64)> = (0..lives.len()).map(before).collect();
     tell_inside(lives, &spans, operation, &mut verdict);
     verdict.involve(operation.index());
-    let who = sentence(&per_key::who(operation));
+    let who = capitalized(&per_key::operation_label(operation));
     let order = if form.is_max { "larger" } else { "smaller" };
     let reason = format!(
         "{who} nevertheless received {}, although the queue held an element with a {order} priority throughout \
@@ -327,7 +332,7 @@ impl Queue {
     /// `None`: which of some equal elements an indeterminate removal took would matter.
     fn of(recording: &Recording, form: Form) -> Option<Queue> {
         let operations = recording.operations().ok()?.all;
-        let inserts = operations.iter().filter(|operation| deed(operation.f()) == Some(Deed::Insert));
+        let inserts = operations.iter().filter(|operation| deed(operation.f()) == Some(ElementOperation::Insert));
         let inserted: BTreeMap<&Datum, &Datum> =
             inserts.map(|operation| (form.name(operation.argument()), operation.argument())).collect();
         let places = form.places(&inserted.values().copied().collect::<Vec<_>>());
@@ -335,7 +340,7 @@ impl Queue {
         of_place.sort_unstable();
         of_place.dedup();
         let is_open = |operation: &RecordedOperation<'_>| {
-            deed(operation.f()) == Some(Deed::Remove) && operation.outcome == Outcome::Info
+            deed(operation.f()) == Some(ElementOperation::Remove) && operation.outcome == Outcome::Info
         };
         if of_place.len() < places.len() && operations.iter().any(is_open) {
             return None;
@@ -359,13 +364,13 @@ impl Model for Queue {
     fn step(&self, queue: &Self::State, call: &Call) -> Option<Self::State> {
         let mut queue = queue.clone();
         let Some(deed) = deed(&call.f) else { return Some(queue) };
-        if deed == Deed::Insert {
+        if deed == ElementOperation::Insert {
             let element = self.elements[self.form.name(&call.argument)];
             queue.insert(queue.partition_point(|other| *other <= element), element);
             return Some(queue);
         }
         let Some(result) = &call.result else {
-            if deed == Deed::Remove && !queue.is_empty() {
+            if deed == ElementOperation::Remove && !queue.is_empty() {
                 queue.remove(0);
             }
             return Some(queue);
@@ -375,7 +380,7 @@ impl Model for Queue {
         }
         let element = self.elements.get(self.form.name(result))?;
         let at = queue.binary_search(element).ok().filter(|_| queue[0].0 == element.0)?;
-        if deed == Deed::Remove {
+        if deed == ElementOperation::Remove {
             queue.remove(at);
         }
         Some(queue)

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -24,7 +24,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "queue",
     meaning: "Every dequeue returns an element that was enqueued and has not been dequeued yet.",
     source: "Kingsbury, Jepsen: checker/queue",
-    about: About::Data(is_about),
+    domain: Domain::Data(is_about),
     order: TimeOrder::Needed,
     check,
 };
@@ -47,13 +47,13 @@ pub(crate) fn is_empty(result: &Datum) -> bool {
     result.is_nil() || matches!(result.as_name(), Some("exhausted" | "empty"))
 }
 
-pub(crate) fn is_about(seen: &Seen<'_>) -> bool {
+pub(crate) fn is_about(seen: &Workload<'_>) -> bool {
     seen.has("enqueue") || seen.has("dequeue")
 }
 
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::judge(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
 /// The elements that an operation took out. A dequeue that returned nil found none.
@@ -119,10 +119,10 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     kinds.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
     if let Some(before) = before {
         verdict.involve(before.index());
-        verdict.explanation.push(format!("{} dequeued {element}.", sentence(&per_key::who(before))));
+        verdict.explanation.push(format!("{} dequeued {element}.", capitalized(&per_key::operation_label(before))));
     }
     verdict.involve(operation.index());
-    verdict.explanation.push(format!("{} dequeued {element}.", sentence(&per_key::who(operation))));
+    verdict.explanation.push(format!("{} dequeued {element}.", capitalized(&per_key::operation_label(operation))));
     let sentence = match before {
         Some(_) => "The element was dequeued more often than it was enqueued.",
         None => "No client had started to enqueue the element, except in operations that failed.",

@@ -8,16 +8,18 @@
 use std::collections::BTreeMap;
 
 use super::interval_cover::Cover;
-use super::lifetimes::{Deed, Elements, Life, begin, elements, end, fewest, says_empty, tell_not_empty};
+use super::lifetimes::{
+    ElementOperation, Elements, Lifetime, begin, elements, end, fewest, says_empty, tell_not_empty,
+};
 use super::nesting::{Nested, is_nested};
 use crate::checker::case::Case;
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::search::model::{Call, Model, judge_as_recorded};
-use crate::util::text::{counted, sentence};
+use crate::search::model::{Call, Model, check_as_recorded};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::budget::Budget;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -30,7 +32,7 @@ pub(crate) const CHECKER: Checker = Checker {
         not been popped.",
     source: "Herlihy and Wing, Linearizability, 1990; Bouajjani, Emmi, Enea and Hamza, On reducing linearizability to \
                  state reachability, 2015",
-    about: About::Claims { is_about, beside: &[] },
+    domain: Domain::Exclusive { applies: is_about, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
@@ -44,9 +46,10 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         return Verdict::new(CHECKER.name)
             .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
-    let verdict =
-        per_key::judge(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, &options.budget));
-    searched(verdict, || judge_as_recorded(CHECKER.name, &Stack::of(case), case, options))
+    let verdict = per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
+        check_one(operations, verdict, &options.budget)
+    });
+    searched(verdict, || check_as_recorded(CHECKER.name, &Stack::of(case), case, options))
 }
 
 /// What the search says, where it has to decide.
@@ -63,20 +66,20 @@ pub(super) fn searched(verdict: Verdict, search: impl FnOnce() -> Verdict) -> Ve
 }
 
 /// Whether a recording is about a stack.
-fn is_about(seen: &Seen<'_>) -> bool {
+fn is_about(seen: &Workload<'_>) -> bool {
     // Most other histories end this at their first record.
     if !seen.recording.client_records().all(|record| deed(&record.f).is_some()) {
         return false;
     }
-    let functions = per_key::functions(seen.recording);
+    let functions = per_key::function_names(seen.recording);
     functions.contains(&"push") && functions.contains(&"pop")
 }
 
-fn deed(f: &str) -> Option<Deed> {
+fn deed(f: &str) -> Option<ElementOperation> {
     match f {
-        "push" => Some(Deed::Insert),
-        "pop" => Some(Deed::Remove),
-        "peek" | "top" => Some(Deed::Look),
+        "push" => Some(ElementOperation::Insert),
+        "pop" => Some(ElementOperation::Remove),
+        "peek" | "top" => Some(ElementOperation::Look),
         _ => None,
     }
 }
@@ -128,9 +131,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget:
 /// Elements that an indeterminate pop must have taken, and by when: they were on top of one that was popped, or in a stack that was empty.
 fn overdue(elements: &Elements<'_, '_>) -> Vec<(u64, usize)> {
     let lives = &elements.lives;
-    let popped: Vec<&Life<'_, '_>> = lives.iter().filter(|life| life.removed.is_some()).collect();
+    let popped: Vec<&Lifetime<'_, '_>> = lives.iter().filter(|life| life.removed.is_some()).collect();
     let left = lives.iter().enumerate().filter(|(_, life)| life.removed.is_none());
-    let out_by = |life: &Life<'_, '_>| {
+    let out_by = |life: &Lifetime<'_, '_>| {
         let (began, ended) = (begin(life.inserted), end(life.inserted));
         let under = popped.iter().filter(|other| end(other.inserted) < began && ended < other.removal.0);
         let empty = elements.found_empty.iter().filter(|pop| ended < begin(pop)).map(|pop| end(pop));
@@ -146,14 +149,14 @@ enum Breach {
     NotNested,
 }
 
-fn nested(life: &Life<'_, '_>) -> Option<Nested> {
+fn nested(life: &Lifetime<'_, '_>) -> Option<Nested> {
     Some(Nested { first: begin(life.inserted), inside: life.inside()?, last: life.removal.1 })
 }
 
 fn breach(elements: &Elements<'_, '_>) -> Option<Breach> {
     if !elements.found_empty.is_empty() {
         let mut cover = Cover::default();
-        elements.lives.iter().filter_map(Life::inside).for_each(|inside| cover.add(inside));
+        elements.lives.iter().filter_map(Lifetime::inside).for_each(|inside| cover.add(inside));
         let is_wrong = |pop: &&RecordedOperation<'_>| cover.first_gap(begin(pop), end(pop)).is_none();
         if let Some(at) = elements.found_empty.iter().position(is_wrong) {
             return Some(Breach::NotEmpty(at));
@@ -191,13 +194,17 @@ fn tell(elements: &Elements<'_, '_>, breach: Breach, mut verdict: Verdict, budge
     }
     for at in &needed {
         let pushed = lives[*at].inserted;
-        verdict.explanation.push(format!("{} pushed {}.", sentence(&per_key::who(pushed)), pushed.argument()));
+        verdict.explanation.push(format!(
+            "{} pushed {}.",
+            capitalized(&per_key::operation_label(pushed)),
+            pushed.argument()
+        ));
     }
     needed.sort_by_cached_key(|at| lives[*at].removal);
     for at in &needed {
         let element = lives[*at].inserted.argument();
         verdict.explanation.push(match lives[*at].removed {
-            Some(pop) => format!("{} popped {element}.", sentence(&per_key::who(pop))),
+            Some(pop) => format!("{} popped {element}.", capitalized(&per_key::operation_label(pop))),
             None => format!("No completed pop returned {element}."),
         });
     }
@@ -234,13 +241,21 @@ impl Model for Stack {
     fn step(&self, stack: &Vec<u32>, call: &Call) -> Option<Vec<u32>> {
         let mut stack = stack.clone();
         match (deed(&call.f), &call.result) {
-            (Some(Deed::Insert), _) => stack.push(self.elements[&call.argument]),
-            (Some(Deed::Remove), None) => drop(stack.pop()),
-            (Some(Deed::Remove), Some(result)) if says_empty(result) => return stack.is_empty().then_some(stack),
-            (Some(Deed::Remove), Some(result)) => return (stack.pop()? == self.elements[result]).then_some(stack),
-            (Some(Deed::Look), Some(result)) if says_empty(result) => return stack.is_empty().then_some(stack),
-            (Some(Deed::Look), Some(result)) => return (*stack.last()? == self.elements[result]).then_some(stack),
-            (Some(Deed::Look) | None, _) => {}
+            (Some(ElementOperation::Insert), _) => stack.push(self.elements[&call.argument]),
+            (Some(ElementOperation::Remove), None) => drop(stack.pop()),
+            (Some(ElementOperation::Remove), Some(result)) if says_empty(result) => {
+                return stack.is_empty().then_some(stack);
+            }
+            (Some(ElementOperation::Remove), Some(result)) => {
+                return (stack.pop()? == self.elements[result]).then_some(stack);
+            }
+            (Some(ElementOperation::Look), Some(result)) if says_empty(result) => {
+                return stack.is_empty().then_some(stack);
+            }
+            (Some(ElementOperation::Look), Some(result)) => {
+                return (*stack.last()? == self.elements[result]).then_some(stack);
+            }
+            (Some(ElementOperation::Look) | None, _) => {}
         }
         Some(stack)
     }

@@ -11,12 +11,12 @@ use std::collections::BTreeMap;
 use super::queue::{self, dequeued};
 use crate::checker::case::Case;
 use crate::checker::vocabulary::Vocabulary;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -26,7 +26,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "total-queue",
     meaning: "Every element whose enqueue was acknowledged is eventually dequeued.",
     source: "Kingsbury, Jepsen: checker/total-queue",
-    about: About::Data(|seen| queue::is_about(seen) && is_drained(seen.recording)),
+    domain: Domain::Data(|seen| queue::is_about(seen) && is_drained(seen.recording)),
     order: TimeOrder::Known { in_sessions: None },
     check,
 };
@@ -38,7 +38,7 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary { depends_on_end: true, ..
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     // If the history never shows an empty queue, the user who chose this model vouches that it was drained.
     let shows_draining = case.recording.as_ref().is_some_and(is_drained);
-    per_key::judge(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, shows_draining))
+    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, shows_draining))
 }
 
 /// Whether the history drains a queue, or finds one empty after its last acknowledged enqueue.
@@ -137,9 +137,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
         verdict.involve(enqueue.index());
         verdict.explanation.push(format!(
             "{} enqueued {element}, and the enqueue was acknowledged.",
-            sentence(&per_key::who(enqueue))
+            capitalized(&per_key::operation_label(enqueue))
         ));
-        let others = per_key::some(lost_ones().map(|(element, _)| *element));
+        let others = per_key::abbreviated_list(lost_ones().map(|(element, _)| *element));
         verdict.explanation.push(format!("Enqueued and never dequeued: {others}."));
     }
     if unexpected > 0 {
@@ -148,7 +148,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
         verdict.violations += unexpected;
         if let Some((element, Element { first: Some(dequeue), .. })) = strange.next() {
             verdict.involve(dequeue.index());
-            let who = sentence(&per_key::who(dequeue));
+            let who = capitalized(&per_key::operation_label(dequeue));
             verdict.explanation.push(format!("{who} dequeued {element}, which no client enqueued."));
         }
     }

@@ -20,11 +20,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{self, counted, sentence};
+use crate::util::text::{self, capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -35,7 +35,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Eventual consistency of a grow-only set or a counter: after the last add, the final read at every \
         node includes every acknowledged add exactly once, and nothing that was never added.",
     source: "Vogels, Eventually Consistent, 2009; Kingsbury, Maelstrom, 2020",
-    about: About::Data(|_| false),
+    domain: Domain::Data(|_| false),
     order: TimeOrder::Needed,
     check,
 };
@@ -45,7 +45,7 @@ const SUMS_MAX: usize = 10_000;
 
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::judge(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
 /// The last read of each node, by its name.
@@ -83,7 +83,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         Some(read) => {
             let reason = format!(
                 "{} read {}, but this model expects a collection of elements or an integer total.",
-                sentence(&per_key::who(read)),
+                capitalized(&per_key::operation_label(read)),
                 read.value()
             );
             verdict.unknown(Reason::Malformed, reason)
@@ -135,27 +135,31 @@ fn judge_set<'o, 'r: 'o>(
         let acknowledged =
             if add.is_ok() { ", and the add was acknowledged" } else { ", and a later read returned it" };
         let node = add.invocation.node.as_ref().map_or_else(String::new, |node| format!(" via {node}"));
-        verdict.explanation.push(format!("{} added {element}{node}{acknowledged}.", sentence(&per_key::who(add))));
+        verdict
+            .explanation
+            .push(format!("{} added {element}{node}{acknowledged}.", capitalized(&per_key::operation_label(add))));
     };
     if let Some(element) = lost.first() {
         verdict.found("lost", lost.len() as u64);
         told(&mut verdict, element);
         verdict.explanation.push(format!(
             "No node has that element in its final read. Lost elements: {}.",
-            per_key::some(lost.iter().copied())
+            per_key::abbreviated_list(lost.iter().copied())
         ));
     }
     if !twice.is_empty() {
         verdict.found("duplicated", twice.len() as u64);
-        verdict
-            .explanation
-            .push(format!("Elements that appear more than once in a node's final read: {}.", per_key::some(twice)));
+        verdict.explanation.push(format!(
+            "Elements that appear more than once in a node's final read: {}.",
+            per_key::abbreviated_list(twice)
+        ));
     }
     if !unexpected.is_empty() {
         verdict.found("unexpected", unexpected.len() as u64);
-        verdict
-            .explanation
-            .push(format!("Elements that appear in a final read but were never added: {}.", per_key::some(unexpected)));
+        verdict.explanation.push(format!(
+            "Elements that appear in a final read but were never added: {}.",
+            per_key::abbreviated_list(unexpected)
+        ));
     }
     verdict.liveness = verdict.kinds.is_empty();
     if let Some(element) = missing.first() {
@@ -175,7 +179,7 @@ fn judge_set<'o, 'r: 'o>(
         for (node, _, held) in &held {
             let lacking: Vec<&Datum> = missing.iter().copied().filter(|element| !held.contains(element)).collect();
             if !lacking.is_empty() {
-                verdict.explanation.push(format!("{node} is missing {}.", per_key::some(lacking)));
+                verdict.explanation.push(format!("{node} is missing {}.", per_key::abbreviated_list(lacking)));
             }
         }
     }
@@ -195,7 +199,11 @@ fn judge_set<'o, 'r: 'o>(
 fn judge_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdict: Verdict) -> Verdict {
     let amount = |add: &RecordedOperation<'_>| add.argument().as_int().map(i128::from);
     if let Some(add) = adds.iter().find(|add| amount(add).is_none()) {
-        let reason = format!("{} added {}, which is not an integer.", sentence(&per_key::who(add)), add.argument());
+        let reason = format!(
+            "{} added {}, which is not an integer.",
+            capitalized(&per_key::operation_label(add)),
+            add.argument()
+        );
         return verdict.unknown(Reason::Malformed, reason);
     }
     let of = |outcome| adds.iter().filter(move |add| add.outcome == outcome).filter_map(|add| amount(add));

@@ -15,12 +15,12 @@ use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -30,7 +30,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "removals",
     meaning: "An added element stays in the set until its removal starts, and never returns after the removal is acknowledged.",
     source: "Shapiro et al., Conflict-free replicated data types, 2011 (observed-remove set)",
-    about: About::Data(is_about),
+    domain: Domain::Data(is_about),
     order: TimeOrder::Needed,
     check,
 };
@@ -45,13 +45,13 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary {
     ])
 };
 
-pub(crate) fn is_about(seen: &Seen<'_>) -> bool {
+pub(crate) fn is_about(seen: &Workload<'_>) -> bool {
     seen.has("add") && seen.has("remove")
 }
 
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::judge(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
 /// What is known of an element.
@@ -167,15 +167,15 @@ fn tell(
             Outcome::Info => "",
         };
         verdict.involve(add.index());
-        verdict.explanation.push(format!("{} added {element}{how}.", sentence(&per_key::who(add))));
+        verdict.explanation.push(format!("{} added {element}{how}.", capitalized(&per_key::operation_label(add))));
     }
     if let Some(removal) = known.and_then(|known| known.removed).filter(|_| wrong == Wrong::Resurrected) {
         verdict.involve(removal.index());
-        let who = sentence(&per_key::who(removal));
+        let who = capitalized(&per_key::operation_label(removal));
         verdict.explanation.push(format!("{who} removed the element, and the removal was acknowledged."));
     }
     verdict.involve(read.index());
-    let who = sentence(&per_key::who(read));
+    let who = capitalized(&per_key::operation_label(read));
     verdict.explanation.push(match wrong {
         Wrong::Resurrected => format!("{who} read the element after the removal."),
         Wrong::Lost => format!("{who} did not see the element, although no client had started to remove it."),

@@ -15,12 +15,12 @@ use crate::checker::case::Case;
 use crate::checker::read_results::{is_final_read, is_read, is_write};
 use crate::checker::shape::{Shape, is_composite};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
-use crate::checker::workload::Seen;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::workload::Workload;
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -30,7 +30,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "set",
     meaning: "The final read of a set contains every element whose add was acknowledged, and only elements that may have been added.",
     source: "Kingsbury, Jepsen: checker/set",
-    about: About::Data(is_about),
+    domain: Domain::Data(is_about),
     order: TimeOrder::Needed,
     check,
 };
@@ -88,7 +88,7 @@ pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflic
 }
 
 /// Whether elements are added to what is read as a whole, or written one by one.
-pub(crate) fn is_about(seen: &Seen<'_>) -> bool {
+pub(crate) fn is_about(seen: &Workload<'_>) -> bool {
     if seen.has("add") || seen.has("broadcast") {
         // Nothing here knows of removals.
         return !removals::is_about(seen) && !seen.adds_numbers();
@@ -98,7 +98,7 @@ pub(crate) fn is_about(seen: &Seen<'_>) -> bool {
 
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::judge(CHECKER.name, case, check_one)
+    per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
 /// Whether an operation adds an element: in a workload of single writes whose reads return all of them, a write does.
@@ -127,7 +127,7 @@ fn check_one(operations: &[RecordedOperation<'_>], verdict: Verdict) -> Verdict 
 }
 
 fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>, mut verdict: Verdict) -> Verdict {
-    let reader = format!("The final read, by {},", per_key::who(read));
+    let reader = format!("The final read, by {},", per_key::operation_label(read));
     let Some(elements) = read.value().items() else {
         let reason = format!("{reader} returned {} instead of the elements of the set.", read.value());
         return verdict.unknown(Reason::Malformed, reason);
@@ -170,23 +170,25 @@ fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>
     if let Some((element, add)) = lost.first() {
         verdict.found("lost", lost.len() as u64);
         verdict.involve(add.index());
-        verdict
-            .explanation
-            .push(format!("{} added {element}, and the add was acknowledged.", sentence(&per_key::who(add))));
-        let elements = per_key::some(lost.iter().map(|(element, _)| **element));
+        verdict.explanation.push(format!(
+            "{} added {element}, and the add was acknowledged.",
+            capitalized(&per_key::operation_label(add))
+        ));
+        let elements = per_key::abbreviated_list(lost.iter().map(|(element, _)| **element));
         problems.push(format!("is missing {elements} (acknowledged before the read started)"));
     }
     if !unexpected.is_empty() {
         verdict.found("unexpected", unexpected.len() as u64);
-        problems.push(format!("contains {}, which no client added", per_key::some(unexpected)));
+        problems.push(format!("contains {}, which no client added", per_key::abbreviated_list(unexpected)));
     }
     if let Some((element, add)) = revived.first() {
         verdict.found("revived", revived.len() as u64);
         verdict.involve(add.index());
-        verdict
-            .explanation
-            .push(format!("{} tried to add {element}, and the add failed.", sentence(&per_key::who(add))));
-        let elements = per_key::some(revived.iter().map(|(element, _)| **element));
+        verdict.explanation.push(format!(
+            "{} tried to add {element}, and the add failed.",
+            capitalized(&per_key::operation_label(add))
+        ));
+        let elements = per_key::abbreviated_list(revived.iter().map(|(element, _)| **element));
         problems.push(format!("contains {elements}, which only failed operations added"));
     }
     verdict.involve(read.index());

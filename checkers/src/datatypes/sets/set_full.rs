@@ -15,12 +15,12 @@ use std::collections::BTreeMap;
 use super::set::{self, is_add};
 use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
-use crate::checker::{About, Checker, TimeOrder, per_key};
+use crate::checker::{Checker, Domain, TimeOrder, per_key};
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::format::Format;
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -30,7 +30,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "set-full",
     meaning: "Once an element is known to be in a set, it is never lost or duplicated.",
     source: "Kingsbury, Jepsen: checker/set-full",
-    about: About::Data(set::is_about),
+    domain: Domain::Data(set::is_about),
     order: TimeOrder::Needed,
     check,
 };
@@ -43,7 +43,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         linearizable: options.data.set_linearizable,
         only_added: options.data.set_full_unexpected.unwrap_or(!is_of_jepsen),
     };
-    per_key::judge(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, expects))
+    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, expects))
 }
 
 /// What is expected beside the model itself.
@@ -174,8 +174,8 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
         }
         unexpected.clear();
     }
-    per_key::distribution(&mut verdict, "stable_latency", stable_latencies);
-    per_key::distribution(&mut verdict, "lost_latency", lost_latencies);
+    per_key::record_distribution(&mut verdict, "stable_latency", stable_latencies);
+    per_key::record_distribution(&mut verdict, "lost_latency", lost_latencies);
 
     let told = |verdict: &mut Verdict, at: usize| {
         let state = &states[at];
@@ -183,19 +183,23 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
         if let Some(add) = state.add {
             let acknowledged = if add.is_ok() { ", and the add was acknowledged" } else { "" };
             verdict.involve(add.index());
-            verdict.explanation.push(format!("{} added {}{acknowledged}.", sentence(&per_key::who(add)), values[at]));
+            verdict.explanation.push(format!(
+                "{} added {}{acknowledged}.",
+                capitalized(&per_key::operation_label(add)),
+                values[at]
+            ));
         }
         if let Some(present) = state.last_present {
             verdict.involve(present.index());
-            verdict.explanation.push(format!("{} read the element.", sentence(&per_key::who(present))));
+            verdict.explanation.push(format!("{} read the element.", capitalized(&per_key::operation_label(present))));
         }
         verdict.involve(absent.index());
         verdict.explanation.push(format!(
             "{} did not see the element, although it was known to be in the set.",
-            sentence(&per_key::who(absent))
+            capitalized(&per_key::operation_label(absent))
         ));
     };
-    let elements_of = |these: &[usize]| per_key::some(these.iter().map(|at| values[*at]));
+    let elements_of = |these: &[usize]| per_key::abbreviated_list(these.iter().map(|at| values[*at]));
     verdict.violations = (lost.len() + duplicated.len() + unexpected.len()) as u64;
     verdict.violations += if linearizable { stale.len() as u64 } else { 0 };
     if let Some(first) = lost.first() {
@@ -206,17 +210,17 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
     if let Some((element, (read, times))) = duplicated.first_key_value() {
         verdict.found("duplicated", duplicated.len() as u64);
         verdict.involve(read.index());
-        let others = per_key::some(duplicated.keys().copied());
+        let others = per_key::abbreviated_list(duplicated.keys().copied());
         verdict.explanation.push(format!(
             "{} saw {element} {times} times in one read. Duplicated elements: {others}.",
-            sentence(&per_key::who(read))
+            capitalized(&per_key::operation_label(read))
         ));
     }
     if let Some((element, read)) = unexpected.first_key_value() {
         verdict.found("unexpected", unexpected.len() as u64);
         verdict.involve(read.index());
-        let others = per_key::some(unexpected.keys().copied());
-        let reader = sentence(&per_key::who(read));
+        let others = per_key::abbreviated_list(unexpected.keys().copied());
+        let reader = capitalized(&per_key::operation_label(read));
         verdict
             .explanation
             .push(format!("{reader} read {element}, which no client added. Unexpected elements: {others}."));
@@ -228,7 +232,8 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
         verdict.found("revived", revived.len() as u64);
         verdict.involve(add.index());
         verdict.involve(read.index());
-        let (adder, reader, element) = (sentence(&per_key::who(add)), sentence(&per_key::who(read)), add.argument());
+        let (adder, reader, element) =
+            (capitalized(&per_key::operation_label(add)), capitalized(&per_key::operation_label(read)), add.argument());
         verdict.explanation.push(format!("{adder} tried to add {element}, and the add failed."));
         verdict.explanation.push(format!("{reader} read {element} anyway."));
     }

@@ -21,7 +21,7 @@ use crate::history::event::EventType;
 use crate::history::nil_reads;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::interpretation::NilReads;
-use crate::history::recording::keyed::Pairs;
+use crate::history::recording::keyed::KeyedDetector;
 use crate::history::recording::{Record, Recording};
 
 /// A form to write.
@@ -103,18 +103,18 @@ struct Layout {
 }
 
 fn hints(recording: &Recording) -> Hints {
-    let has_nil_reads = recording.records.iter().any(nil_reads::is_of_nil);
+    let has_nil_reads = recording.records.iter().any(nil_reads::is_nil_read);
     Hints {
         sessions_only: recording.no_real_time,
         tied: recording.reading.tied,
         unkeyed: recording.looks_keyed(),
-        nil_reads_unknown: has_nil_reads && nil_reads::by_format(recording) == NilReads::Unknown,
+        nil_reads_unknown: has_nil_reads && nil_reads::default_for_recording(recording) == NilReads::Unknown,
     }
 }
 
 /// Whether a reader would recognize the pairs and split them back into the same keys and values.
 fn can_pair_keys(recording: &Recording) -> bool {
-    let mut pairs = Pairs::default();
+    let mut pairs = KeyedDetector::default();
     let is_pair = |record: &Record| match &record.key {
         Some(key) => {
             let value = Datum::List(vec![key.clone(), record.value.clone()]);

@@ -13,9 +13,9 @@ use super::metadata::Hints;
 use super::options::Settings;
 use super::scan::{Scan, Sink};
 use super::schema::mapping::{Layout, Use};
-use crate::checker::ignorable::{HARMLESS, is_harmless};
+use crate::checker::ignorable::{IGNORABLE, is_ignorable};
 use crate::checker::per_key;
-use crate::checker::vocabulary::{Problem, Unfit};
+use crate::checker::vocabulary::{Mismatch, Problem};
 use crate::history::event::EventType;
 use crate::history::jsonl::cut_off_warning;
 use crate::history::recording::clients::ByProcess;
@@ -23,7 +23,7 @@ use crate::history::recording::datum::Datum;
 use crate::history::recording::format::Format;
 use crate::history::recording::{Record, Recording};
 use crate::selection::applicable;
-use crate::util::text::{counted, sentence};
+use crate::util::text::{capitalized, counted};
 
 /// The memory that checking needs for each byte that the records take.
 const CHECKING_FACTOR: u64 = 2;
@@ -326,16 +326,16 @@ pub struct Streamed {
 
 /// Returns a note for each function that is skipped because of its name.
 fn skipped_function_notes(recording: &Recording) -> Vec<String> {
-    let mut names = per_key::functions(recording);
-    names.retain(|name| HARMLESS.contains(name));
+    let mut names = per_key::function_names(recording);
+    names.retain(|name| IGNORABLE.contains(name));
     if names.is_empty() || applicable::is_claimed(recording) {
         return Vec::new();
     }
     let operations = recording.operations().unwrap_or_default().all;
     let note = |name: &str| {
-        let mut skipped = operations.iter().filter(|operation| operation.f() == name && is_harmless(operation));
-        let first = Unfit { operation: *skipped.next()?, problem: Problem::Function };
-        let (place, count) = (sentence(&first.place()), counted(1 + skipped.count() as u64, "operation"));
+        let mut skipped = operations.iter().filter(|operation| operation.f() == name && is_ignorable(operation));
+        let first = Mismatch { operation: *skipped.next()?, problem: Problem::Function };
+        let (place, count) = (capitalized(&first.place()), counted(1 + skipped.count() as u64, "operation"));
         Some(format!("{place}: `{name}` ({count}) is skipped, because its name says that it does not affect the data."))
     };
     names.into_iter().filter_map(note).collect()

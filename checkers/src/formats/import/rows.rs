@@ -6,7 +6,7 @@ use super::fields::row::{Fields, Row};
 use super::options::Settings;
 use super::schema::audit::{self, Audit, Context};
 use super::schema::clock::Clock;
-use super::schema::conventions::Habits;
+use super::schema::conventions::Conventions;
 use super::schema::decode::{Decoded, Decoder};
 use super::schema::flatten::Nesting;
 use super::schema::mapping::{Layout, Mapping, Use};
@@ -206,7 +206,7 @@ impl Rows {
             },
             audit: Audit::default(),
             is_textual,
-            habits: Habits::of(&sample, &mapping),
+            habits: Conventions::of(&sample, &mapping),
             used: vec![false; fields.all.len()],
             hints: None,
             has_operation_codes: false,

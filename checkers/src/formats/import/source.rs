@@ -34,7 +34,7 @@ pub(crate) enum Stop {
 pub(crate) type Parsed<T> = Result<T, Stop>;
 
 /// A mistake at a place of the window.
-pub(crate) fn wrong<T>(at: usize, problem: impl Into<String>) -> Parsed<T> {
+pub(crate) fn syntax_error<T>(at: usize, problem: impl Into<String>) -> Parsed<T> {
     Err(Stop::Wrong { at, problem: problem.into() })
 }
 

@@ -14,7 +14,7 @@ use crate::history::event::EventType;
 const SMALL: u64 = 4096;
 
 /// Clients whose process has no such number get one from here on, and so do processes with larger ones.
-pub(crate) const CODED: u64 = 1 << 61;
+pub(crate) const SYNTHETIC_PROCESS_BASE: u64 = 1 << 61;
 
 /// Names of clients.
 #[derive(Clone, Debug, Default)]
@@ -38,14 +38,14 @@ impl Clients {
 /// The clients among the processes of some records. Names are looked at when the first one is asked for: most histories have
 /// none.
 #[derive(Debug)]
-pub(crate) struct ClientsOf<'r> {
+pub(crate) struct LazyClients<'r> {
     records: &'r [Record],
     names: OnceCell<Clients>,
 }
 
-impl<'r> ClientsOf<'r> {
-    pub(crate) fn new(records: &'r [Record]) -> ClientsOf<'r> {
-        ClientsOf { records, names: OnceCell::new() }
+impl<'r> LazyClients<'r> {
+    pub(crate) fn new(records: &'r [Record]) -> LazyClients<'r> {
+        LazyClients { records, names: OnceCell::new() }
     }
 
     /// As [`Clients::has`].

@@ -17,7 +17,7 @@ use crate::history::event::EventType;
 
 /// What the client records of a history say about that, one after the other.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Pairs {
+pub(crate) struct KeyedDetector {
     /// Something can't be of a keyed history.
     others: bool,
     /// There was an invocation.
@@ -41,7 +41,7 @@ fn is_cas(f: &str) -> bool {
     matches!(f, "cas" | "compare-and-set")
 }
 
-impl Pairs {
+impl KeyedDetector {
     /// Takes the next record of a client; false: whatever follows, the history is not keyed.
     pub(crate) fn see(&mut self, record: &Record) -> bool {
         self.others |= record.key.is_some();
@@ -153,7 +153,7 @@ impl Recording {
     /// Takes pairs of a key and a value apart if `keyed` says so, or, where it says nothing, if they look like it. Notes say what
     /// was done.
     pub fn take_keys(&mut self, keyed: Option<bool>) {
-        let mut pairs = Pairs::default();
+        let mut pairs = KeyedDetector::default();
         let keyed = keyed.unwrap_or_else(|| {
             // Most histories that are not keyed say so in their first records.
             let all = self.client_records().all(|record| pairs.see(record));

@@ -21,9 +21,9 @@ mod time_bounds;
 mod versioned;
 
 use super::event::{EventType, OpIndex};
-use clients::{Clients, ClientsOf};
+use clients::{Clients, LazyClients};
 use format::Format;
-use keyed::Pairs;
+use keyed::KeyedDetector;
 
 pub use datum::{Datum, Text};
 pub use interpretation::Reading;
@@ -159,7 +159,7 @@ impl Recording {
 
     /// Records of clients.
     pub fn client_records(&self) -> impl Iterator<Item = &Record> {
-        let clients = ClientsOf::new(&self.records);
+        let clients = LazyClients::new(&self.records);
         self.records.iter().filter(move |record| clients.has(&record.process))
     }
 
@@ -189,7 +189,7 @@ impl Recording {
     /// Whether client values are pairs `[key value]`, as Jepsen's independent tests write them: by all that is asked for and
     /// returned. Pairs alone are no proof: compare-and-set has pairs too.
     pub fn looks_keyed(&self) -> bool {
-        let mut pairs = Pairs::default();
+        let mut pairs = KeyedDetector::default();
         // Most histories that are not keyed say so in their first records.
         self.client_records().all(|record| pairs.see(record)) && pairs.are_keyed()
     }

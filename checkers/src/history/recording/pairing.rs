@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use thiserror::Error;
 
 use super::anonymous::{Ends, Unnamed};
-use super::clients::{ByProcess, CODED, ClientsOf};
+use super::clients::{ByProcess, LazyClients, SYNTHETIC_PROCESS_BASE};
 use super::datum::{Datum, Text};
 use super::interpretation::Bound;
 use super::{Process, Record, Recording, known_outcomes, time_bounds};
@@ -54,7 +54,7 @@ pub struct Operations<'r> {
     /// What was assumed, in sentences.
     pub notes: Vec<String>,
     /// Line of the first completion that may belong to another invocation, which began at another moment.
-    pub(crate) unsure: Option<u32>,
+    pub(crate) ambiguous_line: Option<u32>,
 }
 
 impl<'r> RecordedOperation<'r> {
@@ -73,7 +73,7 @@ impl<'r> RecordedOperation<'r> {
     pub(crate) fn client(&self) -> ProcessId {
         match (self.code, &self.invocation.process) {
             (0, Process::Client(number)) => ProcessId(*number),
-            (code, _) => ProcessId(CODED + u64::from(code)),
+            (code, _) => ProcessId(SYNTHETIC_PROCESS_BASE + u64::from(code)),
         }
     }
 
@@ -249,7 +249,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
     let records = recording.records.as_slice();
     assert!(u32::try_from(records.len()).is_ok(), "a recording of 2^32 records or more is not supported");
     let mut pairing = Pairing { all: Vec::with_capacity(records.len() / 2 + 1), ..Pairing::default() };
-    let clients = ClientsOf::new(records);
+    let clients = LazyClients::new(records);
     let mut states: ByProcess<'_, State> = ByProcess::default();
     let mut unnamed = Unnamed::default();
     let mut open_by_index = BTreeMap::new();
@@ -266,7 +266,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
             }
             continue;
         };
-        if state.code == 0 && !matches!(record.process, Process::Client(number) if number < CODED) {
+        if state.code == 0 && !matches!(record.process, Process::Client(number) if number < SYNTHETIC_PROCESS_BASE) {
             state.code = pairing.code();
         }
         if record.kind == EventType::Invoke {
@@ -310,7 +310,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
         all.sort_by_cached_key(|operation| operation.began);
     }
     let not_begun = if recording.no_real_time { 0 } else { not_begun };
-    Ok(Operations { notes: notes(&all, reused, not_begun), all, unsure })
+    Ok(Operations { notes: notes(&all, reused, not_begun), all, ambiguous_line: unsure })
 }
 
 /// `a read`, `an add`.

@@ -13,7 +13,7 @@ use crate::history::jsonl::{self, LINE_BYTES_MAX, Line, ReadError, malformed, pa
 
 /// What an event says.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Said<'a> {
+pub(crate) struct RegisterEvent<'a> {
     pub(crate) index: u64,
     /// Nanoseconds.
     pub(crate) time: u64,
@@ -33,7 +33,7 @@ pub(crate) trait Events {
     ///
     /// # Errors
     /// The first thing that is wrong in the file, or what `sink` refuses.
-    fn read(&mut self, sink: impl FnMut(&Said<'_>) -> Result<(), String>) -> Result<Vec<String>, Self::Error>;
+    fn read(&mut self, sink: impl FnMut(&RegisterEvent<'_>) -> Result<(), String>) -> Result<Vec<String>, Self::Error>;
 
     /// What its times mean.
     fn clock(&self) -> Clock {
@@ -57,14 +57,14 @@ pub(crate) struct Lines<R>(pub(crate) R);
 impl<R: BufRead> Events for Lines<R> {
     type Error = ReadError;
 
-    fn read(&mut self, sink: impl FnMut(&Said<'_>) -> Result<(), String>) -> Result<Vec<String>, ReadError> {
+    fn read(&mut self, sink: impl FnMut(&RegisterEvent<'_>) -> Result<(), String>) -> Result<Vec<String>, ReadError> {
         read_events(&mut self.0, sink)
     }
 }
 
 /// An operation under way.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Begun {
+pub(crate) struct PendingOperation {
     pub(crate) index: OpIndex,
     pub(crate) invoked: u64,
     /// What it writes.
@@ -92,7 +92,7 @@ pub(crate) struct Processes {
     /// A process may go on after an indeterminate operation, as a new session.
     go_on: bool,
     /// Operations under way, and places for more.
-    open: Vec<Option<Begun>>,
+    open: Vec<Option<PendingOperation>>,
     free: Vec<u32>,
 }
 
@@ -103,7 +103,7 @@ impl Processes {
     }
 
     /// Operations under way.
-    pub(crate) fn open(&self) -> impl Iterator<Item = &Begun> {
+    pub(crate) fn open(&self) -> impl Iterator<Item = &PendingOperation> {
         self.open.iter().flatten()
     }
 
@@ -123,8 +123,13 @@ impl Processes {
     }
 
     /// An operation begins: its session, and what it is.
-    pub(crate) fn begin(&mut self, event: &Said<'_>, key: u32, token: u32) -> Result<(u32, Begun), String> {
-        let Said { process, time, f, value, .. } = *event;
+    pub(crate) fn begin(
+        &mut self,
+        event: &RegisterEvent<'_>,
+        key: u32,
+        token: u32,
+    ) -> Result<(u32, PendingOperation), String> {
+        let RegisterEvent { process, time, f, value, .. } = *event;
         if !f.is_of_register() {
             return Err(format!("`{}` is not a register operation: expected read, write or delete", f.as_str()));
         }
@@ -159,7 +164,7 @@ impl Processes {
         }
         // What a reader expects is not what it read.
         let value = value.filter(|_| f == Function::Write);
-        let begun = Begun { index: OpIndex(event.index), invoked: time, value, key, token, f };
+        let begun = PendingOperation { index: OpIndex(event.index), invoked: time, value, key, token, f };
         let at = self.free.pop().unwrap_or_else(|| {
             self.open.push(None);
             self.open.len() as u32 - 1
@@ -170,8 +175,8 @@ impl Processes {
     }
 
     /// An operation ends: its session, and what it was.
-    pub(crate) fn end(&mut self, event: &Said<'_>, key: u32) -> Result<(u32, Begun), String> {
-        let Said { process, time, f, value, .. } = *event;
+    pub(crate) fn end(&mut self, event: &RegisterEvent<'_>, key: u32) -> Result<(u32, PendingOperation), String> {
+        let RegisterEvent { process, time, f, value, .. } = *event;
         let session = self.session_of(process);
         let kind = event.kind.as_str();
         let State::Busy(at) = self.states[session as usize] else {
@@ -218,11 +223,11 @@ impl Processes {
 /// The first line that is no event, or what `sink` refuses, with what was expected.
 pub(crate) fn read_events(
     mut reader: impl BufRead,
-    mut sink: impl FnMut(&Said<'_>) -> Result<(), String>,
+    mut sink: impl FnMut(&RegisterEvent<'_>) -> Result<(), String>,
 ) -> Result<Vec<String>, ReadError> {
     let mut events = 0_u64;
     let mut line = 1;
-    let mut take = |said: &Said<'_>, line: u64| {
+    let mut take = |said: &RegisterEvent<'_>, line: u64| {
         let (index, is_misplaced) = (said.index, said.index != events);
         let taken = if is_misplaced { Err(out_of_order(events)) } else { sink(said) };
         events += 1;
@@ -241,7 +246,7 @@ pub(crate) fn read_events(
             && let Some(after) = after.strip_prefix(b"\n")
         {
             let Line { index, time, kind, process, f, key, value, .. } = event;
-            take(&Said { index, time, kind, process, f, key, value }, line)?;
+            take(&RegisterEvent { index, time, kind, process, f, key, value }, line)?;
             line += 1;
             rest = after;
         }
@@ -273,7 +278,7 @@ pub(crate) fn read_events(
             Err(error) => return Err(malformed(line, &error)),
         };
         let Event { index, time, kind, process, f, key, value, .. } = event;
-        take(&Said { index, time, kind, process, f, key: &key, value }, line)?;
+        take(&RegisterEvent { index, time, kind, process, f, key: &key, value }, line)?;
         line += 1;
     }
     Ok(notes)

@@ -38,7 +38,7 @@ pub(crate) fn register_function(f: &str) -> Option<Function> {
 }
 
 /// What is said with a verdict on registers that began as 0.
-pub(crate) const ZERO_AT_FIRST: &str = "Each register held 0 before its first write.";
+pub(crate) const INITIAL_ZERO_ASSUMPTION: &str = "Each register held 0 before its first write.";
 
 /// Whether registers begin as 0 instead of nil, as systems under test often do: 0 was read, and nil never.
 pub(crate) fn begins_as_zero(recording: &Recording) -> bool {

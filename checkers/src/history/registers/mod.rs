@@ -16,7 +16,7 @@ use crate::util::hash::Interner;
 pub const OPEN: u64 = u64::MAX;
 
 /// With the number of a session: the process, in a history with names, of a session whose process had another one before.
-pub(crate) const SESSIONS: u64 = 1 << 62;
+pub(crate) const SESSION_PROCESS_BASE: u64 = 1 << 62;
 /// In a [`History`], which has only numbers, the values that are text are numbered from here on.
 pub(crate) const TEXT_VALUES: u64 = 1_234_000_000_000_000_000;
 /// The digits with which all those numbers start.

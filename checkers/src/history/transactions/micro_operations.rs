@@ -2,13 +2,13 @@
 
 use crate::history::recording::datum::Datum;
 
-pub(crate) fn list(value: &Datum) -> &[Datum] {
+pub(crate) fn list_items(value: &Datum) -> &[Datum] {
     value.untagged().as_list().unwrap_or_default()
 }
 
 /// Whether a value is a list that contains a micro-operation, in any form that is understood here.
 pub(crate) fn has_micro_operations(value: &Datum) -> bool {
-    list(value).iter().any(|micro| function(micro).is_some())
+    list_items(value).iter().any(|micro| parse_micro_operation(micro).is_some())
 }
 
 #[derive(Clone, Copy)]
@@ -27,7 +27,7 @@ const FUNCTIONS: [(&str, Function); 5] = [
     ("write", Function::Write),
 ];
 
-pub(crate) fn function(micro: &Datum) -> Option<(Function, &Datum, &Datum)> {
+pub(crate) fn parse_micro_operation(micro: &Datum) -> Option<(Function, &Datum, &Datum)> {
     let (f, key, value) = match micro.untagged() {
         Datum::List(items) => match items.as_slice() {
             [f, key, value] => (f, key, value),

@@ -14,7 +14,7 @@ use crate::history::event::{OpIndex, Outcome, ProcessId};
 const MILLISECOND: u64 = 1_000_000;
 
 /// Whether a line of a case is about transactions.
-pub(crate) fn is_ours(line: &str) -> bool {
+pub(crate) fn is_transaction_line(line: &str) -> bool {
     let code = line.split('#').next().unwrap_or_default();
     let mut words = code.split_ascii_whitespace();
     let (first, second) = (words.next(), words.next());

@@ -23,20 +23,20 @@ use std::collections::BTreeSet;
 
 use super::sequential;
 use crate::checker::case::Case;
-use crate::checker::guarantee::{Promise, SessionPromise};
+use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::read_results::is_read;
 use crate::checker::shape::{Shape, is_acknowledgement, is_composite};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::history::by_key::by_key;
 use crate::history::event::{Function, History};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::registers::from_recording::{begins_as_zero, register_function};
-use crate::registers::versions::check;
+use crate::registers::versions::check::check_guarantee;
 use crate::registers::versions::deletes::are_explained;
 use crate::registers::versions::graph::VersionGraph;
-use crate::search::check::{confirm, judge_equal_values, judge_recording};
+use crate::search::check::{check_duplicate_writes, check_recording, confirm_by_search};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -46,10 +46,10 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "linearizable",
     meaning: "Each register behaves like a single copy: every operation takes effect at one instant between its start and its end.",
     source: "Herlihy and Wing, 1990; Gibbons and Korach, Testing shared memories, 1997 (known reads-from)",
-    about: About::Registers(OfRegisters {
-        promise: Some(PROMISE),
+    domain: Domain::Registers(RegisterProperties {
+        guarantee: Some(GUARANTEE),
         one_pass: Some(|seen| seen.in_time),
-        ..OfRegisters::BY_KEY
+        ..RegisterProperties::BY_KEY
     }),
     order: TimeOrder::Known { in_sessions: Some(sequential::CHECKER.name) },
     check,
@@ -115,7 +115,7 @@ fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
     operations.iter().enumerate().filter(|(_, it)| conflicts(it)).map(|(at, _)| (at, clause)).collect()
 }
 
-const PROMISE: Promise = Promise { session: SessionPromise::Everything, real_time: true };
+const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Everything, real_time: true };
 
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
@@ -131,18 +131,18 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         // themselves, and have to be checked.
         let has_versions = recording.records.iter().any(|record| record.version.is_some());
         return match case.named_history() {
-            Ok(history) if !has_versions && by_key(&history).iter().all(|key| key.doubled.is_none()) => {
+            Ok(history) if !has_versions && by_key(&history).iter().all(|key| key.duplicate.is_none()) => {
                 let case = Case { history: history.into_owned(), ..Case::default() };
-                let verdict = check::judge(CHECKER.name, PROMISE, &case, options);
+                let verdict = check_guarantee(CHECKER.name, GUARANTEE, &case, options);
                 if verdict.judgement == Judgement::Violated && begins_as_zero(recording) {
                     // The 0 that was there at first may be read beside one that was written.
-                    judge_recording(CHECKER.name, recording, options).unwrap_or(verdict)
+                    check_recording(CHECKER.name, recording, options).unwrap_or(verdict)
                 } else if verdict.judgement == Judgement::Violated {
                     verdict
                 } else {
                     let verdict = with_deletes(&case.history, options, verdict);
                     // A read after the first write could have been stale, too, though no version had replaced another.
-                    let by_operations = || judge_recording(CHECKER.name, recording, options).ok();
+                    let by_operations = || check_recording(CHECKER.name, recording, options).ok();
                     let holds = |found: &Verdict| found.judgement == Judgement::Holds;
                     match verdict.judgement {
                         Judgement::Unknown => by_operations().filter(holds).unwrap_or(verdict),
@@ -150,7 +150,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
                     }
                 }
             }
-            _ => judge_recording(CHECKER.name, recording, options).unwrap_or_else(|reason| {
+            _ => check_recording(CHECKER.name, recording, options).unwrap_or_else(|reason| {
                 let reason = format!("The history does not consist of register or append operations: {reason}.");
                 Verdict::new(CHECKER.name).unknown(Reason::NotApplicable, reason)
             }),
@@ -160,19 +160,19 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         && case.history.operations.is_empty()
         && case.faults.is_empty()
     {
-        let verdict = check::judge(CHECKER.name, PROMISE, case, options);
+        let verdict = check_guarantee(CHECKER.name, GUARANTEE, case, options);
         let is_deleted = || registers.ops.iter().any(|op| op.f == Function::Delete && op.is_change());
         if verdict.judgement == Judgement::Holds && !is_deleted() {
             return verdict;
         }
     }
     let Ok(history) = case.named_history() else {
-        return check::judge(CHECKER.name, PROMISE, case, options);
+        return check_guarantee(CHECKER.name, GUARANTEE, case, options);
     };
     let doubled: BTreeSet<String> =
-        by_key(&history).iter().filter(|key| key.doubled.is_some()).map(|key| key.key.to_owned()).collect();
+        by_key(&history).iter().filter(|key| key.duplicate.is_some()).map(|key| key.key.to_owned()).collect();
     if doubled.is_empty() {
-        let verdict = check::judge(CHECKER.name, PROMISE, case, options);
+        let verdict = check_guarantee(CHECKER.name, GUARANTEE, case, options);
         return if verdict.judgement == Judgement::Violated {
             verdict
         } else {
@@ -183,7 +183,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     unique.operations.retain(|operation| !doubled.contains(&operation.key));
     equal.operations.retain(|operation| doubled.contains(&operation.key));
     let case = Case { history: unique, faults: case.faults.clone(), ..Case::default() };
-    let fast = check::judge(CHECKER.name, PROMISE, &case, options);
+    let fast = check_guarantee(CHECKER.name, GUARANTEE, &case, options);
     if fast.judgement == Judgement::Violated {
         return fast;
     }
@@ -191,7 +191,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if fast.judgement == Judgement::Violated {
         return fast;
     }
-    judge_equal_values(&equal, options, fast)
+    check_duplicate_writes(&equal, options, fast)
 }
 
 /// The verdict on a history whose versions show no violation, after the operations on keys of which `null` may have been
@@ -206,7 +206,7 @@ fn with_deletes(history: &History, options: &CheckOptions, verdict: Verdict) -> 
         };
         first.is_some()
             && key.reads.iter().any(may_be_of_one)
-            && !are_explained(&VersionGraph::new(key, PROMISE, true), PROMISE, true)
+            && !are_explained(&VersionGraph::new(key, GUARANTEE, true), GUARANTEE, true)
     });
     let unsure: BTreeSet<&str> = unsure.map(|key| key.key).collect();
     if unsure.is_empty() {
@@ -214,5 +214,5 @@ fn with_deletes(history: &History, options: &CheckOptions, verdict: Verdict) -> 
     }
     let of_them = history.operations.iter().filter(|operation| unsure.contains(operation.key.as_str()));
     let of_them = History { operations: of_them.cloned().collect(), has_collections: false, notes: Vec::new() };
-    confirm(&of_them, options, verdict)
+    confirm_by_search(&of_them, options, verdict)
 }

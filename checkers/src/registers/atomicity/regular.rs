@@ -5,8 +5,8 @@
 //! is still being written. Times that touch count as overlapping. Equal values are allowed.
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
-use crate::registers::intervals::{Promise, judge};
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::registers::intervals::{Guarantee, check_intervals};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -16,7 +16,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Regular register: a read returns the value of a concurrent write, or a value that had not been \
         overwritten when the read began.",
     source: "Lamport, On interprocess communication, 1986; Shao et al., Multiwriter consistency conditions, 2011",
-    about: About::Registers(OfRegisters::BY_KEY),
+    domain: Domain::Registers(RegisterProperties::BY_KEY),
     order: TimeOrder::Known { in_sessions: None },
     check,
 };
@@ -24,7 +24,7 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
-        Ok(registers) => judge(CHECKER.name, Promise::Regular, &registers, options),
+        Ok(registers) => check_intervals(CHECKER.name, Guarantee::Regular, &registers, options),
         Err(unknown) => unknown.verdict(CHECKER.name),
     }
 }

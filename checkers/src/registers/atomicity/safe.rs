@@ -5,8 +5,8 @@
 //! allowed.
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
-use crate::registers::intervals::{Promise, judge};
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::registers::intervals::{Guarantee, check_intervals};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -16,7 +16,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Safe register: a read that overlaps no write returns a value that had not been overwritten when \
         the read began. A read that overlaps a write may return anything.",
     source: "Lamport, On interprocess communication, 1986",
-    about: About::Registers(OfRegisters::BY_KEY),
+    domain: Domain::Registers(RegisterProperties::BY_KEY),
     order: TimeOrder::Known { in_sessions: None },
     check,
 };
@@ -24,7 +24,7 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
-        Ok(registers) => judge(CHECKER.name, Promise::Safe, &registers, options),
+        Ok(registers) => check_intervals(CHECKER.name, Guarantee::Safe, &registers, options),
         Err(unknown) => unknown.verdict(CHECKER.name),
     }
 }

@@ -6,9 +6,9 @@
 //! that, and is not judged.
 
 use crate::checker::case::Case;
-use crate::checker::guarantee::{Promise, SessionPromise};
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
-use crate::registers::versions::check;
+use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -18,19 +18,19 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Per-key sequential consistency: the operations on each key have a total order that respects the \
         order of every session, in which each read returns the latest write. Real time is ignored.",
     source: "Lamport, How to make a multiprocessor computer that correctly executes multiprocess programs, 1979",
-    about: About::Registers(OfRegisters {
-        promise: Some(PROMISE),
+    domain: Domain::Registers(RegisterProperties {
+        guarantee: Some(GUARANTEE),
         one_pass: Some(|seen| seen.did_before),
-        ..OfRegisters::BY_KEY
+        ..RegisterProperties::BY_KEY
     }),
     order: TimeOrder::Sessions,
     check,
 };
 
-const PROMISE: Promise = Promise { session: SessionPromise::Everything, real_time: false };
+const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Everything, real_time: false };
 
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let options = CheckOptions { real_time_writes: false, ..options.clone() };
-    check::judge(CHECKER.name, PROMISE, case, &options)
+    check_guarantee(CHECKER.name, GUARANTEE, case, &options)
 }

@@ -7,7 +7,7 @@
 //! more than [`CheckOptions::staleness_ms_max`] was found. Keys that were deleted are not measured.
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::history::event::Function;
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
 use crate::registers::reads_from::{Graph, INITIAL, UNKNOWN};
@@ -24,7 +24,7 @@ pub(crate) const CHECKER: Checker = Checker {
         be linearizable, does not exceed `staleness_ms_max`, if that is set. Staleness is also measured in time \
         and in versions.",
     source: "Golab, Li and Shah, Analyzing consistency properties for fun and profit, 2011",
-    about: About::Registers(OfRegisters { unasked: false, ..OfRegisters::ALL_KEYS }),
+    domain: Domain::Registers(RegisterProperties { is_default: false, ..RegisterProperties::ALL_KEYS }),
     order: TimeOrder::Known { in_sessions: None },
     check,
 };

@@ -10,10 +10,10 @@
 use std::collections::BTreeSet;
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::history::event::{Function, History, Outcome};
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
-use crate::search::check::{Counted, judge_last_two};
+use crate::search::check::{PriorCounts, check_two_atomic};
 use crate::search::shortcuts::two_atomic::{Access, Fit, fit_last_two};
 use crate::util::parallel;
 use crate::verdict::Verdict;
@@ -25,20 +25,20 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "2-atomicity: the operations on each key have a total order that respects real time, in which each \
         read returns one of the two most recent versions.",
     source: "Golab, Hurwitz and Li, On the k-atomicity-verification problem, 2013",
-    about: About::Registers(OfRegisters::BY_KEY),
+    domain: Domain::Registers(RegisterProperties::BY_KEY),
     order: TimeOrder::Known { in_sessions: None },
     check,
 };
 
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let (mut held, mut counted) = (BTreeSet::new(), Counted::default());
+    let (mut held, mut counted) = (BTreeSet::new(), PriorCounts::default());
     if let Ok(registers) = case.registers()
         && registers.clock != Clock::Nothing
     {
         (held, counted) = keys_that_hold(&registers, options);
         if held.len() == registers.keys.len() {
-            return judge_last_two(CHECKER.name, &History::default(), options, counted);
+            return check_two_atomic(CHECKER.name, &History::default(), options, counted);
         }
     }
     // What is left is told with names.
@@ -47,14 +47,14 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             if !held.is_empty() {
                 history.to_mut().operations.retain(|operation| !held.contains(&operation.key));
             }
-            judge_last_two(CHECKER.name, &history, options, counted)
+            check_two_atomic(CHECKER.name, &history, options, counted)
         }
         Err(unknown) => unknown.verdict(CHECKER.name),
     }
 }
 
 /// Keys that hold by their zones.
-fn keys_that_hold(registers: &Registers, options: &CheckOptions) -> (BTreeSet<String>, Counted) {
+fn keys_that_hold(registers: &Registers, options: &CheckOptions) -> (BTreeSet<String>, PriorCounts) {
     let mut of_key: Vec<Vec<u32>> = vec![Vec::new(); registers.keys.len()];
     // Whether operations of a session touch, so that times do not tell their order.
     let mut touch = vec![false; registers.keys.len()];
@@ -73,7 +73,7 @@ fn keys_that_hold(registers: &Registers, options: &CheckOptions) -> (BTreeSet<St
         let is_over = accesses.len() as u64 > options.budget.steps_max || options.budget.is_over();
         (!is_over && fit_last_two(&accesses) == Fit::Fits).then(|| count(&accesses))
     });
-    let mut held = (BTreeSet::new(), Counted::default());
+    let mut held = (BTreeSet::new(), PriorCounts::default());
     for (key, counted) in keys.into_iter().zip(judged) {
         let Some(counted) = counted else { continue };
         held.0.insert(registers.keys[key].to_string());
@@ -94,7 +94,7 @@ fn access(op: &RegisterOp) -> Access {
 }
 
 /// What counts as judged of a key.
-fn count(accesses: &[Access]) -> Counted {
+fn count(accesses: &[Access]) -> PriorCounts {
     let reads = || accesses.iter().filter(|access| access.is_read);
     let first = accesses.iter().filter(|access| !access.is_read).filter_map(|access| access.ended).min();
     let mut operations = accesses.iter().filter(|access| access.ended.is_some()).count();
@@ -104,5 +104,5 @@ fn count(accesses: &[Access]) -> Counted {
         operations += open().filter(|value| seen.contains(value)).count();
     }
     let observations = first.map_or(0, |first| reads().filter(|read| read.began > first).count());
-    Counted { keys: 1, operations: operations as u64, observations: observations as u64 }
+    PriorCounts { keys: 1, operations: operations as u64, observations: observations as u64 }
 }

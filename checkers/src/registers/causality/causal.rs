@@ -5,8 +5,8 @@
 //! Bouajjani et al. 2017: none of CyclicCO, WriteCOInitRead, ThinAirRead, WriteCORead.
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
-use crate::registers::visibility::check::{Model, judge};
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -16,7 +16,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Causal consistency (CC): a read never returns a version that was overwritten by another write in \
         the read's causal past. Sessions may order concurrent writes differently.",
     source: "Bouajjani, Enea, Guerraoui and Hamza, On verifying causal consistency, 2017",
-    about: About::Registers(OfRegisters { one_pass: Some(|seen| seen.knew), ..OfRegisters::ALL_KEYS }),
+    domain: Domain::Registers(RegisterProperties { one_pass: Some(|seen| seen.knew), ..RegisterProperties::ALL_KEYS }),
     order: TimeOrder::Sessions,
     check,
 };
@@ -24,7 +24,7 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
-        Ok(registers) => judge(CHECKER.name, Model::Causal, &registers, options),
+        Ok(registers) => check_visibility(CHECKER.name, Model::Causal, &registers, options),
         Err(unknown) => unknown.verdict(CHECKER.name),
     }
 }

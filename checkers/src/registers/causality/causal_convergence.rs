@@ -4,8 +4,8 @@
 //! Bouajjani et al. 2017: none of the bad patterns of CC, nor CyclicCF.
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
-use crate::registers::visibility::check::{Model, judge};
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -15,7 +15,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "Causal convergence (CCv, causal+): the history is causally consistent, and all sessions order \
         concurrent writes in the same way.",
     source: "Bouajjani, Enea, Guerraoui and Hamza, On verifying causal consistency, 2017",
-    about: About::Registers(OfRegisters { one_pass: Some(|seen| seen.knew), ..OfRegisters::ALL_KEYS }),
+    domain: Domain::Registers(RegisterProperties { one_pass: Some(|seen| seen.knew), ..RegisterProperties::ALL_KEYS }),
     order: TimeOrder::Sessions,
     check,
 };
@@ -23,7 +23,7 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
-        Ok(registers) => judge(CHECKER.name, Model::Convergent, &registers, options),
+        Ok(registers) => check_visibility(CHECKER.name, Model::Convergent, &registers, options),
         Err(unknown) => unknown.verdict(CHECKER.name),
     }
 }

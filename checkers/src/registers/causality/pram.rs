@@ -4,8 +4,8 @@
 //! What a session read passes nothing on to others: that is what causal memory adds.
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
-use crate::registers::visibility::check::{Model, judge};
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -15,7 +15,7 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "PRAM (FIFO) consistency: each session sees its own writes immediately, and sees the writes of \
         every other session in the order in which that session made them.",
     source: "Lipton and Sandberg, PRAM: a scalable shared memory, 1988",
-    about: About::Registers(OfRegisters { one_pass: Some(|seen| seen.knew), ..OfRegisters::ALL_KEYS }),
+    domain: Domain::Registers(RegisterProperties { one_pass: Some(|seen| seen.knew), ..RegisterProperties::ALL_KEYS }),
     order: TimeOrder::Sessions,
     check,
 };
@@ -23,7 +23,7 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
-        Ok(registers) => judge(CHECKER.name, Model::Pram, &registers, options),
+        Ok(registers) => check_visibility(CHECKER.name, Model::Pram, &registers, options),
         Err(unknown) => unknown.verdict(CHECKER.name),
     }
 }

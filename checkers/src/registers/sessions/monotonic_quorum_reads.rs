@@ -5,9 +5,9 @@
 
 use super::monotonic_reads;
 use crate::checker::case::Case;
-use crate::checker::guarantee::{Promise, SessionPromise};
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
-use crate::registers::versions::check;
+use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -17,19 +17,19 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "A read that begins after another read has completed, in any session, never returns an older \
         version of the key.",
     source: "Petrov, Database Internals, 2019, chapter 12 (blocking read repair)",
-    about: About::Registers(OfRegisters {
-        promise: Some(PROMISE),
+    domain: Domain::Registers(RegisterProperties {
+        guarantee: Some(GUARANTEE),
         one_pass: Some(|seen| seen.in_time_of_reads),
-        unasked: false,
-        ..OfRegisters::BY_KEY
+        is_default: false,
+        ..RegisterProperties::BY_KEY
     }),
     order: TimeOrder::Known { in_sessions: Some(monotonic_reads::CHECKER.name) },
     check,
 };
 
-const PROMISE: Promise = Promise { session: SessionPromise::Reads, real_time: true };
+const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Reads, real_time: true };
 
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    check::judge(CHECKER.name, PROMISE, case, options)
+    check_guarantee(CHECKER.name, GUARANTEE, case, options)
 }

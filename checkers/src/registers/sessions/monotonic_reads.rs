@@ -5,9 +5,9 @@
 //! in opposite orders break the model too. A value that nobody wrote breaks it as well.
 
 use crate::checker::case::Case;
-use crate::checker::guarantee::{Promise, SessionPromise};
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
-use crate::registers::versions::check;
+use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -16,18 +16,18 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "monotonic-reads",
     meaning: "Within a session, a read never returns an older version of a key than an earlier read did.",
     source: "Terry et al., Session guarantees for weakly consistent replicated data, 1994",
-    about: About::Registers(OfRegisters {
-        promise: Some(PROMISE),
+    domain: Domain::Registers(RegisterProperties {
+        guarantee: Some(GUARANTEE),
         one_pass: Some(|seen| seen.read_before),
-        ..OfRegisters::BY_KEY
+        ..RegisterProperties::BY_KEY
     }),
     order: TimeOrder::Sessions,
     check,
 };
 
-const PROMISE: Promise = Promise { session: SessionPromise::Reads, real_time: false };
+const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Reads, real_time: false };
 
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    check::judge(CHECKER.name, PROMISE, case, options)
+    check_guarantee(CHECKER.name, GUARANTEE, case, options)
 }

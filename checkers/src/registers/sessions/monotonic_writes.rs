@@ -6,9 +6,9 @@
 //! reader, over all keys. Viotti and Vukolic 2016, with visibility closed under session order among writes.
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
-use crate::registers::visibility::check::{Model, judge};
-use crate::registers::visibility::vector_clocks::Kept;
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::registers::visibility::check::{Model, check_visibility};
+use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -18,7 +18,10 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "A session that sees a write also sees all earlier writes of the writer's session, in the order in \
         which they were made.",
     source: "Terry et al., Session guarantees for weakly consistent replicated data, 1994",
-    about: About::Registers(OfRegisters { one_pass: Some(|seen| seen.knew_by_reading), ..OfRegisters::ALL_KEYS }),
+    domain: Domain::Registers(RegisterProperties {
+        one_pass: Some(|seen| seen.knew_by_reading),
+        ..RegisterProperties::ALL_KEYS
+    }),
     order: TimeOrder::Sessions,
     check,
 };
@@ -26,7 +29,9 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
-        Ok(registers) => judge(CHECKER.name, Model::Kept(Kept::WritesAndReads), &registers, options),
+        Ok(registers) => {
+            check_visibility(CHECKER.name, Model::Session(SessionEdges::WritesAndReads), &registers, options)
+        }
         Err(unknown) => unknown.verdict(CHECKER.name),
     }
 }

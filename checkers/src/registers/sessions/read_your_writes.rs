@@ -2,9 +2,9 @@
 //! al., *Session guarantees for weakly consistent replicated data*, 1994).
 
 use crate::checker::case::Case;
-use crate::checker::guarantee::{Promise, SessionPromise};
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
-use crate::registers::versions::check;
+use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -14,18 +14,18 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "After a session's write or delete is acknowledged, that session's reads of the key return that \
         version or a newer one.",
     source: "Terry et al., Session guarantees for weakly consistent replicated data, 1994",
-    about: About::Registers(OfRegisters {
-        promise: Some(PROMISE),
+    domain: Domain::Registers(RegisterProperties {
+        guarantee: Some(GUARANTEE),
         one_pass: Some(|seen| seen.wrote_before),
-        ..OfRegisters::BY_KEY
+        ..RegisterProperties::BY_KEY
     }),
     order: TimeOrder::Sessions,
     check,
 };
 
-const PROMISE: Promise = Promise { session: SessionPromise::OwnWrites, real_time: false };
+const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::OwnWrites, real_time: false };
 
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    check::judge(CHECKER.name, PROMISE, case, options)
+    check_guarantee(CHECKER.name, GUARANTEE, case, options)
 }

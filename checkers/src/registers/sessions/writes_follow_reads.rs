@@ -6,9 +6,9 @@
 //! for a reader, over all keys. Viotti and Vukolic 2016.
 
 use crate::checker::case::Case;
-use crate::checker::{About, Checker, OfRegisters, TimeOrder};
-use crate::registers::visibility::check::{Model, judge};
-use crate::registers::visibility::vector_clocks::Kept;
+use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
+use crate::registers::visibility::check::{Model, check_visibility};
+use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -18,7 +18,10 @@ pub(crate) const CHECKER: Checker = Checker {
     meaning: "A write is ordered after the versions that its session had already read, and any session that sees \
         the write also sees those versions.",
     source: "Terry et al., Session guarantees for weakly consistent replicated data, 1994",
-    about: About::Registers(OfRegisters { one_pass: Some(|seen| seen.knew_by_reading), ..OfRegisters::ALL_KEYS }),
+    domain: Domain::Registers(RegisterProperties {
+        one_pass: Some(|seen| seen.knew_by_reading),
+        ..RegisterProperties::ALL_KEYS
+    }),
     order: TimeOrder::Sessions,
     check,
 };
@@ -26,7 +29,7 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
-        Ok(registers) => judge(CHECKER.name, Model::Kept(Kept::AfterReads), &registers, options),
+        Ok(registers) => check_visibility(CHECKER.name, Model::Session(SessionEdges::AfterReads), &registers, options),
         Err(unknown) => unknown.verdict(CHECKER.name),
     }
 }

@@ -4,10 +4,10 @@
 //! promise.
 
 use super::deletes::{are_explained, are_explained_by_moves};
-use super::explanation::{Story, tell_cycle, tell_finding};
+use super::explanation::{Explanation, explain_cycle, explain_finding};
 use super::graph::{Node, Version, VersionGraph};
 use crate::checker::case::{Case, FaultWindow};
-use crate::checker::guarantee::{Promise, SessionPromise};
+use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::history::by_key::{KeyHistory, by_key};
 use crate::history::event::{History, Operation};
 use crate::registers::fast_path;
@@ -28,10 +28,10 @@ const STALE_READ: &str = "stale-read";
 const CONTRADICTION: &str = "contradiction";
 
 /// A verdict by a promise that says what is assumed, and nothing else yet.
-pub(crate) fn begin(checker: &str, promise: Promise, options: &CheckOptions) -> Verdict {
+pub(crate) fn initial_verdict(checker: &str, promise: Guarantee, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(checker);
     verdict.assumptions.push("Written values are unique per key.".to_owned());
-    let is_linearizable = promise.session == SessionPromise::Everything && promise.real_time;
+    let is_linearizable = promise.session == SessionGuarantee::Everything && promise.real_time;
     if !is_linearizable {
         verdict.assume(if options.real_time_writes {
             "A write that was acknowledged or read before another write began is the older of the two (node \
@@ -48,8 +48,8 @@ pub(crate) fn begin(checker: &str, promise: Promise, options: &CheckOptions) -> 
 }
 
 /// Judges a case by a promise.
-pub(crate) fn judge(checker: &str, promise: Promise, case: &Case, options: &CheckOptions) -> Verdict {
-    let mut verdict = begin(checker, promise, options);
+pub(crate) fn check_guarantee(checker: &str, promise: Guarantee, case: &Case, options: &CheckOptions) -> Verdict {
+    let mut verdict = initial_verdict(checker, promise, options);
     if let Some(registers) = &case.registers
         && case.history.operations.is_empty()
         && case.faults.is_empty()
@@ -59,7 +59,7 @@ pub(crate) fn judge(checker: &str, promise: Promise, case: &Case, options: &Chec
     }
     let near_faults = NearFaults::new(&case.faults, options.fault_aftermath);
     let mut counts = Counts::default();
-    let mut clearest: Option<(usize, Story)> = None;
+    let mut clearest: Option<(usize, Explanation)> = None;
     let mut found: Vec<(&'static str, u64)> = Vec::new();
     let mut not_judged = Vec::new();
     let history = match case.named_history() {
@@ -96,10 +96,10 @@ pub(crate) fn judge(checker: &str, promise: Promise, case: &Case, options: &Chec
         return verdict;
     }
     let seen = match (promise.session, promise.real_time) {
-        (SessionPromise::Reads, false) => "its session had read",
-        (SessionPromise::Reads, true) => "another read had returned",
-        (SessionPromise::OwnWrites, _) => "its session had written",
-        (SessionPromise::Everything, _) => "any client had written or read",
+        (SessionGuarantee::Reads, false) => "its session had read",
+        (SessionGuarantee::Reads, true) => "another read had returned",
+        (SessionGuarantee::OwnWrites, _) => "its session had written",
+        (SessionGuarantee::Everything, _) => "any client had written or read",
     };
     if let Some(sentence) = not_judged.into_iter().next() {
         return verdict.unknown(Reason::Ambiguous, sentence);
@@ -128,7 +128,7 @@ struct OfKey {
     violations: u64,
     kinds: Vec<(&'static str, u64)>,
     /// Length, kind and words of its clearest contradiction.
-    clearest: Option<(usize, &'static str, Story)>,
+    clearest: Option<(usize, &'static str, Explanation)>,
     /// Why it may not hold although nothing contradicts it, as a sentence.
     unsure: Option<String>,
 }
@@ -136,14 +136,14 @@ struct OfKey {
 /// Judges one key; an error says why it can't be judged.
 fn judge_key(
     key: &KeyHistory<'_>,
-    promise: Promise,
+    promise: Guarantee,
     options: &CheckOptions,
     near_faults: &NearFaults,
 ) -> Result<OfKey, String> {
     let real_time_writes = options.real_time_writes;
-    if let Some(sentence) = key.doubled_sentence() {
+    if let Some(sentence) = key.duplicate_message() {
         // Who puts all operations in order looks at such keys himself.
-        let is_searched = promise.session == SessionPromise::Everything && promise.real_time;
+        let is_searched = promise.session == SessionGuarantee::Everything && promise.real_time;
         let unique = if is_searched { History::default() } else { without_repeated(key) };
         let of_unique = by_key(&unique).first().map(|key| judge_key(key, promise, options, near_faults));
         return of_unique.and_then(Result::ok).filter(|of_key| of_key.violations > 0).ok_or(sentence);
@@ -161,17 +161,17 @@ fn judge_key(
         (stale, _) => kinds.push((STALE_READ, stale)),
     }
     let clearest = match (graph.findings.first(), &cycle) {
-        (Some(finding), _) => Some((1, finding.kind(), tell_finding(&graph, *finding))),
+        (Some(finding), _) => Some((1, finding.kind(), explain_finding(&graph, *finding))),
         (None, Some(cycle)) => {
             let kind = if graph.stale.is_empty() { CONTRADICTION } else { STALE_READ };
-            Some((cycle.len(), kind, tell_cycle(&graph, cycle)))
+            Some((cycle.len(), kind, explain_cycle(&graph, cycle)))
         }
         (None, None) => None,
     };
     let counts = Counts::of(&graph, near_faults);
     // Where all operations are put in order the search decides that. What fits one order of all operations keeps every
     // promise made here.
-    let is_searched = promise.session == SessionPromise::Everything && promise.real_time;
+    let is_searched = promise.session == SessionGuarantee::Everything && promise.real_time;
     let is_sure = clearest.is_some()
         || is_searched
         || are_explained(&graph, promise, real_time_writes)

@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::graph::{Node, Version, VersionGraph, Visit};
-use crate::checker::guarantee::Promise;
+use crate::checker::guarantee::Guarantee;
 use crate::history::event::{Function, OpIndex, Operation};
 use crate::util::partial_order::some_order;
 
@@ -23,7 +23,7 @@ const MOVES_MAX: usize = 200;
 const MOVE_VISITS_MAX: usize = 2_000_000;
 
 /// Whether an order of the versions was found in which every read has a version. True without such reads.
-pub(crate) fn are_explained(graph: &VersionGraph<'_>, promise: Promise, real_time_writes: bool) -> bool {
+pub(crate) fn are_explained(graph: &VersionGraph<'_>, promise: Guarantee, real_time_writes: bool) -> bool {
     let is_some_delete = |node: &Node| matches!(node.version, Version::SomeDelete(_));
     if !graph.nodes.iter().any(is_some_delete) {
         return true;
@@ -37,7 +37,7 @@ pub(crate) fn are_explained(graph: &VersionGraph<'_>, promise: Promise, real_tim
 }
 
 /// The same where no order by time will do.
-pub(crate) fn are_explained_by_moves(graph: &VersionGraph<'_>, promise: Promise, real_time_writes: bool) -> bool {
+pub(crate) fn are_explained_by_moves(graph: &VersionGraph<'_>, promise: Guarantee, real_time_writes: bool) -> bool {
     let mut first: Vec<u64> = graph.nodes.iter().map(or_begun).collect();
     // How often each delete was moved for each read: taking turns keeps two reads from pulling at one delete for ever.
     let mut moves = BTreeMap::<(OpIndex, u32), u32>::new();
@@ -90,7 +90,7 @@ struct Delete<'g> {
 /// A graph whose versions have places.
 struct Ordered<'g> {
     graph: &'g VersionGraph<'g>,
-    promise: Promise,
+    promise: Guarantee,
     /// Of each node; the initial version has 0.
     place: Vec<u64>,
     /// By place.
@@ -101,7 +101,12 @@ struct Ordered<'g> {
 
 impl<'g> Ordered<'g> {
     /// Of the versions that may come next always the one whose `first` is lowest. `None`: the graph has a cycle.
-    fn by(first: &[u64], graph: &'g VersionGraph<'g>, promise: Promise, real_time_writes: bool) -> Option<Ordered<'g>> {
+    fn by(
+        first: &[u64],
+        graph: &'g VersionGraph<'g>,
+        promise: Guarantee,
+        real_time_writes: bool,
+    ) -> Option<Ordered<'g>> {
         let order = some_order(graph.nodes.len(), &graph.families, first)?;
         let mut place = vec![0; graph.nodes.len()];
         for (at, node) in (1..).zip(order) {

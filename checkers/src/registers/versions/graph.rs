@@ -26,7 +26,7 @@
 //! (linearizability), families keep *some delete* apart from deletes and the initial version. Nothing is lost by that: a
 //! node with one operation adds no path between others that their own times do not give.
 
-use crate::checker::guarantee::{Promise, SessionPromise};
+use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::history::by_key::{KeyHistory, Origin};
 use crate::history::event::{Function, ProcessId};
 use crate::util::partial_order::{Member, NEVER_ENTERS, NEVER_EXITS};
@@ -113,7 +113,7 @@ impl Finding {
 pub(crate) struct VersionGraph<'k> {
     pub(crate) history: &'k KeyHistory<'k>,
     /// What sessions are promised.
-    pub(crate) promise: SessionPromise,
+    pub(crate) guarantee: SessionGuarantee,
     pub(crate) nodes: Vec<Node>,
     /// By process, then in the order of the session.
     pub(crate) visits: Vec<Visit>,
@@ -136,10 +136,10 @@ type Floor = Option<(u64, u32)>;
 
 impl<'k> VersionGraph<'k> {
     /// Builds the graph of a key.
-    pub(crate) fn new(history: &'k KeyHistory<'k>, promise: Promise, real_time_writes: bool) -> VersionGraph<'k> {
+    pub(crate) fn new(history: &'k KeyHistory<'k>, promise: Guarantee, real_time_writes: bool) -> VersionGraph<'k> {
         let mut graph = VersionGraph {
             history,
-            promise: promise.session,
+            guarantee: promise.session,
             nodes: first_nodes(history),
             visits: Vec::new(),
             families: Vec::new(),
@@ -154,7 +154,7 @@ impl<'k> VersionGraph<'k> {
         graph.add_initial_family();
         // What the first family says is told. Where writes are visits, visits repeat what is known of writes, in words
         // that are less clear.
-        let writes_first = promise.session == SessionPromise::Everything;
+        let writes_first = promise.session == SessionGuarantee::Everything;
         if real_time_writes && writes_first {
             graph.add_real_time_writes();
         }
@@ -169,13 +169,13 @@ impl<'k> VersionGraph<'k> {
         graph
     }
 
-    fn add_visits(&mut self, promise: Promise, real_time_writes: bool, finished: &Finished) {
+    fn add_visits(&mut self, promise: Guarantee, real_time_writes: bool, finished: &Finished) {
         let history = self.history;
         let mut operations = history.reads.clone();
         // An indeterminate one is still the last of its session, also where it began the moment the one before it ended.
-        let all_changes = promise.session == SessionPromise::Everything;
+        let all_changes = promise.session == SessionGuarantee::Everything;
         let promise = promise.session;
-        if promise != SessionPromise::Reads {
+        if promise != SessionGuarantee::Reads {
             let changes = history.writes.iter().chain(&history.deletes);
             let counts = |change: &&u32| all_changes || history.operation(**change).acknowledged().is_some();
             operations.extend(changes.filter(counts));
@@ -209,7 +209,7 @@ impl<'k> VersionGraph<'k> {
                     Origin::Written(at) => Some(1 + at),
                     Origin::LaterWrite(write) => self.wrong(Finding::LaterWrite { read: position, write }),
                     Origin::FailedWrite(write) => self.wrong(Finding::FailedWrite { read: position, write }),
-                    Origin::Nobody => self.wrong(Finding::ThinAir { read: position }),
+                    Origin::Unwritten => self.wrong(Finding::ThinAir { read: position }),
                 },
                 (_, None) => {
                     let floor = session_floor.max(finished.floor(operation.invoked));
@@ -297,7 +297,7 @@ impl<'k> VersionGraph<'k> {
         self.add_family(Knowledge::Initial, members);
     }
 
-    fn add_session_families(&mut self, promise: SessionPromise) {
+    fn add_session_families(&mut self, promise: SessionGuarantee) {
         let mut from = 0;
         while from < self.visits.len() {
             let process = self.visits[from].process;
@@ -317,7 +317,7 @@ impl<'k> VersionGraph<'k> {
         }
     }
 
-    fn add_real_time_visits(&mut self, promise: SessionPromise) {
+    fn add_real_time_visits(&mut self, promise: SessionGuarantee) {
         let members = self.visits.iter().map(|visit| {
             let operation = self.history.operation(visit.operation);
             let is_read = operation.f == Function::Read;
@@ -330,10 +330,10 @@ impl<'k> VersionGraph<'k> {
     }
 
     /// Adds what visits say; where deletes are visits too, *some delete* apart from what it may be the same as.
-    fn add_visited(&mut self, knowledge: Knowledge, members: Vec<Member>, promise: SessionPromise) {
+    fn add_visited(&mut self, knowledge: Knowledge, members: Vec<Member>, promise: SessionGuarantee) {
         let version = |member: &Member| self.nodes[member.node as usize].version;
         let is_some_delete = |member: &&Member| matches!(version(member), Version::SomeDelete(_));
-        if promise != SessionPromise::Everything || !members.iter().any(|member| is_some_delete(&member)) {
+        if promise != SessionGuarantee::Everything || !members.iter().any(|member| is_some_delete(&member)) {
             self.add_family(knowledge, members);
             return;
         }
@@ -352,7 +352,7 @@ impl<'k> VersionGraph<'k> {
         self.add_family(Knowledge::RealTimeWrites, members);
     }
 
-    fn find_stale(&mut self, promise: SessionPromise, real_time_writes: bool, finished: &Finished) {
+    fn find_stale(&mut self, promise: SessionGuarantee, real_time_writes: bool, finished: &Finished) {
         let history = self.history;
         let changes = history.writes.iter().chain(&history.deletes);
         let first_acknowledged = changes.filter_map(|change| history.operation(*change).acknowledged()).min();
@@ -376,10 +376,10 @@ impl<'k> VersionGraph<'k> {
             let is_read = operation.f == Function::Read;
             let first = &mut first_visit[visit.node as usize];
             let may_return = match promise {
-                SessionPromise::Reads => false,
-                SessionPromise::OwnWrites => true,
+                SessionGuarantee::Reads => false,
+                SessionGuarantee::OwnWrites => true,
                 // What was between may be *some delete*, which is certainly another version only than a written one.
-                SessionPromise::Everything => !matches!(node.version, Version::Written(_)),
+                SessionGuarantee::Everything => !matches!(node.version, Version::Written(_)),
             };
             let returned = !may_return && first.1 != usize::MAX && first.0 == visit.process && first.1 < run_start;
             if first.1 == usize::MAX || first.0 != visit.process {
@@ -481,7 +481,7 @@ struct Finished {
 }
 
 impl Finished {
-    fn new(history: &KeyHistory<'_>, promise: SessionPromise) -> Finished {
+    fn new(history: &KeyHistory<'_>, promise: SessionGuarantee) -> Finished {
         let mut finished: Vec<(u64, u64, u32)> = Vec::with_capacity(history.reads.len());
         if promise.binds(true) {
             for read in &history.reads {

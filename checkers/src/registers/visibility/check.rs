@@ -1,17 +1,17 @@
 //! From a history to a verdict, for each of the models.
 
 use super::cycles::{Because, Overwrite, Step, Ways};
-use super::explanation::{Story, Teller, WaysBefore};
+use super::explanation::{Explainer, Explanation, WaysBefore};
 use super::saturation::{Found, OutOfSteps, Views, judge_views};
-use super::vector_clocks::{ByKey, Clocks, Kept, Steps, order_of};
+use super::vector_clocks::{ByKey, Clocks, SessionEdges, Steps, order_of};
 use crate::history::registers::Registers;
 use crate::registers::fast_path;
 use crate::registers::reads_from::{Graph, INITIAL, Impossible, UNKNOWN};
 use crate::util::hash::{Table, hash_pair};
 use crate::util::text::counted;
-use crate::verdict::budget::time_ended;
+use crate::verdict::budget::time_limit_reached;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
 
 /// Overwritings on a cycle through which a shorter one is looked for.
@@ -29,11 +29,11 @@ pub(crate) enum Model {
     /// Each session has one order of all writes that explains its reads (PRAM).
     Pram,
     /// Convergent over the given steps only.
-    Kept(Kept),
+    Session(SessionEdges),
 }
 
 /// Judges registers by a model.
-pub(crate) fn judge(checker: &str, model: Model, registers: &Registers, options: &CheckOptions) -> Verdict {
+pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Registers, options: &CheckOptions) -> Verdict {
     let graph = Graph::new(registers);
     let evidence = count_evidence(&graph, model);
     let counts = Counts {
@@ -44,7 +44,7 @@ pub(crate) fn judge(checker: &str, model: Model, registers: &Registers, options:
         unknown_reads: graph.unknown_reads,
         evidence,
     };
-    let mut verdict = begin(checker, &counts);
+    let mut verdict = initial_verdict(checker, &counts);
     if let Some((first, second)) = graph.doubled {
         let (first, second) = (&registers.ops[first as usize], &registers.ops[second as usize]);
         let sentence = format!(
@@ -58,7 +58,7 @@ pub(crate) fn judge(checker: &str, model: Model, registers: &Registers, options:
         return verdict.unknown(Reason::Ambiguous, sentence);
     }
     if evidence > 0 && fast_path::has_one_order(&graph) {
-        return held(verdict, &counts);
+        return holding_verdict(verdict, &counts);
     }
     let mut judging = Judging { graph: &graph, options, found: Vec::new(), story: None };
     let ended = judging.run(model);
@@ -74,16 +74,16 @@ pub(crate) fn judge(checker: &str, model: Model, registers: &Registers, options:
         return verdict;
     }
     match ended {
-        Err(why) => verdict.not_known(why),
+        Err(why) => verdict.inconclusive(why),
         Ok(()) if evidence == 0 => {
             let reason = format!(
                 "No read could have been stale ({} checked): no session read a key that it had {} before.",
                 counted(graph.reads, "read"),
-                if matches!(model, Model::Kept(_)) { "read" } else { "read or written" }
+                if matches!(model, Model::Session(_)) { "read" } else { "read or written" }
             );
             verdict.unknown(Reason::NothingToJudge, reason)
         }
-        Ok(()) => held(verdict, &counts),
+        Ok(()) => holding_verdict(verdict, &counts),
     }
 }
 
@@ -99,7 +99,7 @@ pub(crate) struct Counts {
 }
 
 /// A verdict that says what is assumed and how much there is to judge.
-pub(crate) fn begin(checker: &str, counts: &Counts) -> Verdict {
+pub(crate) fn initial_verdict(checker: &str, counts: &Counts) -> Verdict {
     let mut verdict = Verdict::new(checker);
     verdict.assumptions.push("Written values are unique per key.".to_owned());
     verdict.assumptions.push(
@@ -116,7 +116,7 @@ pub(crate) fn begin(checker: &str, counts: &Counts) -> Verdict {
 }
 
 /// Ends such a verdict as `holds`.
-pub(crate) fn held(verdict: Verdict, counts: &Counts) -> Verdict {
+pub(crate) fn holding_verdict(verdict: Verdict, counts: &Counts) -> Verdict {
     let sentence = format!(
         "Checked {} of {} in {} and found no violation; in {} of the reads, the session had already seen a \
          version of the key.",
@@ -149,7 +149,7 @@ fn count_evidence(graph: &Graph<'_>, model: Model) -> u64 {
             continue;
         }
         evidence += u64::from(known && node.is_read);
-        let teaches = if node.is_read { node.version != INITIAL } else { !matches!(model, Model::Kept(_)) };
+        let teaches = if node.is_read { node.version != INITIAL } else { !matches!(model, Model::Session(_)) };
         if teaches && !known {
             let new = seen.len() as u32;
             table.find_or_insert(hash(place), new, |_| false, |at| hash(seen[at as usize]));
@@ -163,17 +163,17 @@ struct Judging<'g, 'h> {
     graph: &'g Graph<'h>,
     options: &'g CheckOptions,
     found: Vec<(&'static str, u64)>,
-    story: Option<Story>,
+    story: Option<Explanation>,
 }
 
 impl Judging<'_, '_> {
     /// Finds what is wrong, or says why it could not be found out.
-    fn run(&mut self, model: Model) -> Result<(), NotKnown> {
+    fn run(&mut self, model: Model) -> Result<(), Inconclusive> {
         if let Some(wrong) = self.graph.impossible.first() {
-            self.story = Some(Teller::new(self.graph).impossible(*wrong));
+            self.story = Some(Explainer::new(self.graph).impossible(*wrong));
             return Ok(());
         }
-        let kept = if let Model::Kept(kept) = model { kept } else { Kept::Everything };
+        let kept = if let Model::Session(kept) = model { kept } else { SessionEdges::Everything };
         let steps = Steps::new(self.graph, kept);
         if model != Model::Pram {
             let order = match order_of(self.graph, &steps) {
@@ -193,7 +193,7 @@ impl Judging<'_, '_> {
         Ok(())
     }
 
-    fn check_memory(&self, nodes: usize, chains: usize) -> Result<(), NotKnown> {
+    fn check_memory(&self, nodes: usize, chains: usize) -> Result<(), Inconclusive> {
         let bytes = nodes as u64 * chains.max(1) as u64 * 4;
         if bytes > self.options.budget.memory_bytes_max {
             let sentence = format!(
@@ -203,7 +203,7 @@ impl Judging<'_, '_> {
                 bytes >> 20,
                 self.options.budget.memory_bytes_max >> 20
             );
-            return Err(NotKnown::new(Reason::Memory, sentence));
+            return Err(Inconclusive::new(Reason::Memory, sentence));
         }
         Ok(())
     }
@@ -212,21 +212,21 @@ impl Judging<'_, '_> {
         let ways = Ways::new(self.graph, steps, &[]);
         let way = ways.shortest(node, node).expect("the node is on a cycle");
         // From a write on, so that the first step is not into the middle of a run.
-        self.story = Some(Teller::new(self.graph).knot(node, &way));
+        self.story = Some(Explainer::new(self.graph).knot(node, &way));
         self.found.push(("cyclic-causal-order", 1));
     }
 
     /// Each read against what is visible to it, and the orders of versions that all reads together need.
-    fn judge_visible(&mut self, model: Model, steps: &Steps, clocks: &Clocks) -> Result<(), NotKnown> {
+    fn judge_visible(&mut self, model: Model, steps: &Steps, clocks: &Clocks) -> Result<(), Inconclusive> {
         let graph = self.graph;
-        let after_reads = model == Model::Kept(Kept::AfterReads);
+        let after_reads = model == Model::Session(SessionEdges::AfterReads);
         let by_key = ByKey::new(graph, steps, |node| graph.nodes[node as usize].is_read == after_reads);
         let mut overwrites: Vec<Overwrite> = Vec::new();
         let mut wrong: Vec<Overwrite> = Vec::new();
         let mut initial: Vec<(u32, u32)> = Vec::new();
         for (at, node) in graph.nodes.iter().enumerate() {
             if at % 65_536 == 0 && self.options.budget.is_over() {
-                return Err(time_ended());
+                return Err(time_limit_reached());
             }
             if !node.is_read || node.version == UNKNOWN {
                 continue;
@@ -262,7 +262,7 @@ impl Judging<'_, '_> {
             self.found.push(("stale-read", wrong.len() as u64));
         }
         if let Some((change, read)) = initial.first() {
-            self.story = Some(Teller::new(graph).initial_read(&|_| Ways::new(graph, steps, &[]), *change, *read));
+            self.story = Some(Explainer::new(graph).initial_read(&|_| Ways::new(graph, steps, &[]), *change, *read));
         } else if !wrong.is_empty() {
             let ways = Ways::new(graph, steps, &[]);
             self.tell_shortest(&ways, &|_| Ways::new(graph, steps, &[]), &wrong);
@@ -297,11 +297,11 @@ impl Judging<'_, '_> {
         };
         let shortest = edges.iter().take(HINTS_MAX).filter_map(cycle_of).min_by_key(|(length, _, _)| *length);
         let (_, start, cycle) = shortest.expect("an overwrite edge on a cycle leads back to itself");
-        self.story = Some(Teller::new(self.graph).contradiction(before, start, &cycle));
+        self.story = Some(Explainer::new(self.graph).contradiction(before, start, &cycle));
     }
 
     /// Each session's view by itself.
-    fn judge_views(&mut self, steps: &Steps, others_read: bool) -> Result<(), NotKnown> {
+    fn judge_views(&mut self, steps: &Steps, others_read: bool) -> Result<(), Inconclusive> {
         let graph = self.graph;
         let changes = ByKey::new(graph, steps, |node| !graph.nodes[node as usize].is_read);
         let mut chains = vec![Vec::new(); steps.chains()];
@@ -312,7 +312,7 @@ impl Judging<'_, '_> {
         let mut steps_left = self.options.budget.steps_max;
         for chain in 0..steps.chains() as u32 {
             if self.options.budget.is_over() {
-                return Err(time_ended());
+                return Err(time_limit_reached());
             }
             let judged = judge_views(&views, &mut std::iter::once(chain), &mut steps_left);
             let found = judged.map_err(|OutOfSteps| {
@@ -322,7 +322,7 @@ impl Judging<'_, '_> {
                     chain,
                     counted(steps.chains() as u64, "session")
                 );
-                NotKnown::new(Reason::Steps, sentence)
+                Inconclusive::new(Reason::Steps, sentence)
             })?;
             let session = graph.nodes[chains[chain as usize][0] as usize].session;
             let reader = (!others_read).then_some(session);
@@ -331,7 +331,7 @@ impl Judging<'_, '_> {
                 Some((_, Found::InitialRead { change, read, others })) => {
                     self.found.push(("initial-read", 1));
                     let before = |edge: Option<&Overwrite>| ways_before(reader, graph, steps, &others, edge);
-                    self.story = Some(Teller::new(graph).initial_read(&before, change, read));
+                    self.story = Some(Explainer::new(graph).initial_read(&before, change, read));
                     return Ok(());
                 }
                 Some((_, Found::Cycle { edge, mut others })) => {

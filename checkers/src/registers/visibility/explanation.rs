@@ -8,7 +8,7 @@ use crate::util::text;
 
 /// A contradiction in words, with its operations.
 #[derive(Debug, Default)]
-pub(crate) struct Story {
+pub(crate) struct Explanation {
     pub(crate) sentences: Vec<String>,
     pub(crate) operations: Vec<OpIndex>,
 }
@@ -16,14 +16,14 @@ pub(crate) struct Story {
 /// The ways that an overwriting was concluded from (all ways, for none).
 pub(crate) type WaysBefore<'w> = dyn Fn(Option<&Overwrite>) -> Ways<'w> + 'w;
 
-pub(crate) struct Teller<'g, 'h> {
+pub(crate) struct Explainer<'g, 'h> {
     pub(crate) graph: &'g Graph<'h>,
-    pub(crate) story: Story,
+    pub(crate) story: Explanation,
 }
 
-impl Teller<'_, '_> {
-    pub(crate) fn new<'g, 'h>(graph: &'g Graph<'h>) -> Teller<'g, 'h> {
-        Teller { graph, story: Story::default() }
+impl Explainer<'_, '_> {
+    pub(crate) fn new<'g, 'h>(graph: &'g Graph<'h>) -> Explainer<'g, 'h> {
+        Explainer { graph, story: Explanation::default() }
     }
 
     fn did(&mut self, op: &RegisterOp) -> String {
@@ -67,10 +67,10 @@ impl Teller<'_, '_> {
                 }
             };
         }
-        text::sentence(&text) + "."
+        text::capitalized(&text) + "."
     }
 
-    pub(crate) fn impossible(mut self, wrong: Impossible) -> Story {
+    pub(crate) fn impossible(mut self, wrong: Impossible) -> Explanation {
         let registers = self.graph.registers;
         let (Impossible::ThinAir { read } | Impossible::FailedWrite { read, .. } | Impossible::LaterWrite { read, .. }) =
             wrong;
@@ -90,12 +90,12 @@ impl Teller<'_, '_> {
                 format!("{value} was not written until later, by {} ({}).", write.process, write.index)
             }
         };
-        self.story.sentences.push(text::sentence(&reason));
+        self.story.sentences.push(text::capitalized(&reason));
         self.story
     }
 
     /// A cycle without any overwriting: operations that must have known what came after them.
-    pub(crate) fn knot(mut self, from: u32, way: &[Step]) -> Story {
+    pub(crate) fn knot(mut self, from: u32, way: &[Step]) -> Explanation {
         let text = self.way(from, way);
         self.story.sentences.push(text);
         self.story.sentences.push(
@@ -106,7 +106,7 @@ impl Teller<'_, '_> {
     }
 
     /// The initial version was returned although `change` was visible to the read.
-    pub(crate) fn initial_read(mut self, ways: &WaysBefore<'_>, change: u32, read: u32) -> Story {
+    pub(crate) fn initial_read(mut self, ways: &WaysBefore<'_>, change: u32, read: u32) -> Explanation {
         let op = self.graph.op(read);
         let key = self.graph.registers.key_of(op);
         if let Some(way) = ways(None).shortest(change, read) {
@@ -146,7 +146,7 @@ impl Teller<'_, '_> {
     }
 
     /// A cycle of ways and overwritings, from `older` of the first one on.
-    pub(crate) fn contradiction(mut self, ways: &WaysBefore<'_>, start: u32, cycle: &[Step]) -> Story {
+    pub(crate) fn contradiction(mut self, ways: &WaysBefore<'_>, start: u32, cycle: &[Step]) -> Explanation {
         let key = self.graph.registers.key_of(self.graph.op(start)).to_owned();
         let overwrites: Vec<Overwrite> = cycle
             .iter()

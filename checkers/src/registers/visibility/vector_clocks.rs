@@ -7,7 +7,7 @@ use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN};
 
 /// Which steps of a session carry knowledge on, besides reads-from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kept {
+pub(crate) enum SessionEdges {
     /// All: causal order.
     Everything,
     /// From write to write and from read to read: monotonic writes, as seen by sessions that read monotonically.
@@ -30,7 +30,7 @@ pub(crate) struct Steps {
 }
 
 impl Steps {
-    pub(crate) fn new(graph: &Graph<'_>, kept: Kept) -> Steps {
+    pub(crate) fn new(graph: &Graph<'_>, kept: SessionEdges) -> Steps {
         let count = graph.nodes.len();
         let sessions = graph.registers.sessions as usize;
         let mut steps = Steps {
@@ -45,9 +45,9 @@ impl Steps {
         for (at, node) in graph.nodes.iter().enumerate() {
             let session = node.session as usize;
             let tail = match (kept, node.is_read) {
-                (Kept::Everything, _) | (_, true) => &mut reads[session],
-                (Kept::WritesAndReads, false) => &mut writes[session],
-                (Kept::AfterReads, false) => {
+                (SessionEdges::Everything, _) | (_, true) => &mut reads[session],
+                (SessionEdges::WritesAndReads, false) => &mut writes[session],
+                (SessionEdges::AfterReads, false) => {
                     steps.before[at] = reads[session].1;
                     continue;
                 }

@@ -44,10 +44,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::Hash;
 
-use super::check::{Counted, Judged, judge_each, judge_object};
+use super::check::{ObjectResult, PriorCounts, check_object, check_objects};
 use super::counterexample::Core;
-use super::frontier::{Called, Effect, Ended, Guide, Limits, SequentialModel, explore};
-use super::objects::{Object, Told};
+use super::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};
+use super::objects::{Object, OperationLabel};
 use crate::checker::case::Case;
 use crate::checker::clock_error;
 use crate::history::event::Outcome;
@@ -58,7 +58,7 @@ use crate::util::text;
 use crate::verdict::Verdict;
 use crate::verdict::budget::Budget;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::witness::Orders;
 
 pub use nondeterministic::{AnyOf, NondeterministicModel};
@@ -176,11 +176,11 @@ impl<M: Model> SequentialModel for Stepped<'_, M> {
 /// Judges whether the recording of a case is linearizable by a model; `name` is what the verdict calls it. Beyond the budget,
 /// or without a recording, it is unknown; so is what breaks the model only if clocks differ by less than they may.
 pub fn judge_model<M: Model>(name: &str, model: &M, case: &Case, options: &CheckOptions) -> Verdict {
-    clock_error::whatever_clocks_said(name, case, options, |case| judge_as_recorded(name, model, case, options))
+    clock_error::check_with_clock_error(name, case, options, |case| check_as_recorded(name, model, case, options))
 }
 
 /// The same, with intervals as they are.
-pub(crate) fn judge_as_recorded<M: Model>(name: &str, model: &M, case: &Case, options: &CheckOptions) -> Verdict {
+pub(crate) fn check_as_recorded<M: Model>(name: &str, model: &M, case: &Case, options: &CheckOptions) -> Verdict {
     let verdict = Verdict::new(name);
     let Some(recording) = &case.recording else {
         return verdict.unknown(
@@ -194,7 +194,7 @@ pub(crate) fn judge_as_recorded<M: Model>(name: &str, model: &M, case: &Case, op
     let operations = match recording.operations() {
         Ok(operations) => operations,
         Err(error) => {
-            let problem = text::sentence(&error.to_string());
+            let problem = text::capitalized(&error.to_string());
             return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
         }
     };
@@ -203,14 +203,14 @@ pub(crate) fn judge_as_recorded<M: Model>(name: &str, model: &M, case: &Case, op
         let call = Call::of(operation);
         let key = model.key(&call);
         let name = key.as_ref().map(ToString::to_string);
-        let object = objects.entry(key).or_insert_with(|| Object { key: name, calls: Vec::new(), told: Vec::new() });
+        let object = objects.entry(key).or_insert_with(|| Object { key: name, calls: Vec::new(), labels: Vec::new() });
         let process = operation.process().to_string();
-        object.told.push(Told { index: operation.index(), process, did: model.describe(&call) });
+        object.labels.push(OperationLabel { index: operation.index(), process, action: model.describe(&call) });
         let (began, ended) = (u64::from(operation.began), operation.ended.map(u64::from));
         object.calls.push(Called { call, began, ended, optional: false });
     }
     let objects: Vec<_> = objects.into_values().collect();
-    judge_each(&objects, verdict, options, "not-linearizable", Counted::default(), |object| {
+    check_objects(&objects, verdict, options, "not-linearizable", PriorCounts::default(), |object| {
         (judge_calls(model, object, &options.budget, options.orders.as_ref()), returned_later(&object.calls), None)
     })
 }
@@ -221,13 +221,13 @@ fn judge_calls<M: Model>(
     object: &Object<Vec<Called<Call>>>,
     budget: &Budget,
     orders: Option<&Orders>,
-) -> Judged {
+) -> ObjectResult {
     let (stepped, initial, calls) = (Stepped(model), [model.initial()], &object.calls);
     let turns = heuristic::turns(&stepped, &initial[0], calls);
-    let given_up = || model.failure().map(|why| Judged::Unknown(NotKnown::new(Reason::GaveUp, why)));
+    let given_up = || model.failure().map(|why| ObjectResult::Unknown(Inconclusive::new(Reason::GaveUp, why)));
     let mut found = Ended::Linearizable;
     for width in WIDTHS.into_iter().chain([usize::MAX]) {
-        let guide = Guide { width, turns: &turns, remembers: orders.is_some(), ..Guide::default() };
+        let guide = SearchHints { width, turns: &turns, records_order: orders.is_some(), ..SearchHints::default() };
         let explored = explore(&stepped, &initial, calls, Limits { budget }, guide);
         if let Some(unknown) = given_up() {
             return unknown;
@@ -236,7 +236,7 @@ fn judge_calls<M: Model>(
             if let Some(orders) = orders {
                 orders.add(&stepped, &initial[0], object, &explored);
             }
-            return Judged::Holds;
+            return ObjectResult::Holds;
         }
         found = explored.ended;
         if !explored.narrowed {
@@ -245,7 +245,7 @@ fn judge_calls<M: Model>(
     }
     let failed = match found {
         Ended::Impossible(failed) => failed,
-        Ended::Unknown(why) => return Judged::Unknown(why),
+        Ended::Unknown(why) => return ObjectResult::Unknown(why),
         Ended::Linearizable => unreachable!("a linearizable result was returned above"),
     };
     if let Some(orders) = orders {
@@ -256,12 +256,12 @@ fn judge_calls<M: Model>(
         .filter(|at| calls[*at].began <= end)
         .partition(|at| calls[*at].ended.is_some_and(|ended| ended <= end));
     if needed.len() <= EXPLAINED_CALLS_MAX
-        && let judged @ Judged::Violated { .. } = judge_object(&stepped, &initial, None, calls, None, budget)
+        && let judged @ ObjectResult::Violated { .. } = check_object(&stepped, &initial, None, calls, None, budget)
         && given_up().is_none()
     {
         return judged;
     }
-    Judged::Violated { failed, core: Core { needed, others, is_cut_short: true, ..Core::default() } }
+    ObjectResult::Violated { failed, core: Core { needed, others, is_cut_short: true, ..Core::default() } }
 }
 
 /// Calls that returned, and began after another had: what they returned could have been wrong.

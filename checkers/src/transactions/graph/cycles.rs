@@ -1,8 +1,8 @@
 //! Cycles: whether there are forbidden ones.
 //!
-//! A cycle is a closed walk over transactions. Components say whether there is a forbidden one; [`some`] gives one of them
+//! A cycle is a closed walk over transactions. Components say whether there is a forbidden one; [`find_any`] gives one of them
 //! after one look at every edge, and [`crate::transactions::isolation::shortest_cycle`] the one that is told. Cycles with one rw edge are looked for one by one
-//! ([`one_rw`]), and so are those of an anomaly by its name, Elle's way ([`named`]): both end when the effort does, and say so.
+//! ([`one_rw`]), and so are those of an anomaly by its name, Elle's way ([`find_named`]): both end when the effort does, and say so.
 //!
 //! Invariant: a transaction is at most once on a cycle.
 
@@ -76,14 +76,14 @@ pub(crate) fn classify(cycle: &[Step]) -> Anomaly {
         0 if has(WR) => Anomaly::G1c(scope),
         0 => Anomaly::G0(scope),
         1 => Anomaly::GSingle(scope),
-        _ if keeps(Cycles::Nonadjacent, cycle) => Anomaly::GNonadjacent(scope),
+        _ if is_in_class(Cycles::Nonadjacent, cycle) => Anomaly::GNonadjacent(scope),
         _ => Anomaly::G2Item(scope),
     }
 }
 
 /// The same cycle, begun so that it is easy to follow: it ends with the one read that contradicts the rest, else it begins
 /// with the order that needs no explanation, else with the first transaction.
-pub(crate) fn turned(mut cycle: Vec<Step>) -> Vec<Step> {
+pub(crate) fn rotated(mut cycle: Vec<Step>) -> Vec<Step> {
     let only = |kinds: u8| {
         let mut places = cycle.iter().enumerate().filter(|(_, step)| step.base() & kinds != 0).map(|(at, _)| at);
         places.next().filter(|_| places.next().is_none())
@@ -96,7 +96,7 @@ pub(crate) fn turned(mut cycle: Vec<Step>) -> Vec<Step> {
 }
 
 /// Whether a cycle is of the class.
-pub(crate) fn keeps(class: Cycles, cycle: &[Step]) -> bool {
+pub(crate) fn is_in_class(class: Cycles, cycle: &[Step]) -> bool {
     let pairs = || cycle.iter().zip(cycle.iter().cycle().skip(1)).map(|(one, next)| (one.base(), next.base()));
     let reads = cycle.iter().filter(|step| step.base() == RW).count();
     match class {
@@ -110,7 +110,7 @@ pub(crate) fn keeps(class: Cycles, cycle: &[Step]) -> bool {
 }
 
 /// A part of a closed walk that meets no transaction twice and still is what `is_right` says.
-pub(crate) fn simple(mut walk: Vec<Step>, is_right: &dyn Fn(&[Step]) -> bool) -> Option<Vec<Step>> {
+pub(crate) fn simple_cycle(mut walk: Vec<Step>, is_right: &dyn Fn(&[Step]) -> bool) -> Option<Vec<Step>> {
     'again: loop {
         let mut at_node = std::collections::BTreeMap::new();
         for (at, step) in walk.iter().enumerate() {
@@ -217,7 +217,7 @@ impl<'a, 'b> Search<'a, 'b> {
 }
 
 /// A cycle of the class, one that is there: `components` are those of the class and have members.
-pub(crate) fn some(graph: &Graph, components: &Components, class: Cycles) -> Vec<Step> {
+pub(crate) fn find_any(graph: &Graph, components: &Components, class: Cycles) -> Vec<Step> {
     let phases = components.rule.phases();
     let mut search = Search::new(graph, components.mask, phases, Effort::endless());
     let rule = components.rule;
@@ -229,7 +229,7 @@ pub(crate) fn some(graph: &Graph, components: &Components, class: Cycles) -> Vec
             &|phase, kind| rule.step(phase, kind),
             &|node, phase| components.together(*start, node * phases + phase),
         );
-        simple(search.steps(&walk?), &|part| keeps(class, part))
+        simple_cycle(search.steps(&walk?), &|part| is_in_class(class, part))
     });
     found.next().expect("a component has a cycle")
 }
@@ -288,7 +288,12 @@ const STATES: u32 = 32;
 
 /// A short cycle that is exactly this anomaly. `components` are those of all edges in its scope; `None` also when the
 /// effort ended.
-pub(crate) fn named(graph: &Graph, components: &Components, anomaly: Anomaly, effort: Effort<'_>) -> Option<Vec<Step>> {
+pub(crate) fn find_named(
+    graph: &Graph,
+    components: &Components,
+    anomaly: Anomaly,
+    effort: Effort<'_>,
+) -> Option<Vec<Step>> {
     let (Anomaly::G0(scope)
     | Anomaly::G1c(scope)
     | Anomaly::GSingle(scope)
@@ -356,7 +361,7 @@ pub(crate) fn named(graph: &Graph, components: &Components, anomaly: Anomaly, ef
                 let walk = search.walk((arc.to, start), &goal, &step, &|node, _| components.together(from, node));
                 let cycle = walk.and_then(|mut walk| {
                     walk.insert(0, (from, at));
-                    simple(search.steps(&walk), &|part| part.len() > 1 && classify(part) == anomaly)
+                    simple_cycle(search.steps(&walk), &|part| part.len() > 1 && classify(part) == anomaly)
                 });
                 if let Some(cycle) = cycle
                     && best.as_ref().is_none_or(|best| cycle.len() < best.len())
@@ -393,7 +398,7 @@ pub(crate) fn class_mask(class: Cycles, scope: Scope) -> u8 {
 
 #[cfg(test)]
 mod tests {
-    use super::{Step, keeps, simple};
+    use super::{Step, is_in_class, simple_cycle};
     use crate::transactions::graph::{RW, SESSION, WR, WW};
     use crate::transactions::level::Cycles;
 
@@ -405,7 +410,7 @@ mod tests {
 
     fn is_of(class: Cycles, kinds: &[u8]) -> bool {
         let edges: Vec<(u32, u8)> = (0..).zip(kinds.iter().copied()).collect();
-        keeps(class, &walk(&edges))
+        is_in_class(class, &walk(&edges))
     }
 
     #[test]
@@ -422,7 +427,7 @@ mod tests {
     fn of_a_walk_that_meets_a_transaction_twice_the_part_of_the_class_is_told() {
         // Through 1 twice: the shorter part has rw behind rw, the longer one has not.
         let eight = walk(&[(1, RW), (2, RW), (1, WR), (3, RW), (4, WR)]);
-        let told = |class: Cycles| simple(eight.clone(), &|part| keeps(class, part));
+        let told = |class: Cycles| simple_cycle(eight.clone(), &|part| is_in_class(class, part));
         assert_eq!(told(Cycles::Nonadjacent), Some(walk(&[(1, WR), (3, RW), (4, WR)])));
         assert_eq!(told(Cycles::Any), Some(walk(&[(1, RW), (2, RW)])));
         assert_eq!(told(Cycles::Deps), None);

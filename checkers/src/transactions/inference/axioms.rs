@@ -98,7 +98,7 @@ pub(crate) fn direct(history: &TransactionHistory, observed: &Observed, in_order
 /// Orders by the rule of read atomic along sessions: the last writer of the session is seen.
 pub(crate) fn session(history: &TransactionHistory, observed: &Observed, out: &mut Vec<Inferred>) {
     let mut by_session: Vec<Vec<u32>> = vec![Vec::new(); history.session_count()];
-    for (id, transaction) in history.iter().filter(|(id, _)| observed.took_part[id.0 as usize]) {
+    for (id, transaction) in history.iter().filter(|(id, _)| observed.participates[id.0 as usize]) {
         by_session[transaction.session as usize].push(id.0);
     }
     let mut last = vec![(NONE, NONE); history.key_count()];
@@ -263,7 +263,7 @@ impl Chains {
         let mut count = history.session_count() as u32;
         let mut lengths = vec![0_u32; count as usize];
         let mut of = vec![(NONE, 0); history.transactions().len()];
-        for (id, transaction) in history.iter().filter(|(id, _)| observed.took_part[id.0 as usize]) {
+        for (id, transaction) in history.iter().filter(|(id, _)| observed.participates[id.0 as usize]) {
             let session = transaction.session as usize;
             if transaction.outcome == Outcome::Ok {
                 of[id.0 as usize] = (session as u32, lengths[session]);

@@ -10,7 +10,7 @@
 //!
 //! Invariant: with numbers the order of the versions of a register is known as that of a list is, and no search is needed.
 
-use super::findings::{Findings, key_text, name};
+use super::findings::{Findings, key_text, transaction_name};
 use super::lists::Lists;
 use super::observations::{INITIAL, Observed};
 use crate::history::event::Outcome;
@@ -90,7 +90,7 @@ fn link(history: &TransactionHistory, observed: &Observed, lists: &mut Lists) {
 /// `op 3 (commit 12)`.
 fn numbered(history: &TransactionHistory, id: u32) -> String {
     let id = TransactionId(id);
-    format!("{} (commit {})", name(history, id), history.version(id).unwrap_or_default())
+    format!("{} (commit {})", transaction_name(history, id), history.version(id).unwrap_or_default())
 }
 
 /// Lists show who came first.

@@ -6,7 +6,7 @@ use crate::history::event::Outcome;
 use crate::history::transactions::notation::operation_text;
 use crate::history::transactions::{Key, TransactionHistory, TransactionId};
 use crate::transactions::finding::Finding;
-use crate::util::text::sentence;
+use crate::util::text::capitalized;
 use crate::verdict::anomaly::Anomaly;
 
 /// Anomalies that are not cycles: of each the first, and how many.
@@ -34,22 +34,25 @@ impl Findings {
     }
 
     /// The findings, with the transactions before the sentences.
-    pub(crate) fn told(self, history: &TransactionHistory) -> BTreeMap<Anomaly, Finding> {
+    pub(crate) fn into_findings(self, history: &TransactionHistory) -> BTreeMap<Anomaly, Finding> {
         let Findings { mut by_anomaly, transactions } = self;
         for (anomaly, ids) in transactions {
             let finding = by_anomaly.get_mut(&anomaly).expect("both are made together");
             finding.operations = ids.iter().map(|id| history.transaction(*id).index).collect();
             finding.transactions.clone_from(&ids);
             let told = std::mem::take(&mut finding.sentences);
-            finding.sentences =
-                ids.iter().map(|id| contents(history, *id)).chain(told.iter().map(|text| sentence(text))).collect();
+            finding.sentences = ids
+                .iter()
+                .map(|id| transaction_text(history, *id))
+                .chain(told.iter().map(|text| capitalized(text)))
+                .collect();
         }
         by_anomaly
     }
 }
 
 /// `op 12`.
-pub(crate) fn name(history: &TransactionHistory, id: TransactionId) -> String {
+pub(crate) fn transaction_name(history: &TransactionHistory, id: TransactionId) -> String {
     history.transaction(id).index.to_string()
 }
 
@@ -64,7 +67,7 @@ pub(crate) fn key_text(history: &TransactionHistory, key: Key) -> String {
 const OPERATIONS_MAX: usize = 12;
 
 /// `Op 12 of process 3: append(x, 1), r(y)=[2].`
-pub(crate) fn contents(history: &TransactionHistory, id: TransactionId) -> String {
+pub(crate) fn transaction_text(history: &TransactionHistory, id: TransactionId) -> String {
     let transaction = history.transaction(id);
     let operations = history.operations(id);
     let mut words: Vec<String> =

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use super::findings::{Findings, key_text, name};
+use super::findings::{Findings, key_text, transaction_name};
 use super::observations::{ListRead, Observed, Writer, source, value_of};
 use crate::history::event::Outcome;
 use crate::history::transactions::notation::list_text;
@@ -90,7 +90,7 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
         }
         if agreed < order.len() {
             let beyond = reads.iter().filter(|read| read.list.len() as usize > agreed);
-            observed.odd.extend(beyond.map(|read| (Anomaly::IncompatibleOrder, read.reader, read.key)));
+            observed.anomalous_reads.extend(beyond.map(|read| (Anomaly::IncompatibleOrder, read.reader, read.key)));
         }
         lists.longest[longest.key as usize] = longest.list.first(agreed as u32);
     }
@@ -103,9 +103,9 @@ fn incompatible(history: &TransactionHistory, longest: ListRead, read: ListRead)
     let at = long.iter().zip(short).position(|(one, other)| one != other).expect("none is a prefix of the other");
     format!(
         "{} read {key} = {} and {} read {}. The lists differ at element {}.",
-        name(history, TransactionId(longest.reader)),
+        transaction_name(history, TransactionId(longest.reader)),
         list_text(history, long),
-        name(history, TransactionId(read.reader)),
+        transaction_name(history, TransactionId(read.reader)),
         list_text(history, short),
         at + 1
     )
@@ -131,10 +131,10 @@ fn element_writers(
             let writer = observed.writers.by_number[number as usize];
             if std::mem::replace(&mut seen_in[number as usize], look) == look {
                 has_twice = true;
-                observed.odd.push((Anomaly::DuplicateElements, read.reader, read.key));
+                observed.anomalous_reads.push((Anomaly::DuplicateElements, read.reader, read.key));
                 findings.add(Anomaly::DuplicateElements, &[reader], || {
                     let element = history.value_text(*element);
-                    format!("{} read {}, which contains {element} twice.", name(history, reader), shown())
+                    format!("{} read {}, which contains {element} twice.", transaction_name(history, reader), shown())
                 });
             }
             if writer.transaction == read.reader {
@@ -143,10 +143,10 @@ fn element_writers(
             let Writer { transaction, previous, .. } = writer;
             if seen_in.get(previous as usize).is_some_and(|seen| *seen != look) {
                 findings.add(Anomaly::IncompatibleOrder, &[TransactionId(transaction), reader], || {
-                    let (writer, element) = (name(history, TransactionId(transaction)), history.value_text(*element));
+                    let (writer, element) = (transaction_name(history, TransactionId(transaction)), history.value_text(*element));
                     let previous = value_of(history, observed, previous as usize);
                     let previous = previous.map_or_else(|| "element".to_owned(), |value| history.value_text(value));
-                    let reader = name(history, reader);
+                    let reader = transaction_name(history, reader);
                     format!(
                         "{reader} read {}, which contains {element} from {writer} but not {previous}, which {writer} appended first.",
                         shown()
@@ -164,9 +164,9 @@ fn element_writers(
                         let (element, value) = (history.value_text(*element), history.value_text(value));
                         format!(
                             "{} appended {element} after {value} from {}, which aborted: {} read {}.",
-                            name(history, writer),
-                            name(history, aborted),
-                            name(history, reader),
+                            transaction_name(history, writer),
+                            transaction_name(history, aborted),
+                            transaction_name(history, reader),
                             shown()
                         )
                     });
@@ -195,7 +195,7 @@ pub(crate) fn runs(history: &TransactionHistory, observed: &Observed, lists: &Li
     for element in elements {
         let number = observed.writers.number(key, *element);
         let writer = number.map(|number| observed.writers.by_number[number as usize].transaction);
-        if let Some(writer) = writer.filter(|writer| observed.took_part[*writer as usize])
+        if let Some(writer) = writer.filter(|writer| observed.participates[*writer as usize])
             && order.last() != Some(&writer)
             && (!is_repeated || number.is_some_and(|number| met.insert(number)))
         {
@@ -292,5 +292,5 @@ pub(crate) fn last_writer(history: &TransactionHistory, observed: &Observed, rea
     let last = history.list(read.list).last()?;
     let number = observed.writers.number(read.key, *last)?;
     let from = observed.writers.by_number[number as usize].transaction;
-    (from != read.reader && observed.took_part[from as usize]).then_some(from)
+    (from != read.reader && observed.participates[from as usize]).then_some(from)
 }

@@ -11,7 +11,7 @@
 //! Invariants: reads and writes lie in the order of transactions; readers are ok; writers that are read from took part or
 //! failed (and the latter is an anomaly).
 
-use super::findings::{Findings, key_text, name};
+use super::findings::{Findings, key_text, transaction_name};
 use super::write_index::{Places, Written};
 use crate::history::event::Outcome;
 use crate::history::transactions::notation::list_text;
@@ -117,11 +117,11 @@ impl<T> ByTransaction<T> {
 pub(crate) struct Observed {
     pub(crate) writers: Writers,
     pub(crate) reads: ByTransaction<ExternalRead>,
-    /// Keys that each transaction that took part wrote, each once, sorted; valid after [`settle`].
+    /// Keys that each transaction that took part wrote, each once, sorted; valid after [`resolve_participants`].
     pub(crate) writes: ByTransaction<u32>,
     pub(crate) list_reads: Vec<ListRead>,
-    /// Whether the transaction took part; valid after [`settle`].
-    pub(crate) took_part: Vec<bool>,
+    /// Whether the transaction took part; valid after [`resolve_participants`].
+    pub(crate) participates: Vec<bool>,
     /// Which keys hold lists.
     pub(crate) is_list: Vec<bool>,
     /// Keys of which the order of versions is known: lists, and registers with commit numbers.
@@ -131,13 +131,13 @@ pub(crate) struct Observed {
     /// Whether a key is used both as a list and as a register, which no search can interpret.
     pub(crate) mixes_types: bool,
     /// Readers and keys whose reads say nothing of others if that anomaly is allowed.
-    pub(crate) odd: Vec<(Anomaly, u32, u32)>,
+    pub(crate) anomalous_reads: Vec<(Anomaly, u32, u32)>,
 }
 
 impl Observed {
     /// Takes out the reads of transactions, each with a key. The lists that they returned keep showing the order of versions,
     /// where that was settled before.
-    pub(crate) fn excuse(&mut self, mut reads: Vec<(u32, u32)>) {
+    pub(crate) fn exempt(&mut self, mut reads: Vec<(u32, u32)>) {
         if reads.is_empty() {
             return;
         }
@@ -145,7 +145,7 @@ impl Observed {
         let is_excused = |reader: u32, key: u32| reads.binary_search(&(reader, key)).is_ok();
         self.list_reads.retain(|read| !is_excused(read.reader, read.key));
         let mut left = ByTransaction::new();
-        for reader in 0..self.took_part.len() as u32 {
+        for reader in 0..self.participates.len() as u32 {
             left.items.extend(self.reads.of(reader).iter().filter(|read| !is_excused(reader, read.key)));
             left.end_transaction();
         }
@@ -173,19 +173,19 @@ impl<T: Copy> Scratch<T> {
     }
 }
 
-/// Looks at every operation once or twice. The order of lists comes next, then [`settle`].
+/// Looks at every operation once or twice. The order of lists comes next, then [`resolve_participants`].
 pub(crate) fn observe(history: &TransactionHistory, allowed: &Allowed, findings: &mut Findings) -> Observed {
     let mut observed = Observed {
         writers: Writers::new(history),
         reads: ByTransaction::new(),
         writes: ByTransaction::new(),
         list_reads: Vec::new(),
-        took_part: history.transactions().iter().map(|transaction| transaction.outcome == Outcome::Ok).collect(),
+        participates: history.transactions().iter().map(|transaction| transaction.outcome == Outcome::Ok).collect(),
         is_list: vec![false; history.key_count()],
         is_ordered: Vec::new(),
         ambiguous: None,
         mixes_types: false,
-        odd: Vec::new(),
+        anomalous_reads: Vec::new(),
     };
     collect_writes(history, &mut observed);
     observed.is_ordered = observed.is_list.clone();
@@ -194,17 +194,17 @@ pub(crate) fn observe(history: &TransactionHistory, allowed: &Allowed, findings:
 }
 
 /// Decides who took part, once all reads have been looked at.
-pub(crate) fn settle(history: &TransactionHistory, observed: &mut Observed) {
+pub(crate) fn resolve_participants(history: &TransactionHistory, observed: &mut Observed) {
     for writer in &observed.writers.by_number {
         let outcome = history.transaction(TransactionId(writer.transaction)).outcome;
-        observed.took_part[writer.transaction as usize] |= writer.is_seen && outcome == Outcome::Info;
+        observed.participates[writer.transaction as usize] |= writer.is_seen && outcome == Outcome::Info;
     }
     // Values are numbered in the order of the history, so each transaction's are a range.
     let mut written = observed.writers.by_number.iter().peekable();
     for (id, _) in history.iter() {
         let from = observed.writes.items.len();
         while let Some(writer) = written.next_if(|writer| writer.transaction == id.0) {
-            if observed.took_part[id.0 as usize] && writer.is_final {
+            if observed.participates[id.0 as usize] && writer.is_final {
                 observed.writes.items.push(writer.key);
             }
         }
@@ -248,7 +248,7 @@ fn collect_writes(history: &TransactionHistory, observed: &mut Observed) {
                         format!("The value {value} is written to {key}")
                     };
                     let first = TransactionId(observed.writers.by_number[number as usize].transaction);
-                    let (first, second) = (name(history, first), name(history, id));
+                    let (first, second) = (transaction_name(history, first), transaction_name(history, id));
                     observed.ambiguous.get_or_insert_with(|| {
                         format!("{what} twice, by {first} and by {second}, so a read does not identify its writer.")
                     });
@@ -331,7 +331,13 @@ fn read_register(
             return;
         }
         findings.add(Anomaly::Internal, &[id], || {
-            format!("{} wrote {} = {} and then read {}.", name(history, id), key_name(), text(own), text(value))
+            format!(
+                "{} wrote {} = {} and then read {}.",
+                transaction_name(history, id),
+                key_name(),
+                text(own),
+                text(value)
+            )
         });
         // An own write that it had overwritten itself says nothing of others.
         let number = |value: Option<Value>| value.and_then(|value| observed.writers.number(key.0, value));
@@ -345,9 +351,15 @@ fn read_register(
     if let Some(Seen::Value(before)) = scratch.seen.get(id.0, key.0)
         && before != value
     {
-        observed.odd.push((Anomaly::UnrepeatableRead, id.0, key.0));
+        observed.anomalous_reads.push((Anomaly::UnrepeatableRead, id.0, key.0));
         findings.add(Anomaly::UnrepeatableRead, &[id], || {
-            format!("{} read {} = {} and then {}.", name(history, id), key_name(), text(before), text(value))
+            format!(
+                "{} read {} = {} and then {}.",
+                transaction_name(history, id),
+                key_name(),
+                text(before),
+                text(value)
+            )
         });
     }
     scratch.seen.set(id.0, key.0, Seen::Value(value));
@@ -378,7 +390,11 @@ pub(crate) fn source(
     let Some(number) = observed.writers.number(key.0, value) else {
         findings.add(Anomaly::GarbageRead, &[reader], || {
             let (value, key) = (history.value_text(value), key_text(history, key));
-            format!("{} read {}, but no transaction {wrote} {value} to {key}.", name(history, reader), shown())
+            format!(
+                "{} read {}, but no transaction {wrote} {value} to {key}.",
+                transaction_name(history, reader),
+                shown()
+            )
         });
         return None;
     };
@@ -389,25 +405,29 @@ pub(crate) fn source(
     if from == reader {
         findings.add(Anomaly::FutureRead, &[reader], || {
             let value = history.value_text(value);
-            format!("{} read {} before it {wrote} {value} itself.", name(history, reader), shown())
+            format!("{} read {} before it {wrote} {value} itself.", transaction_name(history, reader), shown())
         });
         return None;
     }
     if history.transaction(from).outcome == Outcome::Fail {
         findings.add(Anomaly::G1a, &[from, reader], || {
-            let (value, from) = (history.value_text(value), name(history, from));
-            format!("{} read {}, but {from}, which {wrote} {value}, aborted.", name(history, reader), shown())
+            let (value, from) = (history.value_text(value), transaction_name(history, from));
+            format!(
+                "{} read {}, but {from}, which {wrote} {value}, aborted.",
+                transaction_name(history, reader),
+                shown()
+            )
         });
         return None;
     }
     if is_last && !writer.is_final {
-        observed.odd.push((Anomaly::G1b, reader.0, key.0));
+        observed.anomalous_reads.push((Anomaly::G1b, reader.0, key.0));
         findings.add(Anomaly::G1b, &[from, reader], || {
-            let (value, from) = (history.value_text(value), name(history, from));
+            let (value, from) = (history.value_text(value), transaction_name(history, from));
             let next = observed.writers.by_number.iter().position(|next| next.previous == number);
             let next = next.and_then(|next| value_of(history, observed, next));
             let next = next.map_or_else(|| "more".to_owned(), |next| history.value_text(next));
-            let (reader, key) = (name(history, reader), key_text(history, key));
+            let (reader, key) = (transaction_name(history, reader), key_text(history, key));
             let went_on = if is_list {
                 format!("{from} appended {next} to {key} after {value}")
             } else {
@@ -459,7 +479,7 @@ fn read_list(
                 findings.add(Anomaly::Internal, &[id], || {
                     let (key, value) = (key_text(history, key), history.value_text(value));
                     let read = list_text(history, elements);
-                    format!("{} appended {value} to {key} and then read {key} = {read}.", name(history, id))
+                    format!("{} appended {value} to {key} and then read {key} = {read}.", transaction_name(history, id))
                 });
             }
             if !scratch.may_miss_own {
@@ -470,10 +490,10 @@ fn read_list(
     if let Some(Seen::List(before, len)) = scratch.seen.get(id.0, key.0) {
         let before = before.map_or(&[][..], |list| &history.list(list)[..len as usize]);
         if *before != elements[..external] {
-            observed.odd.push((Anomaly::UnrepeatableRead, id.0, key.0));
+            observed.anomalous_reads.push((Anomaly::UnrepeatableRead, id.0, key.0));
             findings.add(Anomaly::UnrepeatableRead, &[id], || {
                 let (before, now) = (list_text(history, before), list_text(history, &elements[..external]));
-                format!("{} read {} = {before} and then {now}.", name(history, id), key_text(history, key))
+                format!("{} read {} = {before} and then {now}.", transaction_name(history, id), key_text(history, key))
             });
         }
     }

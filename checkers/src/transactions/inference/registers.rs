@@ -7,7 +7,7 @@
 //! Sources: Kingsbury and Alvaro, Elle, 2020, section 5 (registers); Biswas and Enea 2019.
 
 use super::axioms::{self, Extent, Inferred};
-use super::findings::{Findings, key_text, name};
+use super::findings::{Findings, key_text, transaction_name};
 use super::observations::{INITIAL, Observed};
 use crate::history::event::Outcome;
 use crate::history::transactions::{Key, TransactionHistory, TransactionId};
@@ -165,7 +165,7 @@ pub(crate) fn lost_updates(
         let (first, second) = (TransactionId(group[0].2), TransactionId(group[1].2));
         findings.add(Anomaly::LostUpdate, &[first, second], || {
             let key = key_text(history, Key(group[0].0));
-            let (first, second) = (name(history, first), name(history, second));
+            let (first, second) = (transaction_name(history, first), transaction_name(history, second));
             format!("{first} and {second} read the same version of {key}, and both wrote {key}, so one update is lost.")
         });
     }

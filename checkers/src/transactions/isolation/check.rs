@@ -31,11 +31,11 @@ use crate::transactions::level::{Cycles, Level};
 use crate::util::text::counted;
 use crate::verdict::anomaly::{Anomaly, Scope};
 use crate::verdict::options::{CheckOptions, TransactionOptions};
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, budget};
 
 /// A history that was looked at, ready to be judged by any level.
-pub(crate) struct Study<'a> {
+pub(crate) struct LevelChecker<'a> {
     pub(crate) history: &'a TransactionHistory,
     pub(crate) observed: Observed,
     pub(crate) lists: Lists,
@@ -55,7 +55,7 @@ enum Found {
     /// No order of the transactions explains all reads.
     NoOrder,
     /// It was not found out.
-    Unknown(NotKnown),
+    Unknown(Inconclusive),
 }
 
 /// A cycle that is told.
@@ -69,11 +69,11 @@ struct Proven {
 }
 
 /// A level's verdict, and the reads without which what breaks it would not be there, each with its reader.
-pub(crate) type Judged = (LevelVerdict, Vec<(u32, u32)>);
+pub(crate) type LevelResult = (LevelVerdict, Vec<(u32, u32)>);
 
-impl<'a> Study<'a> {
-    pub(crate) fn new(history: &'a TransactionHistory, options: &TransactionOptions) -> Study<'a> {
-        Study::without(history, options, Vec::new())
+impl<'a> LevelChecker<'a> {
+    pub(crate) fn new(history: &'a TransactionHistory, options: &TransactionOptions) -> LevelChecker<'a> {
+        LevelChecker::without(history, options, Vec::new())
     }
 
     /// Looks at a history as if these reads, each with its reader, said nothing of others.
@@ -81,11 +81,11 @@ impl<'a> Study<'a> {
         history: &'a TransactionHistory,
         options: &TransactionOptions,
         excused: Vec<(u32, u32)>,
-    ) -> Study<'a> {
+    ) -> LevelChecker<'a> {
         let mut findings = Findings::default();
         let mut observed = observations::observe(history, &options.allow, &mut findings);
         if observed.ambiguous.is_some() {
-            return Study {
+            return LevelChecker {
                 history,
                 observed,
                 lists: Lists::default(),
@@ -95,12 +95,14 @@ impl<'a> Study<'a> {
             };
         }
         let mut lists = lists::order(history, &mut observed, &mut findings);
-        let odd = std::mem::take(&mut observed.odd).into_iter().filter(|(anomaly, ..)| options.allow.covers(*anomaly));
-        observed.excuse(odd.map(|(_, reader, key)| (reader, key)).chain(excused).collect());
-        observations::settle(history, &mut observed);
+        let odd = std::mem::take(&mut observed.anomalous_reads)
+            .into_iter()
+            .filter(|(anomaly, ..)| options.allow.covers(*anomaly));
+        observed.exempt(odd.map(|(_, reader, key)| (reader, key)).chain(excused).collect());
+        observations::resolve_participants(history, &mut observed);
         let lost = registers::lost_updates(history, &observed, &mut findings);
         if options.allow.covers(Anomaly::LostUpdate) {
-            observed.excuse(lost);
+            observed.exempt(lost);
         }
         lists::link(history, &observed, &mut lists);
         if options.versions {
@@ -108,12 +110,12 @@ impl<'a> Study<'a> {
         }
         let reads_from = registers::reads_from(history, &observed);
         let has_registers = observed.writes.all().iter().any(|key| !observed.is_ordered[*key as usize]);
-        Study { history, observed, lists, findings: findings.told(history), reads_from, has_registers }
+        LevelChecker { history, observed, lists, findings: findings.into_findings(history), reads_from, has_registers }
     }
 
     /// Transactions that took part, and those of them that are indeterminate.
     pub(crate) fn counts(&self) -> (u64, u64) {
-        let took_part = self.history.iter().filter(|(id, _)| self.observed.took_part[id.0 as usize]);
+        let took_part = self.history.iter().filter(|(id, _)| self.observed.participates[id.0 as usize]);
         let (mut all, mut open) = (0, 0);
         for (_, transaction) in took_part {
             all += 1;
@@ -128,16 +130,16 @@ impl<'a> Study<'a> {
     }
 
     /// Judges one level, as far as it promises no more order than `scope`.
-    pub(crate) fn judge(&self, level: Level, scope: Scope, options: &CheckOptions) -> Judged {
+    pub(crate) fn check(&self, level: Level, scope: Scope, options: &CheckOptions) -> LevelResult {
         let verdict =
             |judgement, reason, broken_by| LevelVerdict { level, judgement, reason, unknown: None, broken_by };
         let without_reads = |verdict| (verdict, Vec::new());
-        let not_known = |why| (verdict(Judgement::Unknown, String::new(), None).not_known(why), Vec::new());
+        let not_known = |why| (verdict(Judgement::Unknown, String::new(), None).inconclusive(why), Vec::new());
         if let Some(sentence) = &self.observed.ambiguous {
             if self.observed.mixes_types {
-                return not_known(NotKnown::new(Reason::Ambiguous, sentence));
+                return not_known(Inconclusive::new(Reason::Ambiguous, sentence));
             }
-            return without_reads(duplicate_writes::judge(self.history, (level, scope), sentence, options));
+            return without_reads(duplicate_writes::check_level(self.history, (level, scope), sentence, options));
         }
         let allowed = &options.transactions.allow;
         let mut forbidden = self.findings.values().filter(|finding| level.forbids(finding.anomaly));
@@ -146,7 +148,7 @@ impl<'a> Study<'a> {
         }
         if self.observed.reads.all().is_empty() {
             let sentence = "No committed transaction read a key that another transaction could have written.";
-            return not_known(NotKnown::new(Reason::NothingToJudge, sentence));
+            return not_known(Inconclusive::new(Reason::NothingToJudge, sentence));
         }
         let is_timed = scope != Scope::RealTime || self.history.is_timed();
         let scope = if is_timed { scope } else { Scope::Session };
@@ -168,7 +170,7 @@ impl<'a> Study<'a> {
             Found::Unknown(why) => not_known(why),
             Found::Nothing if !is_timed => {
                 let sentence = "The history does not record the real-time order of the transactions.";
-                not_known(NotKnown::new(Reason::NoRealTime, sentence))
+                not_known(Inconclusive::new(Reason::NoRealTime, sentence))
             }
             Found::Nothing => without_reads(verdict(Judgement::Holds, self.holds(level), None)),
         }
@@ -220,7 +222,7 @@ impl<'a> Study<'a> {
         let deps_mask = mask & !RW;
         let components = deps.components(deps_mask, Rule::Any);
         if !components.are_none() {
-            let some = cycles::some(&deps, &components, if class == Cycles::Writes { class } else { Cycles::Deps });
+            let some = cycles::find_any(&deps, &components, if class == Cycles::Writes { class } else { Cycles::Deps });
             return self.proven(class, scope, some, Derived::default(), options);
         }
         let mut inferred = Vec::new();
@@ -235,9 +237,9 @@ impl<'a> Study<'a> {
                 let (history, observed) = (self.history, &self.observed);
                 if !axioms::closure(history, observed, &deps, mask, extent, max, &mut inferred, &mut effort) {
                     return Found::Unknown(if effort.is_over() {
-                        budget::time_ended()
+                        budget::time_limit_reached()
                     } else {
-                        NotKnown::new(
+                        Inconclusive::new(
                             Reason::Memory,
                             format!(
                                 "The history implies more than {max} version dependencies, which exceeds the memory limit. Raise `--memory` or check a shorter history."
@@ -264,7 +266,7 @@ impl<'a> Study<'a> {
         if components.are_none() {
             return self.unless_left_out();
         }
-        let some = cycles::some(&graph, &components, Cycles::Deps);
+        let some = cycles::find_any(&graph, &components, Cycles::Deps);
         self.proven(class, scope, some, Derived { inferred, edges }, options)
     }
 
@@ -304,19 +306,19 @@ impl<'a> Study<'a> {
             // Without rw there is no cycle in the dependencies; derived orders may make one.
             let without = graph.components(class_mask(Cycles::Deps, scope), Rule::Any);
             if !without.are_none() {
-                let some = cycles::some(graph, &without, Cycles::Deps);
+                let some = cycles::find_any(graph, &without, Cycles::Deps);
                 return self.proven(class, scope, some, derived, options);
             }
             match cycles::one_rw(graph, &components, Effort::new(&options.budget, cycles::ONE_RW_STEPS_MAX)) {
                 OneRw::Found(cycle) => return self.proven(class, scope, cycle, derived, options),
                 OneRw::Unknown => {
                     let reason = "The history has cycles, and the search for a cycle with a single rw edge exceeded its budget. If you set `--budget`, raise it; otherwise check a shorter history, or set a shorter `key_life` in the campaign.";
-                    return Found::Unknown(NotKnown::new(Reason::Steps, reason));
+                    return Found::Unknown(Inconclusive::new(Reason::Steps, reason));
                 }
                 OneRw::None => {}
             }
         } else if !components.are_none() {
-            let some = cycles::some(graph, &components, class);
+            let some = cycles::find_any(graph, &components, class);
             return self.proven(class, scope, some, derived, options);
         }
         let Some(open) = self.needs_search(level) else { return Found::Nothing };
@@ -333,15 +335,15 @@ impl<'a> Study<'a> {
         match search.run(options) {
             search::Outcome::Order(_) => Found::Nothing,
             search::Outcome::None if class != Cycles::OneRw => Found::NoOrder,
-            search::Outcome::None => Found::Unknown(NotKnown::new(
+            search::Outcome::None => Found::Unknown(Inconclusive::new(
                 Reason::Undecided,
                 format!(
                     "The reads imply no forbidden cycle, but {open}, and the search found no order that proves that the level holds."
                 ),
             )),
             search::Outcome::Budget => {
-                let NotKnown { reason, sentence } = out_of_budget(options);
-                Found::Unknown(NotKnown::new(
+                let Inconclusive { reason, message: sentence } = out_of_budget(options);
+                Found::Unknown(Inconclusive::new(
                     reason,
                     format!("The reads imply no forbidden cycle, but {open}. {sentence}"),
                 ))
@@ -367,7 +369,7 @@ impl<'a> Study<'a> {
                 OneRw::None | OneRw::Unknown => return None,
             }
         } else {
-            cycles::some(&graph, &without_rw, Cycles::Deps)
+            cycles::find_any(&graph, &without_rw, Cycles::Deps)
         };
         Some(self.proven(Cycles::OneRw, scope, cycle, Derived { inferred: derived.inferred.clone(), edges }, options))
     }
@@ -406,7 +408,7 @@ impl<'a> Study<'a> {
         self.lists.left_out.map_or(Found::Nothing, |key| {
             let key = key_text(self.history, key);
             let sentence = format!("Most appends to {key} were never read, so their order is unknown.");
-            Found::Unknown(NotKnown::new(Reason::Ambiguous, sentence))
+            Found::Unknown(Inconclusive::new(Reason::Ambiguous, sentence))
         })
     }
 
@@ -414,10 +416,10 @@ impl<'a> Study<'a> {
         let mut nodes = self.history.transactions().len() as u32;
         let mut edges = Vec::new();
         if scope == Scope::RealTime {
-            (edges, nodes) = precedence::time_edges(self.history, &self.observed.took_part);
+            (edges, nodes) = precedence::time_edges(self.history, &self.observed.participates);
         }
         if scope != Scope::Plain {
-            edges.extend(precedence::session_edges(self.history, &self.observed.took_part));
+            edges.extend(precedence::session_edges(self.history, &self.observed.participates));
         }
         (edges, nodes)
     }
@@ -475,7 +477,7 @@ impl<'a> Study<'a> {
     /// A cycle as a finding.
     fn told(&self, scope: Scope, proven: &Proven) -> Finding {
         let Proven { cycle, inferred, named, is_cut } = proven;
-        let cycle = cycles::turned(cycle.clone());
+        let cycle = cycles::rotated(cycle.clone());
         let steps = cycle.iter().filter(|step| step.kind & INFERRED != 0);
         let told: Vec<Inferred> = steps.map(|step| inferred[step.origin as usize]).collect();
         let reasons = self.reasons(scope, inferred, &told);
@@ -549,7 +551,7 @@ impl<'a> Study<'a> {
                 Anomaly::G2Item(scope),
             ] {
                 let effort = Effort::new(&options.budget, cycles::NAMED_STEPS_MAX);
-                if let Some(cycle) = cycles::named(&graph, &components, anomaly, effort) {
+                if let Some(cycle) = cycles::find_named(&graph, &components, anomaly, effort) {
                     let inferred = derived.inferred.clone();
                     let found = self.told(scope, &Proven { cycle, inferred, named: None, is_cut: false });
                     findings.entry(found.anomaly).or_insert(found);

@@ -13,14 +13,14 @@ use crate::history::transactions::notation::operation_text;
 use crate::history::transactions::{MicroOp, Transaction, TransactionHistory, TransactionId, Value};
 use crate::transactions::budget::{Effort, out_of_budget};
 use crate::transactions::finding::{Finding, LevelVerdict};
-use crate::transactions::inference::findings::name;
+use crate::transactions::inference::findings::transaction_name;
 use crate::transactions::level::{Cycles, Level};
 use crate::util::text::counted;
 use crate::verdict::Judgement;
 use crate::verdict::anomaly::{Anomaly, Scope};
 use crate::verdict::budget::Budget;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::reason::{Inconclusive, Reason};
 
 /// The steps that each transaction adds to the budget, so that a long history without much backtracking is decided.
 const STEPS_PER_TRANSACTION: u64 = 200;
@@ -39,7 +39,7 @@ pub(crate) enum Searched {
 }
 
 /// Checks a level. `repetition` is a sentence that names a repeated value.
-pub(crate) fn judge(
+pub(crate) fn check_level(
     history: &TransactionHistory,
     (level, scope): (Level, Scope),
     repetition: &str,
@@ -47,7 +47,8 @@ pub(crate) fn judge(
 ) -> LevelVerdict {
     let verdict = |judgement, reason, broken_by| LevelVerdict { level, judgement, reason, unknown: None, broken_by };
     let unknown = |reason, more: &str| {
-        verdict(Judgement::Unknown, String::new(), None).not_known(NotKnown::new(reason, format!("{repetition}{more}")))
+        verdict(Judgement::Unknown, String::new(), None)
+            .inconclusive(Inconclusive::new(reason, format!("{repetition}{more}")))
     };
     let reads = |(id, transaction): (TransactionId, &Transaction)| {
         transaction.outcome == Outcome::Ok
@@ -82,7 +83,7 @@ pub(crate) fn judge(
         }
         Searched::OutOfBudget => {
             let why = out_of_budget(options);
-            unknown(why.reason, &format!(" {}", why.sentence))
+            unknown(why.reason, &format!(" {}", why.message))
         }
     }
 }
@@ -95,7 +96,7 @@ fn finding(history: &TransactionHistory, scope: Scope, blocked: TransactionId) -
         Scope::RealTime => " that respects real time",
     };
     let operations: Vec<String> = history.operations(blocked).iter().map(|it| operation_text(history, *it)).collect();
-    let (name, operations) = (name(history, blocked), operations.join(" "));
+    let (name, operations) = (transaction_name(history, blocked), operations.join(" "));
     finding.sentences = vec![
         format!("The longest partial order cannot be extended with {name}: {operations}."),
         format!("No serial order{constraint} explains every read."),

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use super::check::Study;
+use super::check::LevelChecker;
 use crate::history::event::Outcome;
 use crate::history::transactions::TransactionId;
 use crate::transactions::finding::LevelVerdict;
@@ -18,7 +18,7 @@ use crate::transactions::level::Level;
 use crate::verdict::Judgement;
 use crate::verdict::anomaly::{Anomaly, Scope};
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{NotKnown, Reason};
+use crate::verdict::reason::{Inconclusive, Reason};
 
 /// How often the reads of an allowed cycle are excused and the history is judged again.
 const ROUNDS_MAX: usize = 1_000;
@@ -27,14 +27,14 @@ const ROUNDS_MAX: usize = 1_000;
 const SINGLE_ROUNDS_MAX: usize = 50;
 
 /// A verdict, and what was allowed of all that was found.
-pub(crate) struct Allowing {
+pub(crate) struct ExemptedVerdict {
     pub(crate) verdict: LevelVerdict,
     /// Anomalies that the level forbids, and how often each was seen.
     pub(crate) seen: BTreeMap<Anomaly, u64>,
 }
 
 /// Judges a level by a study, and by new ones where something is allowed.
-pub(crate) fn judge(study: &Study<'_>, level: Level, options: &CheckOptions) -> Allowing {
+pub(crate) fn check_with_exemptions(study: &LevelChecker<'_>, level: Level, options: &CheckOptions) -> ExemptedVerdict {
     let allowed = &options.transactions.allow;
     let of_data = study.findings.values().filter(|finding| level.forbids(finding.anomaly));
     let of_data = of_data.filter(|finding| allowed.covers(finding.anomaly));
@@ -43,17 +43,17 @@ pub(crate) fn judge(study: &Study<'_>, level: Level, options: &CheckOptions) -> 
         let anomaly = verdict.broken_by.as_ref().map(|finding| finding.anomaly);
         anomaly.filter(|anomaly| allowed.covers(*anomaly))
     };
-    let (mut verdict, _) = study.judge(level, level.scope(), options);
+    let (mut verdict, _) = study.check(level, level.scope(), options);
     if is_allowed(&verdict).is_none() {
-        return Allowing { verdict, seen };
+        return ExemptedVerdict { verdict, seen };
     }
     // What is wrong without real time, or without sessions, is found before reads are excused for the sake of those.
     let mut excused: Vec<(u32, u32)> = Vec::new();
-    let mut again: Option<Study<'_>> = None;
+    let mut again: Option<LevelChecker<'_>> = None;
     for scope in Scope::ALL.into_iter().filter(|scope| *scope <= level.scope()) {
         for round in 0.. {
             let mut reads;
-            (verdict, reads) = again.as_ref().unwrap_or(study).judge(level, scope, options);
+            (verdict, reads) = again.as_ref().unwrap_or(study).check(level, scope, options);
             let Some(anomaly) = is_allowed(&verdict) else { break };
             if anomaly == Anomaly::GSingle(Scope::RealTime)
                 || (round > SINGLE_ROUNDS_MAX && allowed.covers(Anomaly::GSingle(Scope::RealTime)))
@@ -66,11 +66,11 @@ pub(crate) fn judge(study: &Study<'_>, level: Level, options: &CheckOptions) -> 
             *seen.entry(anomaly).or_default() += reads.len().max(1) as u64;
             let is_over = round == ROUNDS_MAX || options.budget.is_over();
             if reads.is_empty() || is_over {
-                return Allowing { verdict: undecided(verdict, anomaly, is_over), seen };
+                return ExemptedVerdict { verdict: undecided(verdict, anomaly, is_over), seen };
             }
             excused.append(&mut reads);
             excused.sort_unstable();
-            again = Some(Study::without(study.history, &options.transactions, excused.clone()));
+            again = Some(LevelChecker::without(study.history, &options.transactions, excused.clone()));
         }
         if verdict.judgement == Judgement::Violated {
             break;
@@ -79,9 +79,9 @@ pub(crate) fn judge(study: &Study<'_>, level: Level, options: &CheckOptions) -> 
     let has_reads = again.is_none_or(|again| !again.observed.reads.all().is_empty());
     if verdict.judgement == Judgement::Unknown && !has_reads {
         let sentence = "Every external read is part of an allowed anomaly, so nothing is left to check.";
-        verdict = verdict.not_known(NotKnown::new(Reason::TooLittle, sentence));
+        verdict = verdict.inconclusive(Inconclusive::new(Reason::TooLittle, sentence));
     }
-    Allowing { verdict, seen }
+    ExemptedVerdict { verdict, seen }
 }
 
 /// The verdict where something allowed was found that rests on no read, or too much of it.
@@ -91,11 +91,11 @@ fn undecided(mut verdict: LevelVerdict, anomaly: Anomaly, is_over: bool) -> Leve
         let sentence = format!(
             "The check reached its limit while it was still finding cases of the allowed anomaly {anomaly}. If you set `--budget`, raise it; otherwise check a shorter history."
         );
-        return verdict.not_known(NotKnown::new(Reason::Time, sentence));
+        return verdict.inconclusive(Inconclusive::new(Reason::Time, sentence));
     }
     if !is_all {
         let sentence = format!("{anomaly} is allowed, and other anomalies cannot be distinguished from it.");
-        return verdict.not_known(NotKnown::new(Reason::Ambiguous, sentence));
+        return verdict.inconclusive(Inconclusive::new(Reason::Ambiguous, sentence));
     }
     verdict.judgement = Judgement::Holds;
     verdict.reason = format!("The only anomaly is {anomaly}, which is allowed.");
@@ -104,7 +104,7 @@ fn undecided(mut verdict: LevelVerdict, anomaly: Anomaly, is_over: bool) -> Leve
 }
 
 /// Reads that miss what had been acknowledged before they began, each with its reader: found in one look at the history.
-fn stale(study: &Study<'_>) -> Vec<(u32, u32)> {
+fn stale(study: &LevelChecker<'_>) -> Vec<(u32, u32)> {
     let (history, observed) = (study.history, &study.observed);
     let transaction = |id: u32| history.transaction(TransactionId(id));
     let ended = |id: u32| transaction(id).completed.filter(|_| transaction(id).outcome == Outcome::Ok);

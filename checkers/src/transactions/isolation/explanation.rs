@@ -7,9 +7,9 @@ use crate::history::transactions::{Key, MicroOp, TransactionHistory, Transaction
 use crate::transactions::graph::cycles::Step;
 use crate::transactions::graph::{INFERRED, RW, SESSION, TIME, WR, WW};
 use crate::transactions::inference::axioms::Inferred;
-use crate::transactions::inference::findings::{contents, key_text, name};
+use crate::transactions::inference::findings::{key_text, transaction_name, transaction_text};
 use crate::transactions::inference::lists::Lists;
-use crate::util::text::sentence;
+use crate::util::text::capitalized;
 
 /// What the reasons for edges are looked up in.
 pub(crate) struct Reasons<'a> {
@@ -57,7 +57,7 @@ impl Reasons<'_> {
             sentences.push(if at + 1 == cycle.len() {
                 format!("But {from} must come before {to}, because {why}: a contradiction.")
             } else {
-                sentence(&format!("{from} must come before {to}, because {why}."))
+                capitalized(&format!("{from} must come before {to}, because {why}."))
             });
         }
         sentences
@@ -78,7 +78,7 @@ impl Reasons<'_> {
             "but {reader} read {}, as if {earlier} had not {wrote} it.",
             self.read(one.reader, one.key, missed, false)
         );
-        sentences.push(sentence(&last));
+        sentences.push(capitalized(&last));
         sentences
     }
 
@@ -90,16 +90,16 @@ impl Reasons<'_> {
                 told.push(*transaction);
             }
         }
-        told.into_iter().map(|transaction| contents(self.history, TransactionId(transaction))).collect()
+        told.into_iter().map(|transaction| transaction_text(self.history, TransactionId(transaction))).collect()
     }
 
     fn follows(&self, step: Step) -> String {
         let (from, to) = (self.name(step.from), self.name(step.to));
-        sentence(&format!("{to} follows {from}, because {}.", self.why(step)))
+        capitalized(&format!("{to} follows {from}, because {}.", self.why(step)))
     }
 
     fn name(&self, transaction: u32) -> String {
-        name(self.history, TransactionId(transaction))
+        transaction_name(self.history, TransactionId(transaction))
     }
 
     fn key(&self, key: u32) -> String {

@@ -67,7 +67,7 @@ impl Sessions {
         let mut next = vec![NONE; history.transactions().len()];
         let mut transactions = 0;
         for (at, transaction) in history.transactions().iter().enumerate().rev() {
-            if observed.took_part[at] {
+            if observed.participates[at] {
                 next[at] = std::mem::replace(&mut now[transaction.session as usize], at as u32);
                 transactions += 1;
             }
@@ -118,7 +118,7 @@ mod tests {
     use crate::history::transactions::{MicroOp, TransactionHistory, TransactionHistoryBuilder};
     use crate::transactions::graph::{Edge, WW};
     use crate::transactions::inference::findings::Findings;
-    use crate::transactions::inference::observations::{observe, settle};
+    use crate::transactions::inference::observations::{observe, resolve_participants};
     use crate::verdict::allowed_anomalies::Allowed;
 
     const COUNT: u64 = 60;
@@ -151,7 +151,7 @@ mod tests {
         for read_one_in in [1, 2, 5] {
             let (history, places) = history(|place| place % read_one_in == 0);
             let mut observed = observe(&history, &Allowed::default(), &mut Findings::default());
-            settle(&history, &mut observed);
+            resolve_participants(&history, &mut observed);
             let at = |place: u64| places.iter().position(|known| *known == place).unwrap() as u32;
             let edge = |from: u64, to: u64| Edge { from: at(from), to: at(to), kind: WW, origin: 0 };
             // What is not read is led to by an edge, so that there is one order only.

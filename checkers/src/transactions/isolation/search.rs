@@ -118,7 +118,7 @@ impl Search {
         search.versions(history, observed);
         search.edges(graph, scope);
         let mut turns = vec![0_u64; history.session_count()];
-        for (id, transaction) in history.iter().filter(|(id, _)| observed.took_part[id.0 as usize]) {
+        for (id, transaction) in history.iter().filter(|(id, _)| observed.participates[id.0 as usize]) {
             search.left += events_per;
             // A transaction that writes nothing goes first, and so does a commit that may.
             let is_reader = search.writes[id.0 as usize].is_empty();
@@ -137,7 +137,7 @@ impl Search {
             search.ranks[commit as usize] = if search.is_forced(commit) { 0 } else { end };
         }
         for event in 0..events as u32 {
-            let took_part = event >= moments || observed.took_part[(event / events_per) as usize];
+            let took_part = event >= moments || observed.participates[(event / events_per) as usize];
             if search.missing[event as usize] == 0 && took_part {
                 search.ready.insert((search.ranks[event as usize], event));
             }

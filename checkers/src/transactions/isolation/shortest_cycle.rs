@@ -18,7 +18,7 @@
 use crate::history::event::Outcome;
 use crate::history::transactions::TransactionHistory;
 use crate::transactions::budget::Effort;
-use crate::transactions::graph::cycles::{Step, classify, keeps, scope_mask, simple};
+use crate::transactions::graph::cycles::{Step, classify, is_in_class, scope_mask, simple_cycle};
 use crate::transactions::graph::{Edge, Graph, INFERRED, PASS, RW, Rule, SESSION, TIME, WR, WW};
 use crate::transactions::inference::commit_order;
 use crate::transactions::inference::lists::{self, Lists};
@@ -81,7 +81,7 @@ impl<'a> Proof<'a> {
             }
         }
         if scope != Scope::Plain {
-            chains.sessions(history, &observed.took_part);
+            chains.sessions(history, &observed.participates);
         }
         let mut parts = vec![chains.edges.as_slice()];
         parts.extend(others);
@@ -116,7 +116,8 @@ impl<'a> Proof<'a> {
                     for state in 0..if class == Cycles::OneRw { 1 } else { walks.states } {
                         let may_end = |end: u32| class == Cycles::OneRw || end <= state;
                         let found = walks.shortest((*start, state), *start, max, &may_end, effort);
-                        let found = found.and_then(|walk| simple(walk, &|part| part.len() > 1 && keeps(class, part)));
+                        let found = found
+                            .and_then(|walk| simple_cycle(walk, &|part| part.len() > 1 && is_in_class(class, part)));
                         best = nearer(best, found);
                     }
                     if effort.is_over() {
@@ -179,7 +180,7 @@ impl<'a> Proof<'a> {
                 // It is there, and one look at every edge finds it.
                 let mut cycle = walks.shortest((from, 0), to, steps, &|_| true, &mut Effort::endless())?;
                 cycle.push(Step { from: to, to: from, kind: TIME, origin: 0 });
-                return simple(cycle, &|part| part.len() > 1 && keeps(class, part));
+                return simple_cycle(cycle, &|part| part.len() > 1 && is_in_class(class, part));
             }
             if next == earliest {
                 return None;

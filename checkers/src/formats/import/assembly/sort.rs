@@ -14,9 +14,9 @@ use std::ops::Range;
 
 use crate::formats::import::fields::time::date;
 use crate::history::event::EventType;
-use crate::history::recording::clients::{ByProcess, Clients, ClientsOf};
+use crate::history::recording::clients::{ByProcess, Clients, LazyClients};
 use crate::history::recording::{Process, Record, Recording};
-use crate::util::text::UNIX;
+use crate::util::text::UNIX_TIME_MIN;
 
 /// Which records of a file have an index of their own, as ranges of positions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -64,7 +64,7 @@ impl Numbered {
 
 /// Watches whether records come in order, one after the other.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Order {
+pub(crate) struct OrderTracker {
     clients: u64,
     timed: u64,
     index: Option<u64>,
@@ -74,7 +74,7 @@ pub(crate) struct Order {
     time_falls: Option<u32>,
 }
 
-impl Order {
+impl OrderTracker {
     /// Takes the next record of a client.
     pub(crate) fn see(&mut self, record: &Record) {
         self.clients += 1;
@@ -162,14 +162,14 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
     if recording.no_real_time {
         return;
     }
-    if recording.records.iter().find_map(|record| record.time).is_some_and(|time| time >= UNIX)
+    if recording.records.iter().find_map(|record| record.time).is_some_and(|time| time >= UNIX_TIME_MIN)
         && let Some(start) = recording.records.iter().filter_map(|record| record.time).min()
         && let Some(date) = date(start)
     {
         recording.notes.push(format!("Times are shown relative to {date}."));
     }
-    let mut order = Order::default();
-    let clients = ClientsOf::new(&recording.records);
+    let mut order = OrderTracker::default();
+    let clients = LazyClients::new(&recording.records);
     recording.records.iter().filter(|record| clients.has(&record.process)).for_each(|record| order.see(record));
     let clients = &clients.finish();
     let records = &mut recording.records;
@@ -213,7 +213,7 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
             }
         }
         None if order.timed == 0 && numbered.is_empty() => {
-            let mut apart = Apart::default();
+            let mut apart = ClientGrouping::default();
             let of_clients = recording.records.iter().filter(|record| clients.has(&record.process));
             of_clients.for_each(|record| apart.see(&record.process));
             recording.notes.extend(apart.note());
@@ -244,7 +244,7 @@ const APART: &str = "The records are grouped by process and have neither an inde
 
 /// Watches whether the records of each client stand together, as when logs of several were put one after the other.
 #[derive(Debug, Default)]
-pub(crate) struct Apart {
+pub(crate) struct ClientGrouping {
     /// Records of each client so far.
     seen: BTreeMap<Process, u64>,
     last: Option<(Process, u64)>,
@@ -252,7 +252,7 @@ pub(crate) struct Apart {
     mixed: bool,
 }
 
-impl Apart {
+impl ClientGrouping {
     /// Takes the next record of a client.
     pub(crate) fn see(&mut self, process: &Process) {
         if self.mixed {

@@ -40,7 +40,7 @@ fn decimal(text: &str) -> Option<Decimal> {
 /// The value of a text that is a number. The spelling is preserved.
 pub(crate) fn number(text: &str) -> Option<Datum> {
     let is_canonical = matches!(text.as_bytes(), [b'0'] | [b'1'..=b'9', ..] | [b'-', b'1'..=b'9', ..]);
-    if is_canonical && let Some(integer) = whole(text.as_bytes()) {
+    if is_canonical && let Some(integer) = parse_integer(text.as_bytes()) {
         return Some(Datum::Int(integer));
     }
     decimal(text)?;
@@ -176,7 +176,7 @@ fn two_spellings(records: &[Record], role: &str, get: fn(&Record) -> Option<&Dat
 }
 
 /// A whole number in decimal digits, if it fits.
-pub(crate) fn whole(token: &[u8]) -> Option<i64> {
+pub(crate) fn parse_integer(token: &[u8]) -> Option<i64> {
     let (negative, digits) = match token {
         [b'-', digits @ ..] => (true, digits),
         [b'+', digits @ ..] => (false, digits),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::roles::{Role, normalize, suggested_role};
-use crate::formats::import::source::{Parsed, wrong};
+use crate::formats::import::source::{Parsed, syntax_error};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::names::Names;
 
@@ -91,7 +91,10 @@ impl Fields {
 }
 
 fn too_many<T>(at: usize) -> Parsed<T> {
-    wrong(at, format!("the history has more than {FIELDS_MAX} fields\nhelp: give all records the same field names"))
+    syntax_error(
+        at,
+        format!("the history has more than {FIELDS_MAX} fields\nhelp: give all records the same field names"),
+    )
 }
 
 /// The value of one field in one row.

@@ -6,7 +6,7 @@ use crate::formats::import::fields::numbers;
 use crate::formats::import::fields::roles::Role;
 use crate::formats::import::fields::row::Cell;
 use crate::formats::import::fields::time::{Basis, Scale, Stamp, TimeUnit, in_unit};
-use crate::formats::import::source::{Parsed, wrong};
+use crate::formats::import::source::{Parsed, syntax_error};
 use crate::formats::import::syntax::cell;
 use crate::history::recording::datum::Datum;
 
@@ -41,7 +41,7 @@ impl Clock {
             return Ok(None);
         };
         if let Some(problem) = cell::rounded(&cell.value).filter(|_| slots.row.is_text) {
-            return wrong(cell.at, problem);
+            return syntax_error(cell.at, problem);
         }
         let with_point = slots.row.has_decimal_comma.then(|| decimal_point(&cell.value, true));
         let value = with_point.as_ref().unwrap_or(&cell.value);
@@ -50,7 +50,7 @@ impl Clock {
         }
         self.has_times = true;
         let scale = self.scale.unwrap_or(Scale::Numbers(TimeUnit::Nanoseconds, Basis::Assumed));
-        scale.nanoseconds(value, named_unit(cell, mapping)).map(Some).or_else(|problem| wrong(cell.at, problem))
+        scale.nanoseconds(value, named_unit(cell, mapping)).map(Some).or_else(|problem| syntax_error(cell.at, problem))
     }
 
     /// The start and the end of an operation. The end is `None` if the operation never ended.
@@ -60,13 +60,13 @@ impl Clock {
         let end_cell = slots.cell(Role::End).filter(|end| !is_placeholder(end));
         let end = if end_cell.is_some() { self.time(slots, Role::End, mapping)? } else { None };
         match (start, end, self.duration(slots, mapping)?) {
-            (Some(start), Some(end), _) if end < start => wrong(
+            (Some(start), Some(end), _) if end < start => syntax_error(
                 end_cell.map_or(0, |cell| cell.at),
                 "this operation ends before it starts\nhelp: check the fields with `hearsay inspect`",
             ),
             (Some(start), end, duration) => Ok((start, end.or(duration.map(|it| start.saturating_add(it))))),
             (None, Some(end), Some(duration)) => Ok((end.saturating_sub(duration), Some(end))),
-            (None, ..) => wrong(0, "this operation has no start time\nhelp: add the time, or remove the record"),
+            (None, ..) => syntax_error(0, "this operation has no start time\nhelp: add the time, or remove the record"),
         }
     }
 
@@ -80,7 +80,7 @@ impl Clock {
         }
         let unit = match (named_unit(cell, mapping).or(self.user_unit), self.scale) {
             (Some(_), Some(Scale::Numbers(_, Basis::Assumed | Basis::Decimals))) => {
-                return wrong(
+                return syntax_error(
                     cell.at,
                     "this duration has a unit, but the times have none\nhelp: give it with --time-unit",
                 );
@@ -89,13 +89,15 @@ impl Clock {
             (None, _) => {
                 let problem = "this duration has no unit\nhelp: add the unit to the field name, as in duration_ms, or \
                                give one unit for times and durations with --time-unit";
-                return wrong(cell.at, problem);
+                return syntax_error(cell.at, problem);
             }
         };
         let value = decimal_point(&cell.value, slots.row.has_decimal_comma);
         match Stamp::parse(&value).and_then(|duration| in_unit(duration, unit)) {
             Some(duration) => Ok(Some(duration)),
-            None => wrong(cell.at, format!("{value} is not a duration\nhelp: write a number that is not negative")),
+            None => {
+                syntax_error(cell.at, format!("{value} is not a duration\nhelp: write a number that is not negative"))
+            }
         }
     }
 }

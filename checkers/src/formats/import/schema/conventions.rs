@@ -11,7 +11,7 @@ use crate::formats::import::fields::row::Row;
 use crate::history::recording::datum::Datum;
 
 #[derive(Debug, Default)]
-pub(crate) struct Habits {
+pub(crate) struct Conventions {
     /// The functions for which some row says explicitly that the operation succeeded.
     confirmed: BTreeSet<String>,
     /// Whether some write stores text such as `timeout`. The same text in a result is then data.
@@ -20,14 +20,14 @@ pub(crate) struct Habits {
     pub(crate) no_error: Option<Datum>,
 }
 
-impl Habits {
-    pub(crate) fn of(sample: &Sample, mapping: &Mapping) -> Habits {
+impl Conventions {
+    pub(crate) fn of(sample: &Sample, mapping: &Mapping) -> Conventions {
         let values = |row: &'_ Row, roles: &[Role]| -> Vec<Datum> {
             let cells =
                 row.cells.iter().filter(|cell| mapping.uses[cell.field].role().is_some_and(|it| roles.contains(&it)));
             cells.filter(|cell| !cell.value.is_nil()).map(|cell| cell.value.clone()).collect()
         };
-        let mut habits = Habits::default();
+        let mut habits = Conventions::default();
         // For each value of an error field: its number of rows, and whether one of these rows returned a value.
         let mut errors: BTreeMap<Datum, (usize, bool)> = BTreeMap::new();
         for row in &sample.rows {

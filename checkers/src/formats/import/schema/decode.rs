@@ -2,7 +2,7 @@
 
 use super::audit::Audit;
 use super::clock::Clock;
-use super::conventions::Habits;
+use super::conventions::Conventions;
 use super::mapping::{Binding, Layout, Mapping, Style, Use};
 use super::slots::{Slot, Slots};
 use crate::datatypes::locks;
@@ -10,7 +10,7 @@ use crate::formats::import::fields::outcome::{self, Signal};
 use crate::formats::import::fields::roles::Role;
 use crate::formats::import::fields::row::{Fields, Row};
 use crate::formats::import::fields::{functions, numbers};
-use crate::formats::import::source::{Parsed, wrong};
+use crate::formats::import::source::{Parsed, syntax_error};
 use crate::formats::import::syntax::cell;
 use crate::history::event::EventType;
 use crate::history::recording::clients::is_nemesis;
@@ -34,7 +34,7 @@ pub(crate) struct Decoder {
     pub(crate) audit: Audit,
     /// Whether keys and values are text, as in application logs, instead of typed data, as in Jepsen's histories.
     pub(crate) is_textual: bool,
-    pub(crate) habits: Habits,
+    pub(crate) habits: Conventions,
     /// For each field, whether it filled a role in some row.
     pub(crate) used: Vec<bool>,
     pub(crate) hints: Option<Datum>,
@@ -71,7 +71,7 @@ impl Decoder {
                 input = Datum::List(vec![self.data(&mut slots, Role::Expected, true, fields)?, new]);
             }
         }
-        if slots.has_leftovers && value.is_nil() && locks::has_parts(&f) {
+        if slots.has_leftovers && value.is_nil() && locks::has_compound_value(&f) {
             value = self.lock_parts(slots.row, fields);
         }
         let mut optional = |role: Role| slots.has(role).then(|| slots.take(role).0);
@@ -155,7 +155,8 @@ impl Decoder {
                     }
                     // Jepsen's `type` has the last word, so other fields need not be understood.
                     _ if event_type.is_some() && !self.is_textual => None,
-                    _ => status(&cell.value, binding, &fields.all[cell.field].name).or_else(|it| wrong(cell.at, it))?,
+                    _ => status(&cell.value, binding, &fields.all[cell.field].name)
+                        .or_else(|it| syntax_error(cell.at, it))?,
                 };
                 let strongest = if binding.role == Role::Error { &mut error } else { &mut signal };
                 *strongest = said.max(*strongest);
@@ -195,7 +196,7 @@ impl Decoder {
                     Datum::Bool(true) if is_nested && (!has_input || input == Some(&Datum::Int(0))) => "get",
                     Datum::Bool(false) if is_nested && has_input => "put",
                     _ => {
-                        return wrong(
+                        return syntax_error(
                             at,
                             format!("{code} is not a function\nhelp: write a name such as read or write"),
                         );
@@ -216,7 +217,7 @@ impl Decoder {
                 && is_checked
                 && let Some(problem) = cell::problem(&value, &mut fields.names)
             {
-                return wrong(at, problem);
+                return syntax_error(at, problem);
             }
             if matches!(&value, Datum::Str(text) if numbers::is_nil(text)) {
                 return Ok(Datum::Nil);
@@ -231,7 +232,7 @@ impl Decoder {
     fn lock_parts(&mut self, row: &mut Row, fields: &mut Fields) -> Datum {
         let mut parts = Vec::new();
         for cell in row.cells.iter_mut().filter(|cell| self.mapping.uses[cell.field] == Use::Leftover) {
-            if locks::is_part(&fields.all[cell.field].name) && !(cell.value.is_nil() && row.is_text) {
+            if locks::is_value_field(&fields.all[cell.field].name) && !(cell.value.is_nil() && row.is_text) {
                 self.used[cell.field] = true;
                 let name = fields.names.get(&fields.all[cell.field].name);
                 parts.push((Datum::Keyword(name), std::mem::replace(&mut cell.value, Datum::Nil)));
@@ -247,7 +248,7 @@ impl Decoder {
             (Some(kind), _) if is_plain && (!self.is_textual || kind != EventType::Ok) => record.kind = kind,
             (_, None) => {
                 let problem = "this record has no event type\nhelp: give it a type of invoke, ok, fail or info";
-                return wrong(0, problem);
+                return syntax_error(0, problem);
             }
             (_, Some(Signal::Invoked)) => {
                 if !input.is_nil() {
@@ -270,7 +271,9 @@ impl Decoder {
             (Datum::Int(index @ 0..), _) => Some(index.cast_unsigned()),
             // Jepsen writes -1 for an operation that has no index yet.
             (Datum::Int(-1) | Datum::Nil, _) => None,
-            (other, at) => return wrong(at, format!("{other} is not an index\nhelp: write an integer from 0 up")),
+            (other, at) => {
+                return syntax_error(at, format!("{other} is not an index\nhelp: write an integer from 0 up"));
+            }
         };
         record.index = index.unwrap_or_default();
         Ok(Decoded::Event(record, index.is_some()))
@@ -295,7 +298,7 @@ impl Decoder {
         self.complete(&mut record, input, result, slots)?;
         if end.is_none() && record.kind == EventType::Ok {
             let what = if claims_success { "succeeded" } else { "returned a value" };
-            return wrong(0, format!("this operation {what}, but it has no end time\nhelp: add the time"));
+            return syntax_error(0, format!("this operation {what}, but it has no end time\nhelp: add the time"));
         }
         // Without this, an increment by 1 that returned 1 would look as if it only repeated its argument.
         let is_implied = has_result && argument == Datum::Int(1) && matches!(&*record.f, "inc" | "incr" | "increment");
@@ -340,7 +343,7 @@ impl Decoder {
                 _ if argument.is_nil() && self.habits.stores_error_words && functions::needs_value(f) => None,
                 // The answer of a conditional operation whose condition was false.
                 Datum::Bool(false) | Datum::Int(0) if functions::is_cas(f) => Some(Signal::Failed),
-                Datum::Bool(false) if locks::has_parts(f) => Some(Signal::Failed),
+                Datum::Bool(false) if locks::has_compound_value(f) => Some(Signal::Failed),
                 Datum::Bool(done) => Some(if *done { Signal::Ok } else { Signal::Error }),
                 Datum::Int(code @ 400..) if !argument.is_nil() && only_acknowledges && slots.signal.is_none() => {
                     outcome::of_http_status(*code).map(|_| Signal::Error)
@@ -358,7 +361,7 @@ impl Decoder {
                 && result.as_name().is_some()
             {
                 let at = slots.cell(Role::Result).map_or(0, |cell| cell.at);
-                return wrong(
+                return syntax_error(
                     at,
                     format!(
                         "the result {result} does not show whether this {f} succeeded\nhelp: add a field `status` \
@@ -393,14 +396,14 @@ fn process((value, at): (Datum, usize), fields: &mut Fields) -> Parsed<Process> 
         Datum::Float(number) if number >= 0.0 && number.fract() == 0.0 && number < 9e15 => {
             Process::Client(number as u64)
         }
-        Datum::Exact(_) if let Some(problem) = cell::rounded(&value) => return wrong(at, problem),
+        Datum::Exact(_) if let Some(problem) = cell::rounded(&value) => return syntax_error(at, problem),
         Datum::Keyword(name) | Datum::Symbol(name) | Datum::Str(name) | Datum::Exact(name) => {
             match name.parse::<u64>() {
                 Ok(number) if number.to_string() == *name => Process::Client(number),
                 _ => Process::Named(name),
             }
         }
-        other => return wrong(at, format!("{other} is not a process\nhelp: write an integer or a name")),
+        other => return syntax_error(at, format!("{other} is not a process\nhelp: write an integer or a name")),
     })
 }
 

@@ -10,7 +10,7 @@ use crate::formats::import::error::ImportError;
 use crate::formats::import::fields::roles::{FieldMap, normalize, suggested_role};
 use crate::formats::import::fields::row::{Cell, FIELDS_MAX, Fields, Row, Unterminated};
 use crate::formats::import::fields::{functions, numbers};
-use crate::formats::import::source::{NOT_UTF8, Next, Parsed, Source, Stop, wrong};
+use crate::formats::import::source::{NOT_UTF8, Next, Parsed, Source, Stop, syntax_error};
 
 const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
 /// The maximum number of title lines above a header.
@@ -194,7 +194,7 @@ impl Table {
             match std::str::from_utf8(&self.text[start..end]) {
                 Ok(text) => texts.push(text.trim().trim_start_matches('\u{feff}')),
                 Err(_) if !self.is_terminated => return Ok((used, Line::CutOff)),
-                Err(_) => return wrong(at, NOT_UTF8),
+                Err(_) => return syntax_error(at, NOT_UTF8),
             }
             start = end;
         }
@@ -226,7 +226,7 @@ impl Table {
         }
         if let Some(extra) = (self.columns.len()..texts.len()).find(|extra| !texts[*extra].is_empty()) {
             let (cells, names, delimiter) = (texts.len(), self.columns.len(), char::from(self.delimiter));
-            return wrong(
+            return syntax_error(
                 self.cells[extra].0,
                 format!(
                     "this row has {cells} cells, but the header has {names}\nhelp: put quotes around a value that \
@@ -281,7 +281,7 @@ impl Table {
                 ReadFieldResult::Field { record_end: true } => return Ok(Some(used)),
                 ReadFieldResult::Field { record_end: false } => {}
                 _ if window.contains(&b'\n') => {
-                    return wrong(
+                    return syntax_error(
                         at,
                         "this quote is never closed\nhelp: close it, and write a quote in a cell as \"\"",
                     );
@@ -289,7 +289,7 @@ impl Table {
                 _ => return Ok(None),
             }
         }
-        wrong(0, format!("this row has more than {FIELDS_MAX} cells"))
+        syntax_error(0, format!("this row has more than {FIELDS_MAX} cells"))
     }
 }
 

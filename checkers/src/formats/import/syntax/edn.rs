@@ -4,8 +4,8 @@
 //! Whitespace, commas, `;` comments and `#_` discards may stand anywhere. Unknown tags are kept ([`Datum::Tagged`]); quotes
 //! before a value mean nothing. `#<...>`, which can't be read back, is kept as text if it ends on its line.
 
-use crate::formats::import::fields::numbers::whole;
-use crate::formats::import::source::{NOT_UTF8, Parsed, Stop, wrong};
+use crate::formats::import::fields::numbers::parse_integer;
+use crate::formats::import::source::{NOT_UTF8, Parsed, Stop, syntax_error};
 use crate::history::recording::datum::{Datum, Text};
 use crate::history::recording::names::Names;
 
@@ -13,7 +13,7 @@ use crate::history::recording::names::Names;
 pub(crate) const DEPTH_MAX: usize = 128;
 
 pub(crate) fn too_deep<T>(at: usize) -> Parsed<T> {
-    wrong(at, format!("this value is nested more than {DEPTH_MAX} levels deep"))
+    syntax_error(at, format!("this value is nested more than {DEPTH_MAX} levels deep"))
 }
 
 /// Digits that fit 64 bits whatever they are.
@@ -79,7 +79,7 @@ impl<'a> Cursor<'a> {
     pub(crate) fn text(&self, start: usize, bytes: &'a [u8]) -> Parsed<&'a str> {
         match std::str::from_utf8(bytes) {
             Ok(text) => Ok(text),
-            Err(error) => wrong(start + error.valid_up_to(), NOT_UTF8),
+            Err(error) => syntax_error(start + error.valid_up_to(), NOT_UTF8),
         }
     }
 
@@ -113,14 +113,14 @@ impl<'a> Cursor<'a> {
                 _ => self.symbol(names),
             },
             close @ (b']' | b')' | b'}') => {
-                wrong(start, format!("expected a value, but found `{}`", char::from(close)))
+                syntax_error(start, format!("expected a value, but found `{}`", char::from(close)))
             }
             b'\'' => {
                 self.at += 1;
                 self.datum(names, depth + 1)
             }
             b'@' | b'`' | b'~' | 0..=0x20 | 0x7f => {
-                wrong(start, format!("a value cannot start with {}", shown(self.bytes, start)))
+                syntax_error(start, format!("a value cannot start with {}", shown(self.bytes, start)))
             }
             _ => self.symbol(names),
         }
@@ -157,7 +157,7 @@ impl<'a> Cursor<'a> {
                     self.at += 1;
                     return Ok(items);
                 }
-                other @ (b']' | b')' | b'}') => return wrong(self.at, self.unclosed(start, other)),
+                other @ (b']' | b')' | b'}') => return syntax_error(self.at, self.unclosed(start, other)),
                 _ => items.push(self.datum(names, depth + 1)?),
             }
         }
@@ -172,7 +172,7 @@ impl<'a> Cursor<'a> {
         let start = self.at;
         let mut flat = self.items(names, depth, b'}')?;
         if flat.len() % 2 == 1 {
-            return wrong(start, "this map has a key without a value");
+            return syntax_error(start, "this map has a key without a value");
         }
         let mut entries = Vec::with_capacity(flat.len() / 2);
         while let (Some(value), Some(key)) = (flat.pop(), flat.pop()) {
@@ -222,7 +222,7 @@ impl<'a> Cursor<'a> {
         let token = self.token()?;
         let name = self.text(start, &token[1..])?;
         if name.is_empty() {
-            return wrong(start, "expected a name after `:`");
+            return syntax_error(start, "expected a name after `:`");
         }
         Ok(Datum::Keyword(names.get(name)))
     }
@@ -263,7 +263,7 @@ impl<'a> Cursor<'a> {
         };
         match letter {
             Some(letter) => Ok(Datum::Char(letter)),
-            None => wrong(start, format!("`\\{name}` is not a character")),
+            None => syntax_error(start, format!("`\\{name}` is not a character")),
         }
     }
 
@@ -293,13 +293,13 @@ impl<'a> Cursor<'a> {
             digits.len() > 1 && digits.starts_with('0') && digits.trim_end_matches('N').bytes().all(is_digit);
         if is_octal || digits.contains(['x', 'X', 'r', 'R']) {
             return based(text, digits).map_or_else(
-                || wrong(start, format!("`{text}` is not a number\nhelp: in EDN, 017 is octal, 0x1f is hexadecimal and 2r101 is binary")),
+                || syntax_error(start, format!("`{text}` is not a number\nhelp: in EDN, 017 is octal, 0x1f is hexadecimal and 2r101 is binary")),
                 Ok,
             );
         }
-        match whole(token).map(Datum::Int).or_else(|| number(text)) {
+        match parse_integer(token).map(Datum::Int).or_else(|| number(text)) {
             Some(number) => Ok(number),
-            None => wrong(start, format!("`{text}` is not a number")),
+            None => syntax_error(start, format!("`{text}` is not a number")),
         }
     }
 
@@ -320,7 +320,7 @@ impl<'a> Cursor<'a> {
                     b"##Inf" => Ok(Datum::Float(f64::INFINITY)),
                     b"##-Inf" => Ok(Datum::Float(f64::NEG_INFINITY)),
                     b"##NaN" => Ok(Datum::Float(f64::NAN)),
-                    _ => wrong(start, "expected ##Inf, ##-Inf or ##NaN"),
+                    _ => syntax_error(start, "expected ##Inf, ##-Inf or ##NaN"),
                 }
             }
             b'"' => {
@@ -347,7 +347,7 @@ impl<'a> Cursor<'a> {
                 let space = self.text(start + 2, &token[2..])?.to_owned();
                 match self.datum(names, depth + 1)? {
                     Datum::Map(entries) => Ok(within(&space, entries, names)),
-                    _ => wrong(start, "expected a map after the namespace"),
+                    _ => syntax_error(start, "expected a map after the namespace"),
                 }
             }
             byte if byte.is_ascii_alphabetic() || byte >= 0x80 => {
@@ -356,7 +356,7 @@ impl<'a> Cursor<'a> {
                 let value = self.datum(names, depth + 1)?;
                 Ok(Datum::Tagged(tag, Box::new(value)))
             }
-            _ => wrong(start, "this `#` does not start a valid EDN value"),
+            _ => syntax_error(start, "this `#` does not start a valid EDN value"),
         }
     }
 
@@ -368,7 +368,7 @@ impl<'a> Cursor<'a> {
             match self.bytes.get(at) {
                 None if !self.ended => return Err(Stop::More),
                 None | Some(b'\n') => {
-                    return wrong(start, "this `#<` has no `>` on its line\nhelp: remove the value");
+                    return syntax_error(start, "this `#<` has no `>` on its line\nhelp: remove the value");
                 }
                 Some(b'<') => open += 1,
                 // The arrow of a name, such as `map->Op`, closes nothing.
@@ -458,7 +458,7 @@ fn number(text: &str) -> Option<Datum> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     if let Some(integer) = unsigned.strip_suffix('N') {
-        let small = text.strip_suffix('N').and_then(|text| whole(text.as_bytes()));
+        let small = text.strip_suffix('N').and_then(|text| parse_integer(text.as_bytes()));
         return digits(integer).then(|| small.map_or_else(|| Datum::Exact(text.into()), Datum::Int));
     }
     if let Some((above, below)) = unsigned.split_once('/') {
@@ -485,7 +485,12 @@ pub(crate) fn escape(bytes: &[u8], at: usize) -> Parsed<(char, usize)> {
         byte @ (b'"' | b'\\' | b'/') => char::from(byte),
         b'u' => return unicode(bytes, at),
         b'0'..=b'7' => return octal(bytes, at),
-        _ => return wrong(at, "unknown escape in a string: expected \\n, \\t, \\r, \\b, \\f, \\\", \\\\ or \\u0041"),
+        _ => {
+            return syntax_error(
+                at,
+                "unknown escape in a string: expected \\n, \\t, \\r, \\b, \\f, \\\", \\\\ or \\u0041",
+            );
+        }
     };
     Ok((letter, 2))
 }
@@ -508,7 +513,7 @@ fn unicode(bytes: &[u8], at: usize) -> Parsed<(char, usize)> {
         let digits = bytes.get(at..at + 4).ok_or(Stop::More)?;
         match std::str::from_utf8(digits).ok().and_then(from_hex) {
             Some(unit) => Ok(unit),
-            None => wrong(at, "expected four hexadecimal digits after \\u"),
+            None => syntax_error(at, "expected four hexadecimal digits after \\u"),
         }
     };
     let first = unit(at + 2)?;
@@ -525,7 +530,7 @@ fn unicode(bytes: &[u8], at: usize) -> Parsed<(char, usize)> {
             return Ok((char::from_u32(code).expect("a surrogate pair is a character"), 12));
         }
     }
-    wrong(at, "this surrogate pair is incomplete: expected its second half as another \\u escape")
+    syntax_error(at, "this surrogate pair is incomplete: expected its second half as another \\u escape")
 }
 
 fn from_hex(text: &str) -> Option<u32> {

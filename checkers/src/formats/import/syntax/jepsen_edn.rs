@@ -3,7 +3,7 @@
 
 use super::edn::{Cursor, shown};
 use crate::formats::import::fields::row::{Cell, Fields, Row};
-use crate::formats::import::source::{Parsed, Stop, wrong};
+use crate::formats::import::source::{Parsed, Stop, syntax_error};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::names::Names;
 
@@ -54,7 +54,7 @@ pub(crate) fn piece(
         (b'(', None) => Piece::Open(b')'),
         (byte, Some(close)) if byte == close => Piece::Close,
         _ => {
-            return wrong(
+            return syntax_error(
                 start,
                 format!(
                     "expected an operation, but found {}\nhelp: write one map per operation, such as {{:type :invoke, :process 0, :f :read, :value nil}}",
@@ -76,7 +76,7 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
                 cursor.at += 1;
                 return Ok(());
             }
-            other @ (b']' | b')') => return wrong(cursor.at, cursor.unclosed(start, other)),
+            other @ (b']' | b')') => return syntax_error(cursor.at, cursor.unclosed(start, other)),
             _ => {}
         }
         let key_at = cursor.at;
@@ -94,7 +94,7 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
         let name = if cursor.peek()? == b':' {
             let token = cursor.token()?;
             if token.len() == 1 {
-                return wrong(key_at, "expected a name after `:`");
+                return syntax_error(key_at, "expected a name after `:`");
             }
             Some(cursor.text(key_at, &token[1..])?)
         } else {
@@ -105,10 +105,13 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
         let value_at = cursor.at;
         let shown = || String::from_utf8_lossy(cursor.bytes[key_at..value_at].trim_ascii()).into_owned();
         if cursor.peek()? == b'}' {
-            return wrong(key_at, format!("{} has no value", shown()));
+            return syntax_error(key_at, format!("{} has no value", shown()));
         }
         let Some(name) = name else {
-            return wrong(key_at, format!("{} is not a field name\nhelp: write a keyword such as :type", shown()));
+            return syntax_error(
+                key_at,
+                format!("{} is not a field name\nhelp: write a keyword such as :type", shown()),
+            );
         };
         let field = fields.number(name, row.cells.len(), key_at)?;
         let value = cursor.datum(&mut fields.names, 1)?;
@@ -129,7 +132,7 @@ pub(crate) fn value(text: &[u8], names: &mut Names) -> Parsed<(Datum, usize)> {
     let mut cursor = Cursor::new(text, true);
     match cursor.datum(names, 0) {
         Ok(datum) => Ok((datum, cursor.at)),
-        Err(Stop::More) => wrong(text.len(), "the value is incomplete"),
+        Err(Stop::More) => syntax_error(text.len(), "the value is incomplete"),
         Err(stop) => Err(stop),
     }
 }

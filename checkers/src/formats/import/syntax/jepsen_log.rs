@@ -13,7 +13,7 @@ use super::jepsen_edn;
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::outcome::event_type;
 use crate::formats::import::metadata::HINTS_FIELD;
-use crate::formats::import::source::{NOT_UTF8, Parsed, Stop, wrong};
+use crate::formats::import::source::{NOT_UTF8, Parsed, Stop, syntax_error};
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::names::Names;
@@ -37,26 +37,26 @@ pub(crate) fn line(line: &[u8], names: &mut Names, hints: &mut Option<Datum>) ->
     let Some(Beginning { process_at, process, kind_at, kind_end, kind }) = beginning(line) else { return Ok(None) };
     let Some(kind) = kind else {
         let kind = String::from_utf8_lossy(&line[kind_at..kind_end]);
-        return wrong(kind_at, format!("{kind} is not an event type\nhelp: write :invoke, :ok, :fail or :info"));
+        return syntax_error(kind_at, format!("{kind} is not an event type\nhelp: write :invoke, :ok, :fail or :info"));
     };
     let process = match (process[0], std::str::from_utf8(process)) {
         (b':', Ok(name)) => Process::Named(names.get(&name[1..])),
         (b'0'..=b'9', Ok(number)) => match number.parse() {
             Ok(number) => Process::Client(number),
-            Err(_) => return wrong(process_at, "the process number does not fit into 64 bits"),
+            Err(_) => return syntax_error(process_at, "the process number does not fit into 64 bits"),
         },
         (_, Ok(name)) => Process::Named(names.get(name)),
-        (_, Err(_)) => return wrong(process_at, NOT_UTF8),
+        (_, Err(_)) => return syntax_error(process_at, NOT_UTF8),
     };
     let f_at = skip(line, kind_end);
     let f_end = f_at + line[f_at..].iter().position(|byte| is_gap(*byte)).unwrap_or(line.len() - f_at);
     let f = match std::str::from_utf8(&line[f_at..f_end]) {
-        Ok("") => return wrong(f_at, "expected a function such as :read after the type"),
+        Ok("") => return syntax_error(f_at, "expected a function such as :read after the type"),
         Ok(f) => {
             let f = f.strip_prefix(':').unwrap_or(f);
             names.get(functions::function(f).unwrap_or(f))
         }
-        Err(_) => return wrong(f_at, NOT_UTF8),
+        Err(_) => return syntax_error(f_at, NOT_UTF8),
     };
     let mut record = Record {
         index: NO_INDEX,
@@ -84,7 +84,7 @@ pub(crate) fn line(line: &[u8], names: &mut Names, hints: &mut Option<Datum>) ->
     let (value, end) = match jepsen_edn::value(&line[value_at..], names) {
         Ok((value, end)) => (value, value_at + end),
         Err(_) if in_words => (text(&line[value_at..]), line.len()),
-        Err(Stop::Wrong { at, problem }) => return wrong(value_at + at, problem),
+        Err(Stop::Wrong { at, problem }) => return syntax_error(value_at + at, problem),
         Err(Stop::More) => unreachable!("a line is whole"),
     };
     let error_at = skip(line, end);
@@ -107,7 +107,7 @@ fn split_extras<'l>(line: &'l [u8], names: &mut Names) -> Parsed<(&'l [u8], Opti
     };
     match jepsen_edn::value(&line[tab..], names) {
         Ok((extras, _)) => Ok((&line[..tab], Some(extras))),
-        Err(Stop::Wrong { at, problem }) => wrong(tab + at, problem),
+        Err(Stop::Wrong { at, problem }) => syntax_error(tab + at, problem),
         Err(more) => Err(more),
     }
 }

@@ -2,9 +2,9 @@
 
 use super::edn::{Cursor, DEPTH_MAX, escape, is_delimiter, shown, too_deep};
 use super::jepsen_edn::Piece;
-use crate::formats::import::fields::numbers::{self, whole};
+use crate::formats::import::fields::numbers::{self, parse_integer};
 use crate::formats::import::fields::row::{Cell, Fields, Row};
-use crate::formats::import::source::{NOT_UTF8, Parsed, Stop, wrong};
+use crate::formats::import::source::{NOT_UTF8, Parsed, Stop, syntax_error};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::names::Names;
 
@@ -50,7 +50,7 @@ pub(crate) fn piece(
         }
         Some(b'[') if !inside => Ok((start + 1, Piece::Open(b']'))),
         Some(b']') if inside => Ok((start + 1, Piece::Close)),
-        Some(_) => wrong(
+        Some(_) => syntax_error(
             start,
             format!(
                 "expected an operation, but found {}\nhelp: write one object per operation, such as \
@@ -102,7 +102,10 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
 fn colon(cursor: &mut Cursor<'_>) -> Parsed<()> {
     cursor.at = skip(cursor.bytes, cursor.at);
     if cursor.peek()? != b':' {
-        return wrong(cursor.at, format!("expected `:` after the name, but found {}", shown(cursor.bytes, cursor.at)));
+        return syntax_error(
+            cursor.at,
+            format!("expected `:` after the name, but found {}", shown(cursor.bytes, cursor.at)),
+        );
     }
     cursor.at += 1;
     Ok(())
@@ -122,12 +125,15 @@ fn object<'a>(cursor: &mut Cursor<'a>, mut entry: impl FnMut(&mut Cursor<'a>) ->
             (b',', false) => cursor.at = skip(cursor.bytes, cursor.at + 1),
             (_, true) => {}
             _ => {
-                return wrong(cursor.at, format!("expected `,` or `}}`, but found {}", shown(cursor.bytes, cursor.at)));
+                return syntax_error(
+                    cursor.at,
+                    format!("expected `,` or `}}`, but found {}", shown(cursor.bytes, cursor.at)),
+                );
             }
         }
         first = false;
         if cursor.peek()? != b'"' {
-            return wrong(
+            return syntax_error(
                 cursor.at,
                 format!("expected a name in quotes, but found {}", shown(cursor.bytes, cursor.at)),
             );
@@ -168,7 +174,7 @@ pub(crate) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
                     b',' if !items.is_empty() => cursor.at += 1,
                     _ if items.is_empty() => {}
                     _ => {
-                        return wrong(
+                        return syntax_error(
                             cursor.at,
                             format!("expected `,` or `]`, but found {}", shown(cursor.bytes, cursor.at)),
                         );
@@ -202,9 +208,9 @@ pub(crate) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
             b"null" => Ok(Datum::Nil),
             b"true" => Ok(Datum::Bool(true)),
             b"false" => Ok(Datum::Bool(false)),
-            _ => wrong(start, "expected a value: null, true, false, a number, a string, an array or an object"),
+            _ => syntax_error(start, "expected a value: null, true, false, a number, a string, an array or an object"),
         },
-        _ => wrong(start, format!("expected a value, but found {}", shown(cursor.bytes, start))),
+        _ => syntax_error(start, format!("expected a value, but found {}", shown(cursor.bytes, start))),
     }
 }
 
@@ -223,14 +229,14 @@ fn number(cursor: &mut Cursor<'_>, start: usize) -> Parsed<Datum> {
     let token = token(cursor)?;
     let digits = token.strip_prefix(b"-").unwrap_or(token);
     let leading_zero = matches!(digits, [b'0', b'0'..=b'9', ..]);
-    if !leading_zero && let Some(number) = whole(token) {
+    if !leading_zero && let Some(number) = parse_integer(token) {
         return Ok(Datum::Int(number));
     }
     let text = String::from_utf8_lossy(token);
     let is_valid = digits.last().is_some_and(u8::is_ascii_digit) && !leading_zero;
     match numbers::number(&text).filter(|_| is_valid) {
         Some(number) => Ok(number),
-        None => wrong(start, format!("`{text}` is not a JSON number\nhelp: put quotes around it")),
+        None => syntax_error(start, format!("`{text}` is not a JSON number\nhelp: put quotes around it")),
     }
 }
 
@@ -245,7 +251,7 @@ fn string<'a>(cursor: &mut Cursor<'a>, escaped: &mut String) -> Parsed<Option<&'
         at += end;
         let text = match std::str::from_utf8(&rest[..end]) {
             Ok(text) => text,
-            Err(error) => return wrong(plain + error.valid_up_to(), NOT_UTF8),
+            Err(error) => return syntax_error(plain + error.valid_up_to(), NOT_UTF8),
         };
         match rest[end] {
             b'"' => {
@@ -258,7 +264,7 @@ fn string<'a>(cursor: &mut Cursor<'a>, escaped: &mut String) -> Parsed<Option<&'
             }
             b'\\' => {
                 let (letter, used) = match cursor.bytes.get(at + 1) {
-                    Some(b'0'..=b'7') => return wrong(at, "unknown escape in a string"),
+                    Some(b'0'..=b'7') => return syntax_error(at, "unknown escape in a string"),
                     _ => escape(cursor.bytes, at)?,
                 };
                 escaped.push_str(text);
@@ -266,7 +272,7 @@ fn string<'a>(cursor: &mut Cursor<'a>, escaped: &mut String) -> Parsed<Option<&'
                 at += used;
                 any = true;
             }
-            _ => return wrong(at, "a control character in a string must be escaped"),
+            _ => return syntax_error(at, "a control character in a string must be escaped"),
         }
     }
 }

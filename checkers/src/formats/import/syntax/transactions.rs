@@ -14,8 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::edn::Cursor;
 use super::json;
-use crate::formats::import::fields::numbers::whole;
-use crate::formats::import::source::{Parsed, Stop, wrong};
+use crate::formats::import::fields::numbers::parse_integer;
+use crate::formats::import::source::{Parsed, Stop, syntax_error};
 use crate::history::event::{EventType, OpIndex, Outcome, ProcessId};
 use crate::history::recording::datum::{Datum, Text};
 use crate::history::recording::names::Names;
@@ -152,25 +152,27 @@ impl Transactions {
         let write = match text {
             [b'w', b'(', ..] => true,
             [b'r', b'(', ..] => false,
-            _ => return wrong(start, expected),
+            _ => return syntax_error(start, expected),
         };
         let Some(inner) = text[2..].strip_suffix(b")") else {
-            return wrong(start + text.len(), format!("the closing `)` is missing: {expected}"));
+            return syntax_error(start + text.len(), format!("the closing `)` is missing: {expected}"));
         };
         let mut numbers = [0_i64; 4];
         let mut parts = inner.split(|byte| *byte == b',');
         let mut at = start + 2;
         for slot in &mut numbers {
             let part = parts.next().unwrap_or_default();
-            let Some(number) = whole(part.trim_ascii()) else { return wrong(at, expected) };
+            let Some(number) = parse_integer(part.trim_ascii()) else { return syntax_error(at, expected) };
             *slot = number;
             at += part.len() + 1;
         }
         if parts.next().is_some() {
-            return wrong(at - 1, expected);
+            return syntax_error(at - 1, expected);
         }
         let [key, value, session, transaction] = numbers;
-        let Ok(process) = u64::try_from(session) else { return wrong(start, "a session number must not be negative") };
+        let Ok(process) = u64::try_from(session) else {
+            return syntax_error(start, "a session number must not be negative");
+        };
         if transaction < 0 && !write {
             return Ok(());
         }
@@ -203,10 +205,10 @@ impl Transactions {
         let expected = "expected `w key value` or `r key value` with integers, `---` or `===`";
         let words: Vec<&[u8]> = text.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty()).collect();
         let (f, key, value) = match words.as_slice() {
-            [f @ (b"w" | b"r"), key, value] => (f[0], whole(key), whole(value)),
-            _ => return wrong(start, expected),
+            [f @ (b"w" | b"r"), key, value] => (f[0], parse_integer(key), parse_integer(value)),
+            _ => return syntax_error(start, expected),
         };
-        let (Some(key), Some(value)) = (key, value) else { return wrong(start, expected) };
+        let (Some(key), Some(value)) = (key, value) else { return syntax_error(start, expected) };
         if !self.open {
             self.begin(EventType::Ok, self.session, number);
             self.open = true;
@@ -222,18 +224,22 @@ impl Transactions {
         }
         let mut cursor = Cursor::new(window, true);
         let whole_file = match json::datum(&mut cursor, names, 0) {
-            Err(Stop::More) => return wrong(window.len(), "the file is incomplete"),
+            Err(Stop::More) => return syntax_error(window.len(), "the file is incomplete"),
             other => other?,
         };
-        let Some(sessions) = whole_file.get("data").unwrap_or(&whole_file).as_list() else { return wrong(0, DBCOP) };
+        let Some(sessions) = whole_file.get("data").unwrap_or(&whole_file).as_list() else {
+            return syntax_error(0, DBCOP);
+        };
         for (session, transactions) in sessions.iter().enumerate() {
-            let Some(transactions) = transactions.as_list() else { return wrong(0, DBCOP) };
+            let Some(transactions) = transactions.as_list() else { return syntax_error(0, DBCOP) };
             for transaction in transactions {
-                let Some(events) = transaction.get("events").and_then(Datum::as_list) else { return wrong(0, DBCOP) };
+                let Some(events) = transaction.get("events").and_then(Datum::as_list) else {
+                    return syntax_error(0, DBCOP);
+                };
                 let kind = if succeeded(transaction) { EventType::Ok } else { EventType::Fail };
                 let record = self.begin(kind, session as u64, 0);
                 for event in events {
-                    let Some((write, key, value)) = dbcop_event(event) else { return wrong(0, DBCOP) };
+                    let Some((write, key, value)) = dbcop_event(event) else { return syntax_error(0, DBCOP) };
                     if succeeded(event) {
                         self.add(record, write, key, value);
                     } else if write {
