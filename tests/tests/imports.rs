@@ -1,129 +1,234 @@
-//! No folder of the harness is in a circle of imports. Between crates Cargo sees to that; within one, only this does.
+//! Checks that no source directory is part of an import cycle.
 //!
-//! It reads paths that begin with `crate::` or `super::`, and follows a name that a module hands on from one of its children.
+//! Cargo forbids cycles between crates, but it allows them between the modules of one crate. This
+//! test reads every path that begins with `crate::` or `super::` and follows re-exports to the
+//! module that defines the item. It compares siblings at every level, and a directory stands for all
+//! the files in it. A cycle is allowed if it consists only of files in one directory.
+//!
+//! Test code is ignored. So are the re-exports in a crate's `compat.rs`, which keep released paths
+//! working.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-/// The names from the root of a crate to a module.
-type Module = Vec<String>;
-/// The shipped code of each module, without comments.
-type Modules = BTreeMap<Module, String>;
+use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
-fn below(module: &[String], name: &str) -> Module {
-    [module, &[name.to_owned()]].concat()
+/// The segments of a path. The path of a module starts at the crate root, which is the empty path.
+type Segments = Vec<String>;
+
+/// The paths that one source file contains.
+#[derive(Default)]
+struct Module {
+    /// The paths that begin with `crate` or `super`.
+    paths: Vec<Segments>,
+    /// The paths of the top-level `use` declarations, which other modules may import through.
+    uses: Vec<Segments>,
 }
 
-fn read_modules(folder: &Path, module: &[String], modules: &mut Modules) {
-    for path in fs::read_dir(folder).expect("a folder of code").flatten().map(|entry| entry.path()) {
-        let name = path.file_stem().expect("it has a name").to_string_lossy();
-        if name.ends_with("tests") {
+type Modules = BTreeMap<Segments, Module>;
+
+/// The longest chain of re-exports that is followed.
+const REEXPORTS_MAX: usize = 8;
+
+fn child(parent: &[String], name: &str) -> Segments {
+    [parent, &[name.to_owned()]].concat()
+}
+
+fn is_punct(token: &TokenTree, character: char) -> bool {
+    matches!(token, TokenTree::Punct(punct) if punct.as_char() == character)
+}
+
+/// Parses the path at the start of `tokens`. A path that ends in `{a, b}` expands to several paths.
+fn expand(prefix: &[String], tokens: &[TokenTree]) -> Vec<Segments> {
+    match tokens {
+        [TokenTree::Ident(name), first, second, rest @ ..] if is_punct(first, ':') && is_punct(second, ':') => {
+            expand(&child(prefix, &name.to_string()), rest)
+        }
+        [TokenTree::Ident(name), ..] if name != "self" => vec![child(prefix, &name.to_string())],
+        [TokenTree::Group(group), ..] if group.delimiter() == Delimiter::Brace => {
+            let tokens: Vec<TokenTree> = group.stream().into_iter().collect();
+            let entries = tokens.split(|token| is_punct(token, ',')).filter(|entry| !entry.is_empty());
+            entries.flat_map(|entry| expand(prefix, entry)).collect()
+        }
+        _ => vec![prefix.to_vec()],
+    }
+}
+
+fn collect_paths(stream: TokenStream, is_top_level: bool, module: &mut Module) {
+    let tokens: Vec<TokenTree> = stream.into_iter().collect();
+    for (index, token) in tokens.iter().enumerate() {
+        let continues_a_path = index >= 2 && tokens[index - 2..index].iter().all(|token| is_punct(token, ':'));
+        match token {
+            TokenTree::Group(group) => collect_paths(group.stream(), false, module),
+            TokenTree::Ident(name) if name == "use" && is_top_level => {
+                module.uses.extend(expand(&[], &tokens[index + 1..]));
+            }
+            TokenTree::Ident(name) if (name == "crate" || name == "super") && !continues_a_path => {
+                // The `crate` in `pub(crate)` is not an import.
+                module.paths.extend(expand(&[], &tokens[index..]).into_iter().filter(|path| path.len() > 1));
+            }
+            _ => {}
+        }
+    }
+}
+
+fn parse(source: &str) -> Module {
+    let without_tests = source.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+    let mut module = Module::default();
+    collect_paths(without_tests.parse().expect("the source is valid Rust"), true, &mut module);
+    module
+}
+
+fn read_modules(directory: &Path, parent: &[String], modules: &mut Modules) {
+    for path in fs::read_dir(directory).expect("the directory can be read").flatten().map(|entry| entry.path()) {
+        let name = path.file_stem().expect("the entry has a name").to_string_lossy();
+        if name.ends_with("tests") || (parent.is_empty() && name == "main") {
             continue;
         }
         if path.is_dir() {
-            read_modules(&path, &below(module, &name), modules);
-        } else if path.extension().is_some_and(|ending| ending == "rs") {
-            let text = fs::read_to_string(&path).expect("a file of code");
-            let shipped = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-            let code =
-                shipped.lines().map(|line| line.split("//").next().unwrap_or_default()).collect::<Vec<_>>().join("\n");
-            modules.insert(if name == "mod" || name == "lib" { module.to_vec() } else { below(module, &name) }, code);
+            read_modules(&path, &child(parent, &name), modules);
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let module = if name == "mod" || name == "lib" { parent.to_vec() } else { child(parent, &name) };
+            modules.insert(module, parse(&fs::read_to_string(&path).expect("the file can be read")));
         }
     }
 }
 
-fn is_in_path(letter: char) -> bool {
-    letter.is_alphanumeric() || "_:".contains(letter)
+fn repository() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// The module in which a path ends that is written in `module`.
-fn resolve(modules: &Modules, module: &[String], path: &str) -> Module {
-    let mut at = module.to_vec();
-    for name in path.split("::") {
-        match name {
-            "crate" => at.clear(),
-            "super" => drop(at.pop()),
-            _ if modules.contains_key(&below(&at, name)) => at.push(name.to_owned()),
+fn read_crate(directory: &Path) -> Modules {
+    let mut modules = Modules::new();
+    read_modules(&directory.join("src"), &[], &mut modules);
+    modules
+}
+
+/// Returns the module that defines the item at `path`, where the path is written in module `from`.
+fn resolve(modules: &Modules, from: &[String], path: &[String], reexports_left: usize) -> Segments {
+    let mut current = from.to_vec();
+    for (index, name) in path.iter().enumerate() {
+        match name.as_str() {
+            "crate" => current.clear(),
+            "super" => drop(current.pop()),
+            "self" => {}
+            _ if modules.contains_key(&child(&current, name)) => current.push(name.clone()),
             _ => {
-                let uses =
-                    modules[&at].split("use ").skip(1).filter_map(|rest| rest.split(';').next()?.split_once("::"));
-                let mut giving =
-                    uses.filter(|(_, names)| names.split(|c| !is_in_path(c) || c == ':').any(|it| it == name));
-                return giving
-                    .find_map(|(child, _)| Some(below(&at, child)).filter(|it| modules.contains_key(it)))
-                    .unwrap_or(at);
+                let mut uses = modules.get(&current).into_iter().flat_map(|module| &module.uses);
+                return match uses.find(|used| used.last() == Some(name)) {
+                    Some(used) if reexports_left > 0 => {
+                        resolve(modules, &current, &[used, &path[index + 1..]].concat(), reexports_left - 1)
+                    }
+                    _ => current,
+                };
             }
         }
     }
-    at
+    current
 }
 
-/// Imports between modules that have the same parent, each standing for all that is below it.
-fn imports(modules: &Modules) -> BTreeSet<(Module, Module)> {
-    let mut found = BTreeSet::new();
-    for (module, code) in modules {
-        for (at, _) in code.match_indices("crate::").chain(code.match_indices("super::")) {
-            if code[..at].ends_with(is_in_path) {
-                continue;
-            }
-            let (path, rest) = code[at..].split_at(code[at..].find(|c| !is_in_path(c)).unwrap_or(code.len() - at));
-            let list = rest.strip_prefix('{').filter(|_| path.ends_with("::")).and_then(|rest| rest.split('}').next());
-            for name in list.unwrap_or_default().split(',') {
-                let other =
-                    resolve(modules, module, &format!("{path}{}", name.split_whitespace().next().unwrap_or_default()));
-                if let Some(parted) = module.iter().zip(&other).position(|(one, other)| one != other) {
-                    found.insert((module[..=parted].to_vec(), other[..=parted].to_vec()));
-                }
+fn is_compat(module: &[String]) -> bool {
+    module.first().is_some_and(|name| name == "compat")
+}
+
+/// Returns the imports between sibling modules. Each module stands for itself and its descendants.
+fn sibling_imports(modules: &Modules) -> BTreeSet<(Segments, Segments)> {
+    let mut imports = BTreeSet::new();
+    for (importer, module) in modules.iter().filter(|(name, _)| !is_compat(name)) {
+        for path in &module.paths {
+            let imported = resolve(modules, importer, path, REEXPORTS_MAX);
+            if let Some(level) = importer.iter().zip(&imported).position(|(left, right)| left != right) {
+                imports.insert((importer[..=level].to_vec(), imported[..=level].to_vec()));
             }
         }
     }
-    found
+    imports
 }
 
-/// The imports of folders that lead back to them.
-fn circles(modules: &Modules) -> Vec<String> {
-    let imports = imports(modules);
-    let leads = |from: &Module, to: &Module| {
-        let (mut seen, mut open) = (BTreeSet::new(), vec![from]);
-        while let Some(module) = open.pop() {
-            open.extend(
-                imports.iter().filter(|(one, other)| one == module && seen.insert(other)).map(|(_, other)| other),
+/// Returns every import by a directory that leads back to that directory, as `importer -> imported`.
+fn cycles(modules: &Modules) -> Vec<String> {
+    let imports = sibling_imports(modules);
+    let reaches = |start: &Segments, goal: &Segments| {
+        let (mut visited, mut pending) = (BTreeSet::new(), vec![start]);
+        while let Some(module) = pending.pop() {
+            let next = imports.iter().filter(|(importer, imported)| importer == module && visited.insert(imported));
+            pending.extend(next.map(|(_, imported)| imported));
+        }
+        visited.contains(goal)
+    };
+    let is_directory = |module: &Segments| modules.keys().any(|other| other.starts_with(module) && other != module);
+    let cyclic = imports.iter().filter(|(importer, imported)| is_directory(importer) && reaches(imported, importer));
+    cyclic.map(|(importer, imported)| format!("{} -> {}", importer.join("/"), imported.join("/"))).collect()
+}
+
+#[test]
+fn the_checkers_have_no_directory_cycles() {
+    assert_eq!(cycles(&read_crate(&repository().join("checkers"))), [""; 0]);
+}
+
+#[test]
+fn the_node_core_has_no_directory_cycles() {
+    assert_eq!(cycles(&read_crate(&repository().join("node/core"))), [""; 0]);
+}
+
+#[test]
+fn the_harness_has_no_directory_cycles() {
+    let harness = repository().join("harness");
+    let members = fs::read_dir(&harness).expect("the directory can be read").flatten().map(|entry| entry.path());
+    let crates = members.chain([harness.clone()]).filter(|directory| directory.join("src").is_dir());
+    let found: Vec<String> = crates.flat_map(|directory| cycles(&read_crate(&directory))).collect();
+    assert_eq!(found, [""; 0]);
+}
+
+/// An import through the crate root would hide which directory a file depends on.
+#[test]
+fn the_checkers_do_not_import_through_the_crate_root() {
+    let modules = read_crate(&repository().join("checkers"));
+    for (name, module) in &modules {
+        for path in module.paths.iter().filter(|path| path[0] == "crate") {
+            assert!(
+                modules.contains_key(&path[1..2]),
+                "{} imports `{}`: import the item from the module that defines it",
+                name.join("/"),
+                path.join("::")
             );
         }
-        seen.contains(to)
-    };
-    let is_folder = |module: &Module| modules.keys().any(|other| other.starts_with(module) && other != module);
-    let circling = imports.iter().filter(|(one, other)| is_folder(one) && leads(other, one));
-    circling.map(|(one, other)| format!("{} -> {}", one.join("/"), other.join("/"))).collect()
-}
-
-#[test]
-fn no_folder_of_the_harness_is_in_a_circle() {
-    let harness = Path::new(env!("CARGO_MANIFEST_DIR")).join("../harness");
-    let crates = fs::read_dir(&harness).expect("the harness").flatten().map(|entry| entry.path().join("src"));
-    let mut found = Vec::new();
-    for source in crates.chain([harness.join("src")]).filter(|source| source.is_dir()) {
-        let mut modules = Modules::new();
-        read_modules(&source, &[], &mut modules);
-        found.extend(circles(&modules));
     }
-    // The list of the kinds calls a macro, whose file goes on with the types that it has made. No file of a kind imports it.
-    assert_eq!(found, ["kinds -> registry"]);
+}
+
+/// Returns the cycles of a small crate in which `directory/inner` imports from `outer` through a
+/// re-export, and `outer` has the given source.
+fn cycles_with(outer: &str) -> Vec<String> {
+    let files = [
+        ("", "pub use outer::{Other, Thing};"),
+        ("outer", outer),
+        ("directory", ""),
+        ("directory/inner", "use crate::Thing;"),
+    ];
+    let segments = |path: &str| path.split_terminator('/').map(str::to_owned).collect();
+    cycles(&Modules::from(files.map(|(path, source)| (segments(path), parse(source)))))
 }
 
 #[test]
-fn a_circle_is_found_through_a_name_that_is_handed_on() {
-    let modules = |of_outer: &str| {
-        let files = [
-            ("", "pub use outer::{Other, Thing};"),
-            ("outer", of_outer),
-            ("folder", ""),
-            ("folder/inner", "use crate::Thing;"),
-        ];
-        let module = |path: &str| path.split_terminator('/').map(str::to_owned).collect();
-        Modules::from(files.map(|(path, code)| (module(path), code.to_owned())))
-    };
-    assert_eq!(circles(&modules("use super::{Other, folder::inner};")), ["folder -> outer"]);
-    assert_eq!(circles(&modules("use super::Other;")), [""; 0]);
+fn a_cycle_is_found_in_every_form_of_import() {
+    for outer in [
+        "use super::{Other, directory::inner};",
+        "use crate::{outer::{Other, Thing}, directory::{self}};",
+        "use crate::directory::*;",
+        "fn run(value:crate::directory::inner::Value) {}",
+    ] {
+        assert_eq!(cycles_with(outer), ["directory -> outer"], "{outer}");
+    }
+}
+
+#[test]
+fn comments_strings_and_tests_are_not_imports() {
+    for outer in [
+        "use super::Other; // crate::directory",
+        "pub(crate) const TEXT: &str = \"crate::directory\";",
+        "#[cfg(test)]\nmod tests { use crate::directory; }",
+    ] {
+        assert_eq!(cycles_with(outer), [""; 0], "{outer}");
+    }
 }
