@@ -6,10 +6,12 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use hearsay_checkers::EventType;
 use hearsay_checkers::export::{ExportFormat, write_recording};
 use hearsay_checkers::import::{ImportOptions, read_recording, stream_records};
 use hearsay_checkers::record::{Datum, Process, Record, Recording};
+use hearsay_checkers::{Event, EventType, registers_from_jsonl};
+
+mod histories;
 
 const OPERATIONS: u64 = 100_000;
 
@@ -70,5 +72,26 @@ fn import(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, import);
+/// Compares the crate's own JSON readers with serde_json, on a history in Hearsay's format.
+fn json_parsers(criterion: &mut Criterion) {
+    let text = histories::jsonl(20_000, 10, 5, 0);
+    let lines = || black_box(text.as_slice()).split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
+    let mut group = criterion.benchmark_group("json-parsers");
+    group.sample_size(10).warm_up_time(Duration::from_millis(200)).measurement_time(Duration::from_secs(1));
+    group.bench_function("own format, fast path", |bencher| {
+        bencher.iter(|| registers_from_jsonl(black_box(text.as_slice())).expect("the history is valid"));
+    });
+    group.bench_function("own format, serde_json", |bencher| {
+        bencher.iter(|| lines().filter(|line| serde_json::from_slice::<Event>(line).is_ok()).count());
+    });
+    group.bench_function("any fields, importer", |bencher| {
+        bencher.iter(|| stream_records(black_box(text.as_slice()), None, |_| {}).expect("the history is valid"));
+    });
+    group.bench_function("any fields, serde_json", |bencher| {
+        bencher.iter(|| lines().filter(|line| serde_json::from_slice::<serde_json::Value>(line).is_ok()).count());
+    });
+    group.finish();
+}
+
+criterion_group!(benches, import, json_parsers);
 criterion_main!(benches);

@@ -1,44 +1,50 @@
-//! Histories and the pure functions that judge them.
+//! Consistency checkers for histories of operations on distributed systems.
 //!
-//! A checker is a pure function: [`Case`] in, [`Verdict`] out. It shares no code with the system it judges, and infers
-//! the order of versions from the history alone. [`judge`] runs checkers by name; [`checkers`] lists them.
+//! A checker is a pure function from a [`Case`] to a [`Verdict`]. The verdict is `holds`, `violated`
+//! with a counterexample, or `unknown` with a [`Reason`]. Checkers share no code with the system that
+//! they check. [`checkers`] lists them, and [`judge`] runs them by name.
 //!
-//! The way of a history: `history.jsonl` ([`read_jsonl`]) -> [`Event`]s -> [`History`] (validated) -> operations by key
-//! (`key_history`) -> what is known about the order of versions (`version_graph`, `order`) -> a verdict in sentences.
-//! Files that are larger than memory are judged as they are read ([`stream`]).
+//! # Examples
 //!
-//! Registers, here in the short form of [`dsl`]: sessions, causality, regular, linearizable, staleness.
+//! This history is written in the short notation of [`dsl`]. Process 3 reads 7 and then the older
+//! value 5, which violates monotonic reads.
 //!
 //! ```
 //! use hearsay_checkers::{CheckOptions, Judgement, dsl, judge};
 //!
 //! let history = "p1 w x=5 [0..10]\np1 w x=7 [20..30]\np3 r x=7 [40..50]\np3 r x=5 [60..70]";
 //! let case = dsl::case(history).unwrap();
-//! let verdicts = judge(&case, &["monotonic-reads", "read-your-writes"], &CheckOptions::default()).unwrap();
-//! assert_eq!((verdicts[0].judgement, verdicts[0].kinds[0].kind.as_str()), (Judgement::Violated, "stale-read"));
-//! // Nobody read what it had written itself: that is not known, and not green.
+//! let models = ["monotonic-reads", "read-your-writes"];
+//! let verdicts = judge(&case, &models, &CheckOptions::default()).unwrap();
+//! assert_eq!(verdicts[0].judgement, Judgement::Violated);
+//! assert_eq!(verdicts[0].kinds[0].kind, "stale-read");
+//! // No process read a key that it had written, so there is no evidence for read-your-writes.
 //! assert_eq!(verdicts[1].judgement, Judgement::Unknown);
 //! ```
 //!
-//! What replicas held at the end: convergence and acknowledged writes.
+//! A case can include the final state of the replicas. Here both replicas lost the second write.
 //!
 //! ```
-//! use hearsay_checkers::{CheckOptions, Judgement, dsl, judge};
+//! use hearsay_checkers::{CheckOptions, dsl, judge};
 //!
 //! let run = "p1 w x=5 [0..10]\np2 w x=7 [20..30]\n\
 //!            final replication=2 converged=100 deadline=1000\nfinal n1 x=5\nfinal n2 x=5";
-//! let verdicts = judge(&dsl::case(run).unwrap(), &["acknowledged-writes"], &CheckOptions::default()).unwrap();
-//! assert_eq!((verdicts[0].judgement, verdicts[0].kinds[0].kind.as_str()), (Judgement::Violated, "lost-write"));
+//! let case = dsl::case(run).unwrap();
+//! let verdicts = judge(&case, &["acknowledged-writes"], &CheckOptions::default()).unwrap();
+//! assert_eq!(verdicts[0].kinds[0].kind, "lost-write");
 //! ```
 //!
-//! Other data types, from a file of another system: sets, counters, queues, ids, banks, broadcasts.
+//! [`import`] reads the histories of other systems, and [`applicable`] selects the models for them.
+//! This Jepsen history adds an element to a set and then reads an empty set.
 //!
 //! ```
 //! use hearsay_checkers::import::{ImportOptions, read_recording};
 //! use hearsay_checkers::{Case, CheckOptions, Judgement, applicable, judge};
 //!
-//! let file = "{:process 0, :type :invoke, :f :add, :value 1}\n{:process 0, :type :ok, :f :add, :value 1}\n\
-//!             {:process 0, :type :invoke, :f :read, :value nil}\n{:process 0, :type :ok, :f :read, :value []}\n";
+//! let file = "{:process 0, :type :invoke, :f :add, :value 1}
+//!             {:process 0, :type :ok, :f :add, :value 1}
+//!             {:process 0, :type :invoke, :f :read, :value nil}
+//!             {:process 0, :type :ok, :f :read, :value []}\n";
 //! let recording = read_recording(file.as_bytes(), &ImportOptions::default()).unwrap();
 //! let models = applicable(&recording);
 //! assert_eq!(models, ["set", "set-full"]);
@@ -46,6 +52,31 @@
 //! let verdicts = judge(&case, &models, &CheckOptions::default()).unwrap();
 //! assert!(verdicts.iter().all(|verdict| verdict.judgement == Judgement::Violated));
 //! ```
+//!
+//! To check a data type of your own, implement [`model::Model`]. To check a history that does not fit
+//! in memory, use [`stream`].
+//!
+//! # Source layout
+//!
+//! Each directory imports only from the directories above it in this table.
+//!
+//! | Directory | Contents |
+//! |---|---|
+//! | `util` | Hash tables, partial orders and text formatting |
+//! | `history` | Events, operations, and their compact forms |
+//! | `verdict` | Verdicts, reasons, options and budgets |
+//! | `checker` | The interface that every model implements, and code that models share |
+//! | `search` | The generic linearizability search, and the `Model` trait |
+//! | `registers` | Session, causal and linearizability models |
+//! | `transactions` | Isolation levels |
+//! | `datatypes` | Sets, counters, queues, locks, logs, banks and broadcasts |
+//! | `cluster` | Availability, convergence and other properties of a cluster's run |
+//! | `selection` | The registry, and the choice of models for a history |
+//! | `formats` | Import and export |
+//! | `stream` | Checks of histories that are larger than memory |
+//! | `render` | SVG diagrams |
+//!
+//! `compat.rs` maps these directories to the public module names.
 
 mod checker;
 mod cluster;

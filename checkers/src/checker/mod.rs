@@ -1,7 +1,8 @@
-//! What a checker says of itself: one constant in the file of its model, and a line in [`crate::selection::registry`].
+//! The interface that every model implements, and the code that models share.
 //!
-//! From it follow the list of checkers, which histories a model is asked about, whether a file that is larger than memory can be
-//! judged by it, and what becomes of it where the order in time is not known to the last.
+//! A model declares one [`Checker`] constant in its own file and has one line in the registry. The
+//! constant determines which histories the model applies to, whether it can check a stream, and how
+//! it is checked when the real-time order of operations is uncertain.
 
 pub(crate) mod case;
 pub(crate) mod clock_error;

@@ -3,6 +3,9 @@
 //! Lines that look exactly as [`Event::write_json_line`] writes them take a path of their own, several times faster than
 //! a general parser; every other line, and every mistake, goes to serde_json, so both accept the same and errors have a
 //! column. Left out: other formats (they only need to produce [`Event`]s).
+//!
+//! The fast path is not a general JSON parser: it matches only the exact bytes that the writer
+//! produces. The rows `json-parsers/own format` of `benches/import.rs` compare it with serde_json.
 
 use std::io::{self, BufRead};
 

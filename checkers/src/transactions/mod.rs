@@ -1,15 +1,15 @@
-//! Transactions: which isolation levels a history of transactions satisfies, which it breaks, and why.
+//! Checks which isolation levels a history of transactions satisfies, and explains violations.
 //!
-//! The way of a history: [`TransactionHistory`](crate::history::transactions::TransactionHistory) (lists that are appended to, registers that are written, or both) -> what
-//! was read from whom and in which order versions followed each other (`lists`, `registers`, `versions`) -> a graph of
-//! dependencies (`graph`, `precedence`) -> cycles (`cycles`) -> levels ([`Level`](crate::transactions::level::Level); `study`) -> the shortest proof (`proof`) in
-//! sentences (`story`) and as a picture. What a database does on purpose is taken out of the levels ([`Allowed`](crate::verdict::allowed_anomalies::Allowed)).
+//! The input is a [`TransactionHistory`] of list appends, register writes, or both. `inference`
+//! determines the writer that each read saw and the order of versions. `graph` holds the resulting
+//! dependencies and finds their cycles. `isolation` decides each [`Level`] and reports the shortest
+//! cycle. Anomalies that a database permits on purpose can be exempted with [`Allowed`].
 //!
 //! Sources: Adya, Weak consistency, 1999 (phenomena); Cerone, Bernardi and Gotsman 2015 and Cerone and Gotsman 2018 (levels
 //! by allowed cycles); Biswas and Enea 2019 and Moldt et al. 2025 (polynomial levels of registers); Kingsbury and Alvaro,
 //! Elle, 2020 (inferring the order of versions from lists, explanations).
 //!
-//! Invariants: values are unique per key (where they are not, `repeated` searches for a serial order); what is violated is violated under
+//! Invariants: values are unique per key (where they are not, `duplicate_writes` searches for a serial order); what is violated is violated under
 //! every order of versions that the history allows; what holds has an order of versions that shows it. Predicates are left
 //! out: reads are of single keys, so repeatable read and serializability are the same here.
 //!

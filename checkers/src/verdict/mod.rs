@@ -1,4 +1,4 @@
-//! What a checker says.
+//! The result of a check, and the options and budgets that control a check.
 
 pub(crate) mod allowed_anomalies;
 pub(crate) mod anomaly;

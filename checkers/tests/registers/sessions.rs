@@ -23,7 +23,7 @@ const MODELS: [&str; 9] = [
     "regular",
     "safe",
 ];
-/// Models of registers whose references are elsewhere: in `reference.rs`, `equal_values.rs` and `search.rs`.
+/// Models of registers whose references are elsewhere: in `definitions.rs`, `duplicate_writes.rs` and `search/linearize.rs`.
 const ELSEWHERE: [&str; 6] =
     ["read-your-writes", "monotonic-reads", "monotonic-quorum-reads", "linearizable", "two-atomic", "staleness"];
 const WRITES_MAX: usize = 5;

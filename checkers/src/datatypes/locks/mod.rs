@@ -1,4 +1,4 @@
-//! Locks and leaders: the checkers of locks, semaphores and elections, one file each in the folder of this name.
+//! Models for locks, semaphores and leader elections.
 //!
 //! | the history | models |
 //! |---|---|

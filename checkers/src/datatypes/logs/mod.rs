@@ -1,4 +1,4 @@
-//! Logs: the checkers of texts of comments and logs with offsets, one file each in the folder of this name.
+//! Models for logs with offsets, and for the comments workload.
 
 pub(crate) mod comments;
 mod cycles;

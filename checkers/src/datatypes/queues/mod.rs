@@ -1,4 +1,4 @@
-//! Stacks and priority queues: the checkers of containers whose order matters, one file each in the folder of this name.
+//! Models for queues, stacks and priority queues.
 //!
 //! | functions | models |
 //! |---|---|

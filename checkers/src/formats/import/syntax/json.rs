@@ -1,4 +1,8 @@
 //! Operations as JSON (RFC 8259): one object per line, or one array of objects. Names are strings where EDN has keywords.
+//!
+//! This parser exists because serde_json rejects input that real logs contain (comments, `NaN`) and
+//! does not keep the spelling of numbers. The rows `json-parsers/any fields` of `benches/import.rs`
+//! compare the speed of the two.
 
 use super::edn::{Cursor, DEPTH_MAX, escape, is_delimiter, shown, too_deep};
 use super::jepsen_edn::Piece;
