@@ -6,8 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::event::{History, Operation, ProcessId};
 use crate::history::recording::Recording;
+use crate::history::recording::pairing::Operations;
 use crate::history::registers::{Clock, OPEN, Registers, SESSION_PROCESS_BASE, TEXT_VALUES};
 use crate::history::transactions::TransactionHistory;
+use crate::util::text::capitalized;
 use crate::verdict::Verdict;
 use crate::verdict::reason::{Inconclusive, Reason};
 
@@ -49,6 +51,18 @@ impl NoRegisters {
 }
 
 impl Case {
+    /// Pairs the records of the recording into operations.
+    pub(crate) fn recorded_operations(&self) -> Result<Operations<'_>, Inconclusive> {
+        let Some(recording) = &self.recording else {
+            let message = "This model needs a history of general operations and values, and the input has none.";
+            return Err(Inconclusive::new(Reason::NotApplicable, message));
+        };
+        recording.operations().map_err(|error| {
+            let problem = capitalized(&error.to_string());
+            Inconclusive::new(Reason::Malformed, format!("{problem}, so the history cannot be checked."))
+        })
+    }
+
     /// The registers: of the compact history if there is one, else of the history, else of the recording.
     pub(crate) fn registers(&self) -> Result<Cow<'_, Registers>, NoRegisters> {
         match (&self.registers, &self.recording) {
@@ -65,9 +79,7 @@ impl Case {
             (None, _) => Ok(Cow::Owned(Registers::from_history(&self.history))),
         }
     }
-}
 
-impl Case {
     /// The history with names: as it is, or of the registers if there is none.
     pub(crate) fn named_history(&self) -> Result<Cow<'_, History>, NoRegisters> {
         if self.history.has_collections {

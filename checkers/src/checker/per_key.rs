@@ -53,18 +53,9 @@ pub(crate) fn check_each_key_filtered(
     check: &dyn Fn(&[RecordedOperation<'_>], Verdict) -> Verdict,
 ) -> Verdict {
     let verdict = Verdict::new(name);
-    let Some(recording) = &case.recording else {
-        return verdict.unknown(
-            Reason::NotApplicable,
-            "This model needs a history of general operations and values, and the input has none.",
-        );
-    };
-    let operations = match recording.operations() {
+    let operations = match case.recorded_operations() {
         Ok(operations) => operations,
-        Err(error) => {
-            let problem = text::capitalized(&error.to_string());
-            return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
-        }
+        Err(why) => return verdict.inconclusive(why),
     };
     let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
     for operation in operations.all.into_iter().filter(|operation| counts(operation.f())) {

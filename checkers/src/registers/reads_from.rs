@@ -55,6 +55,20 @@ pub(crate) struct Graph<'h> {
 }
 
 impl<'h> Graph<'h> {
+    /// Explains why reads cannot be matched to writes, if some value was written twice to one key.
+    pub(crate) fn duplicate_write_message(&self) -> Option<String> {
+        let (first, second) = self.doubled?;
+        let (first, second) = (&self.registers.ops[first as usize], &self.registers.ops[second as usize]);
+        Some(format!(
+            "Key {}: {} was written twice ({} and {}), so a read cannot be matched to its write. This model \
+             requires unique values per key.",
+            self.registers.key_of(first),
+            self.registers.text_of(first.value()),
+            first.index,
+            second.index
+        ))
+    }
+
     pub(crate) fn new(registers: &'h Registers) -> Graph<'h> {
         let ops = &registers.ops;
         let mut graph =

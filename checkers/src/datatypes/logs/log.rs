@@ -81,18 +81,9 @@ fn is_about(seen: &Workload<'_>) -> bool {
 /// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let verdict = Verdict::new(CHECKER.name);
-    let Some(recording) = &case.recording else {
-        return verdict.unknown(
-            Reason::NotApplicable,
-            "This model needs a history of general operations and values, and the input has none.",
-        );
-    };
-    let operations = match recording.operations() {
+    let operations = match case.recorded_operations() {
         Ok(operations) => operations,
-        Err(error) => {
-            let problem = capitalized(&error.to_string());
-            return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
-        }
+        Err(why) => return verdict.inconclusive(why),
     };
     match Messages::read(&operations.all) {
         Ok(messages) => judge(&messages, verdict),

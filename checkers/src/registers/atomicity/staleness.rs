@@ -54,17 +54,8 @@ fn judge(registers: &Registers, options: &CheckOptions) -> Verdict {
             .unknown(Reason::NotApplicable, "The history has no timestamps, so staleness cannot be measured.");
     }
     let graph = Graph::new(registers);
-    if let Some((first, second)) = graph.doubled {
-        let (first, second) = (&registers.ops[first as usize], &registers.ops[second as usize]);
-        let reason = format!(
-            "Key {}: {} was written twice ({} and {}), so a read cannot be matched to its write. This model \
-             requires unique values per key.",
-            registers.key_of(first),
-            registers.text_of(first.value()),
-            first.index,
-            second.index
-        );
-        return verdict.unknown(Reason::Ambiguous, reason);
+    if let Some(message) = graph.duplicate_write_message() {
+        return verdict.unknown(Reason::Ambiguous, message);
     }
     if let Some(wrong) = graph.impossible.first() {
         let read = &registers.ops[wrong.read() as usize];

@@ -45,17 +45,8 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
         evidence,
     };
     let mut verdict = initial_verdict(checker, &counts);
-    if let Some((first, second)) = graph.doubled {
-        let (first, second) = (&registers.ops[first as usize], &registers.ops[second as usize]);
-        let sentence = format!(
-            "Key {}: {} was written twice ({} and {}), so a read cannot be matched to its write. This model \
-             requires unique values per key.",
-            registers.key_of(first),
-            registers.text_of(first.value()),
-            first.index,
-            second.index
-        );
-        return verdict.unknown(Reason::Ambiguous, sentence);
+    if let Some(message) = graph.duplicate_write_message() {
+        return verdict.unknown(Reason::Ambiguous, message);
     }
     if evidence > 0 && fast_path::has_one_order(&graph) {
         return holding_verdict(verdict, &counts);
