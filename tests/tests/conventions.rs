@@ -65,6 +65,7 @@ fn the_repository_root_has_only_the_expected_entries() {
         "docs",
         "harness",
         "node",
+        "support",
         "tests",
         "workloads",
     ]
@@ -90,7 +91,8 @@ fn the_repository_root_has_only_the_expected_entries() {
 fn crates_depend_only_on_the_allowed_crates() {
     let rules: &[(&str, &[&str])] = &[
         // The checkers share no code with the system that they check.
-        ("checkers", &[]),
+        ("checkers", &["support"]),
+        ("support", &[]),
         ("workloads", &["checkers"]),
         ("node/core", &[]),
         ("node/config", &["core"]),
@@ -228,6 +230,7 @@ fn deterministic_crates_use_no_clocks_threads_or_random_seeds() {
     for source in [
         "node/core/src",
         "checkers/src",
+        "support/src",
         "workloads/src",
         "harness/yaml/src",
         "harness/faults/src",
@@ -243,7 +246,7 @@ fn deterministic_crates_use_no_clocks_threads_or_random_seeds() {
                 continue;
             }
             // This one file checks keys in parallel. It returns the results in key order, so they stay deterministic.
-            let is_parallel = relative(&path) == "checkers/src/parallel.rs";
+            let is_parallel = relative(&path) == "support/src/parallel.rs";
             for (number, line) in shipped.lines().enumerate() {
                 let code = line.split("//").next().unwrap_or("");
                 for word in forbidden {

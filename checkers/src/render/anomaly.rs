@@ -3,6 +3,7 @@
 //! The last arrow leads back to the first transaction and is the contradiction. Letters are of one width, so that boxes can be
 //! sized without a font. Colours keep apart dependencies (blue), what was overwritten (red) and order (grey).
 
+use hearsay_support::svg::{LINE, MARGIN, Panel, WRONG, arrow, heading, picture, shortened};
 use maud::html;
 
 use crate::checker::case::Case;
@@ -13,7 +14,6 @@ use crate::transactions::inference::findings::transaction_text;
 use crate::transactions::isolation::check::LevelChecker;
 use crate::transactions::isolation::exemptions::check_with_exemptions;
 use crate::transactions::level::Level;
-use crate::util::svg::{LINE, MARGIN, Panel, WRONG, arrow, heading, picture, shortened};
 use crate::verdict::options::CheckOptions;
 
 /// Width of a letter of the boxes, pixels.

@@ -1,9 +1,9 @@
 //! Faults as bands behind operations, each with its name in a row above them.
 
+use hearsay_support::svg::{LETTER, px, shortened};
 use maud::{Markup, html};
 
 use crate::checker::case::FaultWindow;
-use crate::util::svg::{LETTER, px, shortened};
 
 const BAND: &str = "#b58a1a";
 const ROW: f64 = 16.0;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use hearsay_support::svg::{FAINT, INK, LETTER, MARGIN, Panel, SOFT, WRONG, px, shortened};
 use maud::html;
 
 use super::faults::Bands;
@@ -12,7 +13,6 @@ use super::operations::{DrawnOperations, Moment, OperationText, Span};
 use crate::checker::case::Case;
 use crate::history::event::{OpIndex, Outcome, ProcessId};
 use crate::selection::relabel::Relabeler;
-use crate::util::svg::{FAINT, INK, LETTER, MARGIN, Panel, SOFT, WRONG, px, shortened};
 use crate::util::text;
 
 const GUTTER: f64 = 130.0;

@@ -1,9 +1,9 @@
 //! The lattice of models as a picture: stronger ones above weaker ones.
 
+use hearsay_support::svg::{INK, LETTER, MARGIN, Panel, SOFT, WRONG, heading, picture};
 use maud::html;
 
 use crate::selection::lattice::Lattice;
-use crate::util::svg::{INK, LETTER, MARGIN, Panel, SOFT, WRONG, heading, picture};
 use crate::verdict::Judgement;
 
 /// Centre of each model's box.

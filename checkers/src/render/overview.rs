@@ -3,13 +3,13 @@
 
 use std::fmt::Write;
 
+use hearsay_support::svg::{FAINT, MARGIN, Panel, SOFT, WRONG, px};
 use maud::html;
 
 use super::faults::Bands;
 use super::operations::{DrawnOperations, Span};
 use crate::checker::case::FaultWindow;
 use crate::history::event::Outcome;
-use crate::util::svg::{FAINT, MARGIN, Panel, SOFT, WRONG, px};
 
 const WIDTH: f64 = 1_000.0;
 const STEPS: usize = 250;

@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_support::svg::{Panel, heading, picture};
+
 use super::anomaly::broken_panel;
 use super::lanes::{Marks, lanes};
 use super::operations::{DrawnOperations, Span};
@@ -13,7 +15,6 @@ use crate::checker::case::Case;
 use crate::history::event::OpIndex;
 use crate::selection::linearization::linearizations;
 use crate::transactions::level::Level;
-use crate::util::svg::{Panel, heading, picture};
 use crate::util::text;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::witness::Linearization;

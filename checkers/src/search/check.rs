@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use hearsay_support::parallel;
+
 use super::counterexample::{Borrowed, Core, Why, core};
 use super::explanation::{explain_core, named};
 use super::frontier::{Called, Effect, Ended, Limits, SequentialModel};
@@ -17,7 +19,6 @@ use crate::history::event::History;
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;
 use crate::history::registers::from_recording::INITIAL_ZERO_ASSUMPTION;
-use crate::util::parallel;
 use crate::util::text::{self, counted};
 use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
 use crate::verdict::options::CheckOptions;

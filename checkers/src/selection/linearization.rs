@@ -11,6 +11,8 @@
 //!
 //! Transactions have one order for all keys (`transactions::serial`).
 
+use hearsay_support::parallel;
+
 use super::preparation::{PreparedCase, as_registers};
 use super::registry::find;
 use crate::checker::case::Case;
@@ -24,7 +26,6 @@ use crate::search::specs::register::{CasRegister, RegisterCall};
 use crate::search::witness::{Order, longest};
 use crate::transactions::level::Level;
 use crate::transactions::serial_order;
-use crate::util::parallel;
 use crate::verdict::Judgement;
 use crate::verdict::budget::Budget;
 use crate::verdict::options::CheckOptions;

@@ -1,91 +1,62 @@
-//! A hash table of positions in a list that the caller owns: for interning. Deterministic, since nothing is ever iterated
-//! and the hash has no random seed. Bounded by what the caller puts in.
+//! Hash tables for interning, built on [`hashbrown::HashTable`].
+//!
+//! The hash functions have no random seed, and the tables offer no iteration. Items are numbered in
+//! the order of their insertion, so no result depends on the layout of a table.
 
-/// Positions by a hash of what they stand for.
+use hashbrown::HashTable;
+
+/// Skips the first two growth steps of a table, which dominate the cost of the many small ones.
+const INITIAL_CAPACITY: usize = 14;
+
+/// A hash index over a list that the caller owns. It stores only positions in that list.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Table {
-    /// `EMPTY` or a position; the length is a power of two.
-    slots: Vec<u32>,
-    used: usize,
-}
-
-const EMPTY: u32 = u32::MAX;
+pub(crate) struct Table(HashTable<u32>);
 
 impl Table {
-    /// A table with room for so many positions.
     pub(crate) fn with_capacity(positions: usize) -> Table {
-        Table { slots: vec![EMPTY; (positions * 2).next_power_of_two().max(16)], used: 0 }
+        Table(HashTable::with_capacity(positions))
     }
 
-    /// The position that `is_it` accepts, or `new`, which is put in then. `hash_of` gives the hash of a position that is in.
+    /// Returns the position that `matches` accepts. If there is none, inserts and returns `new`.
+    ///
+    /// `hash_of` must return the hash of any stored position. It is called when the table grows.
     pub(crate) fn find_or_insert(
         &mut self,
         hash: u64,
         new: u32,
-        is_it: impl Fn(u32) -> bool,
+        matches: impl Fn(u32) -> bool,
         hash_of: impl Fn(u32) -> u64,
     ) -> u32 {
-        if self.used * 2 >= self.slots.len() {
-            self.grow(hash_of);
+        if let Some(known) = self.find(hash, matches) {
+            return known;
         }
-        let mask = self.slots.len() - 1;
-        let mut at = spread(hash) as usize & mask;
-        loop {
-            match self.slots[at] {
-                EMPTY => {
-                    self.slots[at] = new;
-                    self.used += 1;
-                    return new;
-                }
-                known if is_it(known) => return known,
-                _ => at = (at + 1) & mask,
-            }
+        let rehash = |known: &u32| spread(hash_of(*known));
+        if self.0.capacity() == 0 {
+            self.0 = HashTable::with_capacity(INITIAL_CAPACITY);
         }
+        self.0.insert_unique(spread(hash), new, rehash);
+        new
     }
 
-    /// The position that `is_it` accepts.
-    pub(crate) fn find(&self, hash: u64, is_it: impl Fn(u32) -> bool) -> Option<u32> {
-        if self.slots.is_empty() {
-            return None;
-        }
-        let mask = self.slots.len() - 1;
-        let mut at = spread(hash) as usize & mask;
-        loop {
-            match self.slots[at] {
-                EMPTY => return None,
-                known if is_it(known) => return Some(known),
-                _ => at = (at + 1) & mask,
-            }
-        }
+    /// Returns the position that `matches` accepts.
+    pub(crate) fn find(&self, hash: u64, matches: impl Fn(u32) -> bool) -> Option<u32> {
+        self.0.find(spread(hash), |known| matches(*known)).copied()
     }
 
-    /// Takes all positions out, and keeps the room.
+    /// Removes all positions and keeps the capacity.
     pub(crate) fn clear(&mut self) {
-        self.slots.fill(EMPTY);
-        self.used = 0;
-    }
-
-    fn grow(&mut self, hash_of: impl Fn(u32) -> u64) {
-        let length = (self.slots.len() * 2).max(16);
-        let old = std::mem::replace(&mut self.slots, vec![EMPTY; length]);
-        for position in old.into_iter().filter(|position| *position != EMPTY) {
-            let mut at = spread(hash_of(position)) as usize & (length - 1);
-            while self.slots[at] != EMPTY {
-                at = (at + 1) & (length - 1);
-            }
-            self.slots[at] = position;
-        }
+        self.0.clear();
     }
 }
 
-/// The bits of a hash, mixed so that the low ones depend on all.
+/// Mixes a hash so that its low bits, which select the bucket, depend on all of its bits.
 fn spread(hash: u64) -> u64 {
     let mixed = (hash ^ (hash >> 32)).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     mixed ^ (mixed >> 29)
 }
 
 /// A hash of bytes.
-pub(crate) fn hash_bytes(bytes: &[u8]) -> u64 {
+fn hash_bytes(bytes: &[u8]) -> u64 {
     let mut hash = 0xcbf2_9ce4_8422_2325_u64 ^ bytes.len() as u64;
     let mut chunks = bytes.chunks_exact(8);
     for chunk in &mut chunks {
@@ -142,6 +113,41 @@ impl Interner {
     }
 }
 
+/// Interners are equal if they give the same numbers to the same texts.
+impl PartialEq for Interner {
+    fn eq(&self, other: &Interner) -> bool {
+        self.texts == other.texts
+    }
+}
+
+impl Eq for Interner {}
+
+/// Assigns consecutive numbers to pairs of integers, such as a key and a value.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PairInterner {
+    pairs: Vec<(u64, u64)>,
+    table: Table,
+}
+
+impl PairInterner {
+    pub(crate) fn find(&self, first: u64, second: u64) -> Option<u32> {
+        self.table.find(hash_pair(first, second), |known| self.pairs[known as usize] == (first, second))
+    }
+
+    /// Returns the number of a pair, and whether the pair is new.
+    pub(crate) fn number(&mut self, first: u64, second: u64) -> (u32, bool) {
+        let new = u32::try_from(self.pairs.len()).expect("the number of operations limits the number of pairs");
+        let pair = |known: u32| self.pairs[known as usize];
+        let hash_of = |known| hash_pair(pair(known).0, pair(known).1);
+        let matches = |known| pair(known) == (first, second);
+        let number = self.table.find_or_insert(hash_pair(first, second), new, matches, hash_of);
+        if number == new {
+            self.pairs.push((first, second));
+        }
+        (number, number == new)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -153,5 +159,16 @@ mod tests {
         assert_eq!(numbers, (0..5_000).collect::<Vec<u32>>());
         assert!((0..5_000).rev().all(|key| interner.number(&format!("key-{key}")) == key));
         assert_eq!(&*interner.into_texts()[4_321], "key-4321");
+    }
+
+    #[test]
+    fn pairs_are_numbered_in_insertion_order() {
+        let mut pairs = PairInterner::default();
+        for round in 0..2 {
+            for number in 0..1_000_u32 {
+                assert_eq!(pairs.number(u64::from(number % 7), u64::from(number)), (number, round == 0));
+            }
+        }
+        assert_eq!((pairs.find(3, 10), pairs.find(4, 10)), (Some(10), None));
     }
 }

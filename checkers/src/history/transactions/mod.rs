@@ -3,14 +3,13 @@
 //! Transactions stand in the order of their invocations. `invoked` and `completed` are on one scale for all processes:
 //! positions in the recording, or nanoseconds.
 
-pub(crate) mod intern;
 pub(crate) mod micro_operations;
 pub mod notation;
 
 use thiserror::Error;
 
 use super::event::{OpIndex, Outcome, ProcessId};
-use intern::{Names, Pairs};
+use crate::util::hash::{Interner, PairInterner};
 
 /// Number of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -111,8 +110,8 @@ pub struct TransactionHistory {
     transactions: Vec<Transaction>,
     operations: Vec<MicroOp>,
     elements: Vec<Value>,
-    keys: Names,
-    values: Names,
+    keys: Interner,
+    values: Interner,
     sessions: u32,
     untimed: bool,
     /// Commit numbers by transaction; empty: there are none.
@@ -171,12 +170,12 @@ impl TransactionHistory {
 
     /// The name of a key.
     pub fn key_name(&self, key: Key) -> &str {
-        self.keys.name(key.0)
+        &self.keys.texts()[key.0 as usize]
     }
 
     /// Keys there are.
     pub fn key_count(&self) -> usize {
-        self.keys.len()
+        self.keys.texts().len()
     }
 
     /// Sessions there are.
@@ -194,7 +193,7 @@ impl TransactionHistory {
         if value.0 >= NAMED {
             return value.0.to_string();
         }
-        self.values.name((value.0 - i64::MIN) as u32).to_owned()
+        self.values.texts()[(value.0 - i64::MIN) as usize].to_string()
     }
 
     /// Whether `invoked` and `completed` tell what was before what; some formats record only the order within sessions.
@@ -212,7 +211,7 @@ pub struct HistoryTooLarge;
 #[derive(Clone, Debug, Default)]
 pub struct TransactionHistoryBuilder {
     history: TransactionHistory,
-    sessions: Pairs,
+    sessions: PairInterner,
     is_sorted_no_more: bool,
     is_too_large: bool,
 }

@@ -9,13 +9,14 @@
 
 use std::collections::BTreeSet;
 
+use hearsay_support::parallel;
+
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
 use crate::history::event::{Function, History, Outcome};
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
 use crate::search::check::{PriorCounts, check_two_atomic};
 use crate::search::shortcuts::two_atomic::{Access, Fit, fit_last_two};
-use crate::util::parallel;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 

@@ -3,6 +3,8 @@
 //! Shared by monotonic reads, monotonic quorum reads, read-your-writes and linearizability, which differ in what they
 //! promise.
 
+use hearsay_support::parallel;
+
 use super::deletes::{are_explained, are_explained_by_moves};
 use super::explanation::{Explanation, explain_cycle, explain_finding};
 use super::graph::{Node, Version, VersionGraph};
@@ -12,7 +14,6 @@ use crate::history::by_key::{KeyHistory, by_key};
 use crate::history::event::{History, Operation};
 use crate::registers::fast_path;
 use crate::search::check::is_linearizable;
-use crate::util::parallel;
 use crate::util::partial_order::find_cycle;
 use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;

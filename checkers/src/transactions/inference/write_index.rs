@@ -4,7 +4,7 @@
 //! lie side by side. The table is chosen by the span of the values: one part for each key where all parts together are not
 //! much longer than there are values, else one for all keys. What finds its place taken, or has none, is hashed.
 
-use crate::history::transactions::intern::Pairs;
+use crate::util::hash::PairInterner;
 
 /// Places for each value that is written.
 const PLACES_PER_VALUE: u64 = 4;
@@ -40,7 +40,7 @@ pub(crate) struct Places {
     parts: Vec<(i64, u32, u32)>,
     table: Vec<u32>,
     /// Of what the table does not have: their numbers.
-    others: Pairs,
+    others: PairInterner,
     numbers: Vec<u32>,
 }
 
@@ -68,7 +68,7 @@ impl Places {
         } else {
             parts = vec![(0, 0, 0); written.spans.len()];
         }
-        Places { parts, table: vec![NONE; places as usize], others: Pairs::default(), numbers: Vec::new() }
+        Places { parts, table: vec![NONE; places as usize], others: PairInterner::default(), numbers: Vec::new() }
     }
 
     fn place(&self, key: u32, value: i64) -> Option<usize> {

@@ -1,9 +1,7 @@
-//! Keys judged side by side: the one place of this crate with threads. The harness does its runs side by side with it, too.
+//! A parallel map whose result does not depend on the number of threads.
 //!
-//! Checkers are pure functions, and stay so: the work on one item sees nothing of another, results come back in the order of
-//! the items whatever thread was faster, and so the outcome is the same to the bit with one thread and with many (there is a
-//! test). How many threads there are is the caller's choice ([`crate::CheckOptions::threads`]); the default is one, without
-//! any thread being started.
+//! The results are in the order of the items, whichever thread finishes first. With one thread, the
+//! work runs on the caller's thread and no thread is started.
 
 use std::panic::resume_unwind;
 use std::sync::Mutex;
