@@ -3,7 +3,7 @@
 //! A model says what the object is at first and what each operation makes of it. Each key is judged by itself. The models of
 //! locks and of containers are written with it, too, and `examples/stack.rs` is one to copy.
 //!
-//! [`AnyOf`](crate::search::model::nondeterministic::AnyOf) takes models of which several next states are possible. [`crate::CheckOptions::orders`] gets the order found.
+//! [`AnyOf`] takes models of which several next states are possible. [`crate::CheckOptions::orders`] gets the order found.
 //! What can't be ordered within the budget is `unknown`: of a stack or queue in which much lies at once the search looks at
 //! likely orders first (`likely`), and then at all of them, which may be too many.
 //!
