@@ -181,7 +181,7 @@ fn the_text_format_names_mistakes() {
 
 #[test]
 fn every_model_file_is_registered_once() {
-    let mut folders = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("src/models")];
+    let mut folders = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("src")];
     let mut files: Vec<String> = Vec::new();
     while let Some(folder) = folders.pop() {
         for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
