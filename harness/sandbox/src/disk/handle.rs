@@ -123,9 +123,32 @@ enum Mode {
 
 /// A sync that waits.
 struct Waiting {
-    ino: Ino,
+    /// The inode to sync, or `None` for the entire disk.
+    ino: Option<Ino>,
     asked: Instant,
-    reply: ReplyEmpty,
+    reply: Reply,
+}
+
+/// The caller that waits for the result of a sync.
+enum Reply {
+    Kernel(ReplyEmpty),
+    Harness(std::sync::mpsc::Sender<io::Result<()>>),
+}
+
+impl Reply {
+    fn ok(self) {
+        match self {
+            Reply::Kernel(reply) => reply.ok(),
+            Reply::Harness(sender) => drop(sender.send(Ok(()))),
+        }
+    }
+
+    fn error(self, errno: Errno) {
+        match self {
+            Reply::Kernel(reply) => reply.error(errno),
+            Reply::Harness(sender) => drop(sender.send(Err(io::Error::from_raw_os_error(errno.code())))),
+        }
+    }
 }
 
 pub(super) struct State {
@@ -142,7 +165,10 @@ impl State {
     }
 
     fn finish(&mut self, waiting: Waiting) {
-        self.volume.sync(waiting.ino);
+        match waiting.ino {
+            Some(ino) => self.volume.sync(ino),
+            None => self.volume.sync_all(),
+        }
         let took_ns = u64::try_from(waiting.asked.elapsed().as_nanos()).unwrap_or(u64::MAX);
         self.syncs = self.syncs.and(Syncs { done: 1, took_ns, shortest_ns: took_ns, refused: 0 });
         waiting.reply.ok();
@@ -162,6 +188,10 @@ impl Shared {
 
     /// A process asks for a sync.
     pub(super) fn sync(&self, ino: Ino, reply: ReplyEmpty) {
+        self.submit(Some(ino), Reply::Kernel(reply));
+    }
+
+    fn submit(&self, ino: Option<Ino>, reply: Reply) {
         let mut state = self.lock();
         let waiting = Waiting { ino, asked: Instant::now(), reply };
         match state.mode {
@@ -255,6 +285,17 @@ impl Disk {
     /// Where it is mounted. Not for the harness to look into.
     pub fn path(&self) -> &Path {
         &self.mountpoint
+    }
+
+    /// Makes everything on the disk durable, as `syncfs` does. The call blocks while syncs are held
+    /// or delayed.
+    ///
+    /// # Errors
+    /// Returns `EIO` if the disk is failing, or if it loses power before the sync completes.
+    pub fn sync_all(&self) -> io::Result<()> {
+        let (sender, result) = std::sync::mpsc::channel();
+        self.shared.submit(None, Reply::Harness(sender));
+        result.recv().unwrap_or_else(|_| Err(nix::errno::Errno::EIO.into()))
     }
 
     /// Whether a power cut would lose anything, or keeps somebody waiting.
