@@ -18,6 +18,7 @@ use super::firewall::{Firewall, FirewallKind, Iptables, Nftables};
 use super::links::Emulator;
 use super::network::Network;
 use crate::disk::{Disk, DiskKind, unavailable};
+use crate::{host, procfs};
 use hearsay_engine::non_members::all_nodes;
 use hearsay_faults::{Endpoint, Fault};
 use hearsay_plan::Plan;
@@ -112,6 +113,8 @@ struct Probe {
     iptables: Option<String>,
     disks: Option<String>,
     tun: Option<String>,
+    hosts: Option<String>,
+    sync_calls: Option<String>,
 }
 
 /// Looks at everything that the plan uses. What all of its faults need is required, and so is what one of them does nothing without:
@@ -158,6 +161,7 @@ fn examine_with(needs: Needs, needs_bad_links: bool) -> Vec<Check> {
                 "",
             ));
             checks.push(disk_check(probe.disks.clone(), needs.disks));
+            checks.extend(host_checks(&probe));
             checks.extend(network_checks(probe, needs.firewall, needs_bad_links));
         }
         Err(error) => checks.push(namespaces.verdict(false, error, namespace_mend())),
@@ -202,6 +206,28 @@ fn network_checks(probe: Probe, firewall: FirewallKind, needs_bad_links: bool) -
     vec![veth, nft, legacy, tun]
 }
 
+fn host_checks(probe: &Probe) -> [Check; 2] {
+    let check = |name, needed_for, problem: Option<&String>, help| {
+        let found = problem.map_or("works (tested in a sandbox)", String::as_str);
+        Check::new(name, needed_for, false).verdict(problem.is_none(), found, help)
+    };
+    [
+        check(
+            "private /tmp",
+            "running third-party systems, whose nodes have their own host name, /tmp and /dev/shm",
+            probe.hosts.as_ref(),
+            namespace_mend(),
+        ),
+        check(
+            "sync and syncfs",
+            "third-party systems that use these calls; otherwise a violation after a power cut is reported as unknown",
+            probe.sync_calls.as_ref().or(probe.hosts.as_ref()),
+            "use a kernel with seccomp user notification; in a container, pass `--security-opt seccomp=unconfined`"
+                .to_owned(),
+        ),
+    ]
+}
+
 fn disk_check(problem: Option<String>, disks: DiskKind) -> Check {
     let mend =
         unavailable().map_or_else(|| "use Linux 4.18 or newer, or run Hearsay with sudo".to_owned(), |(_, mend)| mend);
@@ -232,6 +258,10 @@ pub(super) fn probe() -> i32 {
         }
     }
     probe.disks = Disk::serve(&Sandbox::inside(), "probe").err().map(|error| error.to_string());
+    match host::probe(&Sandbox::inside()) {
+        Ok(problem) => probe.sync_calls = problem,
+        Err(error) => probe.hosts = Some(error.to_string()),
+    }
     match serde_json::to_string(&probe) {
         Ok(text) => {
             println!("{text}");
@@ -271,9 +301,7 @@ fn cuts(mut firewall: impl Firewall, network: &Network) -> Result<(), String> {
 }
 
 fn kernel() -> Check {
-    let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default().trim().to_string();
-    let mut numbers = release.split(['.', '-']).map_while(|part| part.parse::<u32>().ok());
-    let version = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
+    let (release, version) = procfs::kernel_version();
     let (major, minor) = KERNEL_OLDEST;
     Check::new("kernel", "counters on the elements of an nftables set", false).verdict(
         version >= KERNEL_OLDEST,

@@ -44,6 +44,7 @@ use rtnetlink::packet_route::RouteNetlinkMessage;
 use rtnetlink::sys::protocols::NETLINK_ROUTE;
 
 use super::doctor;
+use super::host;
 use super::inside::SCRATCH;
 use super::netlink::{Batch, Netlink, NetlinkError};
 use super::network::{push, without_ipv6};
@@ -314,6 +315,8 @@ fn init(lifeline: i32, next: &str) -> Result<i32, SandboxError> {
     hold_lifeline(lifeline)?;
     mounts()?;
     fs::create_dir(SCRATCH).map_err(|e| SandboxError::setup(format!("creating {SCRATCH}"), e))?;
+    host::prepare_disk_directory(Path::new(SCRATCH))
+        .map_err(|e| SandboxError::setup("creating the directory for the disks", e))?;
     loopback().map_err(|e| SandboxError::setup("bringing up loopback", io::Error::other(e)))?;
     for (path, value) in [
         ("/proc/sys/net/ipv4/ip_forward", "1"),

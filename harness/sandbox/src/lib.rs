@@ -18,6 +18,7 @@ pub mod enter;
 mod environment;
 pub mod firewall;
 mod former_names;
+mod host;
 mod inside;
 pub mod links;
 mod load;

@@ -350,6 +350,7 @@ impl Primitives for Machine {
             let broken = |error: io::Error| failed(&format!("the disk of {node}"), error);
             let before = contents(&disk).map_err(broken)?;
             empty(&disk).map_err(broken)?;
+            hands.nodes.power_off(node);
             let after = contents(&disk).map_err(broken)?;
             evidence.number("files_removed", before.files);
             evidence.number("bytes_removed", before.bytes);
@@ -526,6 +527,7 @@ impl MachineTools<'_> {
         cuts.resize_with(disks.len(), Default::default);
         let (mut all, mut syncs_held, mut held_for) = (Loss::default(), 0, Duration::ZERO);
         for ((node, disk), cut) in disks.iter().zip(cuts) {
+            self.nodes.record_power_cut(*node);
             let loss = disk.restore(torn.map(|seed| seed ^ u64::from(node.0) << 32));
             let Loss { files, bytes_lost, bytes_kept, changes_lost, changes_kept } = loss;
             (syncs_held, held_for) = (syncs_held + cut.syncs_held, held_for.max(cut.held_for));

@@ -34,6 +34,7 @@ use rtnetlink::sys::protocols::NETLINK_ROUTE;
 use rtnetlink::{AddressMessageBuilder, LinkMessageBuilder, LinkUnspec, LinkVeth, RouteMessageBuilder};
 
 use super::addresses;
+use super::host::names;
 use super::inside::Sandbox;
 use super::netlink::{Batch, CREATE, EXCL, Netlink, NetlinkError, attribute};
 use hearsay_faults::Endpoint;
@@ -79,7 +80,7 @@ pub struct Network {
 
 impl Network {
     /// Makes the network for these nodes, and the clients' namespace. Once per sandbox.
-    pub fn create(_inside: &Sandbox, nodes: &[NodeId]) -> Result<Network, NetworkError> {
+    pub fn create(sandbox: &Sandbox, nodes: &[NodeId]) -> Result<Network, NetworkError> {
         let router = File::open(NAMESPACE).map_err(|e| NetworkError::new("cannot open the router's namespace", e))?;
         let ends: Vec<Endpoint> =
             std::iter::once(Endpoint::Clients).chain(nodes.iter().copied().map(Endpoint::Node)).collect();
@@ -108,6 +109,8 @@ impl Network {
             spokes.insert(end, namespace);
         }
         wait_until_active(&mut netlink, &ends)?;
+        names::configure_resolution(sandbox, nodes)
+            .map_err(|e| NetworkError::new("cannot set up name resolution", e))?;
         Ok(Network { spokes })
     }
 
@@ -146,7 +149,12 @@ impl Network {
 
     /// Starts a process in the namespace of a node or of the clients.
     pub fn spawn_at(&self, end: Endpoint, mut command: Command) -> io::Result<Child> {
-        self.within(end, move || command.spawn())
+        self.within(end, move || {
+            if end == Endpoint::Clients {
+                names::set_host_name(names::CLIENTS, &mut command)?;
+            }
+            command.spawn()
+        })
     }
 
     /// A socket in the clients' namespace, bound to its address and a free port. It stays there, whichever thread uses it.

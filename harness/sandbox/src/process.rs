@@ -1,19 +1,25 @@
-//! Node processes: started in their namespaces, killed, paused, started again, and watched.
+//! Starts, kills, pauses and monitors the processes of nodes.
 //!
-//! One watching thread a process waits for its end. Invariants: a signal is only ever sent to a process that was not reaped yet
-//! (the end is first seen without reaping, then recorded under the same lock that signals take); **an end that nobody asked for
-//! is reported at once**, with the end of the log, and so is one that came differently than asked (a node that panicked just
-//! before its SIGKILL).
+//! One thread per process waits for its exit. Each node has its own process group, so Ctrl-C at the
+//! terminal does not reach it. [`hearsay_faults`] decides when these operations are used and whether
+//! a fault took effect.
 //!
-//! Nodes get a process group of their own, so that Ctrl-C at the terminal is none of their business. Not here: what a fault
-//! is, and whether it bit ([`hearsay_faults`]).
+//! Invariants:
+//! - A signal is never sent to a reaped process. The monitoring thread observes the exit without
+//!   reaping, and then reaps under the lock that signaling also takes.
+//! - **An unexpected exit is reported at once**, with an excerpt of the log. An exit that differs
+//!   from the requested one is unexpected too, such as a panic just before a SIGKILL.
+
+mod log;
+mod sidecars;
+mod types;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Seek, SeekFrom};
+use std::io;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::path::Path;
+use std::process::{Child, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -22,190 +28,30 @@ use hearsay_core::NodeId;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
-use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
 use super::enter::MARKER;
-use super::network::Network;
-use super::node_disk::contents;
+use super::host::Host;
+use super::inside::Sandbox;
 use super::procfs;
-use crate::disk::Disk;
+use sidecars::{STATUS_VARIABLE, StatusFile};
 
-/// How long a killed process may take to be reaped, and a stopped one to stand still.
-const SIGNAL_PATIENCE: Duration = Duration::from_secs(5);
+pub use log::log_tail;
+pub use sidecars::{SidecarFailure, sidecar_script};
+pub use types::{CommandFactory, DiskPlace, Ended, Here, NodeDied, NodePlaces, Place, ProcessError, Standing};
+
+/// The longest wait for a killed process to be reaped, or for a paused process to stop.
+const SIGNAL_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_micros(200);
-/// Exit code of a Rust program that panicked.
+/// The exit code of a Rust program that panicked.
 const PANICKED: i32 = 101;
-/// Exit code of programs that take SIGTERM themselves and then say what ended them, as Java does.
+/// The exit code of programs that handle SIGTERM and then report it, as Java does.
 const TERMINATED: i32 = 143;
-const LOG_TAIL_BYTES: u64 = 8 * 1024;
-const LOG_TAIL_LINES: usize = 40;
-/// Deaths that wait to be read by the run. A run ends at the first, so more are only counted.
+/// The capacity of the channel of unexpected exits. A run ends at the first, so any excess is only
+/// counted.
 const DEATHS_WAITING_MAX: usize = 64;
 
-/// Makes the command that starts a node.
-pub type CommandFactory = Arc<dyn Fn(NodeId) -> Command + Send + Sync>;
-
-/// Where processes are started.
-pub trait Place: Send + Sync {
-    /// Starts a command as this node.
-    fn spawn(&self, node: NodeId, command: Command) -> io::Result<Child>;
-
-    /// All processes of this node, where some may leave the group that they were started in: they are killed and paused with it.
-    fn processes(&self, _node: NodeId) -> Vec<u32> {
-        Vec::new()
-    }
-
-    /// What asks a node to end in order.
-    fn stop_signal(&self) -> Signal {
-        Signal::SIGTERM
-    }
-
-    /// Whether this exit code, too, is one of a program that ended because it was asked to.
-    fn is_orderly(&self, _code: i32) -> bool {
-        false
-    }
-
-    /// Whether a program that has a reason to end, such as a disk that fails, may do so by a panic or an abort.
-    fn may_abort(&self) -> bool {
-        false
-    }
-}
-
-impl Place for Network {
-    fn spawn(&self, node: NodeId, command: Command) -> io::Result<Child> {
-        self.spawn_in_node(node, command)
-    }
-}
-
-/// The place where the harness is: no namespace of its own. For tests.
-#[derive(Clone, Copy, Debug)]
-pub struct Here;
-
-impl Place for Here {
-    fn spawn(&self, _node: NodeId, mut command: Command) -> io::Result<Child> {
-        command.spawn()
-    }
-}
-
-/// Where a node keeps what.
-#[derive(Clone, Debug)]
-pub struct NodePlaces {
-    /// Standard output and error are appended here.
-    pub log: PathBuf,
-    /// Its disk, which only the node writes to. A wipe removes everything in it, so no keys or configuration belong here.
-    pub disk: DiskPlace,
-}
-
-/// A node's disk.
-#[derive(Clone, Debug)]
-pub enum DiskPlace {
-    /// A directory. It loses nothing.
-    Plain(PathBuf),
-    /// One that can lose power.
-    Served(Arc<Disk>),
-}
-
-impl DiskPlace {
-    /// Where the node finds it.
-    pub fn path(&self) -> &Path {
-        match self {
-            DiskPlace::Plain(path) => path,
-            DiskPlace::Served(disk) => disk.path(),
-        }
-    }
-
-    /// Whether no file is on it.
-    ///
-    /// # Errors
-    /// It can't be looked at.
-    pub fn is_empty(&self) -> io::Result<bool> {
-        Ok(contents(self)?.files == 0)
-    }
-}
-
-/// A node process that ended without being asked to.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NodeDied {
-    /// Which node.
-    pub node: NodeId,
-    /// Its process.
-    pub pid: u32,
-    /// How it ended, in words: `exit status: 101`, `signal: 6 (SIGABRT)`.
-    pub status: String,
-    /// The end of its log; a panic's message is here.
-    pub log_tail: String,
-}
-
-impl std::fmt::Display for NodeDied {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} exited unexpectedly ({}); the end of its log:\n{}", self.node, self.status, self.log_tail)
-    }
-}
-
-/// What could not be done with a node process.
-#[derive(Debug, thiserror::Error)]
-pub enum ProcessError {
-    /// No such node.
-    #[error("{0} is not one of the nodes")]
-    Unknown(NodeId),
-    /// It runs already.
-    #[error("{0} is already running")]
-    Running(NodeId),
-    /// It does not run.
-    #[error("{0} is not running")]
-    NotRunning(NodeId),
-    /// The system refused.
-    #[error("{what} of {node}: {source}")]
-    System {
-        /// The step.
-        what: String,
-        /// The node.
-        node: NodeId,
-        /// The system's word.
-        source: io::Error,
-    },
-    /// A signal that had no effect in time.
-    #[error("{node} (process {pid}) was sent {signal}, but after {waited_ms} ms it {state}")]
-    Unmoved {
-        /// The node.
-        node: NodeId,
-        /// Its process.
-        pid: u32,
-        /// What it was sent.
-        signal: &'static str,
-        /// How long we waited.
-        waited_ms: u64,
-        /// What it was still seen doing.
-        state: String,
-    },
-}
-
-/// How a process ended that was asked to.
-#[derive(Clone, Debug)]
-pub struct Ended {
-    /// Its process.
-    pub pid: u32,
-    /// Its status.
-    pub status: ExitStatus,
-    /// From the signal to the reaped process.
-    pub took: Duration,
-}
-
-/// What was seen of a paused or continued process.
-#[derive(Clone, Copy, Debug)]
-pub struct Standing {
-    /// Its process.
-    pub pid: u32,
-    /// Its threads.
-    pub threads: u64,
-    /// CPU time used so far, nanoseconds.
-    pub cpu_ns: u64,
-    /// From the signal to the seen effect.
-    pub took: Duration,
-}
-
-/// All node processes of a run. Clones are the same nodes.
+/// The node processes of a run. Clones refer to the same nodes.
 #[derive(Clone)]
 pub struct Nodes {
     shared: Arc<Shared>,
@@ -220,12 +66,42 @@ struct Shared {
     deaths_dropped: AtomicU64,
 }
 
+/// The state of one node.
 struct Slot {
     places: NodePlaces,
+    /// The node's own machine, or `None` if the node shares the harness's mounts and host name.
+    host: Option<Host>,
     starts: u64,
     running: Option<Running>,
+    /// The start number, process ID and status of the last process that exited.
     last: Option<(u64, u32, ExitStatus)>,
     may_end: bool,
+    lost_power: bool,
+    sidecar_failures: Vec<SidecarFailure>,
+}
+
+impl Slot {
+    fn new(places: NodePlaces) -> Slot {
+        Slot {
+            places,
+            host: None,
+            starts: 0,
+            running: None,
+            last: None,
+            may_end: false,
+            lost_power: false,
+            sidecar_failures: Vec::new(),
+        }
+    }
+
+    /// Records the sidecars that have failed since the last call. This must be called before every
+    /// change of `asked_to_end`, `may_fail` or `may_end`, which decide how a failure counts.
+    fn collect_sidecar_failures(&mut self, node: NodeId) {
+        let Some(running) = self.running.as_mut().filter(|running| !running.asked_to_end) else { return };
+        let Some(status_file) = &mut running.sidecar_status else { return };
+        let is_allowed = self.may_end || running.may_fail;
+        self.sidecar_failures.extend(status_file.read(node, &self.places.log, running.log_start, is_allowed));
+    }
 }
 
 struct Running {
@@ -233,19 +109,20 @@ struct Running {
     start: u64,
     asked_to_end: bool,
     may_fail: bool,
+    /// The offset in the log at which the output of this start begins.
+    log_start: u64,
+    sidecar_status: Option<StatusFile>,
 }
 
 impl Nodes {
-    /// Nodes that don't run yet, and the stream of those that end by themselves.
+    /// Returns nodes that are not running yet, and a channel that reports unexpected exits.
     pub fn new(
         place: Arc<dyn Place>,
         factory: CommandFactory,
         places: BTreeMap<NodeId, NodePlaces>,
     ) -> (Nodes, mpsc::Receiver<NodeDied>) {
         let (deaths, receiver) = mpsc::channel(DEATHS_WAITING_MAX);
-        let slots = places
-            .into_iter()
-            .map(|(node, places)| (node, Slot { places, starts: 0, running: None, last: None, may_end: false }));
+        let slots = places.into_iter().map(|(node, places)| (node, Slot::new(places)));
         let shared = Shared {
             place,
             factory,
@@ -257,10 +134,18 @@ impl Nodes {
         (Nodes { shared: Arc::new(shared) }, receiver)
     }
 
-    /// Starts a node; its process.
+    /// Gives every node its own host name, `/tmp`, `/dev/shm` and IPC objects from its next start
+    /// on. This also makes `sync` and `syncfs` work on its disk, and monitors its sidecars.
+    pub fn isolate(&self, sandbox: &Sandbox) {
+        for (&node, slot) in self.shared.lock().iter_mut() {
+            slot.host = Some(Host::new(sandbox, node));
+        }
+    }
+
+    /// Starts a node and returns the ID of its process.
     pub fn start(&self, node: NodeId) -> Result<u32, ProcessError> {
         let failed = |what: String| move |source| ProcessError::System { what, node, source };
-        // Held while starting: a second start, or a kill, of the same node waits its turn.
+        // The lock is held throughout, so that a kill or a second start of this node waits.
         let mut slots = self.shared.lock();
         let slot = slots.get_mut(&node).ok_or(ProcessError::Unknown(node))?;
         if slot.running.is_some() {
@@ -272,25 +157,33 @@ impl Nodes {
         let log =
             open_log(&slot.places.log).map_err(failed(format!("cannot open the log {}", slot.places.log.display())))?;
         let second = log.try_clone().map_err(failed("cannot duplicate the log's file descriptor".to_string()))?;
+        let log_start = log.metadata().map_or(0, |metadata| metadata.len());
+        let sidecar_status = slot.host.as_ref().map(|host| StatusFile::create(&host.directory())).transpose();
+        let sidecar_status = sidecar_status.map_err(failed("cannot create the sidecar status file".to_string()))?;
         let mut command = (self.shared.factory)(node);
+        command.envs(sidecar_status.iter().map(|file| (STATUS_VARIABLE, &file.path)));
         command.stdin(Stdio::null()).stdout(log).stderr(second).env_remove(MARKER).process_group(0);
         let program = command.get_program().to_string_lossy().into_owned();
         let start = slot.starts + 1;
-        // The thread comes first: a process that nobody watches would be lost.
+        // The monitoring thread starts first, so that no process can run without it.
         let shared = Arc::clone(&self.shared);
-        let (hand_over, started) = std::sync::mpsc::channel();
+        let (child_sender, started) = std::sync::mpsc::channel();
         std::thread::Builder::new()
             .name(format!("watch-{node}"))
             .stack_size(128 * 1024)
             .spawn(move || started.recv().into_iter().for_each(|child| shared.watch(node, start, child)))
             .map_err(failed("cannot start the monitoring thread".to_string()))?;
-        let child =
-            self.shared.place.spawn(node, command).map_err(failed(format!("cannot start the process `{program}`")))?;
+        let spawn = |command| self.shared.place.spawn(node, command);
+        let child = match &mut slot.host {
+            Some(host) => host.run(&slot.places.disk, command, spawn),
+            None => spawn(command),
+        };
+        let child = child.map_err(failed(format!("cannot start the process `{program}`")))?;
         let pid = child.id();
         slot.starts = start;
-        slot.running = Some(Running { pid, start, asked_to_end: false, may_fail: false });
+        slot.running = Some(Running { pid, start, asked_to_end: false, may_fail: false, log_start, sidecar_status });
         drop(slots);
-        hand_over.send(child).expect("the thread waits for it");
+        child_sender.send(child).expect("the thread waits for it");
         Ok(pid)
     }
 
@@ -299,33 +192,78 @@ impl Nodes {
         self.kill_and(nodes, || {})
     }
 
-    /// As [`Nodes::kill`]; does something between the signals and the wait: what a dying process waits for itself.
-    pub fn kill_and(&self, nodes: &[NodeId], signalled: impl FnOnce()) -> Result<Vec<(NodeId, Ended)>, ProcessError> {
-        self.end_by(nodes, Signal::SIGKILL, SIGNAL_PATIENCE, signalled)
+    /// Like [`Nodes::kill`], but calls `after_signals` before waiting. The callback can release a
+    /// resource that keeps a dying process from exiting.
+    pub fn kill_and(
+        &self,
+        nodes: &[NodeId],
+        after_signals: impl FnOnce(),
+    ) -> Result<Vec<(NodeId, Ended)>, ProcessError> {
+        self.signal_and_reap(nodes, Signal::SIGKILL, SIGNAL_TIMEOUT, after_signals)
     }
 
-    /// The process that runs may end with an error, though not by a panic or a signal.
+    /// Allows the node's current process to exit with an error. A panic or a signal is still
+    /// unexpected, unless [`Place::may_abort`] allows it.
     ///
     /// # Errors
-    /// There is no such node, or it does not run.
+    /// Returns an error if the node does not exist or is not running.
     pub fn excuse(&self, node: NodeId) -> Result<(), ProcessError> {
         let mut slots = self.shared.lock();
         let slot = slots.get_mut(&node).ok_or(ProcessError::Unknown(node))?;
+        slot.collect_sidecar_failures(node);
         slot.running.as_mut().ok_or(ProcessError::NotRunning(node))?.may_fail = true;
         Ok(())
     }
 
-    /// Whether processes of this node may end by themselves from now on, though not by a panic or a signal.
+    /// Sets whether the node's current and future processes may exit without being asked to. A
+    /// panic or a signal is still unexpected, unless [`Place::may_abort`] allows it.
     ///
     /// # Errors
-    /// There is no such node.
+    /// Returns an error if the node does not exist.
     pub fn may_end(&self, node: NodeId, may: bool) -> Result<(), ProcessError> {
         let mut slots = self.shared.lock();
-        slots.get_mut(&node).ok_or(ProcessError::Unknown(node))?.may_end = may;
+        let slot = slots.get_mut(&node).ok_or(ProcessError::Unknown(node))?;
+        slot.collect_sidecar_failures(node);
+        slot.may_end = may;
         Ok(())
     }
 
-    /// How the last process of a node ended that is there no more; `None` while one runs, or before the first.
+    /// Makes the node's next start a boot, which resets its temporary files and IPC objects.
+    pub(crate) fn power_off(&self, node: NodeId) {
+        if let Some(host) = self.shared.lock().get_mut(&node).and_then(|slot| slot.host.as_mut()) {
+            host.power_off();
+        }
+    }
+
+    /// Like [`Nodes::power_off`], and records that the node's disk discarded its unsynced data.
+    pub(crate) fn record_power_cut(&self, node: NodeId) {
+        self.power_off(node);
+        self.shared.lock().entry(node).and_modify(|slot| slot.lost_power = true);
+    }
+
+    /// Returns a message if a power cut may have discarded data that a node had synced with `sync`
+    /// or `syncfs`.
+    pub(crate) fn ineffective_sync(&self) -> Option<String> {
+        self.shared.lock().iter().filter(|(_, slot)| slot.lost_power).find_map(|(node, slot)| {
+            let reason = slot.host.as_ref()?.sync_problem()?;
+            Some(format!(
+                "a power cut may have discarded data that {node} had synced with `sync` or `syncfs`, because {reason}"
+            ))
+        })
+    }
+
+    /// Returns the sidecars that have failed so far. Only [isolated](Nodes::isolate) nodes report them.
+    pub fn sidecar_failures(&self) -> Vec<SidecarFailure> {
+        let mut failures = Vec::new();
+        for (&node, slot) in self.shared.lock().iter_mut() {
+            slot.collect_sidecar_failures(node);
+            failures.extend_from_slice(&slot.sidecar_failures);
+        }
+        failures
+    }
+
+    /// Returns the exit status of a node's last process, or `None` if the node is running or was
+    /// never started.
     pub fn last_end(&self, node: NodeId) -> Option<ExitStatus> {
         let slots = self.shared.lock();
         let slot = slots.get(&node)?;
@@ -333,105 +271,106 @@ impl Nodes {
         (slot.running.is_none() && start == slot.starts).then_some(status)
     }
 
-    /// Asks nodes to end, by their stop signal, all at once, and waits until they are reaped.
+    /// Sends the stop signal to all given nodes at once, and waits until they are reaped.
     ///
     /// # Errors
-    /// [`ProcessError::Unmoved`] when one of them still runs after `patience`.
-    pub fn stop(&self, nodes: &[NodeId], patience: Duration) -> Result<Vec<(NodeId, Ended)>, ProcessError> {
-        self.end_by(nodes, self.shared.place.stop_signal(), patience, || {})
+    /// Returns [`ProcessError::Unmoved`] if a node is still running after `timeout`.
+    pub fn stop(&self, nodes: &[NodeId], timeout: Duration) -> Result<Vec<(NodeId, Ended)>, ProcessError> {
+        self.signal_and_reap(nodes, self.shared.place.stop_signal(), timeout, || {})
     }
 
-    /// Ends nodes in an orderly way, SIGTERM and then a wait; whoever is left is killed. Those not running are passed over.
-    pub fn stop_all(&self, patience: Duration) -> Result<Vec<(NodeId, Ended)>, ProcessError> {
+    /// Shuts down all running nodes gracefully, and kills those that remain after `timeout`.
+    pub fn stop_all(&self, timeout: Duration) -> Result<Vec<(NodeId, Ended)>, ProcessError> {
         let running = self.running();
-        // A paused process takes no SIGTERM.
+        // A paused process cannot handle the stop signal.
         for &node in &running {
             let _ = self.signal(node, Signal::SIGCONT, false);
         }
-        match self.end_by(&running, self.shared.place.stop_signal(), patience, || {}) {
+        match self.signal_and_reap(&running, self.shared.place.stop_signal(), timeout, || {}) {
             Err(ProcessError::Unmoved { .. }) => self.kill(&self.running()),
             other => other,
         }
     }
 
-    /// As [`Nodes::stop_all`], for who waits without a thread.
+    /// The asynchronous version of [`Nodes::stop_all`].
     ///
     /// # Errors
-    /// A process that even SIGKILL did not end.
-    pub async fn end(&self, patience: Duration) -> anyhow::Result<()> {
+    /// Returns an error if a process survives SIGKILL.
+    pub async fn end(&self, timeout: Duration) -> anyhow::Result<()> {
         let nodes = self.clone();
-        tokio::task::spawn_blocking(move || nodes.stop_all(patience)).await??;
+        tokio::task::spawn_blocking(move || nodes.stop_all(timeout)).await??;
         Ok(())
     }
 
-    /// Stops a node with SIGSTOP and waits until every one of its threads stands still.
+    /// Stops a node with SIGSTOP and waits until all of its threads have stopped.
     pub fn pause(&self, node: NodeId) -> Result<Standing, ProcessError> {
-        self.stand(node, Signal::SIGSTOP, "SIGSTOP", |seen| seen.stopped == seen.count)
+        self.signal_and_observe(node, Signal::SIGSTOP, "SIGSTOP", |seen| seen.stopped == seen.count)
     }
 
-    /// Lets a paused node go on and waits until none of its threads stands still.
+    /// Resumes a paused node and waits until none of its threads is stopped.
     pub fn proceed(&self, node: NodeId) -> Result<Standing, ProcessError> {
-        self.stand(node, Signal::SIGCONT, "SIGCONT", |seen| seen.stopped == 0)
+        self.signal_and_observe(node, Signal::SIGCONT, "SIGCONT", |seen| seen.stopped == 0)
     }
 
-    /// Threads that are stopped, all threads, and the CPU time used, of a running node.
+    /// Returns a running node's number of stopped threads, its total number of threads, and its CPU
+    /// time in nanoseconds.
     pub fn look(&self, node: NodeId) -> Result<(u64, u64, u64), ProcessError> {
         let pid = self.pid(node).ok_or(ProcessError::NotRunning(node))?;
-        let seen = procfs::threads(pid).map_err(|source| directory(node, pid, source))?;
+        let seen = procfs::threads(pid).map_err(|source| unreadable_state(node, pid, source))?;
         Ok((seen.stopped, seen.count, seen.cpu_ns))
     }
 
-    /// The process of a node, if it runs.
+    /// Returns the ID of a node's main process, if the node is running.
     pub fn pid(&self, node: NodeId) -> Option<u32> {
         Some(self.shared.lock().get(&node)?.running.as_ref()?.pid)
     }
 
-    /// All processes of a node, where its [`Place`] knows of more than the first.
+    /// Returns all processes of a node that its [`Place`] can find.
     pub(crate) fn processes(&self, node: NodeId) -> Vec<u32> {
         self.shared.place.processes(node)
     }
 
-    /// All of them, whether they run or not.
+    /// Returns all nodes, whether or not they are running.
     pub fn all(&self) -> Vec<NodeId> {
         self.shared.lock().keys().copied().collect()
     }
 
-    /// Nodes that run now.
+    /// Returns the running nodes.
     pub fn running(&self) -> Vec<NodeId> {
         self.shared.lock().iter().filter(|(_, slot)| slot.running.is_some()).map(|(&node, _)| node).collect()
     }
 
-    /// How often a node was started.
+    /// Returns the number of times that a node was started.
     pub fn starts(&self, node: NodeId) -> u64 {
         self.shared.lock().get(&node).map_or(0, |slot| slot.starts)
     }
 
-    /// Where a node keeps what.
+    /// Returns the locations of a node's log and data.
     pub fn places(&self, node: NodeId) -> Option<NodePlaces> {
         self.shared.lock().get(&node).map(|slot| slot.places.clone())
     }
 
-    /// Unexpected ends that found no room in the stream.
+    /// Returns the number of unexpected exits that did not fit into the channel.
     pub fn deaths_dropped(&self) -> u64 {
         self.shared.deaths_dropped.load(Ordering::Relaxed)
     }
 
-    /// The end of a node's log.
+    /// Returns the last lines of a node's log.
     pub fn log_tail(&self, node: NodeId) -> String {
         self.places(node).map(|places| log_tail(&places.log)).unwrap_or_default()
     }
 
-    fn end_by(
+    fn signal_and_reap(
         &self,
         nodes: &[NodeId],
         signal: Signal,
-        patience: Duration,
-        signalled: impl FnOnce(),
+        timeout: Duration,
+        after_signals: impl FnOnce(),
     ) -> Result<Vec<(NodeId, Ended)>, ProcessError> {
         let began = Instant::now();
         let signals: Result<Vec<_>, ProcessError> =
             nodes.iter().map(|&node| Ok((node, self.signal(node, signal, true)?))).collect();
-        signalled();
+        after_signals();
         let waited_for = signals?;
         let mut ended = Vec::new();
         for (node, (start, pid)) in waited_for {
@@ -443,8 +382,8 @@ impl Nodes {
                 {
                     break (status, began.elapsed());
                 }
-                let Some(left) = patience.checked_sub(began.elapsed()) else {
-                    return Err(unmoved(node, pid, signal.as_str(), patience, "was still running".to_string()));
+                let Some(left) = timeout.checked_sub(began.elapsed()) else {
+                    return Err(no_effect(node, pid, signal.as_str(), timeout, "was still running".to_string()));
                 };
                 slots = self.shared.ended.wait_timeout(slots, left).unwrap_or_else(PoisonError::into_inner).0;
             };
@@ -453,26 +392,28 @@ impl Nodes {
         Ok(ended)
     }
 
-    /// Sends a signal to a process that is certainly still ours; which start of the node it was, and its pid.
+    /// Signals a node, and returns its start number and process ID. `ends` means that the node is
+    /// expected to exit.
     fn signal(&self, node: NodeId, signal: Signal, ends: bool) -> Result<(u64, u32), ProcessError> {
         let mut slots = self.shared.lock();
         let slot = slots.get_mut(&node).ok_or(ProcessError::Unknown(node))?;
+        slot.collect_sidecar_failures(node);
         let running = slot.running.as_mut().ok_or(ProcessError::NotRunning(node))?;
         running.asked_to_end |= ends;
-        // Of its whole group: some systems are several processes.
+        // The entire group gets the signal, because some systems consist of several processes.
         killpg(Pid::from_raw(running.pid as i32), signal).map_err(|errno| ProcessError::System {
             what: format!("cannot send {signal}"),
             node,
             source: errno.into(),
         })?;
-        // An orderly end is up to the first process.
+        // In a graceful shutdown, the main process stops the processes that left its group.
         if signal != self.shared.place.stop_signal() {
             self.shared.signal_all(node, signal);
         }
         Ok((running.start, running.pid))
     }
 
-    fn stand(
+    fn signal_and_observe(
         &self,
         node: NodeId,
         signal: Signal,
@@ -482,14 +423,14 @@ impl Nodes {
         let began = Instant::now();
         let (_, pid) = self.signal(node, signal, false)?;
         loop {
-            let seen = procfs::threads(pid).map_err(|source| directory(node, pid, source))?;
+            let seen = procfs::threads(pid).map_err(|source| unreadable_state(node, pid, source))?;
             let took = began.elapsed();
             if reached(&seen) {
                 return Ok(Standing { pid, threads: seen.count, cpu_ns: seen.cpu_ns, took });
             }
-            if took > SIGNAL_PATIENCE {
+            if took > SIGNAL_TIMEOUT {
                 let state = format!("had {} of {} threads stopped", seen.stopped, seen.count);
-                return Err(unmoved(node, pid, name, SIGNAL_PATIENCE, state));
+                return Err(no_effect(node, pid, name, SIGNAL_TIMEOUT, state));
             }
             std::thread::sleep(POLL);
         }
@@ -501,47 +442,53 @@ impl Shared {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Signals those that left their group, too; how many processes there are.
+    /// Signals all processes of a node, including those that left its group, and returns their count.
     fn signal_all(&self, node: NodeId, signal: Signal) -> usize {
         let all = self.place.processes(node);
         for &pid in &all {
-            // It may have ended meanwhile.
+            // The process may have exited in the meantime.
             let _ = kill(Pid::from_raw(pid as i32), signal);
         }
         all.len()
     }
 
+    /// Waits for a node's main process, kills its other processes, and reports an unexpected exit.
     fn watch(&self, node: NodeId, start: u64, mut child: Child) {
         let pid = child.id();
         let seen = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
         while let Err(nix::errno::Errno::EINTR) = waitid(Id::Pid(Pid::from_raw(pid as i32)), seen) {}
-        // What it started has no node any more. As long as it is not reaped, the number of its group is nobody else's.
+        // The group's ID cannot be reused until the main process is reaped.
         let _ = killpg(Pid::from_raw(pid as i32), Signal::SIGKILL);
         let ended = Instant::now();
-        while self.signal_all(node, Signal::SIGKILL) > 0 && ended.elapsed() < SIGNAL_PATIENCE {
+        while self.signal_all(node, Signal::SIGKILL) > 0 && ended.elapsed() < SIGNAL_TIMEOUT {
             std::thread::sleep(POLL);
         }
         let mut slots = self.lock();
         let slot = slots.get_mut(&node).expect("slots are never removed");
         let status = match child.wait() {
             Ok(status) => status,
-            // Somebody else reaped our child: a defect of the harness, told like a death without a known status.
+            // Another thread reaped the child, which is a bug in the harness. The status is unknown.
             Err(_) => ExitStatus::from_raw(0xff00),
         };
+        slot.collect_sidecar_failures(node);
         let running = slot.running.take();
         let asked = running.as_ref().is_some_and(|running| running.asked_to_end);
         slot.last = Some((start, pid, status));
         let log = slot.places.log.clone();
+        // The range is fixed under the lock, before the next start can append to the log.
+        let log_end = fs::metadata(&log).map_or(0, |metadata| metadata.len());
+        let log_range = running.as_ref().map_or(0, |running| running.log_start)..log_end;
         let may_end = slot.may_end || (!status.success() && running.is_some_and(|running| running.may_fail));
         drop(slots);
         self.ended.notify_all();
         let is_orderly = |code| matches!(code, 0 | TERMINATED) || self.place.is_orderly(code);
         let was_sent = |signal| [Signal::SIGKILL as i32, self.place.stop_signal() as i32].contains(&signal);
-        let as_asked = asked && (status.signal().is_some_and(was_sent) || status.code().is_some_and(is_orderly));
-        // With an error where requests in work found no answer before its time was over, as in the middle of a partition.
-        let excused = may_end && (self.place.may_abort() || status.code().is_some_and(|code| code != PANICKED));
-        if !as_asked && !excused {
-            let died = NodeDied { node, pid, status: status.to_string(), log_tail: log_tail(&log) };
+        let is_as_requested = asked && (status.signal().is_some_and(was_sent) || status.code().is_some_and(is_orderly));
+        // An allowed exit may have an error code, for example if requests timed out in a partition.
+        let is_allowed = may_end && (self.place.may_abort() || status.code().is_some_and(|code| code != PANICKED));
+        if !is_as_requested && !is_allowed {
+            let died =
+                NodeDied { node, pid, status: status.to_string(), log_tail: log::crash_excerpt(&log, log_range) };
             if self.deaths.try_send(died).is_err() {
                 self.deaths_dropped.fetch_add(1, Ordering::Relaxed);
             }
@@ -549,11 +496,11 @@ impl Shared {
     }
 }
 
-fn unmoved(node: NodeId, pid: u32, signal: &'static str, patience: Duration, state: String) -> ProcessError {
-    ProcessError::Unmoved { node, pid, signal, waited_ms: patience.as_millis() as u64, state }
+fn no_effect(node: NodeId, pid: u32, signal: &'static str, timeout: Duration, state: String) -> ProcessError {
+    ProcessError::Unmoved { node, pid, signal, waited_ms: timeout.as_millis() as u64, state }
 }
 
-fn directory(node: NodeId, pid: u32, source: io::Error) -> ProcessError {
+fn unreadable_state(node: NodeId, pid: u32, source: io::Error) -> ProcessError {
     ProcessError::System { what: format!("cannot read the state of process {pid}"), node, source }
 }
 
@@ -562,26 +509,6 @@ fn open_log(path: &Path) -> io::Result<File> {
         fs::create_dir_all(parent)?;
     }
     OpenOptions::new().create(true).append(true).open(path)
-}
-
-/// The last lines of a file, at most 8 KiB; empty when it can't be read.
-pub fn log_tail(path: &Path) -> String {
-    let read = || -> io::Result<String> {
-        let mut file = File::open(path)?;
-        let length = file.metadata()?.len();
-        let from = length.saturating_sub(LOG_TAIL_BYTES);
-        file.seek(SeekFrom::Start(from))?;
-        let mut bytes = Vec::new();
-        file.take(LOG_TAIL_BYTES).read_to_end(&mut bytes)?;
-        let text = String::from_utf8_lossy(&bytes);
-        let mut lines: Vec<&str> = text.lines().collect();
-        if from > 0 && lines.len() > 1 {
-            // Most likely cut in the middle.
-            lines.remove(0);
-        }
-        Ok(lines[lines.len().saturating_sub(LOG_TAIL_LINES)..].join("\n"))
-    };
-    read().unwrap_or_default()
 }
 
 #[cfg(test)]

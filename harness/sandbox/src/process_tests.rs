@@ -1,5 +1,8 @@
 //! Node processes without a network: a shell script plays the node.
 
+use std::path::PathBuf;
+use std::process::Command;
+
 use super::*;
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -56,9 +59,20 @@ fn a_death_of_its_own_is_reported_with_the_end_of_the_log() {
     assert_eq!(died.node, NODE);
     assert!(died.status.contains("101"), "{died}");
     assert!(died.log_tail.ends_with("panicked at: the cause"), "{died}");
-    assert!(died.log_tail.lines().count() <= LOG_TAIL_LINES, "{died}");
+    assert!(died.log_tail.lines().count() <= log::TAIL_LINES, "{died}");
     assert_eq!(f.nodes.running(), []);
     assert!(matches!(f.nodes.kill(&[NODE]), Err(ProcessError::NotRunning(NODE))));
+}
+
+#[test]
+fn a_crash_report_omits_the_output_of_earlier_starts() {
+    let marker = tempfile::NamedTempFile::new().expect("a file");
+    let first_start = format!("rm '{}' 2>/dev/null", marker.path().display());
+    let mut f = fixture(&format!("if {first_start}; then echo 'panic: old'; else echo bye; fi; exit 2"));
+    for expected in ["panic: old", "bye"] {
+        f.nodes.start(NODE).expect("starting");
+        assert_eq!(died(&mut f.deaths).log_tail, expected);
+    }
 }
 
 #[test]

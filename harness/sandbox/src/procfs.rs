@@ -36,6 +36,23 @@ pub(crate) fn threads(pid: u32) -> io::Result<Threads> {
     }
 }
 
+/// Returns the kernel's release string, and its major and minor version.
+pub(crate) fn kernel_version() -> (String, (u32, u32)) {
+    let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default().trim().to_string();
+    let mut numbers = release.split(['.', '-']).map_while(|part| part.parse::<u32>().ok());
+    let version = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
+    (release, version)
+}
+
+/// Returns the type of the file system that contains a thread's open file, without accessing it.
+pub(crate) fn file_system_type(thread: u32, descriptor: i32) -> Option<String> {
+    let info = fs::read_to_string(format!("/proc/{thread}/fdinfo/{descriptor}")).ok()?;
+    let mount_id = info.lines().find_map(|line| line.strip_prefix("mnt_id:"))?.trim();
+    let mounts = fs::read_to_string(format!("/proc/{thread}/mountinfo")).ok()?;
+    let mount = mounts.lines().find(|line| line.split(' ').next() == Some(mount_id))?;
+    Some(mount.split_once(" - ")?.1.split(' ').next()?.to_owned())
+}
+
 /// State letter and CPU ticks of a `stat` line. The name in parentheses may hold anything, parentheses included.
 fn parse_stat(line: &str) -> Option<(char, u64)> {
     let (_, rest) = line.rsplit_once(')')?;

@@ -33,7 +33,7 @@ pub struct Trouble {
 impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)?;
-        if self.log.is_empty() { Ok(()) } else { write!(f, "\n  the end of the node's log:\n{}", self.log) }
+        if self.log.is_empty() { Ok(()) } else { write!(f, "\n  from the node's log:\n{}", self.log) }
     }
 }
 
@@ -56,6 +56,13 @@ pub async fn check(
     let took = began.elapsed();
     if tried.is_ok() {
         tried = write_and_read(&cluster).await;
+    }
+    // A failed sidecar may be the reason why the node did not become ready.
+    if let Some(failure) = cluster.nodes().sidecar_failures().first() {
+        tried = match tried {
+            Ok(()) => Err(trouble("sidecars", failure.to_string())),
+            Err(other) => Err(Trouble { message: format!("{}\n  {failure}", other.message), ..other }),
+        };
     }
     let stopped = cluster.nodes().end(STOP_WITHIN).await;
     tried.map_err(|mut trouble| {

@@ -143,6 +143,7 @@ impl Cluster {
             factory(&places, &node_places),
             node_places,
         );
+        nodes.isolate(sandbox);
         for &(node, _) in &places.members {
             nodes.start(node)?;
         }

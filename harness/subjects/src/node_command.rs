@@ -5,6 +5,7 @@ use std::process::Command;
 
 use hearsay_plan::Subject;
 use hearsay_plan::subject::Place;
+use hearsay_sandbox::process::sidecar_script;
 
 /// A command of a subject, run where its file lies.
 pub(crate) fn command(subject: &Subject, words: &[String]) -> Command {
@@ -44,7 +45,10 @@ pub(crate) fn start_command(subject: &Subject, place: &Place<'_>, start: Start) 
         let line = |words: &[String]| words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ");
         let mut script = String::from("set -e\n");
         before.iter().for_each(|words| script.push_str(&format!("{}\n", line(&place.command(words)))));
-        subject.beside.iter().for_each(|words| script.push_str(&format!("{} &\n", line(&place.command(words)))));
+        for sidecar in &subject.beside {
+            let arguments = place.command(sidecar);
+            script.push_str(&sidecar_script(&line(&arguments), &quoted(&sidecar_name(&arguments))));
+        }
         script.push_str(&format!("exec {}\n", line(&main)));
         let shell = ["sh", "-c", &script].map(str::to_owned);
         // Of the same user for the files, and of another one for whoever asks who it is: `nobody`, whom every system knows.
@@ -53,6 +57,16 @@ pub(crate) fn start_command(subject: &Subject, place: &Place<'_>, start: Start) 
     };
     started.envs(subject.environment.iter().map(|(name, value)| (name, place.fill(value))));
     started
+}
+
+/// Returns the beginning of a sidecar's command as a single line, which identifies it in reports.
+fn sidecar_name(arguments: &[String]) -> String {
+    const CHARACTERS_MAX: usize = 80;
+    let line = arguments.iter().flat_map(|argument| argument.split_whitespace()).collect::<Vec<_>>().join(" ");
+    match line.char_indices().nth(CHARACTERS_MAX) {
+        Some((end, _)) => format!("{} ...", &line[..end]),
+        None => line,
+    }
 }
 
 /// Which start of a node it is.

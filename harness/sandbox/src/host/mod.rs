@@ -1,0 +1,174 @@
+//! Makes a node look like a machine of its own.
+//!
+//! | resource | after a crash or a shutdown | after a power cut or a wipe |
+//! |---|---|---|
+//! | host name | the node's name | the node's name |
+//! | `/tmp` and `/dev/shm` ([`temporary`]) | kept | reset |
+//! | System V IPC objects and POSIX message queues | kept | removed |
+//!
+//! Namespaces and seccomp filters are properties of a thread, and a child process inherits them. A
+//! short-lived thread therefore sets up the environment and starts the node's process.
+//!
+//! Invariants:
+//! - **Every start copies the harness's mount namespace anew**, because a power cut replaces the
+//!   mount of the node's disk.
+//! - A node's mount namespace contains no other node's disk, so it keeps no such disk in use.
+//! - Everything that a node writes to its temporary directories is in the sandbox's memory.
+
+mod dns;
+pub(crate) mod names;
+mod seccomp;
+mod sync_calls;
+mod temporary;
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::{Arc, OnceLock};
+
+use hearsay_core::NodeId;
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use nix::sched::{CloneFlags, setns, unshare};
+
+use crate::inside::Sandbox;
+use crate::process::DiskPlace;
+
+/// The directory in the sandbox's scratch space that contains the mount points of all FUSE disks.
+const DISKS: &str = "disks";
+
+/// The state of a node's machine that outlives the node's processes.
+#[derive(Debug)]
+pub(crate) struct Host {
+    node: NodeId,
+    scratch: PathBuf,
+    /// The IPC namespace of the current boot. `None` means that the next start is a boot.
+    ipc_namespace: Option<File>,
+    /// The first reason why a `sync` or `syncfs` call may have had no effect.
+    sync_problem: Arc<OnceLock<String>>,
+}
+
+impl Host {
+    pub(crate) fn new(sandbox: &Sandbox, node: NodeId) -> Host {
+        Host { node, scratch: sandbox.scratch().to_owned(), ipc_namespace: None, sync_problem: Arc::default() }
+    }
+
+    /// Returns the directory that holds this machine's files in the sandbox's scratch space.
+    pub(crate) fn directory(&self) -> PathBuf {
+        self.scratch.join("hosts").join(self.node.to_string())
+    }
+
+    /// Makes the next start a boot, which resets the temporary directories and the IPC objects.
+    pub(crate) fn power_off(&mut self) {
+        self.ipc_namespace = None;
+    }
+
+    /// Returns the reason why a `sync` or `syncfs` call of this node may have had no effect.
+    pub(crate) fn sync_problem(&self) -> Option<&str> {
+        self.sync_problem.get().map(String::as_str)
+    }
+
+    /// Calls `spawn` in a thread that has the namespaces and the seccomp filter of this machine.
+    pub(crate) fn run<T: Send>(
+        &mut self,
+        disk: &DiskPlace,
+        mut command: Command,
+        spawn: impl FnOnce(Command) -> io::Result<T> + Send,
+    ) -> io::Result<T> {
+        // The server starts here, so that its threads have neither the namespaces nor the filter.
+        let interceptor = sync_calls::Interceptor::start(disk, Arc::clone(&self.sync_problem))?;
+        let enter_and_spawn = || {
+            self.enter(disk, &mut command)?;
+            interceptor.attach_to_this_thread();
+            spawn(command)
+        };
+        std::thread::scope(|scope| {
+            let thread = std::thread::Builder::new().spawn_scoped(scope, enter_and_spawn)?;
+            thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        })
+    }
+
+    /// Moves the calling thread into the namespaces of this machine.
+    fn enter(&mut self, disk: &DiskPlace, command: &mut Command) -> io::Result<()> {
+        let (directory, name) = (self.directory(), self.node.to_string());
+        let temporary_files = directory.join("temporary");
+        match &self.ipc_namespace {
+            Some(namespace) => {
+                setns(namespace, CloneFlags::CLONE_NEWIPC).map_err(context("cannot enter the IPC namespace"))?;
+            }
+            None => {
+                if temporary_files.exists() {
+                    fs::remove_dir_all(&temporary_files).map_err(context("cannot remove the temporary files"))?;
+                }
+                unshare(CloneFlags::CLONE_NEWIPC).map_err(context("cannot create an IPC namespace"))?;
+                self.ipc_namespace = Some(File::open("/proc/thread-self/ns/ipc")?);
+            }
+        }
+        fs::create_dir_all(&temporary_files)?;
+        unshare(CloneFlags::CLONE_NEWNS).map_err(context("cannot create a mount namespace"))?;
+        names::set_host_name(&name, command)?;
+        names::replace_file(Path::new("/etc/hostname"), &directory, &format!("{name}\n"))?;
+        self.unmount_other_disks(disk).map_err(context("cannot unmount the disks of the other nodes"))?;
+
+        let own_directory = std::env::current_dir().ok();
+        let mut shared: Vec<&Path> = own_directory.as_deref().into_iter().chain(command.get_current_dir()).collect();
+        if let DiskPlace::Plain(path) = disk {
+            shared.push(path);
+        }
+        temporary::mount_all(&temporary_files, &shared, Path::new(command.get_program()))?;
+        if let Some(directory) = own_directory {
+            // The working directory may still refer to a covered mount. It stays as it is if this
+            // user cannot reach it by its path.
+            let _ = std::env::set_current_dir(directory);
+        }
+        Ok(())
+    }
+
+    /// Detaches all FUSE disks in one step, and then mounts this node's disk again.
+    fn unmount_other_disks(&self, disk: &DiskPlace) -> io::Result<()> {
+        let DiskPlace::Served(disk) = disk else { return Ok(()) };
+        let parked = self.directory().join("disk");
+        fs::create_dir_all(&parked)?;
+        bind(disk.path(), &parked)?;
+        umount2(&self.scratch.join(DISKS), MntFlags::MNT_DETACH)?;
+        Ok(mount(Some(&parked), disk.path(), None::<&str>, MsFlags::MS_MOVE, None::<&str>)?)
+    }
+}
+
+/// Makes the parent directory of the disks a mount point, so that one call can detach them all.
+pub(crate) fn prepare_disk_directory(scratch: &Path) -> io::Result<()> {
+    let disks = scratch.join(DISKS);
+    fs::create_dir(&disks)?;
+    bind(&disks, &disks)
+}
+
+/// Sets up a machine without starting a process. Returns why it cannot intercept `sync`, if so.
+pub(crate) fn probe(sandbox: &Sandbox) -> io::Result<Option<String>> {
+    let mut host = Host::new(sandbox, NodeId(1));
+    host.run(&DiskPlace::Plain(sandbox.scratch().to_owned()), Command::new("true"), |_| Ok(()))?;
+    Ok(host.sync_problem().map(str::to_owned))
+}
+
+/// Makes `source`, including the mounts below it, visible at `target`.
+fn bind(source: &Path, target: &Path) -> io::Result<()> {
+    Ok(mount(Some(source), target, None::<&str>, MsFlags::MS_BIND | MsFlags::MS_REC, None::<&str>)?)
+}
+
+/// Opens a path only to refer to it, which needs no permission on the file itself.
+fn open_path(path: &Path, flags: nix::fcntl::OFlag) -> io::Result<File> {
+    let flags = flags | nix::fcntl::OFlag::O_PATH | nix::fcntl::OFlag::O_CLOEXEC;
+    Ok(nix::fcntl::open(path, flags, nix::sys::stat::Mode::empty())?.into())
+}
+
+/// Returns a path that leads to an open file even after a mount has covered its name.
+fn descriptor_path(file: &File) -> PathBuf {
+    format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(file)).into()
+}
+
+/// Returns a function that prefixes an error with the step that failed.
+fn context<E: Into<io::Error>>(step: impl std::fmt::Display) -> impl FnOnce(E) -> io::Error {
+    move |error| {
+        let error = error.into();
+        io::Error::new(error.kind(), format!("{step}: {error}"))
+    }
+}

@@ -1,0 +1,178 @@
+//! Executes `sync` and `syncfs` for a node, because the kernel does not pass them on to FUSE.
+//!
+//! A [seccomp filter](super::seccomp) suspends the calling thread. The harness then makes the kernel
+//! write back the dirty mapped pages of the node's disk, syncs the entire disk, and lets the call
+//! return. Disk faults delay or fail these calls just as they do `fsync`. Other file systems are
+//! never flushed, because no fault can take data from them.
+//!
+//! Invariant: **if a call may have returned without taking effect, the reason is recorded**, so that
+//! data loss after a power cut is not blamed on the node.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::RawFd;
+use std::path::Path;
+use std::sync::{Arc, LazyLock, OnceLock, Weak, mpsc};
+
+use nix::errno::Errno;
+use nix::sched::{CloneFlags, unshare};
+
+use super::seccomp::{Call, Event, Listener};
+use crate::disk::Disk;
+use crate::process::DiskPlace;
+use crate::procfs;
+
+const INTERRUPTED: &str = "a signal interrupted one of these calls before Hearsay could complete it";
+/// Before this Linux version, `syncfs` only queues the writes of a FUSE file system's dirty pages.
+const KERNEL_WAITS_FOR_WRITEBACK: (u32, u32) = (6, 16);
+
+/// A server for the calls of one start of a node. It waits for a filter to be attached.
+pub(super) struct Interceptor {
+    listener: mpsc::Sender<Listener>,
+    problem: Arc<OnceLock<String>>,
+}
+
+impl Interceptor {
+    /// Starts the server's thread. `problem` receives the reason if a call may have had no effect.
+    pub(super) fn start(disk: &DiskPlace, problem: Arc<OnceLock<String>>) -> io::Result<Interceptor> {
+        let disk = match disk {
+            DiskPlace::Served(disk) => Arc::downgrade(disk),
+            DiskPlace::Plain(_) => Weak::new(),
+        };
+        let (sender, receiver) = mpsc::channel();
+        let interceptor = Interceptor { listener: sender, problem: Arc::clone(&problem) };
+        std::thread::Builder::new().name("sync-calls".to_owned()).spawn(move || {
+            if let Ok(listener) = receiver.recv() {
+                Arc::new(Server { listener, disk, problem }).run();
+            }
+        })?;
+        Ok(interceptor)
+    }
+
+    /// Intercepts the calls of the calling thread and of every process that it starts.
+    pub(super) fn attach_to_this_thread(self) {
+        match Listener::install() {
+            Ok(listener) => drop(self.listener.send(listener)),
+            Err(reason) => drop(self.problem.set(reason)),
+        }
+    }
+}
+
+struct Server {
+    listener: Listener,
+    /// The node's disk. The reference is empty for a plain directory, which needs no sync.
+    disk: Weak<Disk>,
+    problem: Arc<OnceLock<String>>,
+}
+
+impl Server {
+    fn run(self: Arc<Server>) {
+        loop {
+            match self.listener.next() {
+                Ok(Event::Call(call)) => {
+                    // A fault can block a sync. The next call must be received in the meantime,
+                    // because signals can interrupt it until then.
+                    let server = Arc::clone(&self);
+                    if std::thread::Builder::new().spawn(move || server.execute(call)).is_err() {
+                        self.execute(call);
+                    }
+                }
+                Ok(Event::Interrupted) => self.record(INTERRUPTED.to_owned()),
+                Ok(Event::Closed) => return,
+                Err(error) => return self.record(format!("receiving an intercepted call failed: {error}")),
+            }
+        }
+    }
+
+    fn record(&self, problem: String) {
+        let _ = self.problem.set(problem);
+    }
+
+    fn execute(&self, call: Call) {
+        let result = self.sync(call);
+        // `sync` cannot report errors.
+        let returned = if call.descriptor().is_some() { result } else { Ok(()) };
+        if !self.listener.finish(call, returned) && self.listener.is_interruptible && result.is_ok() {
+            self.record(INTERRUPTED.to_owned());
+        }
+    }
+
+    fn sync(&self, call: Call) -> Result<(), Errno> {
+        let disk = self.disk.upgrade();
+        let is_affected = match call.descriptor() {
+            Some(descriptor) => is_on_disk(call.thread(), descriptor, disk.as_deref())?,
+            None => true,
+        };
+        let Some(disk) = disk.filter(|_| is_affected) else { return Ok(()) };
+        let written = write_back_in_detached_thread(disk.path()).unwrap_or_else(|error| {
+            self.record(format!("dirty mapped pages could not be written back: {error}"));
+            Ok(())
+        });
+        // The call of a killed process must not sync the writes of the node's next start.
+        if !self.listener.is_pending(call) {
+            return Ok(());
+        }
+        disk.sync_all().and(written).map_err(|error| error.raw_os_error().map_or(Errno::EIO, Errno::from_raw))
+    }
+}
+
+/// Returns true if a file descriptor of a node's thread may refer to a file on `disk`.
+fn is_on_disk(thread: u32, descriptor: RawFd, disk: Option<&Disk>) -> Result<bool, Errno> {
+    let path = match fs::read_link(format!("/proc/{thread}/fd/{descriptor}")) {
+        Ok(path) => path,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(Errno::EBADF),
+        // The process hides its descriptors. A needless sync cannot cause a false violation.
+        Err(_) => return Ok(true),
+    };
+    // The node may have mounted its disk at a second path.
+    let is_fuse = || procfs::file_system_type(thread, descriptor).is_some_and(|kind| kind.starts_with("fuse"));
+    Ok(disk.is_some_and(|disk| path.starts_with(disk.path()) || is_fuse()))
+}
+
+/// Calls [`write_back`] in a thread that has none of the harness's files open. The outer error means
+/// that no such thread could be created.
+///
+/// This is the only place where the harness uses a file system that it serves itself. If the harness
+/// is killed, a thread that waits for a FUSE reply can exit only after `/dev/fuse` is closed, so
+/// that thread must not keep the device open.
+fn write_back_in_detached_thread(mount_point: &Path) -> io::Result<io::Result<()>> {
+    let detached = || {
+        unshare(CloneFlags::CLONE_FILES)?;
+        let entries = fs::read_dir("/proc/thread-self/fd")?.flatten();
+        let descriptors: Vec<RawFd> = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
+        for descriptor in descriptors.into_iter().filter(|&descriptor| descriptor > nix::libc::STDERR_FILENO) {
+            // This closes only the copy in this thread's private descriptor table.
+            let _ = nix::unistd::close(descriptor);
+        }
+        Ok(write_back(mount_point))
+    };
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().spawn_scoped(scope, detached)?;
+        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
+/// Makes the kernel send the dirty mapped pages of a FUSE file system to its server.
+fn write_back(mount_point: &Path) -> io::Result<()> {
+    static KERNEL_WAITS: LazyLock<bool> = LazyLock::new(|| procfs::kernel_version().1 >= KERNEL_WAITS_FOR_WRITEBACK);
+    let result = nix::unistd::syncfs(File::open(mount_point)?);
+    if !*KERNEL_WAITS {
+        wait_for_queued_writes(mount_point);
+    }
+    Ok(result?)
+}
+
+/// Opens and closes every file below `root`. Closing a FUSE file waits for its queued writes.
+fn wait_for_queued_writes(root: &Path) {
+    let mut directories = vec![root.to_owned()];
+    while let Some(directory) = directories.pop() {
+        // The node may remove files at any time.
+        for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+            match entry.file_type() {
+                Ok(kind) if kind.is_dir() => directories.push(entry.path()),
+                Ok(kind) if kind.is_file() => drop(File::open(entry.path())),
+                _ => {}
+            }
+        }
+    }
+}
