@@ -1,13 +1,14 @@
-//! Every address of a sandbox's network, chosen in this one place.
+//! Assigns all addresses in a sandbox's network.
 //!
-//! | who | address | interface in the router |
-//! |---|---|---|
-//! | the harness itself (the router's own namespace) | 10.64.0.1 | `lo` |
-//! | all clients | 10.65.0.1 | `clients` |
-//! | node n*k* | 10.66.*k / 256*.*k mod 256* | `n`*k* |
+//! ```text
+//!  owner                     address                      interface in the router
+//!  the harness (the router)  10.64.0.1                    lo
+//!  all clients               10.65.0.1                    clients
+//!  node nK                   10.66.(K / 256).(K mod 256)  nK
+//! ```
 //!
-//! The network is the sandbox's own, so these can't collide with the host's. Hardware addresses follow the same numbers, so that
-//! neighbour entries can be written down before anything is sent.
+//! The network is private to the sandbox, so these addresses cannot conflict with the host's. MAC
+//! addresses derive from the same numbers, so neighbor entries can be created in advance.
 
 use std::net::Ipv4Addr;
 
@@ -15,18 +16,18 @@ use hearsay_core::NodeId;
 
 use hearsay_faults::Endpoint;
 
-/// The harness's own address: traffic to and from it is never part of a partition.
+/// The harness's address. Partitions never affect its traffic.
 pub const HARNESS: Ipv4Addr = Ipv4Addr::new(10, 64, 0, 1);
-/// The address of all clients.
+/// The address that all clients share.
 pub const CLIENTS: Ipv4Addr = Ipv4Addr::new(10, 65, 0, 1);
 
-/// The address of a node.
+/// Returns the address of a node.
 pub fn node(node: NodeId) -> Ipv4Addr {
     let [high, low] = node.0.to_be_bytes();
     Ipv4Addr::new(10, 66, high, low)
 }
 
-/// The address of one end of a partition.
+/// Returns the address of a node or of the clients.
 pub fn endpoint(endpoint: Endpoint) -> Ipv4Addr {
     match endpoint {
         Endpoint::Node(id) => node(id),
@@ -34,7 +35,7 @@ pub fn endpoint(endpoint: Endpoint) -> Ipv4Addr {
     }
 }
 
-/// Who has an address; `None` for strangers and for the harness.
+/// Returns the endpoint that has an address, or `None` for the harness and for unknown addresses.
 pub fn owner(address: Ipv4Addr) -> Option<Endpoint> {
     match address.octets() {
         [10, 66, high, low] => Some(Endpoint::Node(NodeId(u16::from_be_bytes([high, low])))),
@@ -43,12 +44,12 @@ pub fn owner(address: Ipv4Addr) -> Option<Endpoint> {
     }
 }
 
-/// Name of the router's end of the pair towards `endpoint`.
+/// Returns the name of the router's interface toward `endpoint`.
 pub(crate) fn interface(endpoint: Endpoint) -> String {
     endpoint.to_string()
 }
 
-/// Index of the router's end of the pair towards `endpoint`.
+/// Returns the index of the router's interface toward `endpoint`.
 pub(crate) fn interface_index(endpoint: Endpoint) -> u32 {
     match endpoint {
         Endpoint::Clients => 10,
@@ -56,7 +57,8 @@ pub(crate) fn interface_index(endpoint: Endpoint) -> u32 {
     }
 }
 
-/// Hardware address of the router's end (`near`) or of the far end. Locally administered, as the second-lowest bit says.
+/// Returns the MAC address of the router's end (`near`) or of the endpoint's end of a veth pair.
+/// The first byte marks it as locally administered.
 pub(crate) fn hardware(endpoint: Endpoint, near: bool) -> [u8; 6] {
     let [_, kind, high, low] = self::endpoint(endpoint).octets();
     [0x02, 0x48, u8::from(near), kind, high, low]
@@ -67,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_distinct_and_lead_back() {
+    fn addresses_are_distinct_and_identify_their_owner() {
         let mut seen = std::collections::BTreeSet::from([HARNESS]);
         let ends = (0..=1000).map(|number| Endpoint::Node(NodeId(number))).chain([Endpoint::Clients]);
         for end in ends {

@@ -1,8 +1,8 @@
-//! What this machine can do for a run, and the command that mends what it can't.
+//! Checks whether this machine supports a run, and suggests a fix for each missing feature.
 //!
-//! Namespaces, the star network and both firewalls are not guessed from versions: a probe makes a sandbox of its own, tries them, and
-//! reports. The rest is read from `/proc`. [`examine`] changes nothing and leaves nothing behind; it needs a program whose `main`
-//! begins with [`resume`](super::resume), because the probe is this program run again.
+//! A probe tests namespaces, the network, both firewalls, disks and seccomp in its own sandbox.
+//! Resource limits are read from `/proc`. [`examine`] changes nothing on the host. The probe
+//! re-executes this program, so `main` must begin with [`resume`](super::resume).
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,7 +13,7 @@ use hearsay_core::NodeId;
 use nix::sys::resource::{Resource, getrlimit};
 use serde::{Deserialize, Serialize};
 
-use super::enter::{Sandbox, namespace_mend, run_probe};
+use super::enter::{Sandbox, namespace_help, run_probe};
 use super::firewall::{Firewall, FirewallKind, Iptables, Nftables};
 use super::links::Emulator;
 use super::network::Network;
@@ -23,41 +23,42 @@ use hearsay_engine::non_members::all_nodes;
 use hearsay_faults::{Endpoint, Fault};
 use hearsay_plan::Plan;
 
-/// Files that the harness opens for each node (namespace, log, connections, pipes), with room to spare.
+/// A generous estimate of the files that the harness opens per node: namespaces, log, connections
+/// and pipes.
 const FILES_PER_NODE: u64 = 16;
 const FILES_BASE: u64 = 256;
-/// Threads of a node and of the harness for it.
+/// The threads of a node, plus the harness's threads for that node.
 const TASKS_PER_NODE: u64 = 16;
-/// Memory of a node in use, MiB; an idle one takes a third.
+/// The memory of a busy node, in MiB. An idle node takes a third of that.
 const MEMORY_PER_NODE_MIB: u64 = 30;
 const MEMORY_BASE_MIB: u64 = 256;
 const KERNEL_OLDEST: (u32, u32) = (5, 7);
 
-/// What a run asks of the machine.
+/// The requirements of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Needs {
-    /// Nodes it starts.
+    /// The number of nodes.
     pub nodes: usize,
-    /// Firewall it was told to use.
+    /// The requested firewall.
     pub firewall: FirewallKind,
-    /// Disks it was told to use.
+    /// The requested kind of disk.
     pub disks: DiskKind,
 }
 
-/// One finding.
+/// The result of checking one feature of the machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
-    /// What was looked at.
+    /// The name of the feature.
     pub name: String,
-    /// Whether it will do.
+    /// Whether the feature is available.
     pub ok: bool,
-    /// Whether a run with these needs is impossible without it.
+    /// Whether the run is impossible without the feature.
     pub required: bool,
-    /// What it is needed for.
+    /// The purpose of the feature.
     pub needed_for: String,
-    /// What was found.
+    /// The observed state of the feature.
     pub found: String,
-    /// What to do about it; empty when nothing need be done.
+    /// The suggested fix. It is empty if the feature is available.
     pub mend: String,
 }
 
@@ -84,7 +85,7 @@ impl Check {
         self
     }
 
-    /// True when a run can't be started because of it.
+    /// Returns true if this result prevents the run.
     pub fn hinders(&self) -> bool {
         self.required && !self.ok
     }
@@ -105,7 +106,7 @@ impl std::fmt::Display for Check {
     }
 }
 
-/// What the probe found, inside.
+/// The probe's results. Each field holds the error for a feature that does not work.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Probe {
     veth: Option<String>,
@@ -117,14 +118,14 @@ struct Probe {
     sync_calls: Option<String>,
 }
 
-/// Looks at everything that the plan uses. What all of its faults need is required, and so is what one of them does nothing without:
-/// a run that can't do what it is for is not started.
+/// Checks every feature that a plan uses. A feature is required if all of the plan's faults need
+/// it, or if one fault has no effect without it.
 pub fn examine_for(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<Check> {
     let faults = || plan.faults.iter().map(|planned| &planned.fault);
     let needs_disks = faults().any(Fault::needs_disks);
-    let is_links_alone = !plan.faults.is_empty() && faults().all(|fault| matches!(fault, Fault::Links { .. }));
+    let has_only_link_faults = !plan.faults.is_empty() && faults().all(|fault| matches!(fault, Fault::Links { .. }));
     let disks = if needs_disks && disks == DiskKind::Auto { DiskKind::Served } else { disks };
-    let mut checks = examine_with(Needs { nodes: all_nodes(plan).len(), firewall, disks }, is_links_alone);
+    let mut checks = examine_with(Needs { nodes: all_nodes(plan).len(), firewall, disks }, has_only_link_faults);
     if needs_disks && disks == DiskKind::Plain {
         let check = Check::new("disks of the campaign", "slow, failing and full disks", true);
         checks.push(check.verdict(
@@ -136,7 +137,7 @@ pub fn examine_for(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<
     checks
 }
 
-/// Looks at everything that a run with these needs uses.
+/// Checks every feature that a run with these requirements uses.
 pub fn examine(needs: Needs) -> Vec<Check> {
     examine_with(needs, false)
 }
@@ -164,7 +165,7 @@ fn examine_with(needs: Needs, needs_bad_links: bool) -> Vec<Check> {
             checks.extend(host_checks(&probe));
             checks.extend(network_checks(probe, needs.firewall, needs_bad_links));
         }
-        Err(error) => checks.push(namespaces.verdict(false, error, namespace_mend())),
+        Err(error) => checks.push(namespaces.verdict(false, error, namespace_help())),
     }
     checks.extend([files(needs.nodes), tasks(needs.nodes), memory(needs.nodes), freeze()]);
     checks
@@ -216,7 +217,7 @@ fn host_checks(probe: &Probe) -> [Check; 2] {
             "private /tmp",
             "running third-party systems, whose nodes have their own host name, /tmp and /dev/shm",
             probe.hosts.as_ref(),
-            namespace_mend(),
+            namespace_help(),
         ),
         check(
             "sync and syncfs",
@@ -240,16 +241,19 @@ fn disk_check(problem: Option<String>, disks: DiskKind) -> Check {
     .verdict(problem.is_none(), problem.unwrap_or_else(|| "works (tested in a sandbox)".to_owned()), mend)
 }
 
-/// Runs inside the probe's sandbox: tries things, prints what it found as JSON, returns the exit code.
+/// Tests the features inside the probe's sandbox, prints the results as JSON, and returns the exit
+/// code.
 pub(super) fn probe() -> i32 {
     let mut probe = Probe { tun: Emulator::open().err(), ..Probe::default() };
     let nodes = [NodeId(1), NodeId(2)];
     let network = Network::create(&Sandbox::inside(), &nodes).map_err(|error| error.to_string());
     match &network {
         Ok(network) => {
-            probe.veth = passes(network).err().map(|error| format!("a test packet did not arrive: {error}"));
-            probe.nftables = Nftables::open(16).map_err(|e| e.to_string()).and_then(|f| cuts(f, network)).err();
-            probe.iptables = Iptables::open(16).map_err(|e| e.to_string()).and_then(|f| cuts(f, network)).err();
+            probe.veth = test_delivery(network).err().map(|error| format!("a test packet did not arrive: {error}"));
+            probe.nftables =
+                Nftables::open(16).map_err(|e| e.to_string()).and_then(|f| test_blocking(f, network)).err();
+            probe.iptables =
+                Iptables::open(16).map_err(|e| e.to_string()).and_then(|f| test_blocking(f, network)).err();
         }
         Err(error) => {
             probe.veth = Some(error.clone());
@@ -271,8 +275,8 @@ pub(super) fn probe() -> i32 {
     }
 }
 
-/// One packet from n1 to n2.
-fn passes(network: &Network) -> io::Result<()> {
+/// Sends one packet from n1 to n2 and waits for it.
+fn test_delivery(network: &Network) -> io::Result<()> {
     let ends = [1, 2].map(|number| network.socket_at(Endpoint::Node(NodeId(number)), 0));
     let [Ok(first), Ok(second)] = ends else {
         return Err(io::Error::other("cannot open sockets in the nodes' namespaces"));
@@ -282,13 +286,13 @@ fn passes(network: &Network) -> io::Result<()> {
     second.recv(&mut [0; 16]).map(|_| ())
 }
 
-/// Blocks n1 to n2, and asks the kernel whether it dropped a packet of it. Unblocked again afterwards.
-fn cuts(mut firewall: impl Firewall, network: &Network) -> Result<(), String> {
+/// Blocks traffic from n1 to n2, verifies that the kernel drops a packet, and removes the block.
+fn test_blocking(mut firewall: impl Firewall, network: &Network) -> Result<(), String> {
     let pair = (network.node_address(NodeId(1)), network.node_address(NodeId(2)));
     let mut attempt = || -> Result<u64, String> {
         firewall.apply(&BTreeSet::from([pair])).map_err(|e| e.to_string())?;
         let socket = network.socket_at(Endpoint::Node(NodeId(1)), 0).map_err(|e| e.to_string())?;
-        // Dropped in the forwarding router, before this returns.
+        // The router drops the packet before this call returns.
         let _ = socket.send_to(b"probe", (pair.1, 9));
         let drops = firewall.drops().map_err(|e| e.to_string())?.get(&pair).copied().unwrap_or(0);
         firewall.apply(&BTreeSet::new()).map_err(|e| e.to_string())?;
@@ -312,10 +316,10 @@ fn kernel() -> Check {
 
 fn files(nodes: usize) -> Check {
     let wanted = FILES_BASE + FILES_PER_NODE * nodes as u64;
-    let most = getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(_, hard)| hard);
+    let limit = getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(_, hard)| hard);
     Check::new("open files", "connections, logs and namespaces", true).verdict(
-        most >= wanted,
-        format!("the limit is {most}; {nodes} nodes need {wanted}"),
+        limit >= wanted,
+        format!("the limit is {limit}; {nodes} nodes need {wanted}"),
         format!("run `ulimit -Hn {wanted}` as root, or raise `nofile` in /etc/security/limits.conf"),
     )
 }
@@ -325,10 +329,10 @@ fn tasks(nodes: usize) -> Check {
     let user = getrlimit(Resource::RLIMIT_NPROC).map_or(u64::MAX, |(soft, _)| soft);
     let system = number("/proc/sys/kernel/pid_max").unwrap_or(u64::MAX);
     let cgroup = cgroups("pids").iter().filter_map(|group| number(&format!("{group}/pids.max"))).min();
-    let most = user.min(system).min(cgroup.unwrap_or(u64::MAX));
+    let limit = user.min(system).min(cgroup.unwrap_or(u64::MAX));
     Check::new("processes", "nodes and their threads", true).verdict(
-        most >= wanted,
-        format!("the limit is {most}; {nodes} nodes need {wanted}"),
+        limit >= wanted,
+        format!("the limit is {limit}; {nodes} nodes need {wanted}"),
         format!(
             "run `ulimit -u {wanted}` and `sudo sysctl kernel.pid_max=4194304`; in a container, pass \
              `--pids-limit={wanted}`"
@@ -349,24 +353,25 @@ fn memory(nodes: usize) -> Check {
     )
 }
 
-/// Only told: pauses use SIGSTOP, because a cgroup is a directory on the host that would outlive a killed harness.
+/// This check is informational. Pauses use SIGSTOP, because a cgroup is a directory on the host
+/// that would outlive a killed harness.
 fn freeze() -> Check {
-    let there = ["/sys/fs/cgroup/cgroup.controllers", "/sys/fs/cgroup/unified/cgroup.controllers"];
-    let there = there.iter().any(|path| fs::exists(path).unwrap_or(false));
+    let is_mounted = ["/sys/fs/cgroup/cgroup.controllers", "/sys/fs/cgroup/unified/cgroup.controllers"];
+    let is_mounted = is_mounted.iter().any(|path| fs::exists(path).unwrap_or(false));
     Check::new(
         "cgroup freezer",
         "pausing third-party servers; Hearsay's pause fault uses SIGSTOP and does not need it",
         false,
     )
     .verdict(
-        there,
-        if there { "cgroup v2 is mounted" } else { "cgroup v2 is not mounted" },
+        is_mounted,
+        if is_mounted { "cgroup v2 is mounted" } else { "cgroup v2 is not mounted" },
         "run `sudo mount -t cgroup2 none /sys/fs/cgroup`",
     )
 }
 
-/// The folders of this process's control group and of all above it, as far as they are mounted: each may have a limit, and the lowest
-/// holds. The first version of control groups has a tree for each controller.
+/// Returns the directories of this process's cgroup and its ancestors, any of which may set a
+/// limit. Version 1 of cgroups has a separate tree for each controller.
 fn cgroups(controller: &str) -> Vec<String> {
     let text = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let groups = text.lines().filter_map(|line| {
@@ -382,7 +387,7 @@ fn cgroups(controller: &str) -> Vec<String> {
     groups.flatten().collect()
 }
 
-/// `/a/b` and what is above it, without names that lead out of what is mounted.
+/// Returns the directories from `root` down to the cgroup `own`, ignoring `..` components.
 fn groups_above(root: &str, own: &str) -> Vec<String> {
     let mut all = vec![root.to_owned()];
     for name in own.split('/').filter(|name| !name.is_empty() && *name != "..") {
@@ -391,23 +396,26 @@ fn groups_above(root: &str, own: &str) -> Vec<String> {
     all
 }
 
-/// What a control group may still take, MiB. Files that are only cached make room when it is needed.
+/// Returns the memory that a cgroup can still allocate, in MiB. The page cache counts as free.
 fn memory_left(group: &String) -> Option<u64> {
-    let of = |names: [&str; 2]| names.iter().find_map(|name| number(&format!("{group}/{name}")));
-    let (most, used) = (of(["memory.max", "memory.limit_in_bytes"])?, of(["memory.current", "memory.usage_in_bytes"])?);
+    let read_first = |names: [&str; 2]| names.iter().find_map(|name| number(&format!("{group}/{name}")));
+    let (limit, used) = (
+        read_first(["memory.max", "memory.limit_in_bytes"])?,
+        read_first(["memory.current", "memory.usage_in_bytes"])?,
+    );
     let statistics = fs::read_to_string(format!("{group}/memory.stat")).unwrap_or_default();
-    Some(most.saturating_sub(used.saturating_sub(cached(&statistics))) >> 20)
+    Some(limit.saturating_sub(used.saturating_sub(cached(&statistics))) >> 20)
 }
 
-/// Bytes of cached files of a group and all below it, as its use counts them. The first version has them under names of their own,
-/// beside those of the group alone.
+/// Returns the page cache size of a cgroup and its descendants, in bytes. Version 1 of cgroups
+/// reports that total with the prefix `total_`.
 fn cached(statistics: &str) -> u64 {
     let value = |wanted: &str| {
         let found = statistics.lines().find_map(|line| line.strip_prefix(wanted)?.strip_prefix(' '));
         found.and_then(|bytes| bytes.trim().parse::<u64>().ok())
     };
-    let of_all = |name: &str| value(&format!("total_{name}")).or_else(|| value(name)).unwrap_or(0);
-    of_all("active_file") + of_all("inactive_file")
+    let total = |name: &str| value(&format!("total_{name}")).or_else(|| value(name)).unwrap_or(0);
+    total("active_file") + total("inactive_file")
 }
 
 fn number(path: &str) -> Option<u64> {
@@ -419,7 +427,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn too_many_nodes_are_refused_with_a_mend() {
+    fn too_many_nodes_are_refused_with_a_suggested_fix() {
         let check = memory(10_000_000);
         assert!(check.hinders() && !check.mend.is_empty(), "{check:?}");
         assert!(check.to_string().contains("help: run fewer nodes"), "{check}");

@@ -1,26 +1,30 @@
-//! Entering a sandbox: three processes, one program.
+//! Creates a sandbox and enters it. Three processes of the same program take part:
 //!
 //! ```text
-//! supervisor   the process that the person started. Unshares user (when not root), pid, mount, net, ipc and uts
-//!   |          namespaces, forwards SIGINT and SIGTERM, waits, returns the exit code
-//!  init        pid 1 of the new PID namespace: mounts, loopback, limits; then reaps orphans and waits for the harness
-//!   |
-//! harness      the program itself, `Role::Inside`; nodes and clients are its children
+//!  supervisor   The process that the user started. It unshares the PID, mount, network, IPC and UTS
+//!    |          namespaces (and the user namespace unless it is root), and forwards signals.
+//!   init        PID 1 of the new PID namespace. It sets up mounts, loopback and resource limits,
+//!    |          and then reaps orphans until the harness exits.
+//!  harness      The program itself (`Role::Inside`). Nodes and clients are its children.
 //! ```
 //!
-//! Forking is unsafe in Rust, so each step runs `/proc/self/exe` again with the same arguments and one environment variable
-//! that says which step it is. [`resume`] (or [`enter`]) therefore belongs at the very start of `main`, before any thread.
+//! Forking is unsafe in Rust, so each step executes `/proc/self/exe` again with the same arguments
+//! and an environment variable that names the step. [`resume`] or [`enter`] must therefore be
+//! called at the start of `main`, before any thread exists.
 //!
 //! Invariants:
-//! - **The end of init is the end of everything inside**: the kernel kills every process of a PID namespace with its first
-//!   process, double forks included, and namespaces, mounts, interfaces and rules go with the last process in them.
-//! - **Init does not outlive its supervisor.** The death signal covers every moment after it was asked for; a pipe whose
-//!   writing end only the supervisor holds covers the moments before.
-//! - **Orphans are reaped without stealing an exit status**: they are adopted by init, the children of the harness are not. That
-//!   is why init is a process of its own.
-//! - Init's signals are blocked from before it starts, so that none is lost; a blocked signal reaches even a first process.
+//! - **Everything in the sandbox ends with init.** The kernel kills all processes of a PID
+//!   namespace when its first process exits. Namespaces, mounts, interfaces and firewall rules
+//!   disappear with their last process.
+//! - **Init does not outlive its supervisor.** The parent-death signal covers the time after it is
+//!   requested. A pipe whose write end only the supervisor holds covers the time before.
+//! - **Reaping orphans never takes an exit status from the harness.** Init is a separate process
+//!   for this reason: it adopts orphans, but not the harness's children.
+//! - Init's signals are blocked before it starts, so none is lost. A blocked signal reaches even
+//!   PID 1.
 //!
-//! Not here: a cgroup. A cgroup is a directory on the host, and would stay behind after `kill -9`.
+//! The sandbox uses no cgroup, because a cgroup is a directory on the host and would remain after
+//! `kill -9`.
 
 use std::ffi::OsString;
 use std::fs;
@@ -51,51 +55,52 @@ use super::network::{push, without_ipv6};
 
 pub use super::inside::Sandbox;
 
-/// The environment variable that tells a re-executed program which step it is. Not passed on to nodes.
+/// The environment variable that tells a re-executed program its step. Nodes do not inherit it.
 pub const MARKER: &str = "HEARSAY_SANDBOX";
 
-/// Over it lies the sandbox's own memory. The host's folders in it stay where they are: somebody's store may be there.
+/// The sandbox mounts a tmpfs here. The host's subdirectories stay visible, because one of them may
+/// contain the user's store.
 const RUN: &str = "/run";
-/// Exit code when the harness itself failed.
+/// The exit code for a failure of the harness itself.
 const HARNESS_FAILED: u8 = 70;
-/// A further signal so soon after the first is no further order.
+/// A signal that follows the first signal within this time counts as a duplicate.
 pub const SAME_ORDER_WITHIN: Duration = Duration::from_millis(500);
 const EXECUTABLE: &str = "/proc/self/exe";
 
-/// Which of the processes this one is.
+/// The role of the current process.
 #[derive(Debug)]
 pub enum Role {
-    /// The harness proper, inside.
+    /// The harness, inside the sandbox.
     Inside(Sandbox),
-    /// The outer process, after everything inside has ended: `main` returns this code.
+    /// The outer process, after the sandbox has ended. `main` should return this exit code.
     Supervisor(ExitCode),
 }
 
-/// Why there is no sandbox. The message names the mend.
+/// An error that prevented the creation of a sandbox. Its message includes a suggested fix.
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
-    /// Namespaces were refused.
+    /// The kernel refused to create the namespaces.
     #[error("cannot create the sandbox's namespaces: {errno}\nhelp: {mend}")]
     Namespaces {
-        /// The system's word.
+        /// The operating system's error.
         errno: Errno,
-        /// What to do about it.
+        /// The suggested fix.
         mend: String,
     },
-    /// A step of setting it up failed.
+    /// A setup step failed.
     #[error("cannot set up the sandbox: {what}: {source}\nhelp: {mend}")]
     Setup {
-        /// Which step.
+        /// The step that failed.
         what: String,
-        /// The system's word.
+        /// The operating system's error.
         source: io::Error,
-        /// What to do about it.
+        /// The suggested fix.
         mend: String,
     },
-    /// The variable is set, but this process is in no sandbox.
+    /// [`MARKER`] is set although this process is not in a sandbox.
     #[error("the internal environment variable {MARKER} has the unexpected value `{0}`\nhelp: unset {MARKER}")]
     Marker(String),
-    /// The working directory would vanish.
+    /// A mount in the sandbox would hide the working directory.
     #[error("the working directory {0} is hidden by a mount inside the sandbox\nhelp: change to another directory")]
     WorkingDirectory(PathBuf),
 }
@@ -104,14 +109,15 @@ impl SandboxError {
     fn setup(what: impl Into<String>, source: impl Into<io::Error>) -> SandboxError {
         let (what, source) = (what.into(), source.into());
         let mend = match source.raw_os_error().map(Errno::from_raw) {
-            Some(Errno::EPERM | Errno::EACCES) => namespace_mend(),
+            Some(Errno::EPERM | Errno::EACCES) => namespace_help(),
             _ => "run `hearsay doctor` to check what this machine supports".to_string(),
         };
         SandboxError::Setup { what, source, mend }
     }
 }
 
-/// Enters a sandbox: returns inside it, or, in the outer process, after it has ended. Call it before starting any thread.
+/// Enters a sandbox. The function returns inside the sandbox, and also in the outer process after
+/// the sandbox has ended. Call it before starting any thread.
 pub fn enter() -> Result<Role, SandboxError> {
     match resume()? {
         Some(sandbox) => Ok(Role::Inside(sandbox)),
@@ -119,15 +125,17 @@ pub fn enter() -> Result<Role, SandboxError> {
     }
 }
 
-/// Continues entering a sandbox in a re-executed process: `None` outside, the sandbox inside. Init and the doctor's probe end
-/// in here. The first thing in `main` of every program that uses sandboxes.
+/// Continues entering a sandbox in a re-executed process. Returns the sandbox if this process is
+/// inside, and `None` if it is outside. In init and in the doctor's probe, it does not return.
+///
+/// Every program that uses sandboxes must call this function first in `main`.
 pub fn resume() -> Result<Option<Sandbox>, SandboxError> {
     let Some(marker) = std::env::var_os(MARKER) else { return Ok(None) };
-    let stray = || SandboxError::Marker(marker.to_string_lossy().into_owned());
-    let marker = marker.to_str().ok_or_else(stray)?;
+    let invalid_marker = || SandboxError::Marker(marker.to_string_lossy().into_owned());
+    let marker = marker.to_str().ok_or_else(invalid_marker)?;
     match marker.split(':').collect::<Vec<_>>()[..] {
         ["init", lifeline, next] if getpid().as_raw() == 1 => {
-            let lifeline = lifeline.parse().map_err(|_| stray())?;
+            let lifeline = lifeline.parse().map_err(|_| invalid_marker())?;
             let code = init(lifeline, next)?;
             std::process::exit(code);
         }
@@ -136,7 +144,7 @@ pub fn resume() -> Result<Option<Sandbox>, SandboxError> {
             Ok(Some(Sandbox::inside()))
         }
         ["outer-probe"] => {
-            let mut init = Inner::spawn("probe")?;
+            let mut init = Init::spawn("probe")?;
             let status = init.child.wait().map_err(|e| SandboxError::setup("waiting for the probe", e))?;
             std::process::exit(i32::from(outer_code(status)));
         }
@@ -144,34 +152,36 @@ pub fn resume() -> Result<Option<Sandbox>, SandboxError> {
             unblock_signals();
             std::process::exit(doctor::probe());
         }
-        _ => Err(stray()),
+        _ => Err(invalid_marker()),
     }
 }
 
-/// Makes a sandbox, runs this program inside it with the same arguments, and returns its exit code once nothing of it is left.
+/// Creates a sandbox, runs this program inside it with the same arguments, and returns the
+/// program's exit code after the sandbox has ended.
 ///
-/// SIGINT, SIGTERM and SIGHUP are passed on the first time, for an orderly end; the next one ends everything at once. What
-/// comes within half a second of the first is the same order given twice, as by `timeout` (to the process and to its group).
+/// The first SIGINT, SIGTERM or SIGHUP is forwarded to request a graceful shutdown. The next signal
+/// kills the sandbox. Signals within half a second of the first are ignored as duplicates, because
+/// `timeout` signals both the process and its group.
 pub fn supervise() -> Result<ExitCode, SandboxError> {
     let directory = std::env::current_dir().unwrap_or_default();
     if directory == Path::new(RUN) {
         return Err(SandboxError::WorkingDirectory(directory));
     }
-    let mut init = Inner::spawn("inside")?;
+    let mut init = Init::spawn("inside")?;
     let mut interrupted: Option<Instant> = None;
     let status = loop {
         match init.signals.wait() {
             Ok(Signal::SIGCHLD) => {}
             Ok(signal) => {
                 let signal = if signal == Signal::SIGHUP { Signal::SIGTERM } else { signal };
-                let pass_on = match interrupted {
+                let forwarded = match interrupted {
                     None => Some(signal),
                     Some(first) if first.elapsed() < SAME_ORDER_WITHIN => None,
                     Some(_) => Some(Signal::SIGKILL),
                 };
                 interrupted.get_or_insert_with(Instant::now);
-                if let Some(signal) = pass_on {
-                    // Fails only when init has ended, which the next lines notice.
+                if let Some(signal) = forwarded {
+                    // This fails only if init has exited, which is detected below.
                     let _ = kill(init.pid(), signal);
                 }
             }
@@ -184,9 +194,10 @@ pub fn supervise() -> Result<ExitCode, SandboxError> {
     Ok(ExitCode::from(outer_code(status)))
 }
 
-/// Runs the doctor's probe in a sandbox of its own. What it printed, or what kept it from running.
+/// Runs the doctor's probe in its own sandbox and returns the probe's output.
 pub(super) fn run_probe() -> Result<Vec<u8>, SandboxError> {
-    // A process of its own does the unsharing: this one may have threads, and must stay where it is.
+    // A child process unshares the namespaces, because this process may have threads and must stay
+    // outside.
     let output = Command::new(EXECUTABLE)
         .env(MARKER, "outer-probe")
         .output()
@@ -194,40 +205,42 @@ pub(super) fn run_probe() -> Result<Vec<u8>, SandboxError> {
     match output.status.success() {
         true => Ok(output.stdout),
         false => {
-            let said = String::from_utf8_lossy(&output.stderr).trim().to_string();
+            let stderr = String::from_utf8_lossy(&output.stderr).trim().to_string();
             Err(SandboxError::Setup {
                 what: "the probe failed".to_string(),
-                source: io::Error::other(format!("{}: {said}", output.status)),
-                mend: namespace_mend(),
+                source: io::Error::other(format!("{}: {stderr}", output.status)),
+                mend: namespace_help(),
             })
         }
     }
 }
 
-/// Init, as its supervisor sees it.
-struct Inner {
+/// The supervisor's handle to init.
+struct Init {
     child: std::process::Child,
     signals: SigSet,
-    /// The pipe that init reads from; its end is ours.
+    /// The write end of the pipe that init monitors.
     _lifeline: std::os::fd::OwnedFd,
 }
 
-impl Inner {
-    fn spawn(next: &str) -> Result<Inner, SandboxError> {
+impl Init {
+    fn spawn(next: &str) -> Result<Init, SandboxError> {
         unshare_all()?;
         let signals = watched_signals();
         let mut blocked = signals;
-        // The sandbox is no foreground job of the terminal; with this blocked it may write there all the same.
+        // The sandbox is not the terminal's foreground job. Blocking SIGTTOU still lets it write
+        // there.
         blocked.add(Signal::SIGTTOU);
         blocked.thread_block().map_err(|e| SandboxError::setup("blocking signals", e))?;
         let (reader, writer) = pipe2(OFlag::O_CLOEXEC).map_err(|e| SandboxError::setup("creating a pipe", e))?;
         fcntl(&reader, FcntlArg::F_SETFD(FdFlag::empty())).map_err(|e| SandboxError::setup("sharing a pipe", e))?;
         let lifeline = std::os::fd::AsRawFd::as_raw_fd(&reader);
-        let mut command = itself();
-        // A process group of its own: Ctrl-C reaches the supervisor alone, and is then passed on once.
+        let mut command = this_program();
+        // Init gets its own process group, so Ctrl-C reaches only the supervisor, which forwards it
+        // once.
         command.env(MARKER, format!("init:{lifeline}:{next}")).process_group(0);
         let child = command.spawn().map_err(|e| SandboxError::setup("re-executing this program", e))?;
-        Ok(Inner { child, signals, _lifeline: writer })
+        Ok(Init { child, signals, _lifeline: writer })
     }
 
     fn pid(&self) -> Pid {
@@ -235,7 +248,7 @@ impl Inner {
     }
 }
 
-fn itself() -> Command {
+fn this_program() -> Command {
     let mut arguments = std::env::args_os();
     let name = arguments.next().unwrap_or_else(|| OsString::from("hearsay"));
     let mut command = Command::new(EXECUTABLE);
@@ -248,7 +261,7 @@ fn watched_signals() -> SigSet {
 }
 
 fn unblock_signals() {
-    // Can't fail: the set is a constant.
+    // This cannot fail, because the set is a constant.
     let _ = watched_signals().thread_unblock();
 }
 
@@ -273,13 +286,13 @@ fn unshare_all() -> Result<(), SandboxError> {
     if uid.is_root() {
         match unshare(flags) {
             Ok(()) => return Ok(()),
-            // Root of a container without the capability: a user namespace may still be allowed.
+            // Root in a container may lack the capability but still be allowed a user namespace.
             Err(Errno::EPERM) => {}
-            Err(errno) => return Err(SandboxError::Namespaces { errno, mend: namespace_mend() }),
+            Err(errno) => return Err(SandboxError::Namespaces { errno, mend: namespace_help() }),
         }
     }
     unshare(flags | CloneFlags::CLONE_NEWUSER)
-        .map_err(|errno| SandboxError::Namespaces { errno, mend: namespace_mend() })?;
+        .map_err(|errno| SandboxError::Namespaces { errno, mend: namespace_help() })?;
     let write = |path: &str, text: String| {
         fs::write(path, text).map_err(|error| SandboxError::setup(format!("writing {path}"), error))
     };
@@ -288,8 +301,8 @@ fn unshare_all() -> Result<(), SandboxError> {
     write("/proc/self/gid_map", format!("0 {gid} 1"))
 }
 
-/// What a person can do about refused namespaces, from the settings that are known to refuse them.
-pub(super) fn namespace_mend() -> String {
+/// Suggests a fix for refused namespaces, based on the kernel settings that are known to cause it.
+pub(super) fn namespace_help() -> String {
     let setting = |path: &str| fs::read_to_string(path).ok().map(|text| text.trim().to_string());
     if setting("/proc/sys/kernel/apparmor_restrict_unprivileged_userns").as_deref() == Some("1") {
         return "AppArmor restricts unprivileged user namespaces, which is the default on Ubuntu 24.04; run `sudo \
@@ -308,16 +321,16 @@ pub(super) fn namespace_mend() -> String {
     "run Hearsay with sudo; in a container, allow it to create namespaces (`docker run --privileged`)".to_string()
 }
 
-/// The first process of the PID namespace: prepares the place, runs the program, reaps, and ends with it.
+/// Runs as PID 1. Sets up the sandbox, starts the step `next`, and reaps processes until it exits.
 fn init(lifeline: i32, next: &str) -> Result<i32, SandboxError> {
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)
         .map_err(|e| SandboxError::setup("setting the parent-death signal", e))?;
-    hold_lifeline(lifeline)?;
-    mounts()?;
+    exit_with_supervisor(lifeline)?;
+    set_up_mounts()?;
     fs::create_dir(SCRATCH).map_err(|e| SandboxError::setup(format!("creating {SCRATCH}"), e))?;
     host::prepare_disk_directory(Path::new(SCRATCH))
         .map_err(|e| SandboxError::setup("creating the directory for the disks", e))?;
-    loopback().map_err(|e| SandboxError::setup("bringing up loopback", io::Error::other(e)))?;
+    bring_up_loopback().map_err(|e| SandboxError::setup("bringing up loopback", io::Error::other(e)))?;
     for (path, value) in [
         ("/proc/sys/net/ipv4/ip_forward", "1"),
         ("/proc/sys/net/ipv4/conf/all/rp_filter", "0"),
@@ -327,19 +340,20 @@ fn init(lifeline: i32, next: &str) -> Result<i32, SandboxError> {
     }
     without_ipv6();
     raise_limits();
-    let child = itself().env(MARKER, next).spawn().map_err(|e| SandboxError::setup("re-executing this program", e))?;
+    let child =
+        this_program().env(MARKER, next).spawn().map_err(|e| SandboxError::setup("re-executing this program", e))?;
     reap_until_end(Pid::from_raw(child.id() as i32))
 }
 
-/// Ends this process when the supervisor's end of the pipe closes, whatever the reason.
-fn hold_lifeline(number: i32) -> Result<(), SandboxError> {
-    // Opened anew through /proc: a file of our own, closed on exec, where a bare number would need unsafe code.
+/// Makes this process exit when the supervisor's end of the pipe closes for any reason.
+fn exit_with_supervisor(number: i32) -> Result<(), SandboxError> {
+    // Reopening through /proc gives an owned, close-on-exec file without unsafe code.
     let mut pipe = fs::File::open(format!("/proc/self/fd/{number}"))
         .map_err(|e| SandboxError::setup("opening the pipe that detects the parent's exit", e))?;
     nix::unistd::close(number)
         .map_err(|e| SandboxError::setup("closing the inherited pipe that detects the parent's exit", e))?;
     let watch = move || {
-        // Nothing is ever written: this returns when the other end is gone.
+        // Nothing is ever written, so the read returns when the write end is closed.
         let _ = pipe.read(&mut [0; 1]);
         std::process::exit(i32::from(HARNESS_FAILED));
     };
@@ -350,63 +364,65 @@ fn hold_lifeline(number: i32) -> Result<(), SandboxError> {
     Ok(())
 }
 
-fn mounts() -> Result<(), SandboxError> {
+fn set_up_mounts() -> Result<(), SandboxError> {
     let none = None::<&str>;
     let quiet = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
     mount(none, "/", none, MsFlags::MS_REC | MsFlags::MS_PRIVATE, none)
         .map_err(|e| SandboxError::setup("making mounts private", e))?;
     mount(Some("proc"), "/proc", Some("proc"), quiet | MsFlags::MS_NOEXEC, none)
         .map_err(|e| SandboxError::setup("mounting a fresh /proc", e))?;
-    let folders = folders_of_the_host()?;
+    let subdirectories = host_run_directories()?;
     let directory = std::env::current_dir().ok().filter(|directory| directory.starts_with(RUN));
     mount(Some("hearsay"), RUN, Some("tmpfs"), quiet, Some("mode=755"))
         .map_err(|e| SandboxError::setup(format!("mounting a tmpfs on {RUN}"), e))?;
-    for (path, folder) in folders {
-        let covered = format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&folder));
+    for (path, handle) in subdirectories {
+        let covered = format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&handle));
         fs::create_dir(&path).map_err(|e| SandboxError::setup(format!("creating {}", path.display()), e))?;
         if mount(Some(&*covered), &path, none, MsFlags::MS_BIND | MsFlags::MS_REC, none).is_err() {
-            // Few runs need it, and one that does says so: what it looks for is missing, or its store would be forgotten.
+            // Few runs need the directory. A run that does will report a missing file or a
+            // temporary store.
             let _ = fs::remove_dir(&path);
         }
     }
-    // By its path again: what it was is covered now.
+    // The new mount covers the working directory, so it must be entered again by its path.
     directory.map_or(Ok(()), |directory| {
         std::env::set_current_dir(&directory)
             .map_err(|e| SandboxError::setup(format!("changing directory to {}", directory.display()), e))
     })
 }
 
-/// The folders in `/run`, open, so that they can be found when it is covered.
-fn folders_of_the_host() -> Result<Vec<(PathBuf, fs::File)>, SandboxError> {
+/// Opens the directories in `/run`, so that they stay reachable after a mount covers them.
+fn host_run_directories() -> Result<Vec<(PathBuf, fs::File)>, SandboxError> {
     let reading = |error| SandboxError::setup(format!("reading {RUN}"), error);
-    let mut folders = Vec::new();
+    let mut subdirectories = Vec::new();
     for entry in fs::read_dir(RUN).map_err(reading)? {
         let entry = entry.map_err(reading)?;
         let path = entry.path();
         if path != Path::new(SCRATCH) && entry.file_type().is_ok_and(|kind| kind.is_dir()) {
             let mut options = fs::OpenOptions::new();
-            // Enough to find it; whether this user may read it is not asked.
+            // O_PATH needs no permission to read the directory.
             std::os::unix::fs::OpenOptionsExt::custom_flags(&mut options, OFlag::O_PATH.bits());
-            // Services of the host come and go meanwhile.
-            if let Ok(folder) = options.read(true).open(&path) {
-                folders.push((path, folder));
+            // A service of the host may have removed its directory in the meantime.
+            if let Ok(handle) = options.read(true).open(&path) {
+                subdirectories.push((path, handle));
             }
         }
     }
-    Ok(folders)
+    Ok(subdirectories)
 }
 
-fn loopback() -> Result<(), NetlinkError> {
+fn bring_up_loopback() -> Result<(), NetlinkError> {
     let mut batch = Batch::default();
     let up = LinkMessageBuilder::<LinkUnspec>::new().index(1).up().build();
     push(&mut batch, RouteNetlinkMessage::SetLink(up), 0);
     Netlink::open(NETLINK_ROUTE)?.execute(batch, 0)
 }
 
-/// Open files up to what is allowed: 200 nodes mean thousands of descriptors, and the default is often 1,024.
+/// Raises the open file limit to its maximum. 200 nodes need thousands of descriptors, and the
+/// default is often 1,024.
 fn raise_limits() {
-    if let Ok((_, most)) = getrlimit(Resource::RLIMIT_NOFILE) {
-        let _ = setrlimit(Resource::RLIMIT_NOFILE, most, most);
+    if let Ok((_, maximum)) = getrlimit(Resource::RLIMIT_NOFILE) {
+        let _ = setrlimit(Resource::RLIMIT_NOFILE, maximum, maximum);
     }
 }
 
@@ -428,7 +444,7 @@ fn reap_until_end(harness: Pid) -> Result<i32, SandboxError> {
         }
         match signals.wait() {
             Ok(Signal::SIGCHLD) => {}
-            // Fails only when the harness has just ended, and then SIGCHLD follows.
+            // This fails only if the harness has just exited, and then SIGCHLD follows.
             Ok(signal) => drop(kill(harness, signal)),
             Err(error) => return Err(SandboxError::setup("waiting for signals", error)),
         }
@@ -440,7 +456,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refusals_name_their_mend() {
+    fn setup_errors_suggest_a_fix() {
         let error = SandboxError::setup("mounting", Errno::EPERM).to_string();
         assert!(error.contains("sudo"), "{error}");
         let error = SandboxError::setup("mounting", Errno::ENOENT).to_string();

@@ -1,28 +1,31 @@
-//! What is made in a sandbox asks for a [`Sandbox`], which only [entering](mod@crate::enter) one gives.
+//! Defines [`Sandbox`], a token that only [entering](mod@crate::enter) a sandbox provides.
+//! Functions that must not run on the host take it as an argument.
 
 use std::fs;
 use std::path::Path;
 
 pub(super) const SCRATCH: &str = "/run/hearsay";
 
-/// Proof of being inside a sandbox.
+/// Proof that the process is inside a sandbox.
 #[derive(Debug)]
 pub struct Sandbox {
     _private: (),
 }
 
 impl Sandbox {
-    /// For the steps of entering that know they are inside.
+    /// Creates the token. The caller must know that it is inside a sandbox.
     pub(super) fn inside() -> Sandbox {
         Sandbox { _private: () }
     }
 
-    /// A directory in memory that ends with the sandbox: configurations, keys, node disks where memory will do.
+    /// Returns an in-memory directory that disappears with the sandbox. It holds configuration
+    /// files, keys and the mount points of disks.
     pub fn scratch(&self) -> &Path {
         Path::new(SCRATCH)
     }
 
-    /// Whether what is written there is gone with the sandbox. `false` for what does not exist.
+    /// Returns true if files written to `path` disappear with the sandbox. Returns false if `path`
+    /// does not exist.
     pub fn forgets(&self, path: &Path) -> bool {
         let device = |path: &Path| fs::metadata(path).map(|metadata| std::os::unix::fs::MetadataExt::dev(&metadata));
         matches!((device(path), device(self.scratch())), (Ok(path), Ok(scratch)) if path == scratch)

@@ -1,17 +1,20 @@
-//! The star network: the sandbox's own network namespace is the router, every node has a namespace of its own, and so have
-//! the clients.
+//! The sandbox's star network. The sandbox's own network namespace is the router. Each node has its
+//! own namespace, and the clients share another.
 //!
 //! ```text
-//!   node n1 [eth0] ----- [n1] router [clients] ----- [eth0] all clients
-//!   node n2 [eth0] ----- [n2]  (lo: the harness's own address)
+//!    node n1 [eth0] ----- [n1] router [clients] ----- [eth0] all clients
+//!    node n2 [eth0] ----- [n2]  (lo: the harness's own address)
 //! ```
 //!
-//! Every packet between two nodes, or between clients and nodes, passes the router's forward hook, where partitions are
-//! made. Traffic of the harness itself (status calls, proof of healing) starts in the router and is never forwarded.
+//! Every packet between two nodes, or between a client and a node, passes the router's forward
+//! hook, where [`crate::firewall`] creates partitions. The harness's own traffic, such as status
+//! requests and DNS, starts or ends in the router and is never forwarded.
 //!
-//! Made over netlink in one buffer a node; indexes, hardware addresses and neighbours are chosen beforehand, so nothing is asked for and no
-//! ARP is ever sent. Invariants: a namespace lives exactly as long as this value or a process in it, and has no name on
-//! the host. Not here: which packets are dropped ([`crate::firewall`]).
+//! The network is configured with batched netlink messages. Interface indexes, MAC addresses and
+//! neighbor entries are chosen in advance, so the setup needs no queries and no ARP is sent.
+//!
+//! Invariant: a namespace has no name on the host, and exists only as long as the [`Network`] or a
+//! process inside it does.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -43,12 +46,12 @@ const NAMESPACE: &str = "/proc/thread-self/ns/net";
 const LOOPBACK_INDEX: u32 = 1;
 const FAR_INDEX: u32 = 2;
 const FAR_NAME: &str = "eth0";
-/// The router's side of this many nodes goes into one buffer.
+/// The number of nodes whose router-side configuration goes into one netlink batch.
 const ROUTER_BATCH_NODES: usize = 64;
-const ACTIVE_WITHIN: Duration = Duration::from_secs(10);
+const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(1);
 
-/// A network that could not be made or used.
+/// An error in creating or using the network.
 #[derive(Debug, thiserror::Error)]
 #[error("{what}: {source}")]
 pub struct NetworkError {
@@ -72,22 +75,24 @@ impl NetworkError {
     }
 }
 
-/// The network of one sandbox. Dropping it closes the namespaces that no process is in.
+/// The network of a sandbox. Dropping it destroys the namespaces that contain no process.
 #[derive(Debug)]
 pub struct Network {
     spokes: BTreeMap<Endpoint, File>,
 }
 
 impl Network {
-    /// Makes the network for these nodes, and the clients' namespace. Once per sandbox.
+    /// Creates the namespaces of the nodes and the clients, and makes the nodes' names resolve. It
+    /// can be called once per sandbox.
     pub fn create(sandbox: &Sandbox, nodes: &[NodeId]) -> Result<Network, NetworkError> {
         let router = File::open(NAMESPACE).map_err(|e| NetworkError::new("cannot open the router's namespace", e))?;
         let ends: Vec<Endpoint> =
             std::iter::once(Endpoint::Clients).chain(nodes.iter().copied().map(Endpoint::Node)).collect();
         harness_address().map_err(|e| NetworkError::netlink("cannot assign an address to the harness", e))?;
-        // A thread of its own makes the namespaces: it is in the last of them when it ends, and nobody else is disturbed.
-        let made: Result<Vec<_>, _> = std::thread::scope(|scope| {
-            let spokes = || ends.iter().map(|&end| Ok((end, spoke(end, router.as_raw_fd())?))).collect();
+        // A separate thread creates the namespaces, because doing so moves the calling thread into
+        // them.
+        let created: Result<Vec<_>, _> = std::thread::scope(|scope| {
+            let spokes = || ends.iter().map(|&end| Ok((end, create_spoke(end, router.as_raw_fd())?))).collect();
             scope.spawn(spokes).join().expect("making namespaces does not panic")
         });
         let failed = |source| NetworkError::netlink("cannot set up the router", source);
@@ -95,16 +100,17 @@ impl Network {
         for ends in ends.chunks(ROUTER_BATCH_NODES) {
             let mut batch = Batch::default();
             for &end in ends {
-                router_side(&mut batch, end);
+                configure_router_side(&mut batch, end);
             }
             let last = batch.len() - 1;
             netlink.execute(batch, last).map_err(failed)?;
         }
-        // The router's ends first: of a pair, the kernel activates the end that comes up last at once and the other later, in a
-        // worker of its own. Until then it drops every packet. All of the router's ends can be watched with one question.
+        // The router's ends come up first. The kernel activates the second end of a veth pair at
+        // once, but the first end only later, and it drops all packets until then. A single query
+        // can check all of the router's ends.
         let mut spokes = BTreeMap::new();
-        for (end, (namespace, mut inside)) in made? {
-            far_side(&mut inside, end)
+        for (end, (namespace, mut inside)) in created? {
+            configure_far_side(&mut inside, end)
                 .map_err(|e| NetworkError::netlink(format!("cannot set up the network of {end}"), e))?;
             spokes.insert(end, namespace);
         }
@@ -114,42 +120,42 @@ impl Network {
         Ok(Network { spokes })
     }
 
-    /// Address of a node, whether it is part of this network or not.
+    /// Returns the address of a node, even if the node is not part of this network.
     pub fn node_address(&self, node: NodeId) -> Ipv4Addr {
         addresses::node(node)
     }
 
-    /// Address of all clients.
+    /// Returns the address that all clients share.
     pub fn client_address(&self) -> Ipv4Addr {
         addresses::CLIENTS
     }
 
-    /// Address of the harness, reachable from every node, outside all partitions.
+    /// Returns the harness's address, which every node can reach regardless of partitions.
     pub fn harness_address(&self) -> Ipv4Addr {
         addresses::HARNESS
     }
 
-    /// Starts a process in a node's namespace.
+    /// Starts a process in a node's network namespace.
     pub fn spawn_in_node(&self, node: NodeId, command: Command) -> io::Result<Child> {
         self.spawn_at(Endpoint::Node(node), command)
     }
 
-    /// The processes in a node's namespace.
+    /// Returns the IDs of the processes in a node's network namespace.
     pub fn processes_in_node(&self, node: NodeId) -> Vec<u32> {
         let identity = |metadata: io::Result<fs::Metadata>| metadata.ok().map(|found| (found.dev(), found.ino()));
         let namespace = self.spokes.get(&Endpoint::Node(node)).and_then(|namespace| identity(namespace.metadata()));
         let all = fs::read_dir("/proc").into_iter().flatten().flatten();
         let pids = all.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-        // One that has ended, and was not reaped yet, is in none.
+        // A zombie process is in no namespace.
         pids.filter(|pid: &u32| {
             namespace.is_some() && identity(fs::metadata(format!("/proc/{pid}/ns/net"))) == namespace
         })
         .collect()
     }
 
-    /// Starts a process in the namespace of a node or of the clients.
+    /// Starts a process in the network namespace of a node or of the clients.
     pub fn spawn_at(&self, end: Endpoint, mut command: Command) -> io::Result<Child> {
-        self.within(end, move || {
+        self.in_namespace(end, move || {
             if end == Endpoint::Clients {
                 names::set_host_name(names::CLIENTS, &mut command)?;
             }
@@ -157,23 +163,25 @@ impl Network {
         })
     }
 
-    /// A socket in the clients' namespace, bound to its address and a free port. It stays there, whichever thread uses it.
+    /// Returns a UDP socket in the clients' namespace, bound to a free port. Any thread can use it.
     pub fn clients_socket(&self) -> io::Result<UdpSocket> {
         self.socket_at(Endpoint::Clients, 0)
     }
 
-    /// A socket in the namespace of a node or of the clients, bound to its address.
+    /// Returns a UDP socket that is bound to the address of a node or of the clients.
     pub fn socket_at(&self, end: Endpoint, port: u16) -> io::Result<UdpSocket> {
-        self.within(end, || UdpSocket::bind((addresses::endpoint(end), port)))
+        self.in_namespace(end, || UdpSocket::bind((addresses::endpoint(end), port)))
     }
 
-    /// A socket for one connection from the namespace of a node or of the clients. It stays there, whichever thread uses it.
+    /// Returns an unconnected TCP socket in the namespace of a node or of the clients. Any thread
+    /// can use it.
     pub fn connector_at(&self, end: Endpoint) -> io::Result<tokio::net::TcpSocket> {
-        self.within(end, tokio::net::TcpSocket::new_v4)
+        self.in_namespace(end, tokio::net::TcpSocket::new_v4)
     }
 
-    /// Runs something in a thread inside another namespace: what it opens and whom it starts belongs there.
-    fn within<T: Send>(&self, end: Endpoint, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+    /// Runs `work` in a thread inside an endpoint's namespace. Sockets and processes that it
+    /// creates belong to that namespace.
+    fn in_namespace<T: Send>(&self, end: Endpoint, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
         let Some(namespace) = self.spokes.get(&end) else {
             return Err(io::Error::new(io::ErrorKind::NotFound, format!("{end} is not part of this network")));
         };
@@ -187,8 +195,9 @@ impl Network {
     }
 }
 
-/// One spoke: a fresh namespace for this thread, the pair of interfaces, and a socket to set up its far side.
-fn spoke(end: Endpoint, router: RawFd) -> Result<(File, Netlink), NetworkError> {
+/// Moves this thread into a new namespace and connects it to the router with a veth pair. Returns
+/// the namespace and a netlink socket inside it.
+fn create_spoke(end: Endpoint, router: RawFd) -> Result<(File, Netlink), NetworkError> {
     let failed = |what: &str| format!("{what} of {end}");
     unshare(CloneFlags::CLONE_NEWNET)
         .map_err(|e| NetworkError::new(failed("cannot create the network namespace"), e))?;
@@ -202,8 +211,9 @@ fn spoke(end: Endpoint, router: RawFd) -> Result<(File, Netlink), NetworkError> 
     Ok((namespace, netlink))
 }
 
-/// Everything inside a spoke's namespace. Coming up is a message of its own: a pair made with the flag set answers ENOTCONN.
-fn far_side(netlink: &mut Netlink, end: Endpoint) -> Result<(), NetlinkError> {
+/// Configures the inside of an endpoint's namespace. The interface is brought up by a separate
+/// message, because creating a pair with `IFF_UP` fails with ENOTCONN.
+fn configure_far_side(netlink: &mut Netlink, end: Endpoint) -> Result<(), NetlinkError> {
     let mut batch = Batch::default();
     push(&mut batch, up(LOOPBACK_INDEX), 0);
     push(&mut batch, up(FAR_INDEX), 0);
@@ -216,7 +226,8 @@ fn far_side(netlink: &mut Netlink, end: Endpoint) -> Result<(), NetlinkError> {
     netlink.execute(batch, last)
 }
 
-/// Waits until the router's end of every pair is operational. The queueing discipline would not tell: it is shown before it is used.
+/// Waits until the router's end of every pair is operational. The queueing discipline is no
+/// indicator, because the kernel reports it before using it.
 fn wait_until_active(netlink: &mut Netlink, ends: &[Endpoint]) -> Result<(), NetworkError> {
     const GET_LINK: u16 = 18;
     const HEADER_BYTES: usize = 16;
@@ -241,16 +252,19 @@ fn wait_until_active(netlink: &mut Netlink, ends: &[Endpoint]) -> Result<(), Net
         if missing == 0 {
             return Ok(());
         }
-        if began.elapsed() > ACTIVE_WITHIN {
-            let waited =
-                format!("after {} s, {missing} of {} interfaces are not up", ACTIVE_WITHIN.as_secs(), wanted.len());
+        if began.elapsed() > ACTIVATION_TIMEOUT {
+            let waited = format!(
+                "after {} s, {missing} of {} interfaces are not up",
+                ACTIVATION_TIMEOUT.as_secs(),
+                wanted.len()
+            );
             return Err(NetworkError::new("cannot bring up the network", io::Error::other(waited)));
         }
         std::thread::sleep(POLL);
     }
 }
 
-fn router_side(batch: &mut Batch, end: Endpoint) {
+fn configure_router_side(batch: &mut Batch, end: Endpoint) {
     let (index, far) = (addresses::interface_index(end), addresses::endpoint(end));
     push(batch, up(index), 0);
     push(batch, neighbour(index, far, addresses::hardware(end, false)), CREATE | EXCL);
@@ -305,14 +319,14 @@ fn neighbour(index: u32, address: Ipv4Addr, hardware: [u8; 6]) -> Change {
     Change::NewNeighbour(message)
 }
 
-/// Appends a change to a buffer.
+/// Appends a route netlink message to a batch.
 pub(crate) fn push(batch: &mut Batch, change: Change, flags: u16) {
     let kind = NetlinkPayload::InnerMessage(change.clone()).message_type();
     batch.raw(kind, flags, change.buffer_len(), |bytes| change.serialize(bytes));
 }
 
-/// Switches IPv6 off for interfaces made later in this thread's network namespace: no address, no chatter, quicker to bring up.
-/// A kernel without IPv6 has nothing to switch off.
+/// Disables IPv6 for future interfaces in this thread's network namespace, so that they come up
+/// faster and send no unsolicited packets. Does nothing on a kernel without IPv6.
 pub(super) fn without_ipv6() {
     let _ = fs::write("/proc/sys/net/ipv6/conf/default/disable_ipv6", "1");
 }

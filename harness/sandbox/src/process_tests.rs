@@ -1,11 +1,11 @@
-//! Node processes without a network: a shell script plays the node.
+//! Tests of node processes without a network. A shell script acts as the node.
 
 use std::path::PathBuf;
 use std::process::Command;
 
 use super::*;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 const NODE: NodeId = NodeId(1);
 
 struct Fixture {
@@ -35,7 +35,7 @@ fn fixture_at(place: Arc<dyn Place>, script: &str) -> Fixture {
 fn until_logged(nodes: &Nodes, text: &str) {
     let began = Instant::now();
     while nodes.log_tail(NODE) != text {
-        assert!(began.elapsed() < PATIENCE, "the log is `{}`, not `{text}`", nodes.log_tail(NODE));
+        assert!(began.elapsed() < TIMEOUT, "the log is `{}`, not `{text}`", nodes.log_tail(NODE));
         std::thread::sleep(Duration::from_millis(1)); // poll
     }
 }
@@ -45,14 +45,14 @@ fn died(deaths: &mut mpsc::Receiver<NodeDied>) -> NodeDied {
     loop {
         match deaths.try_recv() {
             Ok(died) => return died,
-            Err(error) => assert!(began.elapsed() < PATIENCE, "no death was reported: {error}"),
+            Err(error) => assert!(began.elapsed() < TIMEOUT, "no death was reported: {error}"),
         }
         std::thread::sleep(Duration::from_millis(1)); // poll
     }
 }
 
 #[test]
-fn a_death_of_its_own_is_reported_with_the_end_of_the_log() {
+fn an_unexpected_exit_is_reported_with_a_log_excerpt() {
     let mut f = fixture("seq 1 10000; echo \"thread 'main' panicked at: the cause\" >&2; exit 101");
     f.nodes.start(NODE).expect("starting");
     let died = died(&mut f.deaths);
@@ -76,7 +76,7 @@ fn a_crash_report_omits_the_output_of_earlier_starts() {
 }
 
 #[test]
-fn a_kill_is_no_death_of_its_own_and_a_restart_appends_to_the_log() {
+fn a_kill_is_not_reported_and_a_restart_appends_to_the_log() {
     let mut f = fixture("echo started; exec sleep 1000");
     let first = f.nodes.start(NODE).expect("starting");
     assert!(matches!(f.nodes.start(NODE), Err(ProcessError::Running(NODE))));
@@ -89,36 +89,36 @@ fn a_kill_is_no_death_of_its_own_and_a_restart_appends_to_the_log() {
     assert_ne!(first, second);
     assert_eq!(f.nodes.starts(NODE), 2);
     until_logged(&f.nodes, "started\nstarted");
-    f.nodes.stop_all(PATIENCE).expect("stopping");
+    f.nodes.stop_all(TIMEOUT).expect("stopping");
     assert!(f.deaths.try_recv().is_err(), "no process exited unexpectedly");
     assert!(f.directory.path().join("disk").is_dir());
 }
 
-/// Finds a process by the file that it wrote its number to.
-struct WithStray(PathBuf);
+/// A place that finds an additional process through its PID file.
+struct WithDetachedProcess(PathBuf);
 
-impl Place for WithStray {
+impl Place for WithDetachedProcess {
     fn spawn(&self, node: NodeId, command: Command) -> io::Result<Child> {
         Here.spawn(node, command)
     }
 
     fn processes(&self, _node: NodeId) -> Vec<u32> {
         let pid = fs::read_to_string(&self.0).ok().and_then(|text| text.trim().parse().ok());
-        // What has ended, though nobody reaped it yet, is in no namespace.
+        // A zombie process is in no namespace.
         pid.filter(|pid: &u32| fs::metadata(format!("/proc/{pid}/ns/net")).is_ok()).into_iter().collect()
     }
 }
 
 #[test]
-fn who_left_the_group_is_killed_with_the_node() {
+fn a_process_that_left_the_group_is_killed_with_the_node() {
     let file = tempfile::NamedTempFile::new().expect("a file");
-    let place = Arc::new(WithStray(file.path().to_owned()));
+    let place = Arc::new(WithDetachedProcess(file.path().to_owned()));
     let script = format!("setsid sh -c 'echo $$ > {}; exec sleep 1000' & wait", file.path().display());
     let f = fixture_at(Arc::clone(&place) as _, &script);
     f.nodes.start(NODE).expect("starting");
     let began = Instant::now();
     while place.processes(NODE).is_empty() {
-        assert!(began.elapsed() < PATIENCE, "it never ran");
+        assert!(began.elapsed() < TIMEOUT, "it never ran");
         std::thread::sleep(Duration::from_millis(1)); // poll
     }
     f.nodes.kill(&[NODE]).expect("killing");
@@ -134,17 +134,17 @@ fn a_kill_from_elsewhere_is_reported() {
 }
 
 #[test]
-fn an_ordered_end_that_fails_is_reported() {
+fn a_failed_graceful_shutdown_is_reported() {
     let mut f = fixture("trap 'echo could not sync; exit 3' TERM; echo ready; while :; do sleep 0.01; done");
     f.nodes.start(NODE).expect("starting");
     until_logged(&f.nodes, "ready");
-    f.nodes.stop_all(PATIENCE).expect("stopping");
+    f.nodes.stop_all(TIMEOUT).expect("stopping");
     let died = died(&mut f.deaths);
     assert!(died.status.contains('3') && died.log_tail.contains("could not sync"), "{died}");
 }
 
 #[test]
-fn who_ignores_the_orderly_end_is_killed() {
+fn a_node_that_ignores_the_stop_signal_is_killed() {
     let f = fixture("trap '' TERM; echo ready; while :; do sleep 0.01; done");
     f.nodes.start(NODE).expect("starting");
     until_logged(&f.nodes, "ready");
@@ -166,8 +166,8 @@ fn a_program_that_does_not_exist_is_named() {
 }
 
 #[test]
-fn an_excuse_is_for_the_process_that_runs_and_no_later_one() {
-    // Each process ends when it finds the file, and takes it away.
+fn permission_to_fail_applies_only_to_the_current_process() {
+    // Each process waits for the file, removes it and exits.
     let gate = tempfile::tempdir().expect("a directory");
     let open = gate.path().join("open");
     let mut f = fixture(&format!("until rm '{}' 2>/dev/null; do sleep 0.01; done; exit 3", open.display()));
@@ -177,7 +177,7 @@ fn an_excuse_is_for_the_process_that_runs_and_no_later_one() {
     std::fs::write(&open, "").expect("the file");
     let began = Instant::now();
     while f.nodes.pid(NODE).is_some() {
-        assert!(began.elapsed() < PATIENCE, "it does not end");
+        assert!(began.elapsed() < TIMEOUT, "it does not end");
         std::thread::sleep(Duration::from_millis(1)); // poll
     }
     let later = f.nodes.start(NODE).expect("starting again");

@@ -1,38 +1,39 @@
-//! What `/proc` says about a process: the state of its threads and the CPU time they used. Evidence for pauses.
+//! Reads the kernel's version and the state of processes from `/proc`. Thread states and CPU time
+//! are the evidence for pauses.
 
 use std::fs;
 use std::io;
 
-/// A look at all threads of a process.
+/// A snapshot of all threads of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Threads {
-    /// How many there are.
+    /// The number of threads.
     pub(crate) count: u64,
-    /// How many of them are stopped (state T).
+    /// The number of stopped threads (state T).
     pub(crate) stopped: u64,
-    /// CPU time that they used, in nanoseconds where the kernel keeps it so finely, else in its ticks.
+    /// Their total CPU time in nanoseconds. Without `schedstat`, the resolution is one clock tick.
     pub(crate) cpu_ns: u64,
 }
 
-/// Looks at a process. Fails when it is gone.
+/// Takes a snapshot of a process's threads. Returns an error if the process no longer exists.
 pub(crate) fn threads(pid: u32) -> io::Result<Threads> {
-    let mut seen = Threads { count: 0, stopped: 0, cpu_ns: 0 };
+    let mut snapshot = Threads { count: 0, stopped: 0, cpu_ns: 0 };
     for entry in fs::read_dir(format!("/proc/{pid}/task"))? {
         let directory = entry?.path();
-        // A thread that ends while we look is not counted.
+        // A thread that exits during the scan is not counted.
         let Ok(stat) = fs::read_to_string(directory.join("stat")) else { continue };
         let Some((state, ticks)) = parse_stat(&stat) else {
             return Err(io::Error::other(format!("{}/stat has an unrecognized format", directory.display())));
         };
-        let fine = fs::read_to_string(directory.join("schedstat")).ok();
-        let fine = fine.and_then(|text| text.split(' ').next()?.parse::<u64>().ok());
-        seen.count += 1;
-        seen.stopped += u64::from(state == 'T');
-        seen.cpu_ns += fine.unwrap_or(ticks * 10_000_000);
+        let precise_ns = fs::read_to_string(directory.join("schedstat")).ok();
+        let precise_ns = precise_ns.and_then(|text| text.split(' ').next()?.parse::<u64>().ok());
+        snapshot.count += 1;
+        snapshot.stopped += u64::from(state == 'T');
+        snapshot.cpu_ns += precise_ns.unwrap_or(ticks * 10_000_000);
     }
-    match seen.count {
+    match snapshot.count {
         0 => Err(io::Error::new(io::ErrorKind::NotFound, format!("process {pid} has no threads left"))),
-        _ => Ok(seen),
+        _ => Ok(snapshot),
     }
 }
 
@@ -53,7 +54,8 @@ pub(crate) fn file_system_type(thread: u32, descriptor: i32) -> Option<String> {
     Some(mount.split_once(" - ")?.1.split(' ').next()?.to_owned())
 }
 
-/// State letter and CPU ticks of a `stat` line. The name in parentheses may hold anything, parentheses included.
+/// Returns the state letter and the CPU ticks of a `stat` line. The process name, which is in
+/// parentheses, may itself contain parentheses.
 fn parse_stat(line: &str) -> Option<(char, u64)> {
     let (_, rest) = line.rsplit_once(')')?;
     let fields: Vec<&str> = rest.split_whitespace().collect();
@@ -68,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_with_parentheses_do_not_mislead() {
+    fn process_names_may_contain_parentheses() {
         let line = "7 (a) R (b) T 1 7 7 0 -1 4 0 0 0 0 5 6 0 0 20 0 1 0 1 1 1";
         assert_eq!(parse_stat(line), Some(('T', 11)));
         assert_eq!(parse_stat("7 (a"), None);

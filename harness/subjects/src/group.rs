@@ -1,4 +1,4 @@
-//! A process that ends, with all that it started, when nobody waits for it any more.
+//! A process group that is killed when its handle is dropped.
 
 use std::io;
 use std::process::{Child, ExitStatus};
@@ -6,16 +6,16 @@ use std::process::{Child, ExitStatus};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
-/// A process group; empty once its leader is reaped.
+/// A handle to a process group. It is empty after the group's leader has been reaped.
 pub(crate) struct Group(Option<Child>);
 
 impl Group {
-    /// That of a child which leads one.
+    /// Wraps a child process that leads its own process group.
     pub(crate) fn of(leader: Child) -> Group {
         Group(Some(leader))
     }
 
-    /// How its leader has ended. That is said once.
+    /// Returns the leader's exit status if it has exited. The status is returned only once.
     pub(crate) fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
         let status = self.0.as_mut().map_or(Ok(None), Child::try_wait)?;
         self.0.take_if(|_| status.is_some());
@@ -26,7 +26,8 @@ impl Group {
 impl Drop for Group {
     fn drop(&mut self) {
         let Some(mut child) = self.0.take() else { return };
-        // As long as it is not reaped, the number of its group is nobody else's. What can't be killed or reaped ends with the sandbox.
+        // The group's ID cannot be reused until the leader is reaped. Any process that survives
+        // ends with the sandbox.
         let _ = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
         let _ = std::thread::Builder::new().spawn(move || child.wait());
     }

@@ -1,4 +1,4 @@
-//! Whether a subject's programs are on this machine, and which version.
+//! Checks whether a subject's programs are installed, and reads their version.
 
 use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
@@ -8,7 +8,7 @@ use hearsay_plan::subject::Client;
 
 use crate::node_command::{command, search_path};
 
-/// What is missing on this machine, with the mend; `None`: nothing.
+/// Returns an error message with a suggested fix if the subject needs a missing program or client.
 pub fn missing(subject: &Subject) -> Option<String> {
     if let Client::BuiltIn(name) = &subject.client
         && let Err(unknown) = crate::clients::built_in(name)
@@ -18,7 +18,7 @@ pub fn missing(subject: &Subject) -> Option<String> {
     let all = [&subject.start].into_iter().chain(&subject.beside).chain(&subject.prepare);
     let all = all.chain(&subject.ready.run).chain(subject.client.program());
     let programs = all.filter_map(|words| words.first());
-    let program = programs.filter(|program| !program.contains('{')).find(|program| !is_there(subject, program))?;
+    let program = programs.filter(|program| !program.contains('{')).find(|program| !is_installed(subject, program))?;
     let name = &subject.name;
     Some(match subject.install.as_str() {
         "" => format!("{name} needs the program `{program}`, which is not installed\nhelp: install it"),
@@ -26,22 +26,22 @@ pub fn missing(subject: &Subject) -> Option<String> {
     })
 }
 
-fn is_there(subject: &Subject, program: &str) -> bool {
-    let runs = |path: &std::path::Path| {
+fn is_installed(subject: &Subject, program: &str) -> bool {
+    let is_executable = |path: &std::path::Path| {
         path.metadata().is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
     };
     if program.contains('/') {
-        return runs(&subject.folder.join(program));
+        return is_executable(&subject.folder.join(program));
     }
-    std::env::split_paths(&search_path()).any(|folder| runs(&folder.join(program)))
+    std::env::split_paths(&search_path()).any(|folder| is_executable(&folder.join(program)))
 }
 
-/// The first line that its version command prints; `None`: it has none, or it says nothing.
+/// Returns the first line of output of the subject's `version` command, if there is any.
 pub fn version(subject: &Subject) -> Option<String> {
     subject.version.first()?;
     let output = command(subject, &subject.version).stdin(Stdio::null()).output().ok()?;
-    let said = [output.stdout, output.stderr].concat();
-    let text = String::from_utf8_lossy(&said);
+    let printed = [output.stdout, output.stderr].concat();
+    let text = String::from_utf8_lossy(&printed);
     let line = text.lines().map(str::trim).find(|line| !line.is_empty())?;
     Some(line.chars().take(200).collect())
 }

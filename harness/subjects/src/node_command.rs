@@ -1,4 +1,4 @@
-//! From a subject's commands to processes.
+//! Builds the process commands for a subject's nodes and helper programs.
 
 use std::ffi::OsString;
 use std::process::Command;
@@ -7,21 +7,22 @@ use hearsay_plan::Subject;
 use hearsay_plan::subject::Place;
 use hearsay_sandbox::process::sidecar_script;
 
-/// A command of a subject, run where its file lies.
-pub(crate) fn command(subject: &Subject, words: &[String]) -> Command {
-    let mut command = Command::new(&words[0]);
-    command.args(&words[1..]).env("PATH", search_path());
+/// Builds a command that runs in the subject's working directory.
+pub(crate) fn command(subject: &Subject, argv: &[String]) -> Command {
+    let mut command = Command::new(&argv[0]);
+    command.args(&argv[1..]).env("PATH", search_path());
     if !subject.folder.as_os_str().is_empty() {
         command.current_dir(&subject.folder);
     }
     command
 }
 
-/// Where programs are looked for. Servers lie in folders that an ordinary user does not search.
+/// Returns `PATH`, extended by the directories of servers that an ordinary user's `PATH` omits.
 pub(crate) fn search_path() -> OsString {
     let mut path = std::env::var_os("PATH").unwrap_or_default();
     path.push(":/usr/local/sbin:/usr/sbin:/sbin");
-    // Debian has several versions side by side, and links to none of their servers.
+    // Debian installs each PostgreSQL version in its own directory and does not link to the
+    // servers.
     for version in std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten() {
         path.push(":");
         path.push(version.path().join("bin"));
@@ -29,8 +30,8 @@ pub(crate) fn search_path() -> OsString {
     path
 }
 
-/// The command that starts a node. Where there is more to do than one process, a shell does it one after the other and becomes the
-/// node's process itself, so that signals meet the node.
+/// Builds the command that starts a node. If the node has setup commands or sidecars, a shell runs
+/// them and then executes the main program, so that signals reach that program directly.
 pub(crate) fn start_command(subject: &Subject, place: &Place<'_>, start: Start) -> Command {
     let (before, main) = match (start, &subject.rejoin) {
         (Start::First, _) => (subject.prepare.as_slice(), &subject.start),
@@ -42,18 +43,19 @@ pub(crate) fn start_command(subject: &Subject, place: &Place<'_>, start: Start) 
     let mut started = if before.is_empty() && subject.beside.is_empty() && !subject.not_root {
         command(subject, &main)
     } else {
-        let line = |words: &[String]| words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ");
+        let line = |argv: &[String]| argv.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ");
         let mut script = String::from("set -e\n");
-        before.iter().for_each(|words| script.push_str(&format!("{}\n", line(&place.command(words)))));
+        before.iter().for_each(|argv| script.push_str(&format!("{}\n", line(&place.command(argv)))));
         for sidecar in &subject.beside {
             let arguments = place.command(sidecar);
             script.push_str(&sidecar_script(&line(&arguments), &quoted(&sidecar_name(&arguments))));
         }
         script.push_str(&format!("exec {}\n", line(&main)));
         let shell = ["sh", "-c", &script].map(str::to_owned);
-        // Of the same user for the files, and of another one for whoever asks who it is: `nobody`, whom every system knows.
-        let other = ["unshare", "--user", "--map-user=65534", "--map-group=65534", "--"].map(str::to_owned);
-        command(subject, &if subject.not_root { [other.as_slice(), &shell].concat() } else { shell.to_vec() })
+        // A nested user namespace makes the process see itself as `nobody` while it still owns its
+        // files.
+        let as_nobody = ["unshare", "--user", "--map-user=65534", "--map-group=65534", "--"].map(str::to_owned);
+        command(subject, &if subject.not_root { [as_nobody.as_slice(), &shell].concat() } else { shell.to_vec() })
     };
     started.envs(subject.environment.iter().map(|(name, value)| (name, place.fill(value))));
     started
@@ -69,18 +71,18 @@ fn sidecar_name(arguments: &[String]) -> String {
     }
 }
 
-/// Which start of a node it is.
+/// The circumstances of a node's start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Start {
-    /// The first.
+    /// The first start.
     First,
-    /// One with the disk that it had.
+    /// A restart with the node's existing data.
     Again,
-    /// One with an empty disk, though it had run before.
+    /// A restart with an empty disk.
     Wiped,
 }
 
-/// As a shell reads it for one word.
+/// Quotes a string as one shell word.
 fn quoted(word: &str) -> String {
     shlex::try_quote(word).map(std::borrow::Cow::into_owned).unwrap_or_default()
 }
