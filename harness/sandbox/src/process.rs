@@ -241,14 +241,12 @@ impl Nodes {
         self.shared.lock().entry(node).and_modify(|slot| slot.lost_power = true);
     }
 
-    /// Returns a message if a power cut may have discarded data that a node had synced with `sync`
-    /// or `syncfs`.
+    /// Returns a message if a node may have been harmed by a `sync` or `syncfs` call that the harness
+    /// did not execute.
     pub(crate) fn ineffective_sync(&self) -> Option<String> {
-        self.shared.lock().iter().filter(|(_, slot)| slot.lost_power).find_map(|(node, slot)| {
-            let reason = slot.host.as_ref()?.sync_problem()?;
-            Some(format!(
-                "a power cut may have discarded data that {node} had synced with `sync` or `syncfs`, because {reason}"
-            ))
+        self.shared.lock().iter().find_map(|(node, slot)| {
+            let reason = slot.host.as_ref()?.sync_problem(slot.lost_power)?;
+            Some(format!("`sync` and `syncfs` may have had no effect on the disk of {node}, because {reason}"))
         })
     }
 

@@ -64,8 +64,11 @@ impl Host {
     }
 
     /// Returns the reason why a `sync` or `syncfs` call of this node may have had no effect.
-    pub(crate) fn sync_problem(&self) -> Option<&str> {
-        self.sync_problem.get().map(String::as_str)
+    ///
+    /// An ignored call matters only if the disk has lost power. An interrupted call always matters,
+    /// because it can return EINTR, which a real disk never does.
+    pub(crate) fn sync_problem(&self, lost_power: bool) -> Option<&str> {
+        self.sync_problem.get().map(String::as_str).filter(|&reason| lost_power || reason == sync_calls::INTERRUPTED)
     }
 
     /// Calls `spawn` in a thread that has the namespaces and the seccomp filter of this machine.
@@ -146,7 +149,7 @@ pub(crate) fn prepare_disk_directory(scratch: &Path) -> io::Result<()> {
 pub(crate) fn probe(sandbox: &Sandbox) -> io::Result<Option<String>> {
     let mut host = Host::new(sandbox, NodeId(1));
     host.run(&DiskPlace::Plain(sandbox.scratch().to_owned()), Command::new("true"), |_| Ok(()))?;
-    Ok(host.sync_problem().map(str::to_owned))
+    Ok(host.sync_problem(true).map(str::to_owned))
 }
 
 /// Makes `source`, including the mounts below it, visible at `target`.

@@ -22,7 +22,7 @@ use crate::disk::Disk;
 use crate::process::DiskPlace;
 use crate::procfs;
 
-const INTERRUPTED: &str = "a signal interrupted one of these calls before Hearsay could complete it";
+pub(super) const INTERRUPTED: &str = "a signal interrupted one of these calls before Hearsay could complete it";
 /// Before this Linux version, `syncfs` only queues the writes of a FUSE file system's dirty pages.
 const KERNEL_WAITS_FOR_WRITEBACK: (u32, u32) = (6, 16);
 
