@@ -88,6 +88,7 @@ impl Cluster {
             command(&subject, &place.command(&subject.start))
         });
         let (nodes, died) = Nodes::new(pipes, factory, members.iter().map(place).collect::<BTreeMap<_, _>>());
+        nodes.isolate(sandbox);
         for &node in members {
             nodes.start(node)?;
         }
