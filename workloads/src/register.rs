@@ -12,6 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Action, GeneratedOperation, Level, OPERATIONS_MAX, stream};
 
+/// The shortest gap between a client's operations that microseconds represent to within 2%.
+const PRECISE_GAP_MIN_US: u64 = 100;
+
 /// Parameters of the register workload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -150,24 +153,27 @@ impl RegisterSpec {
         let mix = Weighted::new(
             [(Kind::Read, read), (Kind::Write, write), (Kind::Delete, delete)].map(|(kind, w)| (kind, u64::from(w))),
         );
-        let gap_us = (u64::from(self.clients) * 1_000_000 / u64::from(self.rate_per_s)).max(2);
-        let mut at_us = when.random_range(0..gap_us);
-        while at_us < load_ms * 1000 {
+        let gap_in = |ticks_per_ms: u64| u64::from(self.clients) * 1_000 * ticks_per_ms / u64::from(self.rate_per_s);
+        // Rounding a short gap to microseconds would distort the rate, so such gaps use nanoseconds.
+        let ticks_per_ms = if gap_in(1_000) < PRECISE_GAP_MIN_US { 1_000_000 } else { 1_000 };
+        let (gap, end) = (gap_in(ticks_per_ms).max(2), load_ms * ticks_per_ms);
+        let mut at = when.random_range(0..gap);
+        // A plan needs an operation, even if the rate is too low for so short a run.
+        if operations.is_empty() && client + 1 == self.clients {
+            at %= end.max(1);
+        }
+        while at < end {
+            let at_ms = at / ticks_per_ms;
             let drawn_node = where_to.random_range(0..nodes);
-            let life = (at_us / 1000).checked_div(self.key_life_ms).unwrap_or(0);
+            let life = at_ms.checked_div(self.key_life_ms).unwrap_or(0);
             let key = key_name(u64::from(keys.draw(&mut which)) + life * u64::from(self.keys));
             let action = match mix.draw(&mut what) {
                 Kind::Read => Action::Read { key },
                 Kind::Write => Action::Write { key, value: 0 },
                 Kind::Delete => Action::Delete { key },
             };
-            operations.push(GeneratedOperation {
-                at_ms: at_us / 1000,
-                client,
-                node: home.unwrap_or(drawn_node),
-                action,
-            });
-            at_us += when.random_range(gap_us / 2..=gap_us + gap_us / 2);
+            operations.push(GeneratedOperation { at_ms, client, node: home.unwrap_or(drawn_node), action });
+            at += when.random_range(gap / 2..=gap + gap / 2);
         }
     }
 
@@ -297,6 +303,22 @@ mod tests {
         assert!((29_000..31_000).contains(&operations.len()), "{} operations", operations.len());
         assert!((share(|action| matches!(action, Action::Read { .. })) - 0.5).abs() < 0.02);
         assert!((share(|action| matches!(action, Action::Delete { .. })) - 0.05).abs() < 0.01);
+    }
+
+    #[test]
+    fn very_high_rates_are_met() {
+        for (clients, rate_per_s) in [(1, 1_000_000), (3, 900_000), (2, 350_000), (1, 10_100), (1, 9_900)] {
+            let count = RegisterSpec { clients, rate_per_s, sticky_clients: 0, ..spec() }.generate(3, 100, 7).len();
+            let ratio = count as f64 / f64::from(rate_per_s / 10);
+            assert!((0.95..1.05).contains(&ratio), "{count} operations at {rate_per_s}/s");
+        }
+    }
+
+    #[test]
+    fn a_very_low_rate_still_gives_an_operation() {
+        for seed in 0..20 {
+            assert!(!RegisterSpec { rate_per_s: 1, ..spec() }.generate(3, 5, seed).is_empty(), "seed {seed}");
+        }
     }
 
     #[test]
