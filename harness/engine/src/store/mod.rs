@@ -35,6 +35,11 @@ pub use case::{needs_recording, recording_of};
 pub use jsonl::JsonLines;
 pub use packed::{open_lines, plain_or_packed};
 
+/// The name of the symbolic link to the newest run.
+const LATEST: &str = "latest";
+/// The directory of a campaign that is named like the link. No campaign name has an underscore.
+const LATEST_CAMPAIGN: &str = "latest_campaign";
+
 /// Why the store could not be used.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
@@ -84,6 +89,8 @@ impl RunDirectory {
     /// # Errors
     /// The store can't be written.
     pub fn create(store: &Path, campaign: &str, time: &str, seed: u64) -> Result<RunDirectory, StoreError> {
+        let campaign = if campaign == LATEST { LATEST_CAMPAIGN } else { campaign };
+        free_latest(store)?;
         let parent = store.join(campaign);
         fs::create_dir_all(&parent).map_err(failed("can't create", &parent))?;
         let mut name = format!("{time}-{seed}");
@@ -209,8 +216,18 @@ pub fn write_json<T: Serialize>(path: &Path, value: &T) -> Result<(), StoreError
     write_whole(path, &text)
 }
 
+/// Renames a directory that occupies the name of the link. Earlier releases created such a
+/// directory for a campaign named `latest`.
+fn free_latest(store: &Path) -> Result<(), StoreError> {
+    let latest = store.join(LATEST);
+    if !latest.symlink_metadata().is_ok_and(|metadata| metadata.is_dir()) {
+        return Ok(());
+    }
+    fs::rename(&latest, store.join(LATEST_CAMPAIGN)).map_err(failed("can't rename", &latest))
+}
+
 fn point_latest(store: &Path, target: &Path) -> Result<(), StoreError> {
-    let latest = store.join("latest");
+    let latest = store.join(LATEST);
     // By renaming, so that `latest` always points somewhere.
     let next = store.join(format!(".latest-{}", std::process::id()));
     let _ = fs::remove_file(&next);
@@ -238,6 +255,17 @@ mod tests {
         second.remove_data().unwrap();
         second.remove_data().unwrap();
         assert!(!second.data().exists());
+    }
+
+    #[test]
+    fn a_campaign_named_latest_does_not_collide_with_the_link() {
+        let store = tempfile::tempdir().unwrap();
+        fs::create_dir_all(store.path().join("latest/earlier-run")).unwrap();
+        for campaign in ["latest", "other", "latest"] {
+            let run = RunDirectory::create(store.path(), campaign, "20260102T030405", 7).unwrap();
+            assert_eq!(store.path().join("latest").canonicalize().unwrap(), run.path().canonicalize().unwrap());
+        }
+        assert_eq!(fs::read_dir(store.path().join(LATEST_CAMPAIGN)).unwrap().count(), 3);
     }
 
     #[test]
