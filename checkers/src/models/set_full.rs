@@ -8,6 +8,8 @@
 //! ([`crate::DataOptions::set_full_unexpected`] says otherwise). Stale elements break it only where the set is expected to be
 //! linearizable ([`crate::DataOptions::set_linearizable`]). No stable element and nothing broken: unknown.
 //!
+//! The verdict is also unknown if every read after the last acknowledged add failed.
+//!
 //! An element that is read although all its adds failed is *revived*, which violates the model.
 
 use std::collections::BTreeMap;
@@ -246,6 +248,13 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
             counted(states.len() as u64, "add")
         );
         return verdict.unknown(Reason::NothingToJudge, reason);
+    }
+    let last_add = operations.iter().filter(|add| is_add(add) && add.is_ok()).filter_map(|add| add.ended).max();
+    let final_reads = || operations.iter().filter(|read| is_read(read.f()) && Some(read.began) > last_add);
+    let is_unread = |state: &Element<'_, '_>| state.known.is_some() && state.last_present.is_none();
+    if final_reads().next().is_some() && !final_reads().any(|read| read.is_ok()) && states.iter().any(is_unread) {
+        let reason = "No read succeeded after the last add, so it is unknown whether the last elements were lost.";
+        return verdict.unknown(Reason::NotObserved, reason);
     }
     let latency = |name: &str| verdict.evidence.get(name).copied().unwrap_or_default();
     let latencies = match (latency("stable_latency_p50_ms"), latency("stable_latency_max_ms")) {
