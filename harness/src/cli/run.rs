@@ -98,6 +98,9 @@ fn load(args: &RunArgs, is_first: bool) -> Result<Plan, String> {
     }
     let name = args.campaign.as_deref().expect("clap requires a campaign or a plan");
     let campaign = campaign::load(name).map_err(|error| error.to_string())?;
+    if is_first && args.end_with.is_none() {
+        campaign.warnings.iter().for_each(|warning| warn(warning));
+    }
     // Once, of all the processes of a run. Those that ship are about one thing each.
     let is_own = hearsay_workloads::campaign(name).is_none();
     if is_own && is_first && args.end_with.is_none() && verbosity() != Verbosity::Quiet {

@@ -17,6 +17,7 @@ mod endpoints;
 mod group;
 mod http;
 mod installed;
+mod leader;
 mod maelstrom;
 mod node_command;
 mod operator;

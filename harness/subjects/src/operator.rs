@@ -12,14 +12,17 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use hearsay_core::NodeId;
 use hearsay_plan::Subject;
-use hearsay_plan::subject::Place;
+use hearsay_plan::subject::{LeaderQuery, Place};
 use hearsay_sandbox::Operator;
-use hearsay_workloads::WorkloadSpec;
+use hearsay_workloads::{Level, WorkloadSpec};
 use serde_json::Value;
+use tokio::io::AsyncReadExt;
+use tokio::net::unix::pipe;
 
 use crate::clients::Clients;
 use crate::group::Group;
 use crate::http::Http;
+use crate::leader;
 use crate::node_command::command;
 use crate::{Answer, Endpoints, Request};
 
@@ -29,6 +32,10 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 const START_WITHIN: Duration = Duration::from_secs(5);
 /// Longest wait for a node that is asked whether it leads: a fault waits for it.
 const LEADER_WITHIN: Duration = Duration::from_millis(200);
+/// The timeout of a subject's `leader` query, which may have to start a process.
+const LEADER_QUERY_TIMEOUT: Duration = Duration::from_secs(3);
+/// The number of bytes of a `leader` command's output that are read.
+const LEADER_OUTPUT_MAX: usize = 4_096;
 /// Longest time of a command by which a node leaves.
 const LEAVE_WITHIN: Duration = Duration::from_secs(60);
 /// Nobody writes it.
@@ -70,6 +77,9 @@ impl Operator for SubjectOperator {
     }
 
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
+        if let Some(query) = &self.places.subject.leader {
+            return leader::elect(&self.places.members, move |node| self.leader_seen_by(node, query)).boxed();
+        }
         let asked = self.endpoints.all().map(move |(node, _)| async move {
             let term = tokio::time::timeout(LEADER_WITHIN, (self.clients)().leads(node)).await.ok()??;
             Some((term, node))
@@ -81,7 +91,7 @@ impl Operator for SubjectOperator {
         let commands = &self.places.subject.leave;
         let all = async move {
             for words in commands {
-                self.run(node, words, LEAVE_WITHIN).await?;
+                self.run(node, words, LEAVE_WITHIN, Stdio::null()).await?;
             }
             Ok(())
         };
@@ -100,7 +110,7 @@ impl SubjectOperator {
             within(ANSWER_WITHIN, self.get(node, &place.fill(url), ready.status)).await??;
         }
         if let Some(words) = &ready.run {
-            self.run(node, words, START_WITHIN + ANSWER_WITHIN).await?;
+            self.run(node, words, START_WITHIN + ANSWER_WITHIN, Stdio::null()).await?;
         }
         Ok(())
     }
@@ -128,6 +138,24 @@ impl SubjectOperator {
         Some(values)
     }
 
+    /// Asks one node which node is the leader, and returns the text of its answer.
+    async fn leader_seen_by(&self, node: NodeId, query: &LeaderQuery) -> Option<String> {
+        if let LeaderQuery::Command(command) = query {
+            let (reader, writer) = std::io::pipe().ok()?;
+            let mut reader = pipe::Receiver::from_owned_fd(reader.into()).ok()?;
+            self.run(node, command, LEADER_QUERY_TIMEOUT, writer.into()).await.ok()?;
+            let mut output = Vec::with_capacity(LEADER_OUTPUT_MAX);
+            within(LEADER_WITHIN, reader.read_buf(&mut output)).await.ok()?.ok()?;
+            return Some(String::from_utf8_lossy(&output).into_owned());
+        }
+        let request =
+            Request { f: "leader", data: "cluster", key: String::new(), value: Value::Null, level: Level::One };
+        match within(LEADER_QUERY_TIMEOUT, (self.clients)().ask(node, &request)).await {
+            Ok(Answer::Ok(leader)) => Some(leader.to_string()),
+            _ => None,
+        }
+    }
+
     async fn get(&self, node: NodeId, url: &str, wanted: Option<u16>) -> Result<(), String> {
         let rest = url.trim_start_matches("http://");
         let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
@@ -148,13 +176,13 @@ impl SubjectOperator {
     }
 
     /// Runs a command about a node to its end.
-    async fn run(&self, node: NodeId, words: &[String], within: Duration) -> Result<(), String> {
+    async fn run(&self, node: NodeId, words: &[String], within: Duration, stdout: Stdio) -> Result<(), String> {
         let failed = |error: std::io::Error| format!("cannot run `{}`: {error}", words[0]);
         let (subject, place) = (&self.places.subject, self.places.of(node));
         let log = File::options().create(true).append(true).open(&self.log).map_err(failed)?;
         let mut command = command(subject, &place.command(words));
         command.envs(subject.environment.iter().map(|(name, value)| (name, place.fill(value))));
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).process_group(0);
+        command.stdin(Stdio::null()).stdout(stdout).stderr(log).process_group(0);
         let mut process = Group::of(self.endpoints.spawn(command).map_err(failed)?);
         let began = Instant::now();
         while began.elapsed() < within {

@@ -64,7 +64,8 @@ pub(super) const PHASES_KEYS: &[KeySpec] = &[
         "How long the workload runs while faults are injected. Required if the campaign has `faults`."),
     key!("healed", Shape::duration_from(0), default "0s", "How long the workload runs after all faults are healed."),
     key!("converge_within", Shape::duration_from(0), default "30s",
-        "The maximum time to wait for the replicas to converge after the workload ends."),
+        "The maximum time to wait for the replicas to converge after the workload ends. For a subject, the final \
+         reads are repeated until they succeed and show all acknowledged data, or until this time has passed."),
 ];
 
 /// `faults`.
@@ -82,7 +83,7 @@ pub(super) const FAULTS_KEYS: &[KeySpec] = &[
     key!("spares", Shape::Integer(0, SPARES_MAX), default "0",
         "The number of extra nodes that are not members at the start. Each `join` and `replace` fault uses one."),
     key!("target", Shape::Word(&["any", "leader"]), default "any",
-        "The node that single-node faults affect. `leader` requires a subject whose client can identify the leader."),
+        "The node that single-node faults affect. `leader` requires a subject with a built-in client or a `leader` key."),
     key!(
         "kinds",
         Shape::List(&Shape::Choice(FAULT_SPECS)),

@@ -4,6 +4,7 @@
 //! A campaign is not a plan: it says what *may* happen. [`crate::make_plan`] draws from it what *will*.
 
 mod expected;
+mod ineffective;
 mod keys;
 mod load;
 mod parse;

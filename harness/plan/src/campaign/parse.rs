@@ -8,6 +8,7 @@ use hearsay_core::{ClusterConfig, Conflict, Detection, Hints, NodeId, ReadRepair
 use hearsay_workloads::{Expectation, OPERATIONS_MAX, RESTARTS, WorkloadSpec};
 
 use super::expected::expected;
+use super::ineffective::{audit, refuse_node_keys};
 use super::keys::cluster::{CLUSTER_KEYS, YEAR_MS};
 use super::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
 use super::parse_faults::read_faults;
@@ -37,7 +38,13 @@ pub fn parse(file: &str, text: &str) -> Result<Campaign, Mistakes> {
 pub(super) fn parse_in(file: &str, text: &str, folder: &Path) -> Result<Campaign, Mistakes> {
     let mut reader = Reader::default();
     let campaign = match Node::parse(text) {
-        Ok(root) => read_campaign(&root, folder, &mut reader),
+        Ok(root) => read_campaign(&root, folder, &mut reader).map(|mut campaign| {
+            if reader.mistakes.is_empty() {
+                let format = |warning| Mistakes::new(file, text, vec![warning]).to_string();
+                campaign.warnings = audit(&root, &campaign, &mut reader).into_iter().map(format).collect();
+            }
+            campaign
+        }),
         Err(mistake) => {
             reader.note(mistake);
             None
@@ -56,6 +63,13 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
         Some(node) => reader.text(node, "about", "a string").map(str::to_owned),
         None => Some(String::new()),
     };
+    if fields.get("subject").is_some() {
+        let errors_before = reader.mistakes.len();
+        refuse_node_keys(root, reader);
+        if reader.mistakes.len() > errors_before {
+            return None;
+        }
+    }
     let mut subject = fields.get("subject").map(|node| read_subject(node, folder, reader));
     let cluster = match &mut subject {
         Some(subject) => read_subject_cluster(&fields, subject.as_mut(), reader),
@@ -138,6 +152,7 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
         expect: expect?,
         limits: limits?,
         by_promise,
+        warnings: Vec::new(),
     })
 }
 

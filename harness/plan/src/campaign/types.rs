@@ -35,6 +35,8 @@ pub struct Campaign {
     pub limits: BTreeMap<String, (u64, u64)>,
     /// The file says nothing of it: what the cluster promises under these faults is expected ([`crate::promises`]).
     pub by_promise: bool,
+    /// A formatted warning for each key that has no effect.
+    pub warnings: Vec<String>,
 }
 
 impl Campaign {

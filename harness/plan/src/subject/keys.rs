@@ -45,6 +45,10 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         required,
         "The client: the name of a built-in client, `maelstrom`, or a map with either `program` or `maelstrom`."
     ),
+    key!("leader", Shape::Either(&[Shape::Word(&["client"]), COMMAND]), unset "a built-in client asks its server",
+        "How to find the leader for `target: leader`. A command runs once per node on the clients' network, and \
+         prints the name or address of the leader as that node sees it. With `client`, the client program answers \
+         `leader` requests."),
     key!("promises", Shape::Dictionary("workload", &Shape::Text("checker")), default "{}",
         "The system's guarantee for each workload, such as `{register: linearizable}`. A campaign without `expect` \
          requires it to hold."),

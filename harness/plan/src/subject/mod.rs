@@ -8,6 +8,7 @@
 
 mod client;
 mod keys;
+mod leader;
 mod load;
 mod maelstrom;
 mod place;
@@ -22,6 +23,7 @@ use serde::{Deserialize, Serialize};
 
 pub use client::Client;
 pub use keys::SUBJECT_KEYS;
+pub use leader::LeaderQuery;
 pub use load::{SubjectError, load};
 pub use maelstrom::{LatencyDistribution, MaelstromNetwork, Topology};
 pub use place::{PLACEHOLDERS, Place};
@@ -75,6 +77,9 @@ pub struct Subject {
     pub ready: Ready,
     /// Who speaks to it.
     pub client: Client,
+    /// The way to find the leader. Without it, only a built-in client can find the leader.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<LeaderQuery>,
     /// What each kind of data is promised to be, such as `register: linearizable`: expected where the campaign says nothing else.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub promises: BTreeMap<String, String>,
@@ -152,6 +157,7 @@ impl Subject {
             .chain(self.environment.values().map(named("environment")))
             .chain(std::iter::once(&self.member).map(named("member")))
             .chain(ready.map(named("ready")))
+            .chain(self.leader.iter().filter_map(LeaderQuery::command).flatten().map(named("leader")))
             .chain(self.client.program().into_iter().flatten().map(named("client")))
     }
 
@@ -177,6 +183,11 @@ impl Subject {
         let commands = commands.chain(rejoin.map(|command| ("rejoin", command)));
         let commands = commands.chain(self.ready.run.iter().map(|command| ("ready", command)));
         let commands = commands.chain(self.client.program().map(|command| ("client", command)));
+        let commands = commands.chain(self.leader.iter().filter_map(|query| Some(("leader", query.command()?))));
+        if self.leader == Some(LeaderQuery::Client) && self.client.program().is_none() {
+            problems
+                .push("`leader: client` needs a client program\nhelp: remove `leader`, or give a command".to_owned());
+        }
         problems.extend(self.ready.problem());
         for (key, _) in commands.filter(|(_, command)| command.first().is_none_or(String::is_empty)) {
             problems.push(format!("`{key}` has an empty command\nhelp: give a list of the program and its arguments"));

@@ -1,0 +1,254 @@
+//! Finds the keys of a campaign that would have no effect on its system.
+//!
+//! Such a key is an error. It is only a warning if released campaigns use it, or if the campaign
+//! runs on Hearsay's own node, so that those campaigns keep working.
+
+use hearsay_faults::reading::{Mistake, Node, Place, Reader, Value};
+use hearsay_workloads::{DataSpec, DataType, Level, MaelstromWorkload, WorkloadSpec, stream};
+
+use super::types::Campaign;
+use crate::subject::{Client, Subject};
+
+/// The keys under `swarm` that configure Hearsay's own node or need its guarantees.
+const NODE_SWARM_KEYS: [&str; 13] = [
+    "replication",
+    "vnodes",
+    "read_repair",
+    "merkle_interval",
+    "merkle_depth",
+    "read_level",
+    "write_level",
+    "hints",
+    "hints_bytes",
+    "sloppy",
+    "value_bytes",
+    "tombstone_grace",
+    "requests_max",
+];
+
+/// The workloads that each built-in client supports.
+const BUILT_IN_WORKLOADS: [(&str, &[&str]); 6] = [
+    ("etcd", &["register", "cas", "list-append", "bank", "lock", "watch", "revision"]),
+    ("nats", &["set"]),
+    ("postgres", GENERAL_WORKLOADS),
+    ("redis", GENERAL_WORKLOADS),
+    ("redis-sentinel", GENERAL_WORKLOADS),
+    ("zookeeper", &["register", "cas", "set", "lock"]),
+];
+const GENERAL_WORKLOADS: &[&str] = &["register", "cas", "set", "counter", "list-append", "bank", "queue", "lock"];
+
+/// The number of faults to sample from each variant, to see whether it ever has a single target.
+const TARGET_SAMPLES: u64 = 32;
+
+/// Reports the keys that no subject supports.
+///
+/// This check runs on the raw file, because the parsers of these keys would suggest settings of
+/// Hearsay's own node.
+pub(super) fn refuse_node_keys(root: &Node, reader: &mut Reader) {
+    let workload = ["value_bytes", "read_primaries", "write_primaries"].map(|key| vec!["workload", "*", key]);
+    let swarm = NODE_SWARM_KEYS.map(|key| vec!["swarm", key]);
+    for path in workload.iter().chain(&swarm) {
+        if let Some((place, _)) = find(root, path) {
+            let key = path[path.len() - 1];
+            let message = format!("`{key}` has no effect on a subject; it applies only to Hearsay's own node");
+            reader.note(Mistake::new(place, message).mend(format!("remove `{key}`")));
+        }
+    }
+}
+
+/// Reports the keys that have no effect in an otherwise valid campaign. Errors go to `reader`, and
+/// warnings are returned.
+pub(super) fn audit(root: &Node, campaign: &Campaign, reader: &mut Reader) -> Vec<Mistake> {
+    let mut audit = Audit { root, campaign, errors: Vec::new(), warnings: Vec::new() };
+    audit.any_system();
+    if let Some(subject) = &campaign.subject {
+        audit.workload(subject);
+        audit.levels(subject);
+        audit.faults(subject);
+        audit.maelstrom_subject(subject);
+    }
+    audit.errors.into_iter().for_each(|error| reader.note(error));
+    audit.warnings
+}
+
+/// Returns the position and the value of a nested key. `*` matches any key.
+fn find<'a>(node: &'a Node, path: &[&str]) -> Option<(Place, &'a Node)> {
+    let (Value::Map(entries), [name, rest @ ..]) = (&node.value, path) else { return None };
+    let (key, value) = entries.iter().find(|(key, _)| *name == "*" || key.name == *name)?;
+    if rest.is_empty() { Some((key.place, value)) } else { find(value, rest) }
+}
+
+fn built_in_client(subject: &Subject) -> Option<&str> {
+    match &subject.client {
+        Client::BuiltIn(name) => Some(name),
+        Client::Maelstrom(_) | Client::Program { .. } => None,
+    }
+}
+
+struct Audit<'a> {
+    root: &'a Node,
+    campaign: &'a Campaign,
+    errors: Vec<Mistake>,
+    warnings: Vec<Mistake>,
+}
+
+impl Audit<'_> {
+    fn diagnostic(&self, path: &[&str], message: &str, help: &str) -> Option<Mistake> {
+        find(self.root, path).map(|(place, _)| Mistake::new(place, message).mend(help))
+    }
+
+    /// Records an error if the file has the key at `path`.
+    fn refuse(&mut self, path: &[&str], message: &str, help: &str) {
+        self.errors.extend(self.diagnostic(path, message, help));
+    }
+
+    /// Records a warning if the file has this workload key.
+    fn warn(&mut self, key: &str, reason: &str) {
+        let (message, help) = (format!("`{key}` has no effect, because {reason}"), format!("remove `{key}`"));
+        self.warnings.extend(self.diagnostic(&["workload", "*", key], &message, &help));
+    }
+
+    fn any_system(&mut self) {
+        let load = self.campaign.workload.load();
+        if load.hot.is_some() {
+            self.warn("key_choice", "`hot` determines the distribution of the keys");
+        }
+        if self.campaign.faults.is_none() && self.campaign.workload.name() != "maelstrom" {
+            self.warn("success_in_faults", "the campaign has no faults");
+        }
+    }
+
+    fn workload(&mut self, subject: &Subject) {
+        let workload = &self.campaign.workload;
+        let supported = BUILT_IN_WORKLOADS.iter().find(|(client, _)| built_in_client(subject) == Some(client));
+        if let Some((client, supported)) = supported.filter(|(_, supported)| !supported.contains(&workload.name())) {
+            let message = format!("the `{client}` client does not support the `{}` workload", workload.name());
+            let help = format!("use one of {}, or write a client program", supported.join(", "));
+            self.refuse(&["workload", "*"], &message, &help);
+        }
+        for operation in ["update", "remove"] {
+            let path = ["workload", "*", "mix", operation];
+            if find(self.root, &path).is_some_and(|(_, weight)| !matches!(weight.value, Value::Integer(0))) {
+                let message = format!("the clients of a subject have no `{operation}` operation");
+                self.refuse(&path, &message, "use only `read` and `add` in `mix`");
+            }
+        }
+        if !self.campaign.expect.contains_key("availability") {
+            let message = "`success_in_faults` has no effect, because the `availability` checker does not run";
+            self.refuse(&["workload", "*", "success_in_faults"], message, "add `availability: holds` to `expect`");
+        }
+        if let WorkloadSpec::Data(DataSpec { data: DataType::Maelstrom(spec), .. }) = workload
+            && !matches!(spec.workload, MaelstromWorkload::TxnListAppend | MaelstromWorkload::TxnRwRegister)
+        {
+            self.warn("txn_length", "this workload has no transactions");
+        }
+    }
+
+    fn levels(&mut self, subject: &Subject) {
+        let workload = &self.campaign.workload;
+        for (key, level) in [("read_level", workload.read_level()), ("write_level", workload.write_level())] {
+            let has_local_reads = key == "read_level" && matches!(workload.name(), "register" | "cas" | "revision");
+            match built_in_client(subject) {
+                Some("etcd") if has_local_reads && matches!(level, Level::One | Level::Quorum) => {}
+                Some("etcd") if has_local_reads => self.warn(key, "etcd has only the levels `one` and `quorum`"),
+                Some(client) => self.warn(key, &format!("the `{client}` client has no levels for these operations")),
+                None if subject.maelstrom().is_some() && level != Level::One => {
+                    self.warn(key, "Maelstrom's protocol has no levels");
+                }
+                // A client program receives the level with each request.
+                None => {}
+            }
+        }
+    }
+
+    fn faults(&mut self, subject: &Subject) {
+        let Some(schedule) = &self.campaign.faults else { return };
+        if schedule.spares > 0 {
+            self.refuse(&["faults", "spares"], "a subject cannot have spare nodes", "remove `spares`");
+        }
+        if !schedule.at_leader {
+            return;
+        }
+        let path = ["faults", "target"];
+        let has_single_target = schedule.kinds.iter().flat_map(|kind| &kind.variants).any(|variant| {
+            let sample = |index| variant.draw(self.campaign.nodes(), &mut stream(0, "fault-sample", index));
+            (0..TARGET_SAMPLES).any(|index| sample(index).only_node().is_some())
+        });
+        if subject.leader.is_none() && built_in_client(subject).is_none() {
+            let message =
+                format!("`target: leader` needs a subject that can name its leader, but {} cannot", subject.name);
+            self.refuse(&path, &message, "add a `leader` key to the subject file, or remove `target`");
+        } else if !has_single_target {
+            let message = "`target: leader` has no effect, because none of the faults affects a single node";
+            self.refuse(&path, message, "add a fault such as `crash: {nodes: one, for: 1s}`, or remove `target`");
+        }
+    }
+
+    /// Refuses the keys of a subject file that the runner of Maelstrom nodes does not use.
+    fn maelstrom_subject(&mut self, subject: &Subject) {
+        let keys = [
+            ("sidecars", !subject.beside.is_empty()),
+            ("prepare", !subject.prepare.is_empty()),
+            ("leave", !subject.leave.is_empty()),
+            ("rejoin", subject.rejoin.is_some()),
+            ("files", !subject.files.is_empty()),
+            ("environment", !subject.environment.is_empty()),
+            ("ready", subject.ready != Default::default()),
+            ("stop_signal", subject.stop_signal.is_some()),
+            ("leader", subject.leader.is_some()),
+        ];
+        for (key, _) in keys.iter().filter(|(_, is_set)| *is_set && subject.maelstrom().is_some()) {
+            let message = format!("the subject's key `{key}` has no effect on nodes that use Maelstrom's protocol");
+            self.refuse(&["subject"], &message, &format!("remove `{key}` from the subject file"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::campaign::{Campaign, parse};
+
+    fn campaign(subject: &str, workload: &str, rest: &str) -> Result<Campaign, String> {
+        let text = format!("campaign: c\n{subject}\nworkload: {{{workload}}}\nphases: {{faults: 9s}}\n{rest}\n");
+        let faults =
+            if rest.contains("faults:") { "" } else { "faults: {between: 1s, kinds: [crash: {nodes: one, for: 1s}]}" };
+        parse("c.yaml", &(text + faults).replace("LOAD", "keys: 3, clients: 2, rate: 10"))
+            .map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn keys_without_effect_on_a_subject_are_errors() {
+        let all = "faults: {between: 1s, target: leader, kinds: [crash: {nodes: all, for: 1s}]}";
+        let spares = "faults: {between: 1s, spares: 1, kinds: [crash: {nodes: one, for: 1s}]}";
+        for (subject, workload, rest, error) in [
+            ("etcd", "register: {LOAD, value_bytes: 100}", "", "`value_bytes` has no effect on a subject"),
+            ("etcd", "register: {LOAD, read_primaries: one}", "", "`read_primaries` has no effect on a subject"),
+            ("etcd", "register: {LOAD, success_in_faults: 50%}", "", "add `availability: holds`"),
+            ("etcd", "register: {LOAD}", "swarm: {vnodes: [1, 4]}", "`vnodes` has no effect on a subject"),
+            ("etcd", "register: {LOAD}", all, "none of the faults affects a single node"),
+            ("etcd", "register: {LOAD}", spares, "cannot have spare nodes"),
+            ("etcd", "set: {LOAD}", "expect: {set: holds}", "does not support the `set` workload"),
+            ("redis", "set: {LOAD, mix: {add: 1, update: 1}}", "expect: {set: holds}", "no `update` operation"),
+        ] {
+            let found = campaign(&format!("subject: {subject}"), workload, rest).unwrap_err();
+            assert!(found.contains(error), "{workload} {rest}: {found}");
+        }
+    }
+
+    #[test]
+    fn keys_that_released_campaigns_use_are_warnings() {
+        let warnings = |system, workload| campaign(system, workload, "").unwrap().warnings.join("\n");
+        assert_eq!(warnings("subject: etcd", "register: {LOAD, read_level: one}"), "");
+        let level = warnings("subject: etcd", "register: {LOAD, write_level: one}");
+        assert!(level.starts_with("c.yaml:3:") && level.contains("`write_level` has no effect"), "{level}");
+        let hot = warnings("cluster: {nodes: 3}", "register: {LOAD, key_choice: zipf, hot: {keys: 1, share: 50}}");
+        assert!(hot.contains("`key_choice` has no effect"), "{hot}");
+    }
+
+    #[test]
+    fn shipped_campaigns_have_no_warnings() {
+        for (name, text) in hearsay_workloads::campaigns() {
+            assert_eq!(parse(name, text).unwrap().warnings, [""; 0]);
+        }
+    }
+}
