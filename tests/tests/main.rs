@@ -22,5 +22,6 @@ mod report_page;
 mod simulate;
 #[path = "../soak.rs"]
 mod soak;
+mod subject_verdicts;
 mod subjects;
 mod wording;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use hearsay_checkers::{
-    AvailabilityBounds, Case, CheckOptions, Operation, Outcome as OperationOutcome, UnknownChecker, judge,
+    AvailabilityBounds, Case, CheckOptions, Judgement, Operation, Outcome as OperationOutcome, UnknownChecker, judge,
 };
 use hearsay_core::Conflict;
 use hearsay_workloads::{DataKind, Expectation, RESTARTS};
@@ -14,9 +14,11 @@ use crate::store::{RunDirectory, load_case, open_lines, plain_or_packed};
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::Plan;
 
+use super::final_reads::require_final_reads;
 use super::limits::judge_limits;
 use super::metrics::{sampled_counters, sampled_marks};
 use super::restarts::judge_restarts;
+use super::unexercised::unexercised_operations;
 use super::{RunOutcome, tombstones_collected};
 
 /// The verdicts of these checkers against what is expected of them; `options` by the name of the checker. Left out: `judge_restarts`.
@@ -31,6 +33,7 @@ pub fn judge_case(
     let mut judged = Vec::new();
     for (name, &expectation) in expect.iter().filter(|(name, _)| *name != RESTARTS) {
         for verdict in judge(case, &[name], &options(name))? {
+            let verdict = require_final_reads(case, verdict);
             let outcome = required_outcome(expectation, &verdict);
             judged.push(JudgedVerdict { expectation, outcome, verdict });
         }
@@ -109,7 +112,8 @@ pub fn judged_report(
         Some(Ok(case)) => {
             operations = operations_of_case(case, &run_outcome.phases);
             let is_ok = |operation: &Operation| operation.outcome == OperationOutcome::Ok;
-            if !case.history.operations.iter().any(is_ok) && operations.iter().all(|phase| phase.ok == 0) {
+            let has_success = case.history.operations.iter().any(is_ok) || operations.iter().any(|phase| phase.ok > 0);
+            if !has_success {
                 let message = "no operation succeeded, so there is nothing to check".to_owned();
                 problems.push(Problem { kind: ProblemKind::NothingRan, message });
             }
@@ -117,6 +121,13 @@ pub fn judged_report(
             match judge_case(case, &plan.expect, |checker| options_of(plan, ended, checker)) {
                 Ok(judged) => verdicts = judged,
                 Err(error) => problems.push(Problem { kind: ProblemKind::Harness, message: error.to_string() }),
+            }
+            // A counterexample is valid however many other operations failed.
+            let is_violated = |judged: &JudgedVerdict| {
+                judged.expectation != Expectation::Any && judged.verdict.judgement == Judgement::Violated
+            };
+            if has_success && !verdicts.iter().chain(&restarts).any(is_violated) {
+                problems.extend(unexercised_operations(case));
             }
         }
         Some(Err(message)) => problems.push(Problem { kind: ProblemKind::Harness, message: message.clone() }),

@@ -29,6 +29,7 @@ mod run;
 pub mod settled;
 pub mod store;
 pub mod timeline;
+mod unexercised;
 
 pub use cluster_probe::ClusterProbe;
 pub use environment::{Environment, unless_ended};

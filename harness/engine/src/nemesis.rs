@@ -28,7 +28,8 @@ use super::cluster_probe::{ClusterProbe, Proof};
 use super::environment::{Environment, unless_ended};
 use super::non_members::left_before;
 use super::timeline::{FaultStep, targets, timeline};
-use crate::report::FaultReport;
+use crate::RunOutcome;
+use crate::report::{FaultReport, ProblemKind};
 use hearsay_faults::{ActiveFaults, Done, Endpoint, Evidence, Fault, Requirements, RingChange, Step};
 use hearsay_plan::{Plan, PlannedFault};
 
@@ -69,6 +70,9 @@ pub(super) struct Nemesis<'a> {
     faults_end: u64,
     /// Whether faults that take one node take the one that leads.
     at_leader: bool,
+    has_found_leader: bool,
+    /// The ids of the faults for which no leader was available.
+    leader_misses: Vec<&'a str>,
     /// Whether nodes share no range, and so speak only when a client asks.
     is_unreplicated: bool,
     /// Partitions of such nodes that were in force and met no packet.
@@ -92,6 +96,8 @@ impl<'a> Nemesis<'a> {
             faults: &plan.faults,
             faults_end: plan.phases.faults_until_ms() * MILLISECOND,
             at_leader: plan.at_leader,
+            has_found_leader: false,
+            leader_misses: Vec::new(),
             is_unreplicated: plan.cluster.replication == 1 && environment.primitives().nodes_tell(),
             unmet: Vec::new(),
             aimed: BTreeMap::new(),
@@ -202,7 +208,7 @@ impl<'a> Nemesis<'a> {
 
     async fn inject(&mut self, index: usize) -> Done<()> {
         let planned = &self.faults[index];
-        if let Some(fault) = self.aimed_at_leader(&planned.fault).await {
+        if let Some(fault) = self.aimed_at_leader(planned).await {
             self.aimed.insert(index, fault);
         }
         let (id, fault) = (&planned.id, &self.fault(index).clone());
@@ -253,17 +259,36 @@ impl<'a> Nemesis<'a> {
         self.aimed.get(&index).unwrap_or(&self.faults[index].fault)
     }
 
-    /// The same fault, of the node that leads; `None`: it is planned so, takes several nodes, or nobody knows who leads.
-    async fn aimed_at_leader(&self, fault: &Fault) -> Option<Fault> {
-        let node = fault.only_node().filter(|_| self.at_leader)?;
-        let leader = self.environment.primitives().leader().await.filter(|leader| *leader != node)?;
-        // Another fault may have it already.
-        if self.probe.active().absent.contains(&leader) {
+    /// Returns a copy of a single-node fault that targets the leader. Returns `None` if the planned
+    /// fault is to be used.
+    async fn aimed_at_leader(&mut self, planned: &'a PlannedFault) -> Option<Fault> {
+        let node = planned.fault.only_node().filter(|_| self.at_leader)?;
+        let leader = self.environment.primitives().leader().await;
+        self.has_found_leader |= leader.is_some();
+        // Another fault may already have taken the leader out of service.
+        let Some(leader) = leader.filter(|leader| *leader == node || !self.probe.active().absent.contains(leader))
+        else {
+            self.leader_misses.push(&planned.id);
             return None;
-        }
-        let mut aimed = fault.clone();
+        };
+        let mut aimed = planned.fault.clone();
         aimed.exchange(node, leader);
         Some(aimed)
+    }
+
+    /// Reports the faults that were meant for the leader and affected a random node instead.
+    pub(super) fn report_leader_misses(&self, outcome: &mut RunOutcome) {
+        if self.leader_misses.is_empty() {
+            return;
+        }
+        if self.has_found_leader {
+            let faults = self.leader_misses.join(", ");
+            outcome.notes.push(format!("no leader was available for {faults}, so a random node was targeted instead"));
+        } else {
+            let message =
+                "`target: leader` did not take effect: the subject never named a leader; see logs/clients.log";
+            outcome.problem(ProblemKind::FaultDidNotBite, message);
+        }
     }
 
     fn leave_out(

@@ -16,6 +16,7 @@ use super::cluster_probe::ClusterProbe;
 use super::convergence::{differing, final_entries, keeps, kept};
 use super::end_state::{self, Pruning};
 use super::environment::{Environment, unless_ended};
+use super::final_reads;
 use super::metrics::Sample;
 use super::nemesis::Nemesis;
 use super::outcome::{RunOutcome, phases_until, tombstones_collected};
@@ -78,6 +79,7 @@ impl Run<'_> {
         let mut nemesis = Nemesis::new(self.plan, self.environment, self.probe);
         let (faults, undone, ()) = join3(self.faults(&mut nemesis), self.environment.clients(), self.clock()).await;
         let load_ended = self.now();
+        nemesis.report_leader_misses(outcome);
         outcome.faults = nemesis.into_reports();
         let healed = faults.as_ref().ok().and_then(|healed| healed.as_ref().ok().copied().flatten());
         outcome.phases = phases_until(&self.plan.phases, healed, load_ended);
@@ -98,8 +100,8 @@ impl Run<'_> {
         let from = self.now();
         if let Some(read) = unless_ended(self.environment, self.environment.final_reads()).await {
             read?;
+            outcome.phases.push(Phase { name: final_reads::PHASE.to_owned(), from, to: self.now() });
         }
-        outcome.phases.push(Phase { name: "final-reads".to_owned(), from, to: self.now() });
         self.environment.keep_observed(&outcome.observed(self.now()))
     }
 

@@ -91,8 +91,10 @@ async fn carry_out<S: System>(
     outcome: &mut RunOutcome,
 ) -> anyhow::Result<()> {
     let firewall = firewall.open(pairs_max(all_nodes(plan).len())).context("cannot use the firewall")?;
+    // The handlers come first, so that Ctrl-C while the nodes start still produces a report.
+    let watch = Watch::new(mpsc::channel(1).1).context("cannot install signal handlers")?;
     let (system, died) = start()?;
-    let mut watch = Watch::new(died).context("cannot install signal handlers")?;
+    let mut watch = watch.with_deaths(died);
     let has_bad_links = plan.faults.iter().any(|planned| planned.fault.is_background());
     let mut machine = system
         .machine(firewall)
@@ -211,8 +213,7 @@ impl<S: System> Environment for Processes<'_, S> {
     }
 
     async fn final_reads(&self) -> Done<()> {
-        self.system.settle().await;
-        load::final_reads(&Load::of(self.plan), self.plan, self.system, self.recorder()).await.map_err(of)
+        crate::final_reads::run(self.plan, self.directory, self.system, self.recorder()).await.map_err(of)
     }
 
     fn keep_fault_line(&self, line: &FaultLine<'_>) -> Done<()> {

@@ -16,6 +16,7 @@ pub mod doctor;
 mod drive;
 pub mod enter;
 mod environment;
+mod final_reads;
 pub mod firewall;
 mod former_names;
 mod host;

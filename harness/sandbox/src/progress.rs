@@ -1,6 +1,6 @@
 //! What a person sees while a run goes on, on stderr: a live line on a terminal, a line per phase elsewhere.
 
-use std::io::IsTerminal;
+use std::io::{IsTerminal, Write};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
@@ -54,8 +54,8 @@ impl Progress {
         match (&self.bar, lasts) {
             (None, _) if self.is_silent => {}
             (Some(_), _) => self.draw(None),
-            (None, Some(lasts)) => eprintln!("{name} ({:.0} s)", lasts.as_secs_f64()),
-            (None, None) => eprintln!("{name}"),
+            (None, Some(lasts)) => print_line(&format!("{name} ({:.0} s)", lasts.as_secs_f64())),
+            (None, None) => print_line(name),
         }
     }
 
@@ -98,6 +98,11 @@ impl Progress {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.shared.lock().expect("nobody panics while holding the display")
     }
+}
+
+/// Prints a line to stderr. Unlike `eprintln!`, it does not panic if the reader has gone away.
+pub(crate) fn print_line(line: &str) {
+    let _ = writeln!(std::io::stderr(), "{line}");
 }
 
 impl Default for Progress {

@@ -57,6 +57,11 @@ impl Watch {
         Ok(Watch { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())?, died })
     }
 
+    /// Replaces the channel that reports unexpected exits of nodes.
+    pub(crate) fn with_deaths(self, died: mpsc::Receiver<NodeDied>) -> Watch {
+        Watch { died, ..self }
+    }
+
     /// The first reason from outside; for ever none if there is none. `failed` tells of a recorder that stopped.
     pub async fn first_reason(&mut self, failed: impl Future<Output = RecorderError>) -> Stop {
         let death = async {

@@ -139,6 +139,8 @@ pub enum ProblemKind {
     Harness,
     /// The harness was ended before it could judge.
     DidNotEnd,
+    /// Every operation of one kind failed or was indeterminate.
+    OperationNeverSucceeded,
 }
 
 impl ProblemKind {
@@ -148,6 +150,7 @@ impl ProblemKind {
             ProblemKind::FaultDidNotBite
             | ProblemKind::HealNotProven
             | ProblemKind::DidNotEnd
+            | ProblemKind::OperationNeverSucceeded
             | ProblemKind::MarksNotHit => Outcome::Unknown,
             ProblemKind::NodeDied => Outcome::Violation,
             ProblemKind::NothingRan => Outcome::NothingRan,

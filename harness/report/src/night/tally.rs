@@ -425,6 +425,7 @@ fn problem_name(kind: ProblemKind) -> &'static str {
         ProblemKind::Cluster => "the cluster was not ready to serve",
         ProblemKind::MarksNotHit => "marks were never hit",
         ProblemKind::NothingRan => "no operation succeeded",
+        ProblemKind::OperationNeverSucceeded => "one kind of operation never succeeded",
         ProblemKind::Harness => "the harness failed",
         ProblemKind::DidNotEnd => "the run did not end",
     }

@@ -100,6 +100,8 @@ struct Shared {
     failed: tokio::sync::watch::Sender<Option<RecorderError>>,
     counts: [AtomicU64; 4],
     acknowledged_writes: AtomicU64,
+    /// The number of events that the writer has handed to the kernel.
+    written: AtomicU64,
 }
 
 #[derive(Debug, Default)]
@@ -144,6 +146,7 @@ impl Recorder {
             failed: tokio::sync::watch::Sender::new(None),
             counts: Default::default(),
             acknowledged_writes: AtomicU64::new(0),
+            written: AtomicU64::new(0),
         });
         let for_thread = Arc::clone(&shared);
         let thread = std::thread::spawn(move || writer::write_events(&for_thread, file));
@@ -189,6 +192,18 @@ impl Recorder {
             shared.acknowledged_writes.fetch_add(1, Ordering::Relaxed);
         }
         Ok(time)
+    }
+
+    /// Waits until the file contains every event that was recorded before this call.
+    pub(crate) async fn flush(&self) -> Result<(), RecorderError> {
+        let recorded = self.shared.lock().next_index;
+        while self.shared.written.load(Ordering::Acquire) < recorded {
+            if let Some(error) = self.shared.lock().failure.clone() {
+                return Err(error);
+            }
+            tokio::time::sleep(FLUSH_INTERVAL).await;
+        }
+        Ok(())
     }
 
     /// Operations so far.

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::Write;
+use std::sync::atomic::Ordering;
 
 use super::{FLUSH_INTERVAL, RecorderError, Shared, Summary};
 
@@ -36,6 +37,7 @@ pub(super) fn write_events(shared: &Shared, mut file: File) -> Result<Summary, R
         }
         summary.events += taken.len() as u64;
         summary.bytes += lines.len() as u64;
+        shared.written.store(summary.events, Ordering::Release);
         let idle = taken.is_empty();
         taken.clear();
         if finished && idle {
