@@ -52,6 +52,7 @@ use super::host;
 use super::inside::SCRATCH;
 use super::netlink::{Batch, Netlink, NetlinkError};
 use super::network::{push, without_ipv6};
+use super::progress::print_line;
 
 pub use super::inside::Sandbox;
 
@@ -269,7 +270,7 @@ fn outer_code(status: ExitStatus) -> u8 {
     match (status.code(), status.signal()) {
         (Some(code), _) => code as u8,
         (None, Some(signal)) => {
-            eprintln!("error: the sandbox was killed by signal {signal}");
+            print_line(&format!("error: the sandbox was killed by signal {signal}"));
             HARNESS_FAILED
         }
         (None, None) => HARNESS_FAILED,
@@ -433,7 +434,7 @@ fn reap_until_end(harness: Pid) -> Result<i32, SandboxError> {
             let code = match waitpid(Pid::from_raw(-1), Some(WaitPidFlag::WNOHANG)) {
                 Ok(WaitStatus::Exited(pid, code)) if pid == harness => code,
                 Ok(WaitStatus::Signaled(pid, signal, _)) if pid == harness => {
-                    eprintln!("error: the harness was killed by {signal}");
+                    print_line(&format!("error: the harness was killed by {signal}"));
                     i32::from(HARNESS_FAILED)
                 }
                 Ok(WaitStatus::StillAlive) | Err(Errno::ECHILD) => break,
