@@ -439,26 +439,29 @@ impl Log<'_, '_, '_> {
 
     /// Per key the last step that went to its beginning, of a process whose last poll then returned nothing.
     fn last_readers(&self) -> BTreeMap<u32, usize> {
-        // Where each began, whether it polled something since, and whether its last poll returned nothing.
-        let mut began: BTreeMap<&Process, (usize, bool, bool)> = BTreeMap::new();
+        // A consumer that has just started may return nothing although the log has messages.
+        const EMPTY_POLLS_MIN: usize = 3;
+        // For each process: the step that rewound, whether the process received a message since
+        // then, and the number of empty polls since its last message.
+        let mut began: BTreeMap<&Process, (usize, bool, usize)> = BTreeMap::new();
         for (at, step) in self.messages.steps.iter().enumerate().filter(|(_, step)| step.operation.is_ok()) {
             match &step.did {
                 Did::Assign { rewinds: true, .. } => {
-                    began.insert(step.operation.process(), (at, false, false));
+                    began.insert(step.operation.process(), (at, false, 0));
                 }
                 Did::Assign { .. } | Did::Crash => {
                     began.remove(step.operation.process());
                 }
                 Did::Move(_) => {
-                    if let Some((_, polled, ended)) = began.get_mut(step.operation.process()) {
-                        *ended = step.moved.is_empty();
-                        *polled |= !*ended;
+                    if let Some((_, polled, empty_polls)) = began.get_mut(step.operation.process()) {
+                        *empty_polls = if step.moved.is_empty() { *empty_polls + 1 } else { 0 };
+                        *polled |= !step.moved.is_empty();
                     }
                 }
             }
         }
         let mut readers = BTreeMap::new();
-        let done = began.into_values().filter(|(_, polled, ended)| *polled && *ended);
+        let done = began.into_values().filter(|&(_, polled, empty)| empty >= if polled { 1 } else { EMPTY_POLLS_MIN });
         let mut done: Vec<usize> = done.map(|(at, ..)| at).collect();
         done.sort_unstable();
         for at in done {
