@@ -1,68 +1,125 @@
-//! Nodes that speak Maelstrom's protocol, on real processes: the examples of the crate, as they should be and with a mistake each.
+//! Runs Maelstrom nodes as real processes: the example nodes with and without their bugs, and
+//! `maelstrom_node.py`, which exercises details of the protocol.
 
 use hearsay_tests::{Ended, Workplace};
 
-/// Runs an example under a workload, with further flags.
-fn test(workload: &str, example: &str, flags: &str) -> Ended {
-    let bin = format!("{}/../harness/subjects/examples/maelstrom/{example}", env!("CARGO_MANIFEST_DIR"));
-    let here = Workplace::new();
-    let mut words = vec!["maelstrom", "test", "-w", workload, "--bin", &bin, "--seed", "7", "--converge-within", "3"];
-    words.extend(flags.split_whitespace());
-    here.run(&words)
+/// Runs `hearsay maelstrom test` on a program, given relative to this crate.
+fn run_node(workload: &str, program: &str, flags: &str) -> Ended {
+    let bin = format!("{}/{program}", env!("CARGO_MANIFEST_DIR"));
+    let workplace = Workplace::new();
+    let mut arguments = vec!["maelstrom", "test", "-w", workload, "--bin", &bin, "--seed", "7"];
+    arguments.extend(flags.split_whitespace());
+    workplace.run(&arguments)
+}
+
+fn run_example(workload: &str, example: &str, flags: &str) -> Ended {
+    let program = format!("../harness/subjects/examples/maelstrom/{example}");
+    run_node(workload, &program, &format!("--converge-within 3 {flags}"))
+}
+
+/// Runs `maelstrom_node.py` for one second.
+fn run_mode(workload: &str, mode: &str, flags: &str) -> Ended {
+    run_node(workload, "tests/maelstrom_node.py", &format!("--time-limit 1 --rate 200 {flags} -- {mode}"))
 }
 
 #[test]
-fn a_broadcast_that_is_tried_again_reaches_all_after_partitions() {
+fn broadcasts_survive_partitions_only_with_retries() {
     let flags = "--time-limit 4 --rate 50 --latency 5 --nemesis partition --nemesis-interval 1";
-    let ended = test("broadcast", "broadcast.py", flags);
+    let ended = run_example("broadcast", "broadcast.py", flags);
     ended.expect_code(0).expect_words("messages per operation").expect_words("eventual");
     let flags = format!("{flags} -- forgetful");
-    test("broadcast", "broadcast.py", &flags)
+    run_example("broadcast", "broadcast.py", &flags)
         .expect_code(3)
         .expect_words("In the final reads, that element is present at");
 }
 
 #[test]
-fn ids_need_more_than_a_number() {
+fn ids_without_the_node_name_are_duplicates() {
     let flags = "--time-limit 2 --rate 200 --nemesis partition --nemesis-interval 1 --availability total";
-    test("unique-ids", "unique_ids.pl", flags).expect_code(0);
+    run_example("unique-ids", "unique_ids.pl", flags).expect_code(0);
     let flags = format!("{flags} -- nameless");
-    test("unique-ids", "unique_ids.pl", &flags).expect_code(1).expect_words("IDs generated more than once");
+    run_example("unique-ids", "unique_ids.pl", &flags).expect_code(1).expect_words("IDs generated more than once");
 }
 
 #[test]
-fn a_counter_that_writes_what_it_has_read_loses_adds() {
+fn a_counter_without_compare_and_set_loses_adds() {
     let flags = "--time-limit 2 --rate 100 --concurrency 2n --latency 5";
-    test("pn-counter", "counter.py", flags).expect_code(0);
+    run_example("pn-counter", "counter.py", flags).expect_code(0);
     let flags = format!("{flags} -- overwriting");
-    test("g-counter", "counter.py", &flags).expect_code(1).expect_words("adds were lost");
+    run_example("g-counter", "counter.py", &flags).expect_code(1).expect_words("adds were lost");
 }
 
 #[test]
-fn one_node_that_keeps_all_is_right_and_many_that_keep_their_own_are_not() {
+fn a_single_primary_passes_and_independent_nodes_fail() {
     let flags = "--time-limit 1 --rate 200 --node-count 3";
-    // Side by side: each spends most of its time waiting.
+    // The runs are parallel, because each spends most of its time waiting.
     std::thread::scope(|scope| {
         for workload in ["echo", "g-set", "lin-kv", "kafka", "txn-list-append", "txn-rw-register"] {
             scope.spawn(move || {
-                test(workload, "primary.py", flags).expect_code(0);
+                run_example(workload, "primary.py", flags).expect_code(0);
             });
         }
         for workload in ["lin-kv", "kafka", "txn-list-append"] {
             let flags = format!("{flags} -- alone");
             scope.spawn(move || {
-                test(workload, "primary.py", &flags).expect_code(1);
+                run_example(workload, "primary.py", &flags).expect_code(1);
             });
         }
     });
 }
 
 #[test]
-fn what_is_no_message_and_a_node_that_ends_are_told() {
-    let here = Workplace::new();
-    let bin = here.file("broken.py", "#!/usr/bin/env python3\nprint('hello')\ninput()\nraise SystemExit('no more')\n");
+fn invalid_output_and_an_unexpected_exit_are_reported() {
+    let workplace = Workplace::new();
+    let script = "#!/usr/bin/env python3\nprint('hello')\ninput()\nraise SystemExit('no more')\n";
+    let bin = workplace.file("broken.py", script);
     let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-    std::fs::set_permissions(&bin, executable).expect("a file of ours");
-    let ended = here.run(&["maelstrom", "test", "-w", "echo", "--bin", "./broken.py", "--time-limit", "1"]);
+    std::fs::set_permissions(&bin, executable).expect("the script can be made executable");
+    let ended = workplace.run(&["maelstrom", "test", "-w", "echo", "--bin", "./broken.py", "--time-limit", "1"]);
     ended.expect_code(1).expect_words("no more").expect_words("hello");
+}
+
+#[test]
+fn kafka_uses_decimal_keys_and_polls_from_offset_zero() {
+    run_mode("kafka", "correct", "--node-count 1 --concurrency 2n").expect_code(0);
+}
+
+#[test]
+fn acknowledged_kafka_messages_that_are_never_polled_are_unseen() {
+    for mode in ["stores-three", "stores-none"] {
+        run_mode("kafka", mode, "--node-count 1 --converge-within 0").expect_code(3).expect_words("unseen");
+    }
+}
+
+#[test]
+fn forwarded_requests_reach_a_node_named_n0() {
+    run_mode("lin-kv", "needs-n0", "--nodes n0,n1,n2").expect_code(0).expect_words("n1 is `n0`");
+}
+
+#[test]
+fn a_message_to_a_missing_n0_suggests_the_nodes_flag() {
+    let ended = run_mode("lin-kv", "needs-n0", "--node-count 2 --converge-within 0");
+    assert_ne!(ended.code, Some(0));
+    ended.expect_words("--nodes n0,n1");
+}
+
+#[test]
+fn one_reply_of_the_wrong_type_prevents_a_pass() {
+    run_mode("echo", "wrong-type", "--node-count 1").expect_code(1).expect_words("wrong_ok");
+    run_mode("g-counter", "wrong-type", "--node-count 1").expect_code(2).expect_words("wrong_ok");
+}
+
+#[test]
+fn one_failed_echo_prevents_a_pass() {
+    run_mode("echo", "one-error", "--node-count 1").expect_code(2).expect_words("1 of the echo requests");
+}
+
+#[test]
+fn a_register_that_rejects_every_cas_does_not_pass() {
+    run_mode("lin-kv", "no-cas", "--node-count 1").expect_code(2).expect_words("`cas`");
+}
+
+#[test]
+fn final_reads_wait_for_delayed_adds() {
+    run_mode("g-counter", "delayed", "--node-count 2").expect_code(0);
 }

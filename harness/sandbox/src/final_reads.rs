@@ -87,7 +87,7 @@ async fn read_keys<C: Client>(
             Next::Wait { .. } => unreachable!("every read is due since the start of the run"),
             Next::Start((invocation, call)) => {
                 let key = invocation.key().to_owned();
-                if !unanswered.contains(&key) {
+                if !client.chooses_final_reads() && !unanswered.contains(&key) {
                     client.withdraw();
                     continue;
                 }

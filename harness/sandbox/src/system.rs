@@ -84,4 +84,10 @@ pub trait Client: Send + 'static {
 
     /// Operations that are still to come.
     fn remaining(&self) -> usize;
+
+    /// Returns whether this client, as a final reader, decides for itself which operations to
+    /// execute. Otherwise the final reads end for each key with the first successful read.
+    fn chooses_final_reads(&self) -> bool {
+        false
+    }
 }

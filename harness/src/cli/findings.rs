@@ -133,6 +133,7 @@ pub(super) fn names(report: &RunReport) -> Vec<String> {
             ProblemKind::Cluster => "the cluster was not ready to serve".to_owned(),
             ProblemKind::NothingRan => "no operation succeeded".to_owned(),
             ProblemKind::OperationNeverSucceeded => "one kind of operation never succeeded".to_owned(),
+            ProblemKind::ProtocolError => "a node broke the protocol".to_owned(),
             ProblemKind::Harness => "the harness failed".to_owned(),
             ProblemKind::DidNotEnd => NOT_FINISHED.to_owned(),
             ProblemKind::MarksNotHit => PROBES_NOT_HIT.to_owned(),

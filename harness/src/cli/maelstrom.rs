@@ -1,7 +1,9 @@
-//! `hearsay maelstrom test`: Maelstrom's command line (Kingsbury, <https://github.com/jepsen-io/maelstrom>), as a campaign of ours.
+//! `hearsay maelstrom test`, which accepts the command line of Maelstrom (Kingsbury,
+//! <https://github.com/jepsen-io/maelstrom>).
 //!
-//! The flags become two files beside the runs, one that describes the nodes and one that is the campaign, and the campaign is run as
-//! `hearsay run` does it. So everything that works with campaigns works with them: seeds, nights, replays, and editing.
+//! The command writes a subject file and a campaign file to the store, and runs the campaign as
+//! `hearsay run` does. Seeds, batches and replays therefore work as for any other campaign, and
+//! users can edit the files.
 
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -16,9 +18,18 @@ use hearsay_workloads::MaelstromWorkload;
 use crate::campaign::PROCESSES_MAX;
 use crate::sandbox::Sandbox;
 
-use super::{Cli, Command, announce, misused, print_stderr, run};
+use super::{Cli, Command, announce, misused, print_stderr, run, warn};
 
-/// Nodes that speak Maelstrom's protocol.
+const DEFAULT_NODE_COUNT: u16 = 5;
+const DEFAULT_NEMESIS_INTERVAL_S: u32 = 10;
+const DEFAULT_MAX_TXN_LENGTH: u32 = 4;
+const DEFAULT_MAX_WRITES_PER_KEY: u32 = 16;
+/// Maelstrom waits this long before its final reads.
+const DEFAULT_CONVERGE_WITHIN_S: u32 = 10;
+/// In the kafka workload, Maelstrom polls for another 10 seconds after its wait.
+const DEFAULT_KAFKA_CONVERGE_WITHIN_S: u32 = 20;
+
+/// The arguments of `hearsay maelstrom`.
 #[derive(Debug, Args)]
 pub(super) struct MaelstromArgs {
     #[command(subcommand)]
@@ -31,7 +42,8 @@ enum MaelstromCommand {
     Test(Box<TestArgs>),
 }
 
-/// The flags of `maelstrom test`, and a few of ours.
+/// The flags of Maelstrom's `test` command, and a few that only Hearsay has.
+// A flag that applies to only some runs is an `Option`, so that a warning can name it.
 #[derive(Debug, Args)]
 struct TestArgs {
     /// The workload, which also selects the checkers
@@ -43,9 +55,13 @@ struct TestArgs {
     /// Arguments for the node program
     #[arg(last = true, value_name = "ARGUMENT")]
     arguments: Vec<String>,
-    /// The number of nodes
-    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=i64::from(PROCESSES_MAX)))]
-    node_count: u16,
+    /// The number of nodes [default: 5]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=i64::from(PROCESSES_MAX)))]
+    node_count: Option<u16>,
+    /// The names of the nodes in messages, separated by commas, such as n0,n1,n2. By default, the
+    /// nodes are numbered from n1
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    nodes: Vec<String>,
     /// The number of clients, either in total or per node (2n means two per node)
     #[arg(long, value_name = "N", default_value = "1n", value_parser = parse_concurrency)]
     concurrency: Concurrency,
@@ -58,18 +74,18 @@ struct TestArgs {
     /// The mean latency of messages between nodes, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=60_000))]
     latency: u32,
-    /// The distribution of the latency
-    #[arg(long, value_name = "KIND", default_value = "constant", value_parser = ["constant", "uniform", "exponential"])]
-    latency_dist: String,
+    /// The distribution of the latency [default: constant]
+    #[arg(long, value_name = "KIND", value_parser = ["constant", "uniform", "exponential"])]
+    latency_dist: Option<String>,
     /// The faults to inject, separated by commas. Maelstrom itself supports only `partition`
     #[arg(long, value_name = "FAULTS", value_delimiter = ',')]
     nemesis: Vec<Nemesis>,
-    /// The mean duration of a fault, and of the pause between faults, in seconds
-    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=3600))]
-    nemesis_interval: u32,
-    /// The topology that nodes receive in the broadcast workload
-    #[arg(long, value_name = "KIND", default_value = "grid", value_parser = ["line", "grid", "tree", "tree2", "tree3", "tree4", "total"])]
-    topology: String,
+    /// The mean duration of a fault, and of the pause between faults, in seconds [default: 10]
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..=3600))]
+    nemesis_interval: Option<u32>,
+    /// The topology that nodes receive in the broadcast workload [default: grid]
+    #[arg(long, value_name = "KIND", value_parser = ["line", "grid", "tree", "tree2", "tree3", "tree4", "total"])]
+    topology: Option<String>,
     /// The fraction of operations that must succeed: `total`, or a number from 0.01 to 1
     #[arg(long, value_name = "SHARE", value_parser = parse_availability)]
     availability: Option<u8>,
@@ -80,12 +96,13 @@ struct TestArgs {
     /// The number of keys in use at a time
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     key_count: Option<u32>,
-    /// The maximum number of reads and writes in a transaction
-    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=100))]
-    max_txn_length: u32,
-    /// For transactions: switch to new keys after about this many writes per key
-    #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..))]
-    max_writes_per_key: u32,
+    /// The maximum number of reads and writes in a transaction [default: 4]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100))]
+    max_txn_length: Option<u32>,
+    /// For transactions and kafka: switch to new keys after about this many writes per key
+    /// [default: 16]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    max_writes_per_key: Option<u32>,
     /// Print the nodes' standard error after the run. It is always saved in the run's logs
     #[arg(long)]
     log_stderr: bool,
@@ -97,8 +114,9 @@ struct TestArgs {
     #[arg(long, value_name = "S")]
     seed: Option<u64>,
     /// How long to wait for the nodes to converge before the final reads, in seconds
-    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u32).range(..=3600))]
-    converge_within: u32,
+    /// [default: 10, or 20 for kafka]
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(..=3600))]
+    converge_within: Option<u32>,
     /// The directory in which runs are stored
     #[arg(long, value_name = "DIR", default_value = "store")]
     store: PathBuf,
@@ -135,20 +153,20 @@ enum Concurrency {
 }
 
 fn parse_concurrency(text: &str) -> Result<Concurrency, String> {
-    let (number, of): (_, fn(u32) -> Concurrency) = match text.strip_suffix('n') {
+    let (number, variant): (_, fn(u32) -> Concurrency) = match text.strip_suffix('n') {
         Some(number) => (number, Concurrency::PerNode),
         None => (text, Concurrency::Clients),
     };
     let number = number.parse().ok().filter(|number| (1..=10_000).contains(number));
-    number.map(of).ok_or_else(|| "expected a number from 1 to 10000, or a number per node, such as 2n".to_owned())
+    number.map(variant).ok_or_else(|| "expected a number from 1 to 10000, or a number per node, such as 2n".to_owned())
 }
 
-/// In percent.
+/// Parses `--availability` into a percentage.
 fn parse_availability(text: &str) -> Result<u8, String> {
     let share = if text == "total" { Some(1.0) } else { text.parse::<f64>().ok() };
     let percent = share.map(|share| share * 100.0).filter(|percent| (1.0..=100.0).contains(percent));
-    let whole = percent.filter(|percent| (percent - percent.round()).abs() < 1e-6);
-    whole
+    let integral = percent.filter(|percent| (percent - percent.round()).abs() < 1e-6);
+    integral
         .map(|percent| percent.round() as u8)
         .ok_or_else(|| "expected `total`, or a multiple of 0.01 from 0.01 to 1, such as 0.95".to_owned())
 }
@@ -158,7 +176,7 @@ fn transaction_models() -> impl Iterator<Item = &'static str> {
     all.filter(|name| *name != "availability")
 }
 
-/// Writes the campaign that the flags ask for, and runs it.
+/// Writes the campaign that the flags describe, and runs it.
 pub(super) fn run(args: &MaelstromArgs, inside: Option<Sandbox>) -> ExitCode {
     let MaelstromCommand::Test(test) = &args.command;
     let is_outside = inside.is_none();
@@ -167,16 +185,17 @@ pub(super) fn run(args: &MaelstromArgs, inside: Option<Sandbox>) -> ExitCode {
         Err(error) => return misused(&error),
     };
     let (path, store) = (campaign.display().to_string(), test.store.display().to_string());
-    let mut words = vec!["hearsay".to_owned(), "run".to_owned(), path.clone(), "--store".to_owned(), store];
-    words.extend(test.seed.into_iter().flat_map(|seed| ["--seed".to_owned(), seed.to_string()]));
+    let mut arguments = vec!["hearsay".to_owned(), "run".to_owned(), path.clone(), "--store".to_owned(), store];
+    arguments.extend(test.seed.into_iter().flat_map(|seed| ["--seed".to_owned(), seed.to_string()]));
     if test.test_count > 1 {
-        words.extend(["--seeds".to_owned(), test.test_count.to_string()]);
+        arguments.extend(["--seeds".to_owned(), test.test_count.to_string()]);
     }
-    words.extend(test.json.then(|| "--json".to_owned()));
-    let Ok(Cli { command: Command::Run(run), .. }) = Cli::try_parse_from(words) else {
+    arguments.extend(test.json.then(|| "--json".to_owned()));
+    let Ok(Cli { command: Command::Run(run), .. }) = Cli::try_parse_from(arguments) else {
         unreachable!("the generated arguments are valid for `run`")
     };
     if is_outside {
+        test.warnings().iter().for_each(|warning| warn(warning));
         announce(&format!("generated campaign: {path}\n"));
     }
     let code = run::run(&run, inside);
@@ -186,60 +205,126 @@ pub(super) fn run(args: &MaelstromArgs, inside: Option<Sandbox>) -> ExitCode {
     code
 }
 
+fn is_transactional(workload: MaelstromWorkload) -> bool {
+    matches!(workload, MaelstromWorkload::TxnListAppend | MaelstromWorkload::TxnRwRegister)
+}
+
 impl TestArgs {
-    /// Writes it, unless it is there already, and tells its path, which follows from what is in it.
+    fn workload(&self) -> MaelstromWorkload {
+        MaelstromWorkload::named(&self.workload).expect("clap accepts only known workloads")
+    }
+
+    fn node_count(&self) -> u16 {
+        match self.nodes.len() {
+            0 => self.node_count.unwrap_or(DEFAULT_NODE_COUNT),
+            names => u16::try_from(names).unwrap_or(u16::MAX),
+        }
+    }
+
+    /// Returns a warning for each flag that does not have its usual effect in this run. Maelstrom
+    /// accepts such flags, so they are not errors.
+    fn warnings(&self) -> Vec<String> {
+        use MaelstromWorkload as W;
+        let workload = self.workload();
+        let (has_transactions, is_kafka) = (is_transactional(workload), workload == W::Kafka);
+        let in_workload = &*format!("in the {} workload", self.workload);
+        let has_final_reads = !matches!(workload, W::Echo | W::UniqueIds);
+        let has_keys = has_transactions || is_kafka || workload == W::LinKv;
+        // Each row has the flag, whether it was given, whether it applies, and the reason if not.
+        let flags = [
+            ("--topology", self.topology.is_some(), workload == W::Broadcast, in_workload),
+            ("--key-count", self.key_count.is_some(), has_keys, in_workload),
+            ("--max-txn-length", self.max_txn_length.is_some(), has_transactions, in_workload),
+            ("--max-writes-per-key", self.max_writes_per_key.is_some(), has_transactions || is_kafka, in_workload),
+            ("--converge-within", self.converge_within.is_some(), has_final_reads, in_workload),
+            ("--latency-dist", self.latency_dist.is_some(), self.latency > 0, "without --latency"),
+            ("--nemesis-interval", self.nemesis_interval.is_some(), !self.nemesis.is_empty(), "without --nemesis"),
+        ];
+        let unused = flags.into_iter().filter(|&(_, is_given, applies, _)| is_given && !applies);
+        let mut warnings: Vec<String> =
+            unused.map(|(flag, .., reason)| format!("{flag} has no effect {reason}")).collect();
+        let interval_ms = self.nemesis_interval_ms();
+        if !self.nemesis.is_empty() && self.nemesis_interval.is_some_and(|seconds| seconds * 1_000 > interval_ms) {
+            warnings.push(format!(
+                "--nemesis-interval is reduced to {interval_ms} ms, so that every fault fits into --time-limit"
+            ));
+        }
+        if self.log_stderr && self.test_count > 1 {
+            warnings.push("with --test-count, --log-stderr prints only the logs of the latest stored run".to_owned());
+        }
+        warnings
+    }
+
+    /// Returns the mean duration of a fault, limited so that a fault of each kind fits into the run.
+    fn nemesis_interval_ms(&self) -> u32 {
+        let requested_ms = self.nemesis_interval.unwrap_or(DEFAULT_NEMESIS_INTERVAL_S) * 1_000;
+        requested_ms.min(self.time_limit * 1_000 / (self.nemesis.len() as u32 + 1))
+    }
+
+    /// Returns the path of the campaign file, whose name is a hash of its contents. If `writes` is
+    /// set, also writes that file and the subject file.
     fn write_campaign(&self, writes: bool) -> Result<PathBuf, String> {
-        let workload = MaelstromWorkload::named(&self.workload).expect("clap accepts only known workloads");
-        let is_of_transactions = workload.checkers().contains(&"serializable");
-        if !self.consistency_models.is_empty() && !is_of_transactions {
+        let workload = self.workload();
+        if let Some(count) = self.node_count.filter(|&count| count != self.node_count()) {
+            return Err(format!(
+                "--node-count is {count}, but --nodes lists {} names\nhelp: remove --node-count",
+                self.nodes.len()
+            ));
+        }
+        if !self.consistency_models.is_empty() && !is_transactional(workload) {
             return Err(format!(
                 "--consistency-models is only for transactions, and the workload {} has none\n\
                  help: remove the option, or use txn-list-append or txn-rw-register",
                 self.workload
             ));
         }
-        if self.nemesis.contains(&Nemesis::Partition) && self.node_count < 2 {
+        if self.nemesis.contains(&Nemesis::Partition) && self.node_count() < 2 {
             return Err("a partition needs at least two nodes\nhelp: raise --node-count".to_owned());
         }
-        let nodes = self.nodes()?;
+        let nodes = self.subject()?;
         let name = format!("maelstrom-{}", self.workload);
         let mut hasher = DefaultHasher::new();
         let campaign = |file: &str| self.campaign(&name, workload, file);
         (&nodes, campaign("")).hash(&mut hasher);
         let hash = hasher.finish() as u32;
-        let folder = self.store.join(&name);
+        let directory = self.store.join(&name);
         let nodes_file = format!("nodes-{hash:08x}.yaml");
-        let path = folder.join(format!("campaign-{hash:08x}.yaml"));
+        let path = directory.join(format!("campaign-{hash:08x}.yaml"));
         if writes {
             let failed = |error: std::io::Error| format!("cannot write {}: {error}", path.display());
-            fs::create_dir_all(&folder).map_err(failed)?;
-            fs::write(folder.join(&nodes_file), nodes).map_err(failed)?;
+            fs::create_dir_all(&directory).map_err(failed)?;
+            fs::write(directory.join(&nodes_file), nodes).map_err(failed)?;
             fs::write(&path, campaign(&nodes_file)).map_err(failed)?;
         }
         Ok(path)
     }
 
-    /// The file that describes the nodes.
-    fn nodes(&self) -> Result<String, String> {
-        let here =
+    /// Returns the contents of the subject file.
+    fn subject(&self) -> Result<String, String> {
+        let working_directory =
             std::env::current_dir().map_err(|error| format!("cannot determine the current directory: {error}"))?;
         let bin = program(&self.bin)?;
-        let words: Vec<&str> = [bin.as_str()].into_iter().chain(self.arguments.iter().map(String::as_str)).collect();
+        let arguments: Vec<&str> =
+            [bin.as_str()].into_iter().chain(self.arguments.iter().map(String::as_str)).collect();
         let name = self.bin.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
         let name: String = name.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).take(60).collect();
         let name = Some(name.trim_matches('-')).filter(|name| !name.is_empty()).unwrap_or("node");
-        // JSON is YAML.
+        // JSON is valid YAML, so this quotes any value correctly.
         let text = |value: serde_json::Value| value.to_string();
+        let node_names = match self.nodes.as_slice() {
+            [] => String::new(),
+            names => format!("node_names: {}\n", text(names.iter().map(|name| name.trim()).collect())),
+        };
         Ok(format!(
-            "subject: {}\nnodes: {}\nfolder: {}\nstart: {}\n\
+            "subject: {}\nnodes: {}\n{node_names}folder: {}\nstart: {}\n\
              client: {{maelstrom: {{latency_ms: {}, latency_dist: {}, topology: {}}}}}\n",
             text(name.into()),
-            self.node_count,
-            text(here.to_string_lossy().into()),
-            text(words.into()),
+            self.node_count(),
+            text(working_directory.to_string_lossy().into()),
+            text(arguments.into()),
             self.latency,
-            self.latency_dist,
-            self.topology,
+            self.latency_dist.as_deref().unwrap_or("constant"),
+            self.topology.as_deref().unwrap_or("grid"),
         ))
     }
 
@@ -247,24 +332,27 @@ impl TestArgs {
         use MaelstromWorkload as W;
         let clients = match self.concurrency {
             Concurrency::Clients(clients) => clients,
-            Concurrency::PerNode(clients) => clients * u32::from(self.node_count),
+            Concurrency::PerNode(clients) => clients * u32::from(self.node_count()),
         };
-        let is_of_transactions = workload.checkers().contains(&"serializable");
         let keys = match workload {
             W::LinKv | W::Kafka => self.key_count.unwrap_or(4),
-            _ if is_of_transactions => self.key_count.unwrap_or(10),
+            _ if is_transactional(workload) => self.key_count.unwrap_or(10),
             _ => 1,
         };
         let timeout_ms = if workload == W::LinKv { (10 * self.latency).max(1_000) } else { 5_000 };
-        let mut further = String::new();
-        if is_of_transactions {
-            // Every other operation writes, about twice.
-            let life_ms = u64::from(self.max_writes_per_key) * u64::from(keys) * 1_000 / u64::from(self.rate);
-            let life_ms = life_ms.clamp(100, 3_600_000);
-            further = format!(", txn_length: {}, key_life: {life_ms}ms", self.max_txn_length);
+        let mut extra = String::new();
+        if is_transactional(workload) {
+            extra.push_str(&format!(", txn_length: {}", self.max_txn_length.unwrap_or(DEFAULT_MAX_TXN_LENGTH)));
+        }
+        if is_transactional(workload) || workload == W::Kafka {
+            // Half of the operations write. A kafka send writes once, and a transaction about twice.
+            let operations_per_write = if workload == W::Kafka { 2 } else { 1 };
+            let writes = u64::from(self.max_writes_per_key.unwrap_or(DEFAULT_MAX_WRITES_PER_KEY)) * u64::from(keys);
+            let key_lifetime_ms = (writes * operations_per_write * 1_000 / u64::from(self.rate)).clamp(100, 3_600_000);
+            extra.push_str(&format!(", key_life: {key_lifetime_ms}ms"));
         }
         if let Some(percent) = self.availability {
-            further.push_str(&format!(", success_in_faults: {percent}%"));
+            extra.push_str(&format!(", success_in_faults: {percent}%"));
         }
         let mut expect: Vec<&str> = self.consistency_models.iter().map(String::as_str).collect();
         if expect.is_empty() {
@@ -273,9 +361,11 @@ impl TestArgs {
         expect.extend(self.availability.map(|_| "availability"));
         let mut expected: String = expect.iter().map(|checker| format!("  {checker}: holds\n")).collect();
         if workload.checkers().contains(&"set-full") {
-            // For its latencies.
+            // The report shows this model only for the latencies that it measures.
             expected.push_str("  set-full: any\n");
         }
+        let default_convergence_s =
+            if workload == W::Kafka { DEFAULT_KAFKA_CONVERGE_WITHIN_S } else { DEFAULT_CONVERGE_WITHIN_S };
         let load = if self.nemesis.is_empty() { "warmup" } else { "faults" };
         format!(
             "campaign: {name}\n\
@@ -284,38 +374,39 @@ impl TestArgs {
              cluster: {{nodes: {}}}\n\
              workload:\n  \
                maelstrom: {{workload: {}, keys: {keys}, clients: {clients}, sticky: {clients}, rate: {}, mix: {{read: 50, write: 50}}, \
-               read_level: one, write_level: one, client_timeout: {timeout_ms}ms{further}}}\n\
+               read_level: one, write_level: one, client_timeout: {timeout_ms}ms{extra}}}\n\
              phases: {{{load}: {}s, converge_within: {}s}}\n\
              {}\
              expect:\n{expected}",
             self.workload,
-            self.node_count,
+            self.node_count(),
             self.workload,
             self.rate,
             self.time_limit,
-            self.converge_within,
+            self.converge_within.unwrap_or(default_convergence_s),
             self.faults(),
         )
     }
 
-    /// Each fault as long as the pause before it, half to one and a half times the interval. At least one of each kind fits into the time.
+    /// Returns the `faults` section of the campaign. Faults and the pauses between them last 0.5 to
+    /// 1.5 times the interval.
     fn faults(&self) -> String {
         if self.nemesis.is_empty() {
             return String::new();
         }
-        let kinds = self.nemesis.len() as u32;
-        let mean_ms = (self.nemesis_interval * 1_000).min(self.time_limit * 1_000 / (kinds + 1));
+        let mean_ms = self.nemesis_interval_ms();
         let span = format!("[{}ms, {}ms]", (mean_ms / 2).max(100), (mean_ms + mean_ms / 2).max(100));
-        let kind = |nemesis: &Nemesis| format!("    - {}, for: {span}, at_least: 1}}\n", nemesis.kind(self.node_count));
+        let kind =
+            |nemesis: &Nemesis| format!("    - {}, for: {span}, at_least: 1}}\n", nemesis.kind(self.node_count()));
         format!("faults:\n  between: {span}\n  kinds:\n{}", self.nemesis.iter().map(kind).collect::<String>())
     }
 }
 
-/// The program as it is found from anywhere.
+/// Returns the node program as a path that does not depend on the working directory.
 fn program(bin: &Path) -> Result<String, String> {
     let shown = bin.display();
-    let Ok(found) = fs::metadata(bin) else {
-        // Programs without a folder are looked for where a shell does.
+    let Ok(metadata) = fs::metadata(bin) else {
+        // A name without a directory is looked up in `PATH` when the node starts.
         let is_path = bin.components().count() > 1;
         return if is_path {
             Err(format!("the program {shown} does not exist\nhelp: check the path given to --bin"))
@@ -323,17 +414,17 @@ fn program(bin: &Path) -> Result<String, String> {
             Ok(shown.to_string())
         };
     };
-    if !found.is_file() {
+    if !metadata.is_file() {
         return Err(format!("{shown} is not a file\nhelp: give --bin the path of an executable"));
     }
-    if found.permissions().mode() & 0o111 == 0 {
+    if metadata.permissions().mode() & 0o111 == 0 {
         return Err(format!("{shown} is not executable\nhelp: run `chmod +x {shown}`"));
     }
     let path = std::path::absolute(bin).map_err(|error| format!("{shown}: {error}"))?;
     Ok(path.display().to_string())
 }
 
-/// What nodes wrote to their standard error, each line with the name of its node.
+/// Prints the standard error of the nodes, with the node's name in front of each line.
 fn print_logs(store: &Path) {
     let Ok(logs) = fs::read_dir(store.join("latest/logs")) else { return };
     let mut logs: Vec<PathBuf> = logs.flatten().map(|log| log.path()).collect();
@@ -359,16 +450,16 @@ mod tests {
     }
 
     #[test]
-    fn maelstroms_flags_become_campaigns() {
-        let folder = tempfile::tempdir().unwrap();
-        let store = folder.path().display();
+    fn flags_produce_valid_campaigns() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = directory.path().display();
         for &(name, workload, checkers) in MaelstromWorkload::ALL {
-            for further in [
+            for extra in [
                 "",
                 " --nemesis partition --time-limit 2 --nemesis-interval 1 --availability total",
                 " --nemesis partition,pause,crash --node-count 2 --concurrency 2n --latency 100 --latency-dist exponential",
             ] {
-                let line = format!("hearsay maelstrom test -w {name} --bin /bin/cat --store {store}{further} -- -x");
+                let line = format!("hearsay maelstrom test -w {name} --bin /bin/cat --store {store}{extra} -- -x");
                 let path = test(&line).write_campaign(true).unwrap();
                 let campaign =
                     campaign::load(&path.display().to_string()).unwrap_or_else(|error| panic!("{line}: {error}"));
@@ -376,29 +467,61 @@ mod tests {
                 assert_eq!(campaign.subject.as_ref().unwrap().start, ["/bin/cat", "-x"]);
                 assert_eq!(campaign.workload.name(), "maelstrom");
                 let plan = crate::plan::make_plan(&campaign, 7);
-                assert_eq!(plan.faults.is_empty(), further.is_empty(), "{workload:?}");
+                assert_eq!(plan.faults.is_empty(), extra.is_empty(), "{workload:?}");
             }
         }
     }
 
     #[test]
-    fn what_is_not_supported_is_named() {
+    fn node_names_must_be_distinct_and_not_reserved() {
+        let store = tempfile::tempdir().unwrap();
+        let load = |names: &str| {
+            let line =
+                format!("hearsay maelstrom test --bin /bin/cat --store {} --nodes {names}", store.path().display());
+            campaign::load(&test(&line).write_campaign(true).unwrap().display().to_string())
+        };
+        assert_eq!(load("n0,n1").unwrap().subject.unwrap().node_names, ["n0", "n1"]);
+        for (names, reason) in [("a,a", "twice"), ("a,c1", "client"), ("lin-kv", "service"), ("a,,b", "empty")] {
+            assert!(load(names).unwrap_err().to_string().contains(reason), "{names}");
+        }
+    }
+
+    #[test]
+    fn flags_without_an_effect_cause_warnings() {
+        let warnings = |flags: &str| test(&format!("hearsay maelstrom test --bin /bin/cat {flags}")).warnings();
+        for (flag, context) in [
+            ("--topology line", "-w broadcast"),
+            ("--key-count 2", "-w lin-kv"),
+            ("--max-txn-length 2", "-w txn-rw-register"),
+            ("--max-writes-per-key 2", "-w kafka"),
+            ("--converge-within 2", "-w g-set"),
+            ("--latency-dist uniform", "--latency 5"),
+            ("--nemesis-interval 2", "--nemesis partition"),
+        ] {
+            assert_eq!(warnings(&format!("{flag} {context}")), [""; 0]);
+            let unused = warnings(&format!("{flag} -w echo"));
+            assert!(unused.len() == 1 && unused[0].starts_with(flag.split(' ').next().unwrap()), "{unused:?}");
+        }
+    }
+
+    #[test]
+    fn invalid_flags_are_named_in_the_error() {
         let refused = |line: &str| Cli::try_parse_from(line.split(' ')).unwrap_err().to_string();
         for (flags, named) in [
-            ("--nodes a,b", "--nodes"),
             ("--log-net-send", "--log-net-send"),
             ("--consistency-models repeatable-read", "repeatable-read"),
             ("--availability 0.123", "a multiple of 0.01"),
             ("--concurrency 2x", "such as 2n"),
             ("-w frobnicate", "frobnicate"),
         ] {
-            let told = refused(&format!("hearsay maelstrom test --bin /bin/cat {flags}"));
-            assert!(told.contains(named), "{flags}: {told}");
+            let error = refused(&format!("hearsay maelstrom test --bin /bin/cat {flags}"));
+            assert!(error.contains(named), "{flags}: {error}");
         }
-        let told = |flags: &str| test(&format!("hearsay maelstrom test {flags}")).write_campaign(false).unwrap_err();
-        assert!(told("--bin /bin/cat -w echo --consistency-models serializable").contains("for transactions"));
-        assert!(told("--bin /bin/cat --node-count 1 --nemesis partition").contains("two nodes"));
-        assert!(told("--bin /etc/passwd").contains("chmod +x"));
-        assert!(told("--bin ./no-such").contains("does not exist"));
+        let error = |flags: &str| test(&format!("hearsay maelstrom test {flags}")).write_campaign(false).unwrap_err();
+        assert!(error("--bin /bin/cat -w echo --consistency-models serializable").contains("for transactions"));
+        assert!(error("--bin /bin/cat --node-count 1 --nemesis partition").contains("two nodes"));
+        assert!(error("--bin /bin/cat --node-count 3 --nodes n0,n1").contains("lists 2 names"));
+        assert!(error("--bin /etc/passwd").contains("chmod +x"));
+        assert!(error("--bin ./no-such").contains("does not exist"));
     }
 }

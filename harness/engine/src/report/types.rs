@@ -141,6 +141,8 @@ pub enum ProblemKind {
     DidNotEnd,
     /// Every operation of one kind failed or was indeterminate.
     OperationNeverSucceeded,
+    /// A Maelstrom node printed an invalid message, or did not reply as its protocol requires.
+    ProtocolError,
 }
 
 impl ProblemKind {
@@ -151,6 +153,7 @@ impl ProblemKind {
             | ProblemKind::HealNotProven
             | ProblemKind::DidNotEnd
             | ProblemKind::OperationNeverSucceeded
+            | ProblemKind::ProtocolError
             | ProblemKind::MarksNotHit => Outcome::Unknown,
             ProblemKind::NodeDied => Outcome::Violation,
             ProblemKind::NothingRan => Outcome::NothingRan,

@@ -41,7 +41,15 @@ pub(super) fn read_subject_cluster(
         add_arguments(node, subject, reader);
     }
     let nodes: u16 = match given("nodes") {
-        Some(node) => reader.number(node, "nodes", 1..=PROCESSES_MAX.into())?,
+        Some(node) => {
+            let nodes = reader.number(node, "nodes", 1..=PROCESSES_MAX.into())?;
+            let names = subject.map_or(0, |subject| subject.node_names.len());
+            if (1..usize::from(nodes)).contains(&names) {
+                let message = format!("the cluster has {nodes} nodes, but the subject's `node_names` lists {names}");
+                reader.note(Mistake::new(node.place, message).mend("give every node a name"));
+            }
+            nodes
+        }
         None => subject?.nodes,
     };
     let default = ClusterConfig::default();

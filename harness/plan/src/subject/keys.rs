@@ -17,6 +17,9 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
     key!("about", Shape::Scalar, unset "no description", "One sentence that describes the system."),
     key!("nodes", Shape::Integer(1, PROCESSES_MAX as u64), default "3",
         "The number of nodes, unless the campaign sets `cluster.nodes`."),
+    key!("node_names", Shape::List(&Shape::Scalar), default "[]",
+        "With the `maelstrom` client, the name of each node in messages, such as `[n0, n1, n2]`. By default, and in \
+         all reports, the nodes are `n1` to `nN`."),
     key!("start", COMMAND, required, "The command that starts a node. The process must stay in the foreground."),
     key!("stop_signal", Shape::Word(&["SIGTERM", "SIGINT", "SIGQUIT"]), unset "SIGTERM",
         "The signal that makes a node shut down gracefully."),

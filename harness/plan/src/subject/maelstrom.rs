@@ -1,60 +1,63 @@
-//! The network between nodes that speak Maelstrom's protocol, as a subject's file describes it.
+//! The settings for nodes that use Maelstrom's protocol, as a subject file describes them.
 
 use serde::{Deserialize, Serialize};
 
-/// What messages between nodes meet. Those of clients take no time, as in Maelstrom: latency there would only hide what is wrong.
+use super::Subject;
+
+/// The network between the nodes. As in Maelstrom, messages from and to clients have no latency,
+/// because it would hide consistency anomalies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct MaelstromNetwork {
-    /// Mean time of a message under way, milliseconds.
+    /// The mean latency of a message, in milliseconds.
     pub latency_ms: u32,
-    /// How that time is distributed.
+    /// The distribution of the latency.
     pub latency_dist: LatencyDistribution,
-    /// Which neighbours nodes are told that they have, in the workload `broadcast`.
+    /// The neighbors that each node is given in the `broadcast` workload.
     pub topology: Topology,
 }
 
-/// How long messages are under way.
+/// The distribution of message latencies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LatencyDistribution {
-    /// All equally long, so that they arrive in the order in which they were sent.
+    /// Every message has the same latency, so messages arrive in the order in which they were sent.
     #[default]
     Constant,
-    /// From 0 to twice the mean, all alike.
+    /// Latencies are uniformly distributed between 0 and twice the mean.
     Uniform,
-    /// Most are quicker than the mean, and a few take much longer.
+    /// Most messages are faster than the mean, and a few are much slower.
     Exponential,
 }
 
-/// Who is whose neighbour.
+/// The graph that determines the neighbors of each node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Topology {
-    /// Each has one before and one behind it.
+    /// A line, in which each node is adjacent to its predecessor and its successor.
     Line,
-    /// Rows and columns, about as many of each.
+    /// A grid with about as many rows as columns.
     #[default]
     Grid,
-    /// A tree with two children a node.
+    /// A tree with two children per node.
     #[serde(alias = "tree")]
     Tree2,
-    /// A tree with three children a node.
+    /// A tree with three children per node.
     Tree3,
-    /// A tree with four children a node.
+    /// A tree with four children per node.
     Tree4,
-    /// Everybody is everybody's neighbour.
+    /// Every node is a neighbor of every other node.
     Total,
 }
 
 impl Topology {
-    /// The neighbours of one of so many nodes, by their places from 0.
+    /// Returns the neighbors of `node` in a cluster of `nodes` nodes. Nodes are numbered from 0.
     pub fn neighbours(self, node: usize, nodes: usize) -> Vec<usize> {
         let tree = |branches: usize| {
             let parent = node.checked_sub(1).map(|before| before / branches);
             parent.into_iter().chain((node * branches + 1)..=(node + 1) * branches).collect::<Vec<_>>()
         };
-        // The first whose square has room for all.
+        // The side of the smallest square that holds all nodes.
         let side = (1..).find(|side| side * side >= nodes).unwrap_or(1);
         let (row, column) = (node / side, node % side);
         let mut all = match self {
@@ -75,12 +78,41 @@ impl Topology {
     }
 }
 
+/// Describes what is wrong with a subject's `node_names`, if anything.
+pub(super) fn node_names_problem(subject: &Subject) -> Option<String> {
+    let names = &subject.node_names;
+    if names.is_empty() {
+        return None;
+    }
+    if subject.maelstrom().is_none() {
+        return Some("`node_names` applies only to the `maelstrom` client\nhelp: remove `node_names`".to_owned());
+    }
+    if names.len() != usize::from(subject.nodes) {
+        let (nodes, names) = (subject.nodes, names.len());
+        return Some(format!("`nodes` is {nodes}, but `node_names` lists {names}\nhelp: set `nodes: {names}`"));
+    }
+    names.iter().enumerate().find_map(|(index, name)| {
+        let reason = if name.is_empty() {
+            "is empty"
+        } else if name.strip_prefix('c').is_some_and(|number| number.parse::<u64>().is_ok()) {
+            "is reserved for a client"
+        } else if ["lin-kv", "seq-kv", "lww-kv", "lin-tso"].contains(&name.as_str()) {
+            "is reserved for a service"
+        } else if names[..index].contains(name) {
+            "occurs twice"
+        } else {
+            return None;
+        };
+        Some(format!("the node name `{name}` {reason}\nhelp: use distinct names such as n0, n1 and n2"))
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn neighbours_know_each_other_and_reach_all() {
+    fn topologies_are_symmetric_and_connected() {
         use Topology::{Grid, Line, Total, Tree2, Tree3, Tree4};
         for topology in [Line, Grid, Tree2, Tree3, Tree4, Total] {
             for nodes in 1..=26 {

@@ -46,6 +46,9 @@ pub struct Subject {
     /// Nodes, unless the campaign says otherwise.
     #[serde(default = "three")]
     pub nodes: u16,
+    /// The names that Maelstrom nodes have in messages. If the list is empty, they are `n1` to `nN`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub node_names: Vec<String>,
     /// Starts a node. It has to stay in the foreground.
     pub start: Command,
     /// What asks a node to end in order; left out: SIGTERM.
@@ -189,6 +192,7 @@ impl Subject {
                 .push("`leader: client` needs a client program\nhelp: remove `leader`, or give a command".to_owned());
         }
         problems.extend(self.ready.problem());
+        problems.extend(maelstrom::node_names_problem(self));
         for (key, _) in commands.filter(|(_, command)| command.first().is_none_or(String::is_empty)) {
             problems.push(format!("`{key}` has an empty command\nhelp: give a list of the program and its arguments"));
         }

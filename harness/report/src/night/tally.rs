@@ -426,6 +426,7 @@ fn problem_name(kind: ProblemKind) -> &'static str {
         ProblemKind::MarksNotHit => "marks were never hit",
         ProblemKind::NothingRan => "no operation succeeded",
         ProblemKind::OperationNeverSucceeded => "one kind of operation never succeeded",
+        ProblemKind::ProtocolError => "a node broke the protocol",
         ProblemKind::Harness => "the harness failed",
         ProblemKind::DidNotEnd => "the run did not end",
     }

@@ -1,4 +1,4 @@
-//! Cutting links between nodes that speak over the router.
+//! Partitions the links between nodes that communicate through the router.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,8 @@ use tokio::time::Instant;
 
 use super::router::Router;
 
-/// Cuts links in the router, and in the kernel as well, for nodes that open sockets of their own besides.
+/// A firewall that blocks links in the router. It also blocks them in the kernel, because a node
+/// may open its own sockets.
 pub(super) struct RouterFirewall {
     pub(super) router: Router,
     pub(super) kernel: Box<dyn Firewall>,

@@ -1,21 +1,27 @@
-//! Nodes that speak Maelstrom's protocol (Kingsbury, <https://github.com/jepsen-io/maelstrom>, doc/protocol.md): programs that read and
-//! write messages, a JSON object a line, on their standard input and output.
+//! Runs nodes that use Maelstrom's protocol (Kingsbury, <https://github.com/jepsen-io/maelstrom>,
+//! `doc/protocol.md`). Such a node reads and writes one JSON message per line on its standard
+//! input and output.
 //!
 //! ```text
-//! client --\                      /-- stdin, stdout of n1
-//! services -> router: net, latency --- stdin, stdout of n2
+//!   client --\                      /-- stdin, stdout of n1
+//!   services -> router: net, latency --- stdin, stdout of n2
 //! ```
 //!
-//! All messages pass the [`router`], which is the network: it cuts links as the kernel's firewall would, with the same proofs. Nodes are
-//! processes like any others, so kills, pauses and everything else that is done to nodes stay what they are.
+//! Every message passes through the [`router`], which acts as the network. It drops messages on
+//! partitioned links and counts them, as the kernel's firewall does for packets. The nodes are
+//! ordinary processes, so process faults such as kills and pauses work unchanged.
 
 mod client;
 mod firewall;
+mod kafka;
 mod message;
+mod names;
 mod net;
+mod replies;
 mod router;
+mod rpc;
 mod services;
+mod statistics;
 mod system;
-mod tally;
 
 pub(crate) use system::execute;

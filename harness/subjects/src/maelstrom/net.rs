@@ -1,9 +1,14 @@
-//! The network as a state machine: messages go in with the time, and come out at nodes, services and waiting clients.
+//! The network as a state machine. It accepts messages together with the current time, and
+//! delivers them to nodes, services and waiting clients.
 //!
-//! A cut link drops what arrives while it is cut, whenever that was sent. Messages of clients take no time. Invariant: messages that are
-//! under way equally long arrive in the order in which they were sent.
+//! A partitioned link drops the messages that arrive during the partition, regardless of when they
+//! were sent. Messages from and to clients have no latency. As in Maelstrom, latency and partitions
+//! depend on the `src` of a message, even if another node forwarded it.
+//!
+//! Invariant: messages with equal latency arrive in the order in which they were sent.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
@@ -17,167 +22,187 @@ use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use super::message::{Message, address, is_client};
+use super::message::{Message, is_client};
+use super::names::NodeNames;
 use super::services::Services;
-use super::tally::Tally;
+use super::statistics::Statistics;
 
-/// Messages under way at most. More are lost, as in any network.
-const UNDER_WAY_MAX: usize = 100_000;
+/// The maximum number of messages in flight. Further messages are lost.
+const IN_FLIGHT_MAX: usize = 100_000;
 
-/// Who the harness itself is among the clients.
+/// The client name that the harness uses for its own requests.
 pub(super) const HARNESS: &str = "c0";
 
-/// The network.
+/// The state of the network.
 pub(super) struct Net {
-    latency: MaelstromNetwork,
+    settings: MaelstromNetwork,
     random: Box<dyn Rng + Send>,
-    /// All nodes by name, with those that run.
-    nodes: BTreeMap<String, Option<Running>>,
+    pub(super) names: NodeNames,
+    running: BTreeMap<NodeId, RunningNode>,
     services: Services,
-    /// Requests that wait for an answer, by their `msg_id`.
-    calls: BTreeMap<u64, Call>,
-    under_way: BTreeMap<(Instant, u64), Message>,
-    /// Messages and requests so far.
-    numbered: u64,
+    /// The last `msg_id` of each client. Every client counts from 1, as in Maelstrom, so a node
+    /// cannot rely on a `msg_id` being globally unique.
+    last_msg_ids: BTreeMap<String, u64>,
+    /// The requests that await a reply, by client and `msg_id`.
+    pending: BTreeMap<(String, u64), PendingRequest>,
+    /// The delayed messages, by arrival time and sequence number.
+    in_flight: BTreeMap<(Instant, u64), Message>,
+    /// The last sequence number that was given to a message or an incarnation.
+    sequence: u64,
     blocked: BTreeSet<AddressPair>,
     drops: BTreeMap<AddressPair, u64>,
-    /// What the report says of it.
-    pub(super) tally: Tally,
+    pub(super) statistics: Statistics,
 }
 
-struct Running {
-    /// What it is to read.
-    lines: mpsc::Sender<String>,
-    start: u64,
+struct RunningNode {
+    /// The queue of lines for the node's standard input.
+    input: mpsc::Sender<String>,
+    /// Distinguishes this process from earlier and later processes of the same node.
+    incarnation: u64,
     is_ready: bool,
 }
 
-struct Call {
-    node: String,
-    answer: oneshot::Sender<Value>,
+struct PendingRequest {
+    node: NodeId,
+    reply: oneshot::Sender<Value>,
 }
 
 impl Net {
-    /// One between these nodes, of which none runs yet.
-    pub(super) fn new(latency: MaelstromNetwork, nodes: &[NodeId], seed: u64) -> Net {
+    /// Creates a network in which no node is running yet.
+    pub(super) fn new(settings: MaelstromNetwork, names: NodeNames, seed: u64) -> Net {
         Net {
-            latency,
+            settings,
             random: Box::new(stream(seed, "maelstrom", 0)),
-            nodes: nodes.iter().map(|node| (node.to_string(), None)).collect(),
+            names,
+            running: BTreeMap::new(),
             services: Services::default(),
-            calls: BTreeMap::new(),
-            under_way: BTreeMap::new(),
-            numbered: 0,
+            last_msg_ids: BTreeMap::new(),
+            pending: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
+            sequence: 0,
             blocked: BTreeSet::new(),
             drops: BTreeMap::new(),
-            tally: Tally::default(),
+            statistics: Statistics::default(),
         }
     }
 
-    /// The names of all nodes, ascending by number.
-    pub(super) fn names(&self) -> Vec<&str> {
-        let mut names: Vec<&str> = self.nodes.keys().map(String::as_str).collect();
-        names.sort_by_key(|name| (name.len(), *name));
-        names
+    /// Registers a new process of a node, and returns its incarnation.
+    pub(super) fn connect(&mut self, node: NodeId, input: mpsc::Sender<String>) -> u64 {
+        self.sequence += 1;
+        self.running.insert(node, RunningNode { input, incarnation: self.sequence, is_ready: false });
+        self.sequence
     }
 
-    // Nodes come and go.
-
-    /// A node runs, and reads these lines; which start it is.
-    pub(super) fn connect(&mut self, node: &str, lines: mpsc::Sender<String>) -> u64 {
-        self.numbered += 1;
-        let running = Running { lines, start: self.numbered, is_ready: false };
-        self.nodes.insert(node.to_owned(), Some(running));
-        self.numbered
-    }
-
-    /// A node has answered what it has to answer before it serves.
-    pub(super) fn ready(&mut self, node: &str, start: u64) {
-        if let Some(running) = self.running(node, start) {
-            running.is_ready = true;
+    /// Records that a process has replied to `init` and, if required, to `topology`.
+    pub(super) fn mark_ready(&mut self, node: NodeId, incarnation: u64) {
+        if let Some(process) = self.process(node, incarnation) {
+            process.is_ready = true;
         }
     }
 
-    /// A node has ended. Nobody will answer what it was asked.
-    pub(super) fn disconnect(&mut self, node: &str, start: u64) {
-        if self.running(node, start).is_some() {
-            self.nodes.insert(node.to_owned(), None);
-            self.calls.retain(|_, call| call.node != node);
+    /// Records that a process has exited, and cancels the requests that were sent to it.
+    pub(super) fn disconnect(&mut self, node: NodeId, incarnation: u64) {
+        if self.process(node, incarnation).is_some() {
+            self.running.remove(&node);
+            self.pending.retain(|_, request| request.node != node);
         }
     }
 
-    fn running(&mut self, node: &str, start: u64) -> Option<&mut Running> {
-        self.nodes.get_mut(node)?.as_mut().filter(|running| running.start == start)
+    fn process(&mut self, node: NodeId, incarnation: u64) -> Option<&mut RunningNode> {
+        self.running.get_mut(&node).filter(|process| process.incarnation == incarnation)
     }
 
-    /// Why a node does not serve.
-    pub(super) fn serves(&self, node: &str) -> Result<(), String> {
-        match self.nodes.get(node).and_then(Option::as_ref) {
+    /// Checks that a node can accept client requests.
+    ///
+    /// # Errors
+    /// Returns the reason why it cannot.
+    pub(super) fn check_ready(&self, node: NodeId) -> Result<(), String> {
+        match self.running.get(&node) {
             None => Err(format!("{node} is not running")),
-            Some(running) if !running.is_ready => Err(format!("{node} has not replied to `init` yet")),
+            Some(process) if !process.is_ready => Err(format!("{node} has not replied to `init` yet")),
             Some(_) => Ok(()),
         }
     }
 
-    // Messages.
-
-    /// Asks a node something. The answer never comes if the node ends before.
-    pub(super) fn ask(&mut self, client: &str, node: &str, mut body: Value, now: Instant) -> oneshot::Receiver<Value> {
-        let (answer, answered) = oneshot::channel();
-        self.numbered += 1;
-        body["msg_id"] = json!(self.numbered);
-        self.calls.insert(self.numbered, Call { node: node.to_owned(), answer });
-        self.send(Message { src: client.to_owned(), dest: node.to_owned(), body }, now);
-        answered
+    /// Sends a request to a node. The returned channel closes if the node exits before it replies.
+    pub(super) fn request(
+        &mut self,
+        client: &str,
+        node: NodeId,
+        mut body: Value,
+        now: Instant,
+    ) -> oneshot::Receiver<Value> {
+        let (reply, receiver) = oneshot::channel();
+        let msg_id = self.last_msg_ids.entry(client.to_owned()).or_default();
+        *msg_id += 1;
+        body["msg_id"] = json!(*msg_id);
+        self.pending.insert((client.to_owned(), *msg_id), PendingRequest { node, reply });
+        self.send(Message::new(client, self.names.name(node), body), now);
+        receiver
     }
 
-    /// Takes what a node has printed.
-    pub(super) fn hear(&mut self, node: &str, line: &str, now: Instant) {
-        let problem = match Message::parse(line) {
-            Err(problem) => problem,
-            Ok(message) if message.src != node => format!("a message with the wrong source `{}`", message.src),
-            Ok(message) if !self.knows(&message.dest) => {
-                format!("a message to the unknown destination `{}`", message.dest)
+    /// Routes a line that a node printed, or records a protocol error.
+    pub(super) fn handle_output(&mut self, node: NodeId, line: &str, now: Instant) {
+        let description = match Message::parse(line) {
+            Err(description) => description,
+            // The source may be any endpoint, because nodes can forward messages unchanged.
+            Ok(message) if !self.exists(&message.src) => self.unknown_endpoint("from the unknown source", &message.src),
+            Ok(message) if !self.exists(&message.dest) => {
+                self.unknown_endpoint("to the unknown destination", &message.dest)
             }
-            Ok(message) => return self.send(message, now),
+            Ok(message) => {
+                if is_client(&message.dest) && !message.body["in_reply_to"].is_u64() {
+                    let description = "a message without an integer `in_reply_to` to a client, which ignored it";
+                    self.statistics.warn(&node.to_string(), description, line);
+                }
+                return self.send(message, now);
+            }
         };
-        self.tally.complain(node, &problem, line);
+        self.statistics.protocol_error(&node.to_string(), &description, line);
     }
 
-    fn knows(&self, name: &str) -> bool {
-        self.nodes.contains_key(name) || is_client(name) || Services::NAMES.contains(&name)
+    fn exists(&self, name: &str) -> bool {
+        self.names.id(name).is_some() || is_client(name) || Services::NAMES.contains(&name)
+    }
+
+    /// Describes a message with an endpoint that does not exist, and prepares advice for `n0`.
+    fn unknown_endpoint(&mut self, role: &str, name: &str) -> String {
+        if name == "n0" {
+            self.statistics.help.get_or_insert_with(|| self.names.n0_help());
+        }
+        format!("a message {role} `{name}`")
     }
 
     fn send(&mut self, message: Message, now: Instant) {
         if message.src != HARNESS && message.dest != HARNESS {
-            self.tally.count(&message);
+            self.statistics.count(&message);
         }
-        let takes = if message.involves_client() { Duration::ZERO } else { self.draw_latency() };
-        if takes.is_zero() {
+        let latency = if message.involves_client() { Duration::ZERO } else { self.sample_latency() };
+        if latency.is_zero() {
             return self.deliver(message, now);
         }
-        if self.under_way.len() >= UNDER_WAY_MAX {
-            self.tally.overflowed += 1;
+        if self.in_flight.len() >= IN_FLIGHT_MAX {
+            self.statistics.overflowed += 1;
             return;
         }
-        self.numbered += 1;
-        self.under_way.insert((now + takes, self.numbered), message);
+        self.sequence += 1;
+        self.in_flight.insert((now + latency, self.sequence), message);
     }
 
-    fn draw_latency(&mut self) -> Duration {
-        let mean = f64::from(self.latency.latency_ms) / 1e3;
-        let share = match self.latency.latency_dist {
+    fn sample_latency(&mut self) -> Duration {
+        let mean = f64::from(self.settings.latency_ms) / 1e3;
+        let factor = match self.settings.latency_dist {
             LatencyDistribution::Constant => 1.0,
             LatencyDistribution::Uniform => self.random.random_range(0.0..2.0),
             LatencyDistribution::Exponential => -self.random.random_range(f64::MIN_POSITIVE..1.0).ln(),
         };
-        Duration::from_secs_f64(mean * share)
+        Duration::from_secs_f64(mean * factor)
     }
 
-    /// Delivers what is due. When the next message is.
+    /// Delivers the messages that are due, and returns the arrival time of the next message.
     pub(super) fn deliver_due(&mut self, now: Instant) -> Option<Instant> {
         loop {
-            let first = self.under_way.first_entry()?;
+            let first = self.in_flight.first_entry()?;
             let due = first.key().0;
             if due > now {
                 return Some(due);
@@ -187,46 +212,55 @@ impl Net {
         }
     }
 
+    /// Returns the address that firewall rules use for an endpoint. Services have no address,
+    /// because partitions do not affect them.
+    fn address(&self, name: &str) -> Option<Ipv4Addr> {
+        self.names.id(name).map(addresses::node).or_else(|| is_client(name).then_some(addresses::CLIENTS))
+    }
+
     fn deliver(&mut self, message: Message, now: Instant) {
-        let pair = address(&message.src).zip(address(&message.dest));
-        if let Some(pair) = pair.filter(|pair| self.blocked.contains(pair)) {
-            *self.drops.entry(pair).or_default() += 1;
-            return;
-        }
-        if let Some(node) = self.nodes.get(&message.dest) {
-            // Who does not run gets nothing, and is told nothing later.
-            let sent = node.as_ref().map_or(Ok(()), |running| running.lines.try_send(message.line()));
-            self.tally.overflowed += u64::from(matches!(sent, Err(mpsc::error::TrySendError::Full(_))));
+        let link = self.address(&message.src).zip(self.address(&message.dest));
+        if let Some(link) = link.filter(|link| self.blocked.contains(link)) {
+            *self.drops.entry(link).or_default() += 1;
+        } else if let Some(node) = self.names.id(&message.dest) {
+            // A message to a node that is not running is lost.
+            let Some(process) = self.running.get(&node) else { return };
+            self.sequence += 1;
+            let result = process.input.try_send(message.line(self.sequence));
+            self.statistics.overflowed += u64::from(matches!(result, Err(mpsc::error::TrySendError::Full(_))));
         } else if is_client(&message.dest) {
-            let call = message.body["in_reply_to"].as_u64().and_then(|id| self.calls.remove(&id));
-            // Nobody waits any more for an answer that comes late, or twice.
-            let _ = call.map(|call| call.answer.send(message.body));
-        } else if let Some(answer) = self.services.answer(&message, &mut *self.random) {
-            self.send(answer, now);
+            let msg_id = message.body["in_reply_to"].as_u64();
+            // Late and repeated replies are ignored.
+            if let Some(request) = msg_id.and_then(|msg_id| self.pending.remove(&(message.dest.clone(), msg_id))) {
+                let _ = request.reply.send(message.into_reply());
+            }
+        } else if let Some(reply) = self.services.handle(&message, &mut *self.random) {
+            self.send(reply, now);
         }
     }
 
-    // Cut links.
-
-    /// Cuts exactly these links. A message is tried on each new one, so that it is known to be cut even where its ends have nothing to say.
+    /// Blocks exactly these links.
+    ///
+    /// A probe message is sent over each newly blocked link. Its loss shows that the partition took
+    /// effect, even if the nodes send nothing.
     pub(super) fn block(&mut self, blocked: &BTreeSet<AddressPair>, now: Instant) {
-        let new: Vec<AddressPair> = blocked.difference(&self.blocked).copied().collect();
+        let new_links: Vec<AddressPair> = blocked.difference(&self.blocked).copied().collect();
         self.blocked.clone_from(blocked);
-        let name = |address| match addresses::owner(address) {
-            Some(Endpoint::Node(node)) => node.to_string(),
-            Some(Endpoint::Clients) | None => HARNESS.to_owned(),
-        };
-        for (from, to) in new {
-            self.deliver(Message { src: name(from), dest: name(to), body: json!({ "type": "probe" }) }, now);
+        for (from, to) in new_links {
+            let name = |address| match addresses::owner(address) {
+                Some(Endpoint::Node(node)) => self.names.name(node),
+                Some(Endpoint::Clients) | None => HARNESS,
+            };
+            self.deliver(Message::new(name(from), name(to), json!({ "type": "probe" })), now);
         }
     }
 
-    /// The links that are cut.
+    /// Returns the blocked links.
     pub(super) fn blocked(&self) -> &BTreeSet<AddressPair> {
         &self.blocked
     }
 
-    /// Messages that each cut link dropped so far.
+    /// Returns the number of messages that each link has dropped.
     pub(super) fn drops(&self) -> &BTreeMap<AddressPair, u64> {
         &self.drops
     }
@@ -236,97 +270,109 @@ impl Net {
 mod tests {
     use super::*;
 
-    const MEAN_MS: u32 = 10;
+    const LATENCY: Duration = Duration::from_millis(10);
+    const N1: NodeId = NodeId(1);
+    const N2: NodeId = NodeId(2);
 
-    /// Two nodes that run and serve, and what they are given to read.
-    fn net() -> (Net, [mpsc::Receiver<String>; 2]) {
-        let latency = MaelstromNetwork { latency_ms: MEAN_MS, ..MaelstromNetwork::default() };
-        let mut net = Net::new(latency, &[NodeId(1), NodeId(2)], 7);
-        let read = ["n1", "n2"].map(|node| {
-            let (lines, read) = mpsc::channel(8);
-            let start = net.connect(node, lines);
-            net.ready(node, start);
-            read
+    /// Returns a network of two ready nodes, and the input queue of each node.
+    fn net_with_names(names: &[String]) -> (Net, [mpsc::Receiver<String>; 2]) {
+        let settings = MaelstromNetwork { latency_ms: 10, ..MaelstromNetwork::default() };
+        let mut net = Net::new(settings, NodeNames::new(&[N1, N2], names), 7);
+        let inputs = [N1, N2].map(|node| {
+            let (sender, input) = mpsc::channel(8);
+            let incarnation = net.connect(node, sender);
+            net.mark_ready(node, incarnation);
+            input
         });
-        (net, read)
+        (net, inputs)
     }
 
-    fn said(to: &str, number: u64) -> String {
-        Message { src: "n1".to_owned(), dest: to.to_owned(), body: json!({ "type": "x", "number": number }) }.line()
+    fn net() -> (Net, [mpsc::Receiver<String>; 2]) {
+        net_with_names(&[])
     }
 
-    fn ms(number: u32) -> Duration {
-        Duration::from_millis(number.into())
+    fn line(src: &str, dest: &str, number: u64) -> String {
+        json!({ "src": src, "dest": dest, "body": { "type": "x", "in_reply_to": number } }).to_string()
+    }
+
+    /// Returns the numbers in the messages that a node has received.
+    fn received(input: &mut mpsc::Receiver<String>) -> Vec<Value> {
+        let lines = std::iter::from_fn(|| input.try_recv().ok());
+        lines.map(|line| Message::parse(&line).unwrap().body["in_reply_to"].clone()).collect()
     }
 
     #[test]
-    fn messages_between_nodes_take_their_time_and_stay_in_order() {
+    fn messages_between_nodes_are_delayed_and_stay_in_order() {
         let ((mut net, [_, mut second]), now) = (net(), Instant::now());
         for number in 0..3 {
-            net.hear("n1", &said("n2", number), now);
+            net.handle_output(N1, &line("n1", "n2", number), now);
         }
-        assert_eq!(net.deliver_due(now), Some(now + ms(MEAN_MS)));
+        assert_eq!(net.deliver_due(now), Some(now + LATENCY));
         assert!(second.try_recv().is_err());
-        assert_eq!(net.deliver_due(now + ms(MEAN_MS)), None);
-        let read: Vec<String> = std::iter::from_fn(|| second.try_recv().ok()).collect();
-        assert_eq!(read, [0, 1, 2].map(|number| said("n2", number)));
+        assert_eq!(net.deliver_due(now + LATENCY), None);
+        assert_eq!(received(&mut second), [0, 1, 2]);
     }
 
     #[test]
-    fn a_cut_link_drops_what_arrives_and_has_been_tried() {
-        let ((mut net, [_, mut second]), now) = (net(), Instant::now());
-        let there = (addresses::node(NodeId(1)), addresses::node(NodeId(2)));
-        net.hear("n1", &said("n2", 1), now);
-        net.block(&BTreeSet::from([there]), now);
-        assert_eq!(net.drops()[&there], 1);
-        net.deliver_due(now + ms(MEAN_MS));
-        assert_eq!((net.drops()[&there], second.try_recv().ok()), (2, None));
+    fn a_blocked_link_drops_its_probe_and_the_messages_that_arrive() {
+        let names = ["n0".to_owned(), "n1".to_owned()];
+        let ((mut net, [_, mut second]), now) = (net_with_names(&names), Instant::now());
+        let link = (addresses::node(N1), addresses::node(N2));
+        net.handle_output(N1, &line("n0", "n1", 1), now);
+        net.block(&BTreeSet::from([link]), now);
+        assert_eq!(net.drops()[&link], 1);
+        net.deliver_due(now + LATENCY);
+        assert_eq!((net.drops()[&link], second.try_recv().ok()), (2, None));
         net.block(&BTreeSet::new(), now);
-        net.hear("n1", &said("n2", 2), now);
-        net.deliver_due(now + ms(MEAN_MS));
-        assert_eq!(second.try_recv(), Ok(said("n2", 2)));
+        net.handle_output(N1, &line("n0", "n1", 2), now);
+        net.deliver_due(now + LATENCY);
+        assert_eq!(received(&mut second), [2]);
     }
 
     #[test]
-    fn clients_get_their_answer_once_and_hear_of_nodes_that_end() {
-        let ((mut net, [mut first, _]), now) = (net(), Instant::now());
-        let mut answered = net.ask("c1", "n1", json!({ "type": "read" }), now);
-        let id = Message::parse(&first.try_recv().unwrap()).unwrap().body["msg_id"].clone();
-        let answer = json!({ "src": "n1", "dest": "c1", "body": { "type": "read_ok", "in_reply_to": id } }).to_string();
-        net.hear("n1", &answer, now);
-        net.hear("n1", &answer, now);
-        assert_eq!(answered.try_recv().unwrap()["type"], "read_ok");
-        let mut lost = net.ask("c1", "n1", json!({ "type": "read" }), now);
-        let start = net.nodes["n1"].as_ref().unwrap().start;
-        net.disconnect("n1", start - 1);
-        assert_eq!((net.serves("n1"), lost.try_recv()), (Ok(()), Err(oneshot::error::TryRecvError::Empty)));
-        net.disconnect("n1", start);
-        assert_eq!(lost.try_recv(), Err(oneshot::error::TryRecvError::Closed));
-        assert_eq!(net.serves("n1"), Err("n1 is not running".to_owned()));
+    fn each_client_counts_from_one_and_receives_only_its_own_reply() {
+        let ((mut net, _inputs), now) = (net(), Instant::now());
+        let [mut first, mut second] = ["c1", "c2"].map(|client| net.request(client, N1, json!({}), now));
+        net.handle_output(N1, &line("n1", "c2", 1), now);
+        net.handle_output(N1, &line("n1", "c2", 1), now);
+        assert_eq!(second.try_recv().unwrap()["type"], "x");
+        assert_eq!(first.try_recv(), Err(oneshot::error::TryRecvError::Empty));
     }
 
     #[test]
-    fn what_is_no_message_is_told_with_its_line() {
-        let ((mut net, _read), now) = (net(), Instant::now());
-        for line in ["hello", &said("n9", 1), &said("n2", 1).replace(r#""src":"n1""#, r#""src":"n2""#)] {
-            net.hear("n1", line, now);
+    fn the_exit_of_a_node_cancels_its_requests() {
+        let ((mut net, _inputs), now) = (net(), Instant::now());
+        let mut reply = net.request("c1", N1, json!({ "type": "read" }), now);
+        let incarnation = net.running[&N1].incarnation;
+        net.disconnect(N1, incarnation - 1);
+        assert_eq!((net.check_ready(N1), reply.try_recv()), (Ok(()), Err(oneshot::error::TryRecvError::Empty)));
+        net.disconnect(N1, incarnation);
+        assert_eq!(reply.try_recv(), Err(oneshot::error::TryRecvError::Closed));
+        assert_eq!(net.check_ready(N1), Err("n1 is not running".to_owned()));
+    }
+
+    #[test]
+    fn invalid_output_is_a_protocol_error() {
+        for (output, description) in [
+            ("hello".to_owned(), "not a valid message"),
+            (line("n1", "n9", 1), "unknown destination `n9`"),
+            (line("n9", "n2", 1), "unknown source `n9`"),
+            (line("n1", "n0", 1), "--nodes n0,n1`"),
+        ] {
+            let (mut net, _inputs) = net();
+            net.handle_output(N1, &output, Instant::now());
+            let problem = net.statistics.protocol_problem().unwrap();
+            assert!(problem.contains("n1 sent") && problem.contains(description), "{problem}");
         }
-        let notes = net.tally.notes();
-        for (note, expected) in
-            notes.iter().zip(["not a valid message", "unknown destination `n9`", "wrong source `n2`"])
-        {
-            assert!(note.starts_with("n1 sent") && note.contains(expected), "{note}");
-        }
-        assert_eq!(notes.len(), 3, "{notes:?}");
     }
 
     #[test]
-    fn services_answer_after_the_latency_of_both_ways() {
+    fn service_replies_have_the_latency_of_a_round_trip() {
         let ((mut net, [mut first, _]), now) = (net(), Instant::now());
-        let ask = json!({ "src": "n1", "dest": "lin-tso", "body": { "type": "ts", "msg_id": 5 } });
-        net.hear("n1", &ask.to_string(), now);
-        assert_eq!(net.deliver_due(now + ms(MEAN_MS)), Some(now + ms(2 * MEAN_MS)));
-        net.deliver_due(now + ms(2 * MEAN_MS));
+        let request = json!({ "src": "n1", "dest": "lin-tso", "body": { "type": "ts", "msg_id": 5 } });
+        net.handle_output(N1, &request.to_string(), now);
+        assert_eq!(net.deliver_due(now + LATENCY), Some(now + 2 * LATENCY));
+        net.deliver_due(now + 2 * LATENCY);
         assert!(first.try_recv().unwrap().contains(r#""ts":0"#));
     }
 }

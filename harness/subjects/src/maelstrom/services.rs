@@ -1,8 +1,9 @@
-//! The services that Maelstrom gives to nodes (doc/services.md there): `lin-kv`, `seq-kv` and `lww-kv`, stores with `read`, `write` and
-//! `cas`, and `lin-tso`, which gives out timestamps.
+//! The services that Maelstrom offers to nodes (`doc/services.md`). `lin-kv`, `seq-kv` and `lww-kv`
+//! are key-value stores with `read`, `write` and `cas`, and `lin-tso` issues timestamps.
 //!
-//! They are as wrong as they may be, so that a node that takes one of them for more than it promises is found out: `seq-kv` answers from any
-//! state that its client has not passed yet, and `lww-kv` from any of a few replicas that merge now and then.
+//! Each store shows the anomalies that its consistency model allows, which exposes nodes that
+//! assume more. `seq-kv` replies from any recent state that is not older than the last state that
+//! the client saw. `lww-kv` replies from a random replica, and its replicas merge at random times.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -11,12 +12,12 @@ use serde_json::{Map, Value, json};
 
 use super::message::Message;
 
-/// Past states of `seq-kv` that clients may still be shown.
+/// The number of recent states of `seq-kv` that clients can still observe.
 const STATES_MAX: u64 = 32;
-/// Replicas of `lww-kv`.
-const REPLICAS: usize = 5;
+/// The number of replicas of `lww-kv`, as in Maelstrom.
+const REPLICAS: usize = 2;
 
-/// All services of a run.
+/// The state of all services in a run.
 #[derive(Debug, Default)]
 pub(super) struct Services {
     linearizable: Store,
@@ -26,23 +27,23 @@ pub(super) struct Services {
 }
 
 impl Services {
-    /// The names under which they are reached.
+    /// The names of the services in messages.
     pub(super) const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
 
-    /// The answer to a request; `None`: nobody is called so.
-    pub(super) fn answer(&mut self, request: &Message, random: &mut dyn Rng) -> Option<Message> {
+    /// Executes a request and returns the reply, or `None` if its recipient is not a service.
+    pub(super) fn handle(&mut self, request: &Message, random: &mut dyn Rng) -> Option<Message> {
         let mut body = match request.dest.as_str() {
-            "lin-kv" => self.linearizable.answer(&request.body),
-            "seq-kv" => self.sequential.answer(&request.src, &request.body, random),
+            "lin-kv" => self.linearizable.handle(&request.body),
+            "seq-kv" => self.sequential.handle(&request.src, &request.body, random),
             "lww-kv" => {
-                let (from, to, asked) = (
+                let (from, to, target) = (
                     random.random_range(0..REPLICAS),
                     random.random_range(0..REPLICAS),
                     random.random_range(0..REPLICAS),
                 );
-                let told = self.replicas[from].clone();
-                self.replicas[to].merge(told);
-                self.replicas[asked].answer(&request.body)
+                let source = self.replicas[from].clone();
+                self.replicas[to].merge(source);
+                self.replicas[target].handle(&request.body)
             }
             "lin-tso" if request.kind() == "ts" => {
                 self.timestamp += 1;
@@ -52,7 +53,7 @@ impl Services {
             _ => return None,
         };
         body["in_reply_to"] = request.body["msg_id"].clone();
-        Some(Message { src: request.dest.clone(), dest: request.src.clone(), body })
+        Some(Message::new(&request.dest, &request.src, body))
     }
 }
 
@@ -60,13 +61,14 @@ fn error(code: u64, text: &str) -> Value {
     json!({ "type": "error", "code": code, "text": text })
 }
 
-/// What a request to a store does to the value of its key: the new value, if it writes one, and the answer.
-fn act(body: &Value, found: Option<&Value>) -> (Option<Value>, Value) {
+/// Executes a request against the current value of its key. Returns the value to write, if any, and
+/// the reply.
+fn execute(body: &Value, current: Option<&Value>) -> (Option<Value>, Value) {
     let missing = || error(20, "key does not exist");
     match body["type"].as_str() {
-        Some("read") => (None, found.map_or_else(missing, |value| json!({ "type": "read_ok", "value": value }))),
+        Some("read") => (None, current.map_or_else(missing, |value| json!({ "type": "read_ok", "value": value }))),
         Some("write") => (Some(body["value"].clone()), json!({ "type": "write_ok" })),
-        Some("cas") => match found {
+        Some("cas") => match current {
             None if body["create_if_not_exists"] != true => (None, missing()),
             Some(value) if *value != body["from"] => {
                 (None, error(22, &format!("current value {value} is not {}", body["from"])))
@@ -77,34 +79,34 @@ fn act(body: &Value, found: Option<&Value>) -> (Option<Value>, Value) {
     }
 }
 
-/// Values by key; keys may be any JSON, so their text counts.
+/// A map from keys to values. A key can be any JSON value, so the map uses the key's JSON text.
 #[derive(Clone, Debug, Default)]
 struct Store(Map<String, Value>);
 
 impl Store {
-    fn answer(&mut self, body: &Value) -> Value {
+    fn handle(&mut self, body: &Value) -> Value {
         let key = body["key"].to_string();
-        let (written, answer) = act(body, self.0.get(&key));
+        let (written, reply) = execute(body, self.0.get(&key));
         if let Some(value) = written {
             self.0.insert(key, value);
         }
-        answer
+        reply
     }
 }
 
-/// One order of all writes, in which each client only goes on.
+/// A sequentially consistent store. All writes have one order, and no client moves backward in it.
 #[derive(Debug, Default)]
 struct Sequential {
-    /// The last states, the newest at the end.
+    /// The most recent states, oldest first.
     states: VecDeque<Store>,
-    /// Number of the newest one.
+    /// The index of the newest state, counted from the start of the run.
     newest: u64,
-    /// The state that each client has seen last.
+    /// The index of the last state that each client observed.
     seen: BTreeMap<String, u64>,
 }
 
 impl Sequential {
-    fn answer(&mut self, client: &str, body: &Value, random: &mut dyn Rng) -> Value {
+    fn handle(&mut self, client: &str, body: &Value, random: &mut dyn Rng) -> Value {
         if self.states.is_empty() {
             self.states.push_back(Store::default());
         }
@@ -113,25 +115,26 @@ impl Sequential {
         let at = random.random_range(seen..=self.newest);
         let key = body["key"].to_string();
         let past = self.states[(at - oldest) as usize].0.get(&key);
-        let (written, answer) = act(body, past);
-        // What changes nothing may have happened in the past. Anything else comes after all that there is.
+        let (written, reply) = execute(body, past);
+        // A request that changes nothing can be ordered in the past. Any other request must use the
+        // newest state.
         if written.is_none() || written.as_ref() == past {
             self.seen.insert(client.to_owned(), at);
-            return answer;
+            return reply;
         }
-        let mut state = self.states.back().expect("there is one").clone();
-        let answer = state.answer(body);
+        let mut state = self.states.back().expect("the initial state was added above").clone();
+        let reply = state.handle(body);
         self.newest += 1;
         self.states.push_back(state);
         if self.states.len() as u64 > STATES_MAX {
             self.states.pop_front();
         }
         self.seen.insert(client.to_owned(), self.newest);
-        answer
+        reply
     }
 }
 
-/// A replica that knows no better than its clock which of two values is the later one.
+/// A replica that resolves conflicts by the timestamps of a Lamport clock.
 #[derive(Clone, Debug, Default)]
 struct LastWriteWins {
     clock: u64,
@@ -139,14 +142,14 @@ struct LastWriteWins {
 }
 
 impl LastWriteWins {
-    fn answer(&mut self, body: &Value) -> Value {
+    fn handle(&mut self, body: &Value) -> Value {
         let key = body["key"].to_string();
-        let (written, answer) = act(body, self.values.get(&key).map(|(_, value)| value));
+        let (written, reply) = execute(body, self.values.get(&key).map(|(_, value)| value));
         if let Some(value) = written {
             self.values.insert(key, (self.clock, value));
             self.clock += 1;
         }
-        answer
+        reply
     }
 
     fn merge(&mut self, other: LastWriteWins) {
@@ -167,39 +170,39 @@ mod tests {
 
     use super::*;
 
-    fn ask(services: &mut Services, random: &mut dyn Rng, (src, dest): (&str, &str), body: Value) -> Value {
-        let request = Message { src: src.to_owned(), dest: dest.to_owned(), body };
-        services.answer(&request, random).expect("there is such a service").body
+    fn call(services: &mut Services, random: &mut dyn Rng, (src, dest): (&str, &str), body: Value) -> Value {
+        let request = Message::new(src, dest, body);
+        services.handle(&request, random).expect("there is such a service").body
     }
 
     #[test]
     fn stores_read_write_and_compare() {
         let (mut services, mut random) = (Services::default(), stream(1, "test", 0));
         for service in ["lin-kv", "seq-kv"] {
-            let mut ask = |body| ask(&mut services, &mut random, ("n1", service), body);
+            let mut call = |body| call(&mut services, &mut random, ("n1", service), body);
             let read = json!({ "type": "read", "key": 1, "msg_id": 7 });
-            assert_eq!(ask(read.clone())["code"], 20);
-            assert_eq!(ask(json!({ "type": "cas", "key": 1, "from": 0, "to": 1 }))["code"], 20);
+            assert_eq!(call(read.clone())["code"], 20);
+            assert_eq!(call(json!({ "type": "cas", "key": 1, "from": 0, "to": 1 }))["code"], 20);
             let creates = json!({ "type": "cas", "key": 1, "from": 0, "to": 1, "create_if_not_exists": true });
-            assert_eq!(ask(creates)["type"], "cas_ok");
-            assert_eq!(ask(json!({ "type": "cas", "key": 1, "from": 5, "to": 6 }))["code"], 22);
-            assert_eq!(ask(read), json!({ "type": "read_ok", "value": 1, "in_reply_to": 7 }), "{service}");
-            assert_eq!(ask(json!({ "type": "delete", "key": 1 }))["code"], 10);
+            assert_eq!(call(creates)["type"], "cas_ok");
+            assert_eq!(call(json!({ "type": "cas", "key": 1, "from": 5, "to": 6 }))["code"], 22);
+            assert_eq!(call(read), json!({ "type": "read_ok", "value": 1, "in_reply_to": 7 }), "{service}");
+            assert_eq!(call(json!({ "type": "delete", "key": 1 }))["code"], 10);
         }
-        let mut next = || ask(&mut services, &mut random, ("n1", "lin-tso"), json!({ "type": "ts" }))["ts"].clone();
+        let mut next = || call(&mut services, &mut random, ("n1", "lin-tso"), json!({ "type": "ts" }))["ts"].clone();
         assert_eq!((next(), next()), (json!(0), json!(1)));
     }
 
     #[test]
-    fn a_sequential_store_answers_from_the_past_and_never_goes_back() {
+    fn sequential_reads_are_stale_but_monotonic() {
         let (mut services, mut random) = (Services::default(), stream(1, "test", 0));
         let mut stale = 0;
         let mut last = 0;
         for value in 1..200 {
-            ask(&mut services, &mut random, ("n1", "seq-kv"), json!({ "type": "write", "key": "x", "value": value }));
-            let own = ask(&mut services, &mut random, ("n1", "seq-kv"), json!({ "type": "read", "key": "x" }));
-            assert_eq!(own["value"], value, "who wrote it has passed all before");
-            let read = ask(&mut services, &mut random, ("n2", "seq-kv"), json!({ "type": "read", "key": "x" }));
+            call(&mut services, &mut random, ("n1", "seq-kv"), json!({ "type": "write", "key": "x", "value": value }));
+            let own = call(&mut services, &mut random, ("n1", "seq-kv"), json!({ "type": "read", "key": "x" }));
+            assert_eq!(own["value"], value, "a client reads its own write");
+            let read = call(&mut services, &mut random, ("n2", "seq-kv"), json!({ "type": "read", "key": "x" }));
             let read = read["value"].as_u64().unwrap_or(0);
             assert!((last..=value).contains(&read), "{last} {read} {value}");
             stale += u64::from(read < value);
@@ -211,11 +214,15 @@ mod tests {
     #[test]
     fn replicas_of_the_last_write_wins_store_disagree_for_a_while() {
         let (mut services, mut random) = (Services::default(), stream(1, "test", 0));
-        ask(&mut services, &mut random, ("n1", "lww-kv"), json!({ "type": "write", "key": "x", "value": 1 }));
-        let mut read = || ask(&mut services, &mut random, ("n1", "lww-kv"), json!({ "type": "read", "key": "x" }));
-        let kinds: BTreeSet<String> = (0..20).map(|_| read()["type"].to_string()).collect();
-        assert_eq!(kinds.len(), 2, "some had it, and some not yet: {kinds:?}");
+        let mut call = |body| call(&mut services, &mut random, ("n1", "lww-kv"), body);
+        let mut reply_types = BTreeSet::new();
+        for key in 0..40 {
+            call(json!({ "type": "write", "key": key, "value": 1 }));
+            reply_types.insert(call(json!({ "type": "read", "key": key }))["type"].to_string());
+        }
+        assert_eq!(reply_types.len(), 2, "some reads see the preceding write and some do not: {reply_types:?}");
+        let mut read = || call(json!({ "type": "read", "key": 39 }));
         (0..200).for_each(|_| drop(read()));
-        assert!((0..20).all(|_| read()["value"] == 1), "all have it in the end");
+        assert!((0..20).all(|_| read()["value"] == 1), "the replicas converge");
     }
 }

@@ -1,4 +1,4 @@
-//! Nodes that speak Maelstrom's protocol, as the system of a run.
+//! Starts the nodes that use Maelstrom's protocol, and presents them to the sandbox as a [`System`].
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -14,6 +14,7 @@ use futures::future::join_all;
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::client::ClientSettings;
+use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::{Plan, PlannedOperation, subject};
 use hearsay_sandbox::firewall::{Firewall, FirewallKind};
@@ -25,21 +26,24 @@ use hearsay_workloads::{MaelstromWorkload, WorkloadSpec};
 use serde_json::Value;
 use tokio::sync::mpsc;
 
-use super::client::{Client, kind_of, look, probe};
+use super::client::{Client, MaelstromSession, kind_of, probe, read_state};
 use super::firewall::RouterFirewall;
+use super::kafka::{FinalPoller, KafkaClient, Logs};
+use super::names::NodeNames;
 use super::router::Router;
+use super::rpc::Caller;
 use crate::client::SubjectClient;
 use crate::node_command::command;
 use crate::settle;
 
-/// Virtual machines and interpreters take their time to start, all at once on a small machine.
+/// The startup timeout. Many interpreters that start at once on a small machine can be slow.
 const READY_WITHIN: Duration = Duration::from_secs(60);
 const LOOK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Carries out a plan whose nodes speak Maelstrom's protocol.
+/// Executes a plan whose nodes use Maelstrom's protocol.
 ///
 /// # Panics
-/// They do not.
+/// Panics if the plan has no subject, or if its subject uses another client.
 pub(crate) async fn execute(
     plan: &Plan,
     directory: &RunDirectory,
@@ -47,11 +51,30 @@ pub(crate) async fn execute(
     sandbox: &Sandbox,
     progress: &Progress,
 ) -> RunOutcome {
-    let network = plan.subject.as_ref().and_then(hearsay_plan::Subject::maelstrom).expect("they speak it");
-    let router = Router::new(plan, network, kind_of(&plan.workload));
-    let start = || Cluster::start(plan, directory, sandbox, router.clone());
+    let subject = plan.subject.as_ref().expect("the plan has a subject");
+    let settings = subject.maelstrom().expect("the subject uses Maelstrom's protocol");
+    let names = NodeNames::new(&plan.cluster.members, &subject.node_names);
+    let router = Router::new(names, settings, kind_of(&plan.workload), plan.seed);
+    let kafka_logs = Logs::default();
+    let start = || Cluster::start(plan, directory, sandbox, router.clone(), kafka_logs.clone());
     let mut outcome = execute_on(plan, directory, firewall, progress, start).await;
-    outcome.notes.extend(router.net().tally.notes());
+    let net = router.net();
+    outcome.notes.extend(net.names.note().into_iter().chain(net.statistics.notes()));
+
+    // The history of such a run may show no violation, but the run must not pass.
+    if let Some(message) = net.statistics.protocol_problem() {
+        outcome.problem(ProblemKind::ProtocolError, message);
+    }
+    let failed_echoes = net.statistics.failed_echoes;
+    if failed_echoes > 0 && plan.faults.is_empty() {
+        let message =
+            format!("{failed_echoes} of the echo requests timed out or failed, although there were no faults");
+        outcome.problem(ProblemKind::ProtocolError, message);
+    }
+    if kafka_logs.final_polls_failed() && !outcome.interrupted {
+        let message = "the final polls failed on every node, so acknowledged messages may be missing";
+        outcome.problem(ProblemKind::OperationNeverSucceeded, message);
+    }
     outcome
 }
 
@@ -62,7 +85,9 @@ struct Cluster {
     router: Router,
     workload: Arc<WorkloadSpec>,
     settle_within: Duration,
+    /// The number of clients that have been created.
     clients: AtomicU64,
+    kafka_logs: Logs,
 }
 
 impl Cluster {
@@ -71,6 +96,7 @@ impl Cluster {
         directory: &RunDirectory,
         sandbox: &Sandbox,
         router: Router,
+        kafka_logs: Logs,
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
         let subject = plan.subject.clone().context("the plan does not specify a subject")?;
         let members = &plan.cluster.members;
@@ -94,18 +120,19 @@ impl Cluster {
         }
         let settle_within = Duration::from_millis(plan.phases.converge_within_ms);
         let workload = Arc::new(plan.workload.clone());
-        Ok((Cluster { network, nodes, router, workload, settle_within, clients: AtomicU64::new(0) }, died))
+        Ok((Cluster { network, nodes, router, workload, settle_within, clients: AtomicU64::new(0), kafka_logs }, died))
     }
 
-    /// What each node has; `None`: it does not say.
+    /// Returns the state of each node, or `None` for a node that cannot be read.
     async fn held(&self) -> Vec<Option<Vec<Value>>> {
-        let names: Vec<String> = self.nodes.all().iter().map(ToString::to_string).collect();
-        let looks = join_all(names.iter().map(|node| look(&self.router, &self.workload, node))).await;
-        looks.into_iter().map(|value| Some(vec![value.ok()?])).collect()
+        let nodes = self.nodes.all();
+        let states = join_all(nodes.iter().map(|&node| read_state(&self.router, &self.workload, node))).await;
+        states.into_iter().map(|state| Some(vec![state.ok()??])).collect()
     }
 }
 
-/// Starts nodes in their namespaces, with standard input and output in the hands of the router; what they complain goes to their log.
+/// Starts nodes in their namespaces and connects their standard input and output to the router.
+/// Standard error goes to the node's log.
 struct Pipes {
     network: Arc<Network>,
     router: Router,
@@ -116,8 +143,8 @@ impl Place for Pipes {
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = self.network.spawn_in_node(node, command)?;
         let (stdin, stdout) = (child.stdin.take().expect("it is piped"), child.stdout.take().expect("it is piped"));
-        if let Err(error) = self.router.connect(&node.to_string(), stdin, stdout) {
-            // Nobody else knows of it yet.
+        if let Err(error) = self.router.connect(node, stdin, stdout) {
+            // The sandbox does not track this process yet, so it would not clean it up.
             child.kill()?;
             child.wait()?;
             return Err(error);
@@ -126,7 +153,7 @@ impl Place for Pipes {
     }
 }
 
-/// Finds out whether nodes answer.
+/// Checks whether nodes respond.
 struct Prober {
     router: Router,
     workload: Arc<WorkloadSpec>,
@@ -134,12 +161,12 @@ struct Prober {
 
 impl Operator for Prober {
     fn serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
-        async move { probe(&self.router, &self.workload, &node.to_string()).await }.boxed()
+        probe(&self.router, &self.workload, node).boxed()
     }
 }
 
 impl System for Cluster {
-    type Client = SubjectClient;
+    type Client = Client;
 
     fn network(&self) -> &Arc<Network> {
         &self.network
@@ -170,20 +197,23 @@ impl System for Cluster {
         None
     }
 
-    fn client(
-        &self,
-        slot: (u64, u64),
-        settings: ClientSettings,
-        operations: VecDeque<PlannedOperation>,
-    ) -> SubjectClient {
-        let (workload, keys) = (kind_of(&self.workload), self.workload.load().keys);
-        let logs = if workload == MaelstromWorkload::Kafka { 0..keys } else { 0..0 };
-        let session = Client {
-            router: self.router.clone(),
-            workload,
-            name: format!("c{}", self.clients.fetch_add(1, Ordering::Relaxed) + 1),
-            offsets: logs.map(|key| (format!("k{key}"), 0)).collect(),
-        };
-        SubjectClient::new(slot, settings.overdue_skip_ms, operations, Arc::clone(&self.workload), Box::new(session))
+    fn client(&self, slot: (u64, u64), settings: ClientSettings, mut operations: VecDeque<PlannedOperation>) -> Client {
+        let workload = kind_of(&self.workload);
+        let name = format!("c{}", self.clients.fetch_add(1, Ordering::Relaxed) + 1);
+        let caller = Caller { router: self.router.clone(), name };
+        let is_final_reader = slot.0 >= u64::from(self.workload.clients());
+        match (workload, operations.front()) {
+            (MaelstromWorkload::Kafka, Some(first)) if is_final_reader => {
+                let poller = FinalPoller::new(caller, self.kafka_logs.clone(), first.node, slot.0);
+                return Client::FinalPolls(Box::new(poller));
+            }
+            // These workloads leave no state to read.
+            (MaelstromWorkload::Echo | MaelstromWorkload::UniqueIds, _) if is_final_reader => operations.clear(),
+            _ => {}
+        }
+        let session = Box::new(MaelstromSession { caller, workload, kafka: KafkaClient::new(self.kafka_logs.clone()) });
+        let client =
+            SubjectClient::new(slot, settings.overdue_skip_ms, operations, Arc::clone(&self.workload), session);
+        Client::Planned(Box::new(client))
     }
 }
