@@ -17,6 +17,7 @@ mod maelstrom;
 mod manual;
 mod model_program;
 mod nightly;
+mod node_hosts;
 mod released;
 mod report_page;
 mod simulate;

@@ -111,7 +111,8 @@ fn nodes_have_their_own_names_and_temporary_files() {
             command.args(["--reuid=65534", "--regid=65534", "--clear-groups", "./hearsay"]).args(arguments);
             command.current_dir(place.path()).env("PATH", "/usr/bin:/bin").env_remove("TMPDIR");
         }
-        let resolver_files = || ["/etc/hosts", "/etc/resolv.conf"].map(|path| fs::metadata(path).map(|it| it.ino()).ok());
+        let resolver_files =
+            || ["/etc/hosts", "/etc/resolv.conf"].map(|path| fs::metadata(path).map(|it| it.ino()).ok());
         let before = resolver_files();
         run(&mut command).expect_code(0);
         for node in ["n1", "n2"] {

@@ -134,6 +134,7 @@ pub fn judged_report(
         None => {}
     }
     verdicts.extend(restarts);
+    crate::withhold_violations(&mut verdicts, &mut problems);
     // A run that was cut short has not counted its least.
     verdicts.extend(
         (!plan.limits.is_empty() && case.is_some() && !run_outcome.interrupted)

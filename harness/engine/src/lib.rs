@@ -14,6 +14,7 @@ pub mod end_state;
 mod environment;
 pub mod exit;
 pub mod final_reads;
+mod ineffective_sync;
 pub mod judge;
 mod limits;
 pub mod load;
@@ -33,6 +34,7 @@ mod unexercised;
 
 pub use cluster_probe::ClusterProbe;
 pub use environment::{Environment, unless_ended};
+pub use ineffective_sync::withhold_violations;
 pub use nemesis::FaultLine;
 pub use outcome::{RunOutcome, Undone, tombstones_collected};
 pub use run::run;

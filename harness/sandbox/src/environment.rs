@@ -38,8 +38,6 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 const LOOK_INTERVAL_PER_NODE: Duration = Duration::from_millis(5);
 /// Between two samples of the nodes' counters.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
-/// Lines of a dead node's log in the report.
-const LOG_LINES_SHOWN: usize = 20;
 
 /// A started system in a sandbox.
 struct Processes<'a, S> {
@@ -145,6 +143,7 @@ async fn carry_out<S: System>(
     while let Some(died) = watch.next_death() {
         note_death(outcome, &died);
     }
+    crate::host::report::record_problems(system.nodes(), outcome);
     let writer = processes.recording.get().and_then(|(_, writer)| writer.borrow_mut().take());
     let written = writer.map_or(Ok(()), |writer| writer.finish().map(drop));
     stopped?;
@@ -268,10 +267,7 @@ fn note_plain_disks(outcome: &mut RunOutcome, plan: &Plan, system: &impl System)
 }
 
 fn note_death(outcome: &mut RunOutcome, died: &NodeDied) {
-    let lines: Vec<&str> = died.log_tail.lines().collect();
-    let end = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n");
-    let message = format!("{} exited unexpectedly ({}); the end of its log:\n{end}", died.node, died.status);
-    outcome.problem(ProblemKind::NodeDied, message);
+    outcome.problem(ProblemKind::NodeDied, died.to_string());
 }
 
 fn note_end(outcome: &mut RunOutcome, reason: Option<&Stop>) {

@@ -127,7 +127,12 @@ fn judge(path: &Path, args: &CheckArgs) -> Result<Judged, String> {
         let (told, judged) = earlier(path)?;
         problems = told;
         verdicts.extend(judged);
+    } else if plan.is_some() {
+        // Data that the harness lost must not count against any model.
+        let stored = earlier(path).map(|(problems, _)| problems).unwrap_or_default();
+        problems.extend(stored.into_iter().find(|problem| problem.kind == ProblemKind::SyncNotHonored));
     }
+    hearsay_engine::withhold_violations(&mut verdicts, &mut problems);
     let outcome = outcome_of(&verdicts, &problems);
     Ok(Judged {
         path: path.display().to_string(),

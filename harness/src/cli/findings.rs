@@ -131,6 +131,8 @@ pub(super) fn names(report: &RunReport) -> Vec<String> {
             ProblemKind::NodeDied | ProblemKind::HealNotProven => continue,
             ProblemKind::FaultDidNotBite => NO_EFFECT.to_owned(),
             ProblemKind::Cluster => "the cluster was not ready to serve".to_owned(),
+            ProblemKind::SidecarFailed => "a sidecar failed".to_owned(),
+            ProblemKind::SyncNotHonored => "sync calls may have had no effect".to_owned(),
             ProblemKind::NothingRan => "no operation succeeded".to_owned(),
             ProblemKind::OperationNeverSucceeded => "one kind of operation never succeeded".to_owned(),
             ProblemKind::ProtocolError => "a node broke the protocol".to_owned(),

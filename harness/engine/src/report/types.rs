@@ -143,6 +143,10 @@ pub enum ProblemKind {
     OperationNeverSucceeded,
     /// A Maelstrom node printed an invalid message, or did not reply as its protocol requires.
     ProtocolError,
+    /// A sidecar process of a node exited with an error.
+    SidecarFailed,
+    /// The harness could not execute a node's `sync` or `syncfs` calls, which may explain a failure.
+    SyncNotHonored,
 }
 
 impl ProblemKind {
@@ -153,6 +157,8 @@ impl ProblemKind {
             | ProblemKind::HealNotProven
             | ProblemKind::DidNotEnd
             | ProblemKind::OperationNeverSucceeded
+            | ProblemKind::SidecarFailed
+            | ProblemKind::SyncNotHonored
             | ProblemKind::ProtocolError
             | ProblemKind::MarksNotHit => Outcome::Unknown,
             ProblemKind::NodeDied => Outcome::Violation,

@@ -424,6 +424,8 @@ fn problem_name(kind: ProblemKind) -> &'static str {
         ProblemKind::NodeDied => "a node died",
         ProblemKind::Cluster => "the cluster was not ready to serve",
         ProblemKind::MarksNotHit => "marks were never hit",
+        ProblemKind::SidecarFailed => "a sidecar failed",
+        ProblemKind::SyncNotHonored => "sync calls may have had no effect",
         ProblemKind::NothingRan => "no operation succeeded",
         ProblemKind::OperationNeverSucceeded => "one kind of operation never succeeded",
         ProblemKind::ProtocolError => "a node broke the protocol",

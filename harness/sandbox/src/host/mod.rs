@@ -17,6 +17,7 @@
 
 mod dns;
 pub(crate) mod names;
+pub(crate) mod report;
 mod seccomp;
 mod sync_calls;
 mod temporary;

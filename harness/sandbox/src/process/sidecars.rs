@@ -35,8 +35,10 @@ pub fn sidecar_script(command: &str, name: &str) -> String {
 pub struct SidecarFailure {
     /// Whether a fault was active that allows the node's processes to exit.
     pub is_allowed: bool,
-    node: NodeId,
-    name: String,
+    /// The node that the sidecar belongs to.
+    pub node: NodeId,
+    /// The beginning of the sidecar's command.
+    pub name: String,
     status: i32,
     log: PathBuf,
     log_range: std::ops::Range<u64>,

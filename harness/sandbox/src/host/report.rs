@@ -1,0 +1,28 @@
+//! Adds failed sidecars and ineffective sync calls to the outcome of a run.
+
+use std::collections::BTreeSet;
+
+use hearsay_engine::RunOutcome;
+use hearsay_engine::report::{Problem, ProblemKind};
+
+use crate::process::Nodes;
+
+/// Records what went wrong on the nodes' machines, apart from exits of their main processes.
+pub(crate) fn record_problems(nodes: &Nodes, outcome: &mut RunOutcome) {
+    // A sidecar that fails after every restart is reported once per node.
+    let mut reported = BTreeSet::new();
+    for failure in nodes.sidecar_failures() {
+        if !reported.insert((failure.node, failure.name.clone(), failure.is_allowed)) {
+            continue;
+        }
+        match failure.is_allowed {
+            true => outcome.notes.push(failure.to_string()),
+            false => outcome.problem(ProblemKind::SidecarFailed, failure.to_string()),
+        }
+    }
+    if let Some(message) = nodes.ineffective_sync() {
+        outcome.notes.push(format!("weaker evidence: {message}; a violation would be reported as unknown"));
+        // This problem comes first, because it can be the cause of the others.
+        outcome.problems.insert(0, Problem { kind: ProblemKind::SyncNotHonored, message });
+    }
+}
