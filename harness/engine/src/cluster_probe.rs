@@ -1,4 +1,4 @@
-//! Looks at a cluster while faults come and go, and has it prove that it is whole.
+//! Queries the nodes of a running cluster, and polls them to verify that the cluster has recovered.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,59 +16,59 @@ use super::settled::{to_ask, to_have_ended, unsettled};
 use hearsay_faults::{ActiveFaults, Injector, Primitives, Requirements, Rings, still_off};
 use hearsay_plan::Plan;
 
-/// Entries asked for at a time.
+/// The number of entries requested per page of a scan.
 const SCAN_PAGE: u32 = 1_000;
-/// Entries of one node that are looked at; a run with more is beyond what its memory is meant for.
+/// The maximum number of entries scanned per node, which bounds the harness's memory use.
 const SCAN_ENTRIES_MAX: usize = 5_000_000;
 
-/// A cluster as faults and proofs see it.
+/// Queries a cluster and tracks its active faults and membership.
 pub struct ClusterProbe<'a> {
     primitives: &'a dyn Primitives,
-    /// The faults in force.
+    /// Injects and heals faults, and tracks the active ones.
     pub injector: Injector,
-    /// Who does not belong to the cluster now.
+    /// The nodes that are currently not members of the cluster.
     pub(super) non_members: RefCell<NonMembers>,
     neighbourhood: Neighbourhood,
     nodes: BTreeSet<NodeId>,
-    look_interval: Duration,
+    poll_interval: Duration,
 }
 
-/// How a proof ended: the time it took, or what was still missing.
+/// The result of verifying recovery: the time it took, or the requirements that were still unmet.
 pub(super) type Proof = Result<Duration, String>;
 
 impl<'a> ClusterProbe<'a> {
-    /// Of a started cluster, with no fault in force.
-    pub fn new(plan: &Plan, primitives: &'a dyn Primitives, look_interval: Duration) -> ClusterProbe<'a> {
+    /// Creates a probe for a started cluster with no active faults.
+    pub fn new(plan: &Plan, primitives: &'a dyn Primitives, poll_interval: Duration) -> ClusterProbe<'a> {
         ClusterProbe {
             primitives,
             injector: Injector::default(),
             non_members: RefCell::new(NonMembers::of(plan)),
             neighbourhood: Neighbourhood::of_plan(plan),
             nodes: all_nodes(plan),
-            look_interval,
+            poll_interval,
         }
     }
 
-    /// What is broken on purpose now.
+    /// Returns the effects of the active faults. Non-members count as absent.
     pub fn active(&self) -> ActiveFaults {
         let mut active = self.injector.active();
         active.absent.extend(self.non_members.borrow().nodes());
         active
     }
 
-    /// Nodes that are up as far as the faults in force are concerned.
+    /// Returns the members that no active fault takes out of service.
     pub fn present(&self) -> Vec<NodeId> {
         self.nodes.difference(&self.active().absent).copied().collect()
     }
 
-    /// Who belongs to the cluster, as far as the changes of the ring that were made go.
+    /// Returns the members of the cluster, given the ring changes made so far.
     pub fn members(&self) -> Vec<NodeId> {
         self.nodes.difference(self.non_members.borrow().nodes()).copied().collect()
     }
 
-    // What nodes say, asked at once.
+    // Runs `ask` for all `nodes` concurrently.
 
-    async fn each<T, F: Future<Output = T>>(
+    async fn query_each<T, F: Future<Output = T>>(
         nodes: impl IntoIterator<Item = NodeId>,
         ask: impl Fn(NodeId) -> F,
     ) -> BTreeMap<NodeId, T> {
@@ -79,37 +79,40 @@ impl<'a> ClusterProbe<'a> {
         join_all(asked).await.into_iter().collect()
     }
 
-    /// What each of these nodes says about itself.
+    /// Requests the status of each node.
     pub async fn statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
-        Self::each(nodes, async |node| status_of(node, self.primitives.ask(node, ClientRequest::Status).await?)).await
-    }
-
-    /// The same, perhaps without what they store and count.
-    pub(super) async fn brief_statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
-        Self::each(nodes, async |node| status_of(node, self.primitives.brief_status(node).await?)).await
-    }
-
-    /// The same, perhaps without the roots of their Merkle trees.
-    pub(super) async fn sampled_statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
-        Self::each(nodes, async |node| status_of(node, self.primitives.sampled_status(node).await?)).await
-    }
-
-    /// What each of these nodes says of its ring.
-    pub async fn rings(&self, nodes: impl IntoIterator<Item = NodeId>) -> Rings {
-        let ring = async |node| match self.primitives.ask(node, ClientRequest::Ring).await? {
-            ClientResponse::Ring(report) => Ok(report),
-            other => Err(no_answer(other)),
-        };
-        Self::each(nodes, ring).await
-    }
-
-    /// What each of these nodes stores itself (of news: has).
-    pub async fn scans(&self, nodes: impl IntoIterator<Item = NodeId>, kind: DataKind) -> Scans {
-        Self::each(nodes, async |node| if kind.is_news() { self.news(node, kind).await } else { self.scan(node).await })
+        Self::query_each(nodes, async |node| status_of(node, self.primitives.ask(node, ClientRequest::Status).await?))
             .await
     }
 
-    async fn news(&self, node: NodeId, kind: DataKind) -> Result<Vec<LocalEntry>, String> {
+    /// Requests the status of each node. Stored data and counters may be omitted.
+    pub(super) async fn brief_statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
+        Self::query_each(nodes, async |node| status_of(node, self.primitives.brief_status(node).await?)).await
+    }
+
+    /// Requests the status of each node. Merkle roots may be omitted.
+    pub(super) async fn sampled_statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
+        Self::query_each(nodes, async |node| status_of(node, self.primitives.sampled_status(node).await?)).await
+    }
+
+    /// Requests each node's view of the ring.
+    pub async fn rings(&self, nodes: impl IntoIterator<Item = NodeId>) -> Rings {
+        let ring = async |node| match self.primitives.ask(node, ClientRequest::Ring).await? {
+            ClientResponse::Ring(report) => Ok(report),
+            other => Err(unexpected_response(other)),
+        };
+        Self::query_each(nodes, ring).await
+    }
+
+    /// Returns each node's local entries, or its received broadcasts or options.
+    pub async fn scans(&self, nodes: impl IntoIterator<Item = NodeId>, kind: DataKind) -> Scans {
+        Self::query_each(nodes, async |node| {
+            if kind.is_news() { self.scan_published(node, kind).await } else { self.scan(node).await }
+        })
+        .await
+    }
+
+    async fn scan_published(&self, node: NodeId, kind: DataKind) -> Result<Vec<LocalEntry>, String> {
         let mut all = Vec::new();
         for request in looks_at_node(kind) {
             all.extend(entries_of_node(node, self.primitives.ask(node, request).await?)?);
@@ -139,21 +142,19 @@ impl<'a> ClusterProbe<'a> {
                         return Err(format!("it stores more than {SCAN_ENTRIES_MAX} entries"));
                     }
                 }
-                other => return Err(no_answer(other)),
+                other => return Err(unexpected_response(other)),
             }
         }
     }
 
-    // Proofs.
-
-    /// Looks at the cluster until nothing is missing.
+    /// Polls the cluster until it meets `required`, and returns the time that this took.
     ///
     /// # Errors
-    /// What was still missing at the deadline.
+    /// Returns the requirements that were still unmet after `within`.
     pub async fn prove(&self, required: &Requirements, within: Duration) -> Proof {
         let began = self.primitives.now();
         loop {
-            let missing = self.look(required).await;
+            let missing = self.poll(required).await;
             let waited = Duration::from_nanos(self.primitives.now().saturating_sub(began));
             if missing.is_empty() {
                 return Ok(waited);
@@ -161,16 +162,17 @@ impl<'a> ClusterProbe<'a> {
             if waited >= within {
                 return Err(format!("after {:.0} s of waiting: {}", within.as_secs_f64(), summary(&missing)));
             }
-            self.primitives.sleep(self.look_interval).await;
+            self.primitives.sleep(self.poll_interval).await;
         }
     }
 
-    /// What is missing now.
-    async fn look(&self, required: &Requirements) -> Vec<String> {
-        // Taken before the nodes are asked: what breaks meanwhile only makes this look fail.
+    /// Polls the cluster once and returns the unmet requirements.
+    async fn poll(&self, required: &Requirements) -> Vec<String> {
+        // Read the active faults first. A fault that begins during the poll then only fails this
+        // poll.
         let active = self.active();
         if !self.primitives.nodes_tell() {
-            return self.look_from_outside(required, &active).await;
+            return self.poll_third_party(required, &active).await;
         }
         let present = self.nodes.difference(&active.absent).copied();
         let mut missing = missing(required, &active, &self.neighbourhood, &self.brief_statuses(present).await);
@@ -178,19 +180,21 @@ impl<'a> ClusterProbe<'a> {
         let mut running = to_have_ended(required);
         running.retain(|node| self.primitives.runs(*node));
         missing.extend(unsettled(required, &active, &rings, &running));
-        let clocks = Self::each(required.clocks_to_read(&active), |node| self.primitives.read_clock(node)).await;
+        let clocks = Self::query_each(required.clocks_to_read(&active), |node| self.primitives.read_clock(node)).await;
         missing.extend(still_off(&clocks));
         if missing.is_empty() {
-            // Last, as each may cost a connection.
-            let reached = Self::each(required.to_reach(&active), |node| self.primitives.reach(node)).await;
+            // This check comes last because it may open a connection to each node.
+            let reached = Self::query_each(required.to_reach(&active), |node| self.primitives.reach(node)).await;
             missing.extend(unreached(&reached));
         }
         missing
     }
 
-    /// The same of nodes that say nothing of themselves: each has to serve. What another fault takes away can't be told apart from what
-    /// is missing, so it is waited for.
-    async fn look_from_outside(&self, required: &Requirements, active: &ActiveFaults) -> Vec<String> {
+    /// Polls third-party nodes, which report no status, by requiring each one to serve a request.
+    ///
+    /// The effects of another active fault cannot be distinguished from a failure to recover, so
+    /// the poll fails until no fault is active.
+    async fn poll_third_party(&self, required: &Requirements, active: &ActiveFaults) -> Vec<String> {
         if !active.blocked.is_empty() || !active.absent.is_empty() {
             return vec![
                 "another fault is active, and a third-party node can only be checked while no fault is active"
@@ -199,13 +203,13 @@ impl<'a> ClusterProbe<'a> {
         }
         let serving = required.ready.iter().chain(&required.linked).chain(&required.reached);
         let serving: BTreeSet<NodeId> = serving.chain(required.restarted_from.keys()).copied().collect();
-        unreached(&Self::each(serving, |node| self.primitives.reach(node)).await)
+        unreached(&Self::query_each(serving, |node| self.primitives.reach(node)).await)
     }
 
-    /// Proves that nothing is broken any more, anywhere.
+    /// Polls until the entire cluster has recovered, and returns the time that this took.
     ///
     /// # Errors
-    /// What was still missing.
+    /// Returns the requirements that were still unmet after `within`.
     pub async fn prove_whole(&self, within: Duration) -> Proof {
         let (all, settled) = (self.nodes.clone(), self.non_members.borrow().changes());
         let required =
@@ -218,11 +222,11 @@ fn status_of(node: NodeId, response: ClientResponse) -> Result<StatusReport, Str
     match response {
         ClientResponse::Status(report) if report.node == node => Ok(report),
         ClientResponse::Status(report) => Err(format!("{} answered in its place", report.node)),
-        other => Err(no_answer(other)),
+        other => Err(unexpected_response(other)),
     }
 }
 
-fn no_answer(response: ClientResponse) -> String {
+fn unexpected_response(response: ClientResponse) -> String {
     match response {
         ClientResponse::Failed(error) => error.message,
         _ => "it sent a response of the wrong type".to_owned(),

@@ -1,6 +1,6 @@
-//! Whether all replicas hold the same, from what every node says it stores itself.
+//! Compares the local scans of all nodes to decide whether the replicas have converged.
 //!
-//! Pure, as in [`super::proof`]: scans go in, what still differs comes out.
+//! Like [`super::proof`], this module does no I/O.
 
 use std::collections::BTreeMap;
 
@@ -11,11 +11,13 @@ use hearsay_workloads::DataKind;
 use super::client::{FOREIGN_VALUE, decode_value};
 use super::proof::{Statuses, counted};
 
-/// What every node stores, or why it could not be looked at.
+/// The local entries of each node, or the reason why the scan failed.
 pub type Scans = BTreeMap<NodeId, Result<Vec<LocalEntry>, String>>;
 
-/// Keys whose replicas differ, as sentences; empty when every key has `replication` equal copies. With
-/// `tombstones_collected` a deleted key may be gone from any number of nodes.
+/// Returns a message for each key whose replicas differ and each node that could not be scanned.
+///
+/// The result is empty if every key has `replication` equal copies. If `tombstones_collected` is
+/// true, a deleted key may be absent from any number of nodes.
 pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) -> Vec<String> {
     let mut differing = Vec::new();
     let mut by_key: BTreeMap<&Key, Vec<(NodeId, &LocalEntry)>> = BTreeMap::new();
@@ -35,34 +37,39 @@ pub fn differing(scans: &Scans, replication: usize, tombstones_collected: bool) 
         if let Some((node, other)) =
             copies.iter().find(|(_, entry)| (entry.stamp, &entry.value) != (first.stamp, &first.value))
         {
-            differing.push(format!("{name}: {first_node} holds {}, {node} holds {}", shown(first), shown(other)));
+            differing.push(format!(
+                "{name}: {first_node} holds {}, {node} holds {}",
+                format_entry(first),
+                format_entry(other)
+            ));
         } else if copies.len() != replication {
             let nodes = copies.iter().map(|(node, _)| node.to_string()).collect::<Vec<_>>().join(" ");
             let held = counted(copies.len() as u64, "node");
-            differing.push(format!("{name}: {} is stored on {held} ({nodes}), expected {replication}", shown(first)));
+            differing
+                .push(format!("{name}: {} is stored on {held} ({nodes}), expected {replication}", format_entry(first)));
         }
     }
     differing
 }
 
-/// Whether nodes of this cluster keep writes for others.
+/// Returns whether the nodes of this cluster store hints or fallback writes for other nodes.
 pub fn keeps(cluster: &ClusterConfig) -> bool {
     cluster.sloppy || cluster.hints != Hints::None
 }
 
-/// What nodes keep for others still, as sentences; empty when all of it was handed over.
+/// Returns a message for each node that has undelivered hints or did not report its status.
 pub fn kept(statuses: &Statuses) -> Vec<String> {
-    let told = |(node, status): (&NodeId, &Result<StatusReport, String>)| match status {
+    let messages = |(node, status): (&NodeId, &Result<StatusReport, String>)| match status {
         Ok(status) => match status.counters.get("hints_pending") {
             None | Some(0) => None,
             Some(records) => Some(format!("{node} still has {} to deliver to other nodes.", counted(*records, "hint"))),
         },
         Err(reason) => Some(format!("{node} did not report its pending hints: {reason}.")),
     };
-    statuses.iter().filter_map(told).collect()
+    statuses.iter().filter_map(messages).collect()
 }
 
-/// The scans as the checkers take them, with the nodes that could not be looked at.
+/// Converts the scans into checker input. Also returns the nodes that could not be scanned.
 pub fn final_entries(scans: &Scans, kind: DataKind) -> (Vec<FinalEntry>, Vec<String>) {
     let mut entries = Vec::new();
     let mut unreachable = Vec::new();
@@ -76,7 +83,7 @@ pub fn final_entries(scans: &Scans, kind: DataKind) -> (Vec<FinalEntry>, Vec<Str
                     DataKind::Set | DataKind::Counter | DataKind::Broadcast | DataKind::Options => digest(value),
                 }),
                 stamp: entry.stamp.0,
-                content: entry.value.as_ref().filter(|_| kind != DataKind::Register).map(shown_content),
+                content: entry.value.as_ref().filter(|_| kind != DataKind::Register).map(format_siblings),
             })),
             Err(reason) => unreachable.push(format!("{node}: {reason}")),
         }
@@ -84,7 +91,8 @@ pub fn final_entries(scans: &Scans, kind: DataKind) -> (Vec<FinalEntry>, Vec<Str
     (entries, unreachable)
 }
 
-/// Of siblings, which lie there a line each, the one that was drawn last stands for all, as it does where a client reads them.
+/// Decodes siblings, which are stored one per line. As in a client's read, the result is the
+/// largest sibling, which was generated last.
 fn decode_siblings(value: &Value) -> u64 {
     let lines = value.0.split(|byte| *byte == b'\n').map(|line| decode_value(&Value(line.to_vec())));
     lines
@@ -94,17 +102,17 @@ fn decode_siblings(value: &Value) -> u64 {
         .unwrap_or(FOREIGN_VALUE)
 }
 
-/// Of a set or counter: equal where the bytes are (FNV-1a).
+/// Returns the FNV-1a hash of a value, by which sets and counters are compared.
 fn digest(value: &Value) -> u64 {
     value.0.iter().fold(0xcbf2_9ce4_8422_2325, |digest, byte| (digest ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3))
 }
 
-/// Siblings between bars.
-fn shown_content(value: &Value) -> String {
+/// Formats a value with its siblings separated by bars.
+fn format_siblings(value: &Value) -> String {
     String::from_utf8_lossy(&value.0).replace('\n', " | ")
 }
 
-fn shown(entry: &LocalEntry) -> String {
+fn format_entry(entry: &LocalEntry) -> String {
     let stamp = entry.stamp.0;
     match &entry.value {
         Some(value) => {
@@ -134,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_copies_on_as_many_nodes_as_replicas() {
+    fn equal_copies_on_all_replicas_have_converged() {
         let (x, gone) = (entry("x", 5, Some("7")), entry("y", 6, None));
         let all = scans([&[&x, &gone], &[&x, &gone], &[]]);
         assert_eq!(differing(&all, 2, false), [""; 0]);
@@ -144,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn what_differs_is_named() {
+    fn differences_are_reported() {
         let (new, old) = (entry("x", 5, Some("7")), entry("x", 4, Some("6")));
         let all = scans([&[&new], &[&old], &[]]);
         assert_eq!(differing(&all, 2, false), ["x: n1 holds 7 (stamp 5), n2 holds 6 (stamp 4)"]);
@@ -152,13 +160,13 @@ mod tests {
         assert_eq!(differing(&all, 2, false), ["x: 7 (stamp 5) is stored on 1 node (n1), expected 2"]);
         let all = scans([&[&new], &[&new], &[&new]]);
         assert_eq!(differing(&all, 2, false), ["x: 7 (stamp 5) is stored on 3 nodes (n1 n2 n3), expected 2"]);
-        // Equal values under different stamps are different versions still.
+        // Equal values with different stamps are different versions.
         let all = scans([&[&entry("x", 5, Some("7"))], &[&entry("x", 4, Some("7"))], &[]]);
         assert_eq!(differing(&all, 2, false).len(), 1);
     }
 
     #[test]
-    fn of_siblings_the_last_drawn_stands_for_all() {
+    fn the_largest_sibling_represents_a_register() {
         let all = scans([&[&entry("x", 5, Some("7\n12\n9"))], &[&entry("y", 5, Some("7\nz"))], &[]]);
         let values: Vec<Option<u64>> =
             final_entries(&all, DataKind::Register).0.into_iter().map(|entry| entry.value).collect();
@@ -166,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn sets_and_counters_are_compared_as_they_are() {
+    fn sets_and_counters_are_compared_by_their_bytes() {
         let all = scans([&[&entry("x", 5, Some("7,9\n12"))], &[&entry("x", 5, Some("7,9\n13"))], &[]]);
         let entries = final_entries(&all, DataKind::Set).0;
         assert_ne!(entries[0].value, entries[1].value);
@@ -174,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_says_nothing_is_not_equal() {
+    fn a_failed_scan_prevents_convergence() {
         let mut all = scans([&[], &[], &[]]);
         all.insert(NodeId(2), Err("timed out".to_owned()));
         assert_eq!(differing(&all, 2, false), ["n2 could not be scanned (timed out)"]);
@@ -182,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_for_others_is_named_until_it_is_handed_over() {
+    fn undelivered_hints_are_reported() {
         let status = |pending: Option<u64>| {
             Ok(StatusReport {
                 node: NodeId(1),
@@ -202,9 +210,9 @@ mod tests {
         assert_eq!(kept(&statuses), [""; 0]);
         statuses.insert(NodeId(2), status(Some(3)));
         statuses.insert(NodeId(3), Err("timed out".to_owned()));
-        let told = kept(&statuses);
-        assert_eq!(told[0], "n2 still has 3 hints to deliver to other nodes.");
-        assert_eq!((told.len(), told[1].contains("timed out")), (2, true));
+        let messages = kept(&statuses);
+        assert_eq!(messages[0], "n2 still has 3 hints to deliver to other nodes.");
+        assert_eq!((messages.len(), messages[1].contains("timed out")), (2, true));
     }
 
     #[test]

@@ -1,7 +1,8 @@
-//! What the nodes say of themselves when all replicas are equal: what is kept for others, what is logged, and whether a second
-//! comparison of everything finds anything. Asked only where a campaign expects something of it.
+//! Builds checker input from the nodes' status after convergence: pending hints, the size of the
+//! dot logs, gossip counters and the result of a second anti-entropy exchange.
 //!
-//! Pure, as [`super::convergence`]: answers go in, what the checkers take comes out.
+//! The run collects this data only if the campaign uses a checker that needs it. Like
+//! [`super::convergence`], this module does no I/O.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,31 +13,33 @@ use hearsay_core::{ClientResponse, Conflict, NodeId, StatusReport};
 use super::proof::Statuses;
 use hearsay_plan::{Plan, members_at_end};
 
-/// Whether the checkers of this plan ask for anything here.
+/// Returns whether any of the plan's checkers needs the end state.
 pub fn is_asked(plan: &Plan) -> bool {
     hearsay_workloads::END_CHECKERS.iter().any(|checker| plan.expect.contains_key(*checker))
 }
 
-/// Whether the nodes are to compare everything twice.
+/// Returns whether the nodes must run a second anti-entropy exchange.
 pub fn compares_twice(plan: &Plan) -> bool {
     plan.expect.contains_key("second-exchange-empty")
 }
 
-/// Rounds of exchanges that the logs of dots get at most: they are pruned within one or two.
+/// The maximum number of exchange rounds to wait for pruning, which normally takes one or two.
 const PRUNING_ROUNDS_MAX: u32 = 20;
 
-/// Watches the logs of dots get shorter. What a node may forget it learns by exchanges with each neighbour in turn, so that goes
-/// on for a moment after all replicas have become equal.
+/// Waits for the nodes to prune their dot logs.
+///
+/// A node learns which dots it can drop by exchanging with each neighbor in turn, so pruning
+/// continues for a short time after the replicas have converged.
 #[derive(Debug)]
 pub struct Pruning {
-    /// Within it each node hears of each neighbour.
+    /// The time in which each node exchanges with each of its neighbors.
     round: Duration,
     rounds_left: u32,
     logged: u64,
 }
 
 impl Pruning {
-    /// For a run of this plan; it waits for nothing where nobody wants to know.
+    /// Creates a waiter that does not wait unless the plan checks `dot-log-bounded`.
     pub fn new(plan: &Plan) -> Pruning {
         let is_asked = plan.expect.contains_key("dot-log-bounded");
         let nodes = u64::try_from(members_at_end(plan).len()).expect("few nodes");
@@ -47,17 +50,18 @@ impl Pruning {
         }
     }
 
-    /// How long to wait until the next look; `None` when nothing is logged, or a round has made no log shorter.
+    /// Returns the time until the next poll. Returns `None` if the logs are empty, the last round
+    /// did not shorten them, or no rounds are left.
     pub fn wait(&mut self, statuses: &Statuses) -> Option<Duration> {
         let logged = statuses.values().flatten().map(|status| counter(status, "causal_dots_logged")).sum();
-        let goes_on = self.rounds_left > 0 && logged > 0 && logged < self.logged;
+        let keep_waiting = self.rounds_left > 0 && logged > 0 && logged < self.logged;
         self.rounds_left = self.rounds_left.saturating_sub(1);
         self.logged = logged;
-        goes_on.then_some(self.round)
+        keep_waiting.then_some(self.round)
     }
 }
 
-/// What a node's second repair on demand found; `None`: it was not carried out.
+/// Sums the results of a node's second on-demand repair. Returns `None` if the repair did not run.
 pub fn second_exchange(answer: &ClientResponse) -> Option<SecondExchange> {
     let ClientResponse::Repaired { done, left_out } = answer else { return None };
     let mut second = SecondExchange {
@@ -75,15 +79,15 @@ pub fn second_exchange(answer: &ClientResponse) -> Option<SecondExchange> {
     Some(second)
 }
 
-/// All of it, node by node.
+/// Returns the end state of each final member of the cluster.
 pub fn final_nodes(plan: &Plan, statuses: &Statuses, second: &BTreeMap<NodeId, SecondExchange>) -> Vec<FinalNode> {
     let node = |node: &NodeId| {
         let status = statuses.get(node).and_then(|status| status.as_ref().ok());
-        let kept = |status| counter(status, "hints_stored") + counter(status, "stand_in_writes");
+        let hints_stored = |status| counter(status, "hints_stored") + counter(status, "stand_in_writes");
         FinalNode {
             node: node.to_string(),
             hints_pending: status.and_then(|status| status.counters.get("hints_pending").copied()),
-            hints_kept: status.map(kept),
+            hints_kept: status.map(hints_stored),
             dot_log: status.filter(|_| plan.cluster.conflict == Conflict::Dcc).map(|status| DotLog {
                 dots: counter(status, "causal_dots_logged"),
                 limit: plan.cluster.dot_log_max.into(),
@@ -97,18 +101,18 @@ pub fn final_nodes(plan: &Plan, statuses: &Statuses, second: &BTreeMap<NodeId, S
     members_at_end(plan).iter().map(node).collect()
 }
 
-/// What a node counted of its broadcasts.
+/// Extracts the broadcast counters from a node's status.
 fn gossip(status: &StatusReport) -> Gossip {
-    let of = |name| counter(status, &format!("dissemination_{name}"));
+    let count = |name| counter(status, &format!("dissemination_{name}"));
     Gossip {
-        delivered: of("delivered"),
-        duplicates: of("payloads_duplicate"),
-        grafts: of("grafts_sent"),
-        control: of("control_sent"),
-        evictions: of("evictions"),
+        delivered: count("delivered"),
+        duplicates: count("payloads_duplicate"),
+        grafts: count("grafts_sent"),
+        control: count("control_sent"),
+        evictions: count("evictions"),
         incarnations: counter(status, "metadata_incarnations_raised"),
-        left: of("entries"),
-        flawed: of("flaws") > 0,
+        left: count("entries"),
+        flawed: count("flaws") > 0,
     }
 }
 
@@ -123,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_moved_in_a_second_exchange_is_summed() {
+    fn second_exchange_sums_all_peers() {
         let report = |peer, ranges_differing, keys_sent, keys_received| RepairReport {
             peer: NodeId(peer),
             ranges_compared: 8,
@@ -142,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn logs_are_looked_at_until_a_round_makes_none_shorter() {
+    fn pruning_waits_while_the_logs_shrink() {
         let statuses = |logged: [u64; 2]| -> Statuses {
             let status = |logged| {
                 Ok(StatusReport {
@@ -162,13 +166,13 @@ mod tests {
             (1..).map(NodeId).zip(logged.map(status)).collect()
         };
         let round = Duration::from_secs(1);
-        let looks = |rounds_left, looks: &[[u64; 2]]| {
+        let polls = |rounds_left, polls: &[[u64; 2]]| {
             let mut pruning = Pruning { round, rounds_left, logged: u64::MAX };
-            looks.iter().take_while(|logged| pruning.wait(&statuses(**logged)) == Some(round)).count()
+            polls.iter().take_while(|logged| pruning.wait(&statuses(**logged)) == Some(round)).count()
         };
-        assert_eq!(looks(9, &[[20, 9], [5, 9], [0, 1], [0, 0], [0, 0]]), 3, "until all are empty");
-        assert_eq!(looks(9, &[[20, 9], [5, 9], [5, 9], [0, 0]]), 2, "or stay as they are");
-        assert_eq!(looks(1, &[[20, 9], [5, 9], [0, 9]]), 1, "within a bound");
-        assert_eq!(looks(0, &[[20, 9]]), 0, "and only if somebody wants to know");
+        assert_eq!(polls(9, &[[20, 9], [5, 9], [0, 1], [0, 0], [0, 0]]), 3, "until all are empty");
+        assert_eq!(polls(9, &[[20, 9], [5, 9], [5, 9], [0, 0]]), 2, "or stay as they are");
+        assert_eq!(polls(1, &[[20, 9], [5, 9], [0, 9]]), 1, "within a bound");
+        assert_eq!(polls(0, &[[20, 9]]), 0, "and only if somebody wants to know");
     }
 }

@@ -1,4 +1,4 @@
-//! Where a plan is carried out: what the run needs besides the primitives of faults.
+//! The interface between the engine and the real or simulated environment that executes a plan.
 
 use std::future::Future;
 use std::pin::pin;
@@ -14,68 +14,70 @@ use super::{FaultLine, Undone};
 use crate::store::Observed;
 use hearsay_faults::{Done, Primitives};
 
-/// An environment whose nodes are started.
+/// An environment whose nodes have been started.
 #[async_trait(?Send)]
 pub trait Environment {
-    /// What can be done to its nodes, network, disks and clocks.
+    /// Returns the primitive operations on nodes, network, disks and clocks.
     fn primitives(&self) -> &dyn Primitives;
 
-    /// How long the nodes may take until all of them serve.
+    /// Returns the maximum time to wait for all nodes to become ready.
     fn ready_within(&self) -> Duration;
 
-    /// Between two looks at the cluster: looking is work for the nodes, too, so at many of them it is rarer.
+    /// Returns the interval between polls of the cluster. Polling loads the nodes, so large
+    /// clusters are polled less often.
     fn look_interval(&self) -> Duration;
 
-    /// Between two samples of the nodes' counters.
+    /// Returns the interval between samples of the nodes' counters.
     fn sample_interval(&self) -> Duration;
 
-    /// Waits for a reason to end the run before its plan is done with; for ever without one.
+    /// Completes when the run must end early. Otherwise it never completes.
     async fn ended_early(&self);
 
-    /// The load begins: time is counted from now on, and the history written.
+    /// Starts the run's clock and begins recording the history.
     fn begin_load(&self) -> Done<()>;
 
-    /// All clients, until they are done or the load has ended, and have no open operation. What they left undone.
+    /// Runs all clients until they finish or the workload ends, and waits for their open
+    /// operations. Returns the counts of operations that never started.
     async fn clients(&self) -> Done<Undone>;
 
-    /// Ends the load: idle clients start nothing any more.
+    /// Ends the workload, so that clients start no more operations.
     fn end_load(&self);
 
-    /// Reads every key through every node, or through many.
+    /// Reads every key through every node, or through a subset of a very large cluster.
     async fn final_reads(&self) -> Done<()>;
 
-    // What is kept, as it happens.
+    // Results, which are stored as the run proceeds.
 
-    /// A line of `faults.jsonl`.
+    /// Appends a line to `faults.jsonl`.
     fn keep_fault_line(&self, line: &FaultLine<'_>) -> Done<()>;
 
-    /// A line of `metrics.jsonl`.
+    /// Appends a line to `metrics.jsonl`.
     fn keep_sample(&self, sample: &Sample<'_>) -> Done<()>;
 
-    /// What was seen until now.
+    /// Stores the phases and fault windows observed so far.
     fn keep_observed(&self, observed: &Observed) -> Done<()>;
 
-    /// What the replicas held in the end.
+    /// Stores the final contents of the replicas.
     fn keep_final_state(&self, state: &FinalState) -> Done<()>;
 
-    // For whoever looks on.
+    // Progress reporting.
 
-    /// Another phase has begun; `lasts` when its length is known.
-    fn phase(&self, _name: &str, _lasts: Option<Duration>) {}
+    /// Reports the start of a phase, with its duration if that is known.
+    fn phase(&self, _name: &str, _duration: Option<Duration>) {}
 
-    /// A fault is in force.
-    fn fault_begins(&self, _id: &str, _what: &str) {}
+    /// Reports that a fault became active.
+    fn fault_begins(&self, _id: &str, _description: &str) {}
 
-    /// A fault was healed.
+    /// Reports that a fault was healed.
     fn fault_ends(&self, _id: &str) {}
 
-    /// Whether this node's process runs.
+    /// Returns whether the node's process is running.
     fn runs(&self, node: NodeId) -> bool {
         self.primitives().runs(node)
     }
 }
 
-/// What some work came to; `None` when the run was ended before.
+/// Runs `work` and returns its result, or `None` if the run ends early first.
 pub async fn unless_ended<T>(environment: &dyn Environment, work: impl Future<Output = T>) -> Option<T> {
     match select(environment.ended_early(), pin!(work)).await {
         Either::Left(_) => None,

@@ -1,31 +1,31 @@
-//! How things ended: one outcome, its exit code, and which of two outcomes outranks the other.
+//! The outcomes of a run, their order of precedence and their exit codes.
 
 use serde::{Deserialize, Serialize};
 
-/// Exit code of a command line, campaign or plan that can't be used.
+/// The exit code for an invalid command line, campaign or plan.
 pub const EXIT_USAGE: u8 = 64;
 
-/// How a run, or a re-judgement of one, ended. Later ones outrank earlier ones: what went wrong for certain outranks
-/// what is merely not known.
+/// The outcome of a run or of checking a stored run. Later variants take precedence over earlier
+/// ones, so a definite failure outranks an unknown result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
     /// Every expectation was met.
     AsExpected,
-    /// Too little evidence, a fault that never bit, or a heal that could not be proven.
+    /// The evidence is insufficient, a fault did not take effect, or recovery was not verified.
     Unknown,
-    /// The replicas were not equal within the deadline (liveness).
+    /// The replicas did not converge before the deadline (a liveness failure).
     NotConverged,
-    /// No operation ever succeeded, so there is nothing to judge.
+    /// No operation succeeded, so there is nothing to check.
     NothingRan,
     /// The harness itself failed.
     HarnessFailed,
-    /// A model was broken against expectation (or held against expectation), or a node died by itself.
+    /// A model was violated or held contrary to the expectation, or a node exited unexpectedly.
     Violation,
 }
 
 impl Outcome {
-    /// The exit code of the process.
+    /// Returns the process exit code.
     pub fn exit_code(self) -> u8 {
         match self {
             Outcome::AsExpected => 0,
@@ -37,7 +37,7 @@ impl Outcome {
         }
     }
 
-    /// The outcome in the words of a report.
+    /// Returns the text that reports show for the outcome.
     pub fn words(self) -> &'static str {
         match self {
             Outcome::AsExpected => "as expected",

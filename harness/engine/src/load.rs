@@ -1,4 +1,4 @@
-//! What the load of a run needs to know of its plan: who asks for what, when, and how long it is waited for.
+//! Extracts the client settings, operations and final readers from a plan.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use hearsay_workloads::{Action, Level};
 use super::client::ClientSettings;
 use hearsay_plan::{Plan, PlannedOperation, members_at_end};
 
-/// What the load of a run needs to know of its plan.
+/// The client configuration of a run.
 #[derive(Clone, Debug)]
 pub struct Load {
     settings: ClientSettings,
@@ -19,79 +19,86 @@ pub struct Load {
     readers: Vec<NodeId>,
 }
 
-/// Nodes that the final reads go through, at most; of more nodes, as many that lie evenly between them.
+/// The maximum number of nodes that serve final reads. In a larger cluster, the readers are spread
+/// evenly over the members.
 const READERS_MAX: usize = 250;
 
 impl Load {
-    /// Of a plan.
+    /// Extracts the configuration from a plan.
     pub fn of(plan: &Plan) -> Load {
-        let register = plan.workload.load();
+        let workload = plan.workload.load();
         let settings = ClientSettings {
             kind: plan.workload.kind(),
             causal: plan.cluster.conflict == Conflict::Dcc,
-            value_bytes: usize::try_from(register.value_bytes).unwrap_or(usize::MAX),
-            read_level: node_level(register.read_level),
-            write_level: node_level(register.write_level),
-            read_primaries: register.read_primaries.map(node_level),
-            write_primaries: register.write_primaries.map(node_level),
-            overdue_skip_ms: register.overdue_skip_ms,
+            value_bytes: usize::try_from(workload.value_bytes).unwrap_or(usize::MAX),
+            read_level: node_level(workload.read_level),
+            write_level: node_level(workload.write_level),
+            read_primaries: workload.read_primaries.map(node_level),
+            write_primaries: workload.write_primaries.map(node_level),
+            overdue_skip_ms: workload.overdue_skip_ms,
         };
-        let timeout = Duration::from_millis(register.client_timeout_ms);
+        let timeout = Duration::from_millis(workload.client_timeout_ms);
         let members = members_at_end(plan);
         let count = members.len().min(READERS_MAX);
         let readers = (0..count).map(|reader| members[reader * members.len() / count]).collect();
-        Load { settings, is_sloppy: plan.cluster.sloppy, timeout, clients: register.clients, readers }
+        Load { settings, is_sloppy: plan.cluster.sloppy, timeout, clients: workload.clients, readers }
     }
 
-    /// Longest wait of a client for an answer.
+    /// Returns the time that a client waits for a response.
     pub fn timeout(&self) -> Duration {
         self.timeout
     }
 
-    /// What all its clients have in common.
+    /// Returns the settings that all clients share.
     pub fn settings(&self) -> ClientSettings {
         self.settings
     }
 
-    /// The same of the final readers. They ask a key's own replicas: a coordinator may hold one for dead a little longer than it was, and
-    /// the empty answer of a fallback replica would pass for a loss.
+    /// Returns the settings of the final readers.
+    ///
+    /// With sloppy quorums, they require primary replicas. A coordinator may still suspect a
+    /// replica that has recovered, and a fallback replica's empty response would look like data
+    /// loss.
     pub fn final_settings(&self) -> ClientSettings {
-        let own = self.is_sloppy.then_some(self.settings.read_level);
-        ClientSettings { read_primaries: self.settings.read_primaries.or(own), ..self.settings }
+        let primaries = self.is_sloppy.then_some(self.settings.read_level);
+        ClientSettings { read_primaries: self.settings.read_primaries.or(primaries), ..self.settings }
     }
 
-    /// Clients take the first slots, the final readers the rest.
+    /// Returns the number of client slots. Clients take the first slots and final readers the rest.
     pub fn slots(&self) -> u64 {
         u64::from(self.clients) + self.readers.len() as u64
     }
 
-    /// The nodes that the final reads go through, each with the slot of its reader.
+    /// Returns the nodes that serve final reads, each with the slot of its reader.
     pub fn readers(&self) -> impl Iterator<Item = (NodeId, u64)> + '_ {
         self.readers.iter().copied().zip(u64::from(self.clients)..)
     }
 }
 
-/// The operations of each client.
+/// Groups the plan's operations by client.
 pub fn operations_by_client(plan: &Plan) -> BTreeMap<u32, VecDeque<PlannedOperation>> {
     let mut by_client: BTreeMap<u32, VecDeque<_>> = BTreeMap::new();
-    let each = plan.operations.len() / plan.workload.load().clients.max(1) as usize * 9 / 8;
+    let capacity = plan.operations.len() / plan.workload.load().clients.max(1) as usize * 9 / 8;
     for operation in &plan.operations {
-        by_client.entry(operation.client).or_insert_with(|| VecDeque::with_capacity(each)).push_back(operation.clone());
+        by_client
+            .entry(operation.client)
+            .or_insert_with(|| VecDeque::with_capacity(capacity))
+            .push_back(operation.clone());
     }
     by_client
 }
 
-/// Every key of a plan.
+/// Returns every key that the plan uses, excluding scan prefixes.
 pub fn keys_of(plan: &Plan) -> BTreeSet<String> {
     let actions = plan.operations.iter().map(|operation| &operation.action);
     let keys = actions.filter(|action| !matches!(action, Action::Scan { .. })).map(Action::key);
-    // One by one: `collect` would sort all operations first.
+    // Insert the keys one by one, because `collect` would first sort all operations.
     let mut distinct = BTreeSet::new();
     distinct.extend(keys);
     distinct.into_iter().map(str::to_owned).collect()
 }
 
-/// The node's own type for the same thing.
+/// Converts a workload's consistency level to the node's type.
 fn node_level(level: Level) -> hearsay_core::Level {
     match level {
         Level::One => hearsay_core::Level::One,

@@ -1,4 +1,5 @@
-//! The nodes' counters over time, into `metrics.jsonl`. They tell what happened, and only a campaign's `limits` are judged by them.
+//! Writes and reads `metrics.jsonl`, the samples of the nodes' counters. The counters are
+//! diagnostic: only a campaign's `limits` are checked against them.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -19,11 +20,11 @@ pub struct Sample<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     error: Option<&'a str>,
     #[serde(flatten)]
-    said: Option<Said<'a>>,
+    sampled_status: Option<SampledStatus<'a>>,
 }
 
 #[derive(Debug, Serialize)]
-struct Said<'a> {
+struct SampledStatus<'a> {
     incarnation: u64,
     ready: bool,
     keys: u64,
@@ -34,22 +35,22 @@ struct Said<'a> {
 }
 
 impl<'a> Sample<'a> {
-    /// What a node said at `time`, nanoseconds since the start of the run.
+    /// Creates a sample from a node's status at `time`, in nanoseconds since the start of the run.
     pub fn of(time: u64, node: NodeId, status: &'a Result<StatusReport, String>) -> Sample<'a> {
-        let said = status.as_ref().ok().map(said);
+        let sampled_status = status.as_ref().ok().map(sampled_status);
         let error = status.as_ref().err().map(String::as_str);
-        Sample { time, node: node.to_string(), error, said }
+        Sample { time, node: node.to_string(), error, sampled_status }
     }
 }
 
-/// The marks among [`sampled_counters`] of a file; without the file there are none.
+/// Returns the coverage probe counts in a metrics file, or none if the file cannot be opened.
 pub fn sampled_marks(path: &Path) -> BTreeMap<String, u64> {
     let counters = open_lines(path).map(sampled_counters).unwrap_or_default();
     counters.into_iter().filter_map(|(name, count)| Some((name.strip_prefix(MARK_PREFIX)?.to_owned(), count))).collect()
 }
 
-/// The counters in lines of samples, by name, over all processes of all nodes. What a process did after its last whole sample is
-/// not in it.
+/// Sums each counter over the last samples of all processes of all nodes. Events after a process's
+/// last complete sample are not counted.
 pub fn sampled_counters(file: impl BufRead) -> BTreeMap<String, u64> {
     #[derive(Deserialize)]
     struct Line {
@@ -66,19 +67,19 @@ pub fn sampled_counters(file: impl BufRead) -> BTreeMap<String, u64> {
     }
     let mut sums: BTreeMap<String, u64> = BTreeMap::new();
     for (name, count) in last.into_values().flatten() {
-        // Some are digests.
+        // Some counters are digests, whose sum can overflow.
         let sum = sums.entry(name).or_default();
         *sum = sum.saturating_add(count);
     }
     sums
 }
 
-fn said(status: &StatusReport) -> Said<'_> {
+fn sampled_status(status: &StatusReport) -> SampledStatus<'_> {
     let mut state_digest = String::with_capacity(64);
     for byte in status.state_digest {
         write!(state_digest, "{byte:02x}").expect("a String takes all that is written");
     }
-    Said {
+    SampledStatus {
         incarnation: status.incarnation,
         ready: status.ready,
         keys: status.keys,

@@ -1,16 +1,20 @@
-//! Carries out the plan's faults: makes each at its time, heals it at its time, and has the cluster prove that it is whole.
+//! The nemesis injects and heals the plan's faults on schedule and verifies that the cluster
+//! recovers from each one.
 //!
 //! ```text
-//! planned --time--> (empties a disk: are all others ready?) --> made --time--> healed --> proven | not proven
-//!                   no: never in force
+//! planned --> injected --> healed --> recovery verified | not verified
+//!    |
+//!    +--> not injected (for example, it empties a disk while another node is not ready)
 //! ```
 //!
 //! Invariants:
-//! - Whatever was made is healed, however the run ends.
-//! - Nothing is taken for granted: the environment brings its evidence, the nodes' own words prove the healing.
-//! - Everything is in `faults.jsonl` as it happens.
+//! - Every injected fault is healed, even if the run ends early.
+//! - The environment supplies evidence that a fault took effect, and the nodes' responses verify
+//!   the recovery.
+//! - Every step is written to `faults.jsonl` as it happens.
 //!
-//! Proofs run beside the next faults: what those break meanwhile is not asked for.
+//! Verification runs concurrently with later faults and ignores the nodes and links that they
+//! affect.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -33,14 +37,15 @@ use crate::report::{FaultReport, ProblemKind};
 use hearsay_faults::{ActiveFaults, Done, Endpoint, Evidence, Fault, Requirements, RingChange, Step};
 use hearsay_plan::{Plan, PlannedFault};
 
-/// Longest wait, before a disk is emptied, for all other nodes to be ready.
+/// The maximum time to wait for all other nodes to be ready before a disk is emptied.
 const OTHERS_READY_WITHIN: Duration = Duration::from_secs(3);
 const MILLISECOND: u64 = 1_000_000;
-/// Making or healing a fault that takes longer puts off the next ones, nanoseconds.
+/// An injection or heal that takes more than this many nanoseconds delays all later steps.
 const SLOW_STEP: u64 = 500 * MILLISECOND;
 
-/// Longest wait for a proof of healing. A change of the ring waits for members that later faults keep away.
-fn proof_within(fault: &Fault) -> Duration {
+/// Returns the timeout for verifying recovery. A ring change gets longer, because it waits for
+/// members that later faults take out of service.
+fn recovery_timeout(fault: &Fault) -> Duration {
     Duration::from_secs(if fault.changes_ring() { 60 } else { 20 })
 }
 
@@ -57,37 +62,38 @@ pub struct FaultLine<'a> {
     text: Option<&'a str>,
 }
 
-/// A fault, whether it is proven to be healed, and what was seen of it only then.
-type ProofOfFault = (usize, Proof, Option<Evidence>);
+/// A fault's index, the result of verifying its recovery, and any late evidence that it took
+/// effect.
+type Verification = (usize, Proof, Option<Evidence>);
 
-/// The one that carries out faults.
+/// Executes the faults of a plan.
 pub(super) struct Nemesis<'a> {
     environment: &'a dyn Environment,
     probe: &'a ClusterProbe<'a>,
     seed: u64,
     faults: &'a [PlannedFault],
-    /// When their phase is over, nanoseconds.
+    /// The end of the fault phase, in nanoseconds.
     faults_end: u64,
-    /// Whether faults that take one node take the one that leads.
+    /// Whether single-node faults target the leader.
     at_leader: bool,
     has_found_leader: bool,
     /// The ids of the faults for which no leader was available.
     leader_misses: Vec<&'a str>,
-    /// Whether nodes share no range, and so speak only when a client asks.
+    /// Whether each key has one replica, so that nodes communicate only to serve client requests.
     is_unreplicated: bool,
-    /// Partitions of such nodes that were in force and met no packet.
-    unmet: Vec<usize>,
-    /// Those that took another node than planned.
-    aimed: BTreeMap<usize, Fault>,
-    /// Incarnations from before each fault that restarts nodes.
-    former: BTreeMap<usize, BTreeMap<NodeId, u64>>,
-    made: BTreeMap<usize, Evidence>,
+    /// The partitions of an unreplicated cluster that were active but dropped no packets.
+    idle_partitions: Vec<usize>,
+    /// The faults that were redirected to the leader, by index.
+    redirected: BTreeMap<usize, Fault>,
+    /// The nodes' incarnations before each fault that restarts them.
+    incarnations_before: BTreeMap<usize, BTreeMap<NodeId, u64>>,
+    injected: BTreeMap<usize, Evidence>,
     reports: BTreeMap<usize, FaultReport>,
-    proofs: FuturesUnordered<LocalBoxFuture<'a, ProofOfFault>>,
+    verifications: FuturesUnordered<LocalBoxFuture<'a, Verification>>,
 }
 
 impl<'a> Nemesis<'a> {
-    /// One that has done nothing yet.
+    /// Creates a nemesis that has not injected any faults.
     pub(super) fn new(plan: &'a Plan, environment: &'a dyn Environment, probe: &'a ClusterProbe<'a>) -> Nemesis<'a> {
         Nemesis {
             environment,
@@ -99,28 +105,31 @@ impl<'a> Nemesis<'a> {
             has_found_leader: false,
             leader_misses: Vec::new(),
             is_unreplicated: plan.cluster.replication == 1 && environment.primitives().nodes_tell(),
-            unmet: Vec::new(),
-            aimed: BTreeMap::new(),
-            former: BTreeMap::new(),
-            made: BTreeMap::new(),
+            idle_partitions: Vec::new(),
+            redirected: BTreeMap::new(),
+            incarnations_before: BTreeMap::new(),
+            injected: BTreeMap::new(),
             reports: BTreeMap::new(),
-            proofs: FuturesUnordered::new(),
+            verifications: FuturesUnordered::new(),
         }
     }
 
-    /// Carries out all faults, or as many as there is time for until the run is ended; everything is healed afterwards.
+    /// Executes the faults until all are done or the run ends early, and then heals any active
+    /// ones.
     ///
     /// # Errors
-    /// The harness could not do its work; what was made may still be in force, and ends with the environment.
+    /// Returns an error if the harness fails. Faults may then stay active until the environment
+    /// shuts down.
     pub(super) async fn run(&mut self) -> Done<()> {
         let environment = self.environment;
         let mut ended = false;
-        // Somebody else's system may take seconds to end, or to let a member go. All that follows is so much later then: were it on time,
-        // faults would be healed as soon as they are made.
+        // A third-party system may take seconds to stop or to remove a member. All later steps are
+        // delayed by that time, because faults would otherwise be healed right after their
+        // injection.
         let (primitives, mut delay) = (environment.primitives(), 0);
         for (at_ms, step, index) in timeline(self.faults) {
-            let due = at_ms * MILLISECOND + self.within_millisecond(step, index) + delay;
-            ended = unless_ended(environment, self.take_proofs_until(due)).await.is_none();
+            let due = at_ms * MILLISECOND + self.offset_ns(step, index) + delay;
+            ended = unless_ended(environment, self.record_verifications_until(due)).await.is_none();
             if ended {
                 break;
             }
@@ -128,8 +137,8 @@ impl<'a> Nemesis<'a> {
                 FaultStep::Inject
                     if delay > 0 && due + self.faults[index].duration_ms * MILLISECOND > self.faults_end =>
                 {
-                    let report = report_of(&self.faults[index].id, self.fault(index));
-                    self.leave_out(
+                    let report = new_report(&self.faults[index].id, self.fault(index));
+                    self.skip(
                         index,
                         report,
                         "earlier faults ran late, so it no longer fits in the fault phase".to_owned(),
@@ -144,12 +153,13 @@ impl<'a> Nemesis<'a> {
             }
         }
         for index in 0..self.faults.len() {
-            // Does nothing for those that are not in force.
+            // Healing an inactive fault does nothing.
             self.take_step(FaultStep::Heal, index).await?;
         }
-        ended = ended || unless_ended(environment, async { while self.take_proof().await {} }).await.is_none();
+        ended = ended
+            || unless_ended(environment, async { while self.record_next_verification().await {} }).await.is_none();
         if ended {
-            self.proofs.clear();
+            self.verifications.clear();
             for report in self.reports.values_mut().filter(|report| !report.healed && report.from.is_some()) {
                 report.heal_evidence.push_str("; the run ended before recovery could be verified");
             }
@@ -157,11 +167,14 @@ impl<'a> Nemesis<'a> {
         Ok(())
     }
 
-    /// The faults that were reached, in the order of the plan.
+    /// Returns the reports of the faults that the run reached, in plan order.
     pub(super) fn into_reports(mut self) -> Vec<FaultReport> {
-        // That nobody spoke is chance, not a fault that failed; but a run in which nothing bit has shown nothing.
+        // A partition that saw no traffic is not a failed injection. But if no fault took effect at
+        // all, the run is inconclusive.
         if self.reports.values().any(|report| report.bit) {
-            for (_, report) in self.reports.iter_mut().filter(|(index, it)| self.unmet.contains(index) && it.healed) {
+            for (_, report) in
+                self.reports.iter_mut().filter(|(index, report)| self.idle_partitions.contains(index) && report.healed)
+            {
                 report.left_out = true;
                 report.bit_evidence =
                     "skipped: with one replica, nodes only exchange client requests, and none crossed the partition"
@@ -171,9 +184,12 @@ impl<'a> Nemesis<'a> {
         self.reports.into_values().collect()
     }
 
-    /// Operations begin at whole milliseconds: faults that did, too, would always meet them at the same moments. Drawn by the fault's name,
-    /// so that it keeps its moment when another one is taken out of the plan.
-    fn within_millisecond(&self, step: FaultStep, index: usize) -> u64 {
+    /// Returns a step's random offset within its millisecond, in nanoseconds.
+    ///
+    /// Operations start on whole milliseconds, so without an offset faults would always interrupt
+    /// them at the same points. The offset is derived from the fault's id, so that it stays the
+    /// same when another fault is removed from the plan.
+    fn offset_ns(&self, step: FaultStep, index: usize) -> u64 {
         let name = self.faults[index].id.bytes().fold(0_u64, |name, byte| name << 8 ^ name >> 56 ^ u64::from(byte));
         match step {
             FaultStep::Inject => stream(self.seed, "fault-moment", name).next_u64() % MILLISECOND,
@@ -181,10 +197,10 @@ impl<'a> Nemesis<'a> {
         }
     }
 
-    /// Makes or heals a fault while the proofs of earlier ones go on. A proof that stood still might keep its turn at a connection that the
-    /// step waits for, and the run would never end.
+    /// Injects or heals a fault while continuing to poll earlier verifications. A verification that
+    /// is not polled could hold a connection that the step needs, which would deadlock the run.
     async fn take_step(&mut self, step: FaultStep, index: usize) -> Done<()> {
-        let (mut earlier, mut ended) = (std::mem::take(&mut self.proofs), Vec::new());
+        let (mut earlier, mut ended) = (std::mem::take(&mut self.verifications), Vec::new());
         let done = {
             let mut stepping = pin!(async {
                 match step {
@@ -200,47 +216,48 @@ impl<'a> Nemesis<'a> {
                 }
             }
         };
-        let begun = std::mem::replace(&mut self.proofs, earlier);
-        self.proofs.extend(begun);
-        ended.into_iter().for_each(|proof| self.note_proof(proof));
+        let begun = std::mem::replace(&mut self.verifications, earlier);
+        self.verifications.extend(begun);
+        ended.into_iter().for_each(|proof| self.record_verification(proof));
         done
     }
 
     async fn inject(&mut self, index: usize) -> Done<()> {
         let planned = &self.faults[index];
         if let Some(fault) = self.aimed_at_leader(planned).await {
-            self.aimed.insert(index, fault);
+            self.redirected.insert(index, fault);
         }
         let (id, fault) = (&planned.id, &self.fault(index).clone());
-        let mut report = report_of(id, fault);
+        let mut report = new_report(id, fault);
         let only_target = self.probe.non_members.borrow().only_target(fault);
         if let Some(node) = only_target.filter(|node| !self.environment.runs(*node)) {
-            return self.leave_out(index, report, left_before(node), None);
+            return self.skip(index, report, left_before(node), None);
         }
         if let Some(&node) = fault.empties().first()
             && let Err(reason) = self.others_ready(node, planned).await
         {
-            // A second copy lost before the first was made good would lose data by the plan's fault, not the cluster's.
+            // Losing a second copy before the first is restored would lose data through no fault of
+            // the cluster.
             report.bit_evidence = format!("not injected: {reason}");
-            self.keep(&report, "skipped", None, Some(&report.bit_evidence))?;
+            self.log_step(&report, "skipped", None, Some(&report.bit_evidence))?;
             self.reports.insert(index, report);
             return Ok(());
         }
         if fault.restarts() {
             let statuses = self.probe.brief_statuses(ActiveFaults::of([fault]).absent).await;
             let known = statuses.into_iter().filter_map(|(node, status)| Some((node, status.ok()?.incarnation)));
-            self.former.insert(index, known.collect());
+            self.incarnations_before.insert(index, known.collect());
         }
         self.environment.fault_begins(id, &format!("{} {}", report.name, report.nodes));
         let evidence = self.probe.injector.inject(self.environment.primitives(), id, fault).await?;
         if let Some(reason) = evidence.left_out.clone() {
             self.environment.fault_ends(id);
-            return self.leave_out(index, report, format!("so the evidence is weaker: {reason}"), Some(&evidence));
+            return self.skip(index, report, format!("so the evidence is weaker: {reason}"), Some(&evidence));
         }
         if let Some(node) = only_target.filter(|_| evidence.bit == Some(false)) {
             self.probe.injector.forget(id);
             self.environment.fault_ends(id);
-            return self.leave_out(index, report, left_before(node), None);
+            return self.skip(index, report, left_before(node), None);
         }
         if evidence.bit == Some(true) {
             self.probe.non_members.borrow_mut().begin(fault);
@@ -248,15 +265,15 @@ impl<'a> Nemesis<'a> {
         report.from = Some(self.environment.primitives().now());
         report.bit_evidence = fault.told_bit(&evidence, None);
         report.bit = evidence.bit.unwrap_or(false);
-        self.keep(&report, "inject", Some(&evidence), None)?;
-        self.made.insert(index, evidence);
+        self.log_step(&report, "inject", Some(&evidence), None)?;
+        self.injected.insert(index, evidence);
         self.reports.insert(index, report);
         Ok(())
     }
 
-    /// What is made of a planned fault.
+    /// Returns the fault at `index`, after any redirection to the leader.
     fn fault(&self, index: usize) -> &Fault {
-        self.aimed.get(&index).unwrap_or(&self.faults[index].fault)
+        self.redirected.get(&index).unwrap_or(&self.faults[index].fault)
     }
 
     /// Returns a copy of a single-node fault that targets the leader. Returns `None` if the planned
@@ -271,9 +288,9 @@ impl<'a> Nemesis<'a> {
             self.leader_misses.push(&planned.id);
             return None;
         };
-        let mut aimed = planned.fault.clone();
-        aimed.exchange(node, leader);
-        Some(aimed)
+        let mut redirected = planned.fault.clone();
+        redirected.exchange(node, leader);
+        Some(redirected)
     }
 
     /// Reports the faults that were meant for the leader and affected a random node instead.
@@ -291,57 +308,52 @@ impl<'a> Nemesis<'a> {
         }
     }
 
-    fn leave_out(
-        &mut self,
-        index: usize,
-        mut report: FaultReport,
-        reason: String,
-        evidence: Option<&Evidence>,
-    ) -> Done<()> {
+    fn skip(&mut self, index: usize, mut report: FaultReport, reason: String, evidence: Option<&Evidence>) -> Done<()> {
         report.left_out = true;
         let comma = if evidence.is_some() { "," } else { ":" };
         report.bit_evidence = format!("skipped{comma} {reason}");
         let text = evidence.is_none().then_some(report.bit_evidence.as_str());
-        self.keep(&report, "left-out", evidence, text)?;
+        self.log_step(&report, "left-out", evidence, text)?;
         self.reports.insert(index, report);
         Ok(())
     }
 
     async fn heal(&mut self, index: usize) -> Done<()> {
-        let Some(made) = self.made.remove(&index) else { return Ok(()) };
+        let Some(injected) = self.injected.remove(&index) else { return Ok(()) };
         let (id, fault) = (&self.faults[index].id, &self.fault(index).clone());
         let mut evidence = self.probe.injector.heal(self.environment.primitives(), id).await?;
-        let made_bit = evidence.bit;
+        let took_effect = evidence.bit;
         if let Some(change) = fault.ring_change() {
             let known = note_phases(self.probe, change, &mut evidence).await;
             evidence.bit = evidence.bit.map(|bit| bit && known);
         }
-        // Other faults may hold a change of the ring up beyond its planned end, before any node has heard of it.
-        let unheard_of = fault.ring_change().filter(|_| made_bit == Some(true) && evidence.bit == Some(false));
+        // Other faults can delay a ring change past its planned end, before any node knows of it.
+        let unobserved_change =
+            fault.ring_change().filter(|_| took_effect == Some(true) && evidence.bit == Some(false));
         self.environment.fault_ends(id);
         let mut report = self.reports.remove(&index).expect("an injected fault has a report");
         report.to = Some(self.environment.primitives().now());
         report.bit = evidence.bit.unwrap_or(false);
-        report.bit_evidence = fault.told_bit(&made, Some(&evidence));
+        report.bit_evidence = fault.told_bit(&injected, Some(&evidence));
         report.heal_evidence = fault.told_healed(&evidence);
-        let parts_nodes = ActiveFaults::of([fault])
+        let partitions_nodes = ActiveFaults::of([fault])
             .blocked
             .iter()
             .any(|pair| !matches!(pair, (Endpoint::Clients, _) | (_, Endpoint::Clients)));
-        if self.is_unreplicated && parts_nodes && !report.bit && made.bit != Some(false) {
-            self.unmet.push(index);
+        if self.is_unreplicated && partitions_nodes && !report.bit && injected.bit != Some(false) {
+            self.idle_partitions.push(index);
         }
-        self.keep(&report, "heal", Some(&evidence), None)?;
+        self.log_step(&report, "heal", Some(&evidence), None)?;
         if evidence.healed == Some(true) {
-            let restarted_from = self.former.remove(&index).unwrap_or_default();
+            let restarted_from = self.incarnations_before.remove(&index).unwrap_or_default();
             let mut required = Requirements { restarted_from, ..Requirements::default() };
             fault.require(&mut required);
-            let (probe, within) = (self.probe, self.proof_within(fault));
+            let (probe, within) = (self.probe, self.recovery_timeout(fault));
             let id = id.as_str();
-            self.proofs.push(Box::pin(async move {
+            self.verifications.push(Box::pin(async move {
                 let proof = probe.prove(&required, within).await;
                 let mut late = Evidence::new(id, Step::Heal);
-                if let Some(change) = unheard_of {
+                if let Some(change) = unobserved_change {
                     late.bit = Some(note_phases(probe, change, &mut late).await);
                 }
                 (index, proof, Some(late).filter(|late| late.bit == Some(true)))
@@ -351,9 +363,10 @@ impl<'a> Nemesis<'a> {
         Ok(())
     }
 
-    /// Nodes that say nothing of themselves prove it when no other fault is in force, at the latest after the last one.
-    fn proof_within(&self, fault: &Fault) -> Duration {
-        let within = proof_within(fault);
+    /// Returns the verification timeout. Third-party nodes can only be verified while no other
+    /// fault is active, so their timeout includes the rest of the fault phase.
+    fn recovery_timeout(&self, fault: &Fault) -> Duration {
+        let within = recovery_timeout(fault);
         if self.environment.primitives().nodes_tell() {
             return within;
         }
@@ -373,12 +386,12 @@ impl<'a> Nemesis<'a> {
         }
     }
 
-    /// Waits until `due`, taking in proofs as they come.
-    async fn take_proofs_until(&mut self, due: u64) {
+    /// Waits until `due` and records the verifications that complete in the meantime.
+    async fn record_verifications_until(&mut self, due: u64) {
         let primitives = self.environment.primitives();
         let mut due = primitives.sleep_until(due);
-        while !self.proofs.is_empty() {
-            match select(due.as_mut(), pin!(self.take_proof())).await {
+        while !self.verifications.is_empty() {
+            match select(due.as_mut(), pin!(self.record_next_verification())).await {
                 Either::Left(_) => return,
                 Either::Right(_) => {}
             }
@@ -386,14 +399,14 @@ impl<'a> Nemesis<'a> {
         due.await;
     }
 
-    /// Takes in the next proof; false when none is under way.
-    async fn take_proof(&mut self) -> bool {
-        let Some(proof) = self.proofs.next().await else { return false };
-        self.note_proof(proof);
+    /// Waits for the next verification and records it. Returns false if none is in progress.
+    async fn record_next_verification(&mut self) -> bool {
+        let Some(proof) = self.verifications.next().await else { return false };
+        self.record_verification(proof);
         true
     }
 
-    fn note_proof(&mut self, (index, proof, late): ProofOfFault) {
+    fn record_verification(&mut self, (index, proof, late): Verification) {
         let mut report = self.reports.remove(&index).expect("a verified fault was injected");
         let (step, text) = match proof {
             Ok(took) => {
@@ -406,29 +419,30 @@ impl<'a> Nemesis<'a> {
         if let Some(late) = &late {
             (report.bit, report.bit_evidence) = (true, self.fault(index).told_bit(late, None));
         }
-        if let Err(error) = self.keep(&report, step, late.as_ref(), Some(&text)) {
-            // The report still has it; a store that can't be written ends the run through the history.
+        if let Err(error) = self.log_step(&report, step, late.as_ref(), Some(&text)) {
+            // The report keeps the result. An unwritable store ends the run when the history fails.
             report.heal_evidence = format!("{} ({error})", report.heal_evidence);
         }
         self.reports.insert(index, report);
     }
 
-    fn keep(&self, report: &FaultReport, step: &str, evidence: Option<&Evidence>, text: Option<&str>) -> Done<()> {
+    fn log_step(&self, report: &FaultReport, step: &str, evidence: Option<&Evidence>, text: Option<&str>) -> Done<()> {
         let time = self.environment.primitives().now();
         let line = FaultLine { time, fault: &report.id, name: &report.name, step, evidence, text };
         self.environment.keep_fault_line(&line)
     }
 }
 
-/// How far a change of the ring is, into the evidence. Whether any node knows of it.
+/// Records the progress of a ring change in `evidence`. Returns whether any node knows of the
+/// change.
 async fn note_phases(probe: &ClusterProbe<'_>, change: RingChange, evidence: &mut Evidence) -> bool {
-    // Who was told to leave is no member any more, and may be alone in knowing it.
+    // A retiring node is no longer a member, but it may be the only node that knows of the change.
     let asked = probe.members().into_iter().chain(change.goes().filter(|_| change.comes().is_none()));
     change.note_phases(evidence, &probe.rings(asked).await)
 }
 
-/// The report of a fault that was not made yet.
-fn report_of(id: &str, fault: &Fault) -> FaultReport {
+/// Returns the initial report of a fault that has not been injected.
+fn new_report(id: &str, fault: &Fault) -> FaultReport {
     FaultReport {
         id: id.to_owned(),
         name: fault.title(),

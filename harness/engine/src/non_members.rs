@@ -1,4 +1,4 @@
-//! Who belongs to the cluster while the ring changes.
+//! Tracks which nodes are outside the cluster as the ring changes.
 
 use std::collections::BTreeSet;
 
@@ -7,13 +7,14 @@ use hearsay_core::NodeId;
 use hearsay_faults::Fault;
 use hearsay_plan::Plan;
 
-/// Members and spares of a plan.
+/// Returns the plan's initial members and spare nodes.
 pub fn all_nodes(plan: &Plan) -> BTreeSet<NodeId> {
     let members = u16::try_from(plan.cluster.members.len()).expect("few nodes");
     (1..=members + plan.spares).map(NodeId).collect()
 }
 
-/// Who does not belong to the cluster: spare nodes before they come, and members that were told to leave or are dead for good.
+/// The nodes outside the cluster: spares that have not joined, and members that were retired or
+/// replaced.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NonMembers {
     nodes: BTreeSet<NodeId>,
@@ -21,14 +22,14 @@ pub struct NonMembers {
 }
 
 impl NonMembers {
-    /// At the start of a plan.
+    /// Returns the non-members at the start of a plan.
     pub fn of(plan: &Plan) -> NonMembers {
         let members: BTreeSet<NodeId> = plan.cluster.members.iter().copied().collect();
         let changes = plan.faults.iter().any(|planned| planned.fault.changes_ring());
         NonMembers { nodes: all_nodes(plan).difference(&members).copied().collect(), changes }
     }
 
-    /// A change begins.
+    /// Applies the membership change of `fault`, if it has one.
     pub fn begin(&mut self, fault: &Fault) {
         let Some(change) = fault.ring_change() else { return };
         self.nodes.extend(change.goes());
@@ -37,23 +38,23 @@ impl NonMembers {
         }
     }
 
-    /// Whether this node does not belong to the cluster.
+    /// Returns whether `node` is outside the cluster.
     pub fn contains(&self, node: NodeId) -> bool {
         self.nodes.contains(&node)
     }
 
-    /// All of them: nobody asks anything of them, as of those that faults keep away.
+    /// Returns all non-members. Like nodes that a fault takes out of service, they are not queried.
     pub fn nodes(&self) -> &BTreeSet<NodeId> {
         &self.nodes
     }
 
-    /// Whether the ring changes in the plan at all.
+    /// Returns whether the plan contains any ring change.
     pub fn changes(&self) -> bool {
         self.changes
     }
 
-    /// The node of a fault that takes one process alone, which has left for good: what such a fault could not do any more is no fault
-    /// that did not bite.
+    /// Returns the target of a single-process fault if that node is outside the cluster. Such a
+    /// fault is skipped if it cannot be injected, rather than reported as ineffective.
     pub fn only_target(&self, fault: &Fault) -> Option<NodeId> {
         match fault.processes()[..] {
             [node] if self.contains(node) => Some(node),
@@ -62,7 +63,7 @@ impl NonMembers {
     }
 }
 
-/// Why a fault is left out whose only node has left.
+/// Returns the reason for skipping a fault whose only target has left the cluster.
 pub fn left_before(node: NodeId) -> String {
     format!("{node} had already left the cluster permanently")
 }

@@ -1,4 +1,4 @@
-//! What a run brought, besides what is in its directory.
+//! The in-memory results of a run, which complement the files in its directory.
 
 use std::collections::BTreeMap;
 
@@ -8,49 +8,51 @@ use crate::report::{FaultReport, Problem, ProblemKind, Simulation};
 use crate::store::Observed;
 use hearsay_plan::{Phases, Plan};
 
-/// What a run brought, besides what is in its directory.
+/// The results of a run, before its history is checked.
 #[derive(Clone, Debug, Default)]
 pub struct RunOutcome {
-    /// Phases that were run.
+    /// The phases that ran.
     pub phases: Vec<Phase>,
-    /// Faults that were reached.
+    /// The faults that the run reached.
     pub faults: Vec<FaultReport>,
-    /// Planned operations left undone.
+    /// The planned operations that never started.
     pub undone: Undone,
-    /// What went wrong.
+    /// The problems that occurred.
     pub problems: Vec<Problem>,
-    /// What the replicas held in the end; `None`: the run did not come so far.
+    /// The final contents of the replicas, or `None` if they were not collected.
     pub final_state: Option<FinalState>,
-    /// Of a cluster that did not converge: what it still has to do, and where.
+    /// The remaining differences and their likely causes, if the cluster did not converge.
     pub pending: Vec<String>,
-    /// How often each rare branch of the node's code was taken, by name.
+    /// The hit count of each coverage probe, by name.
     pub marks: BTreeMap<String, u64>,
-    /// What all processes of all nodes counted, by name; needed only where the plan has limits.
+    /// The counter totals over all processes of all nodes. They are needed only if the plan has
+    /// limits.
     pub counted: BTreeMap<String, u64>,
-    /// Of a simulated run.
+    /// The details of a simulated run.
     pub simulation: Option<Simulation>,
-    /// Whether somebody ended it early.
+    /// Whether the run was interrupted.
     pub interrupted: bool,
-    /// What makes its evidence weaker than it could be.
+    /// Circumstances that weaken the run's evidence.
     pub notes: Vec<String>,
 }
 
-/// What the clients left undone.
+/// The counts of planned operations that never started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Undone {
-    /// Overdue, so never started.
+    /// Operations that were skipped because they were overdue.
     pub skipped: u64,
-    /// Still to come when the load ended.
+    /// Operations that were still waiting when the workload ended.
     pub remaining: u64,
 }
 
 impl RunOutcome {
-    /// Notes something that keeps the run from being as expected.
+    /// Records a problem, which prevents the outcome `as expected`.
     pub fn problem(&mut self, kind: ProblemKind, message: impl Into<String>) {
         self.problems.push(Problem { kind, message: message.into() });
     }
 
-    /// Makes problems of faults that did not bite, or whose healing is not proven.
+    /// Records a problem for each fault that did not take effect or whose recovery was not
+    /// verified.
     pub(super) fn note_faults(&mut self) {
         for fault in self.faults.clone().into_iter().filter(|fault| !fault.left_out) {
             let (id, name) = (&fault.id, &fault.name);
@@ -69,7 +71,8 @@ impl RunOutcome {
         }
     }
 
-    /// What the checkers need to know of it, at `now`, nanoseconds since the start of the run.
+    /// Returns the phases and fault windows for the checkers. Faults that are still active end at
+    /// `now`, in nanoseconds since the start of the run.
     pub fn observed(&self, now: u64) -> Observed {
         let windows = self.faults.iter().filter_map(|fault| {
             let (id, name, from) = (fault.id.clone(), fault.name.clone(), fault.from?);
@@ -79,7 +82,7 @@ impl RunOutcome {
     }
 }
 
-/// The phases as they were, until `ended`; the healed one begins when that is proven.
+/// Returns the actual phases up to `ended`. The healed phase begins when recovery was verified.
 pub(super) fn phases_until(planned: &Phases, healed: Option<u64>, ended: u64) -> Vec<Phase> {
     let warmup = planned.warmup_ms * 1_000_000;
     let healed = healed.unwrap_or(u64::MAX);
@@ -88,7 +91,7 @@ pub(super) fn phases_until(planned: &Phases, healed: Option<u64>, ended: u64) ->
     until_the_end.map(|(name, from, to)| Phase { name: name.to_owned(), from, to: to.min(ended) }).collect()
 }
 
-/// Whether tombstones of this run can be gone `at` nanoseconds after its start.
+/// Returns whether tombstones may have been collected `at` nanoseconds after the start of the run.
 pub fn tombstones_collected(plan: &Plan, at: u64) -> bool {
     plan.cluster.tombstone_grace_ms <= at / 1_000_000
 }

@@ -1,7 +1,7 @@
-//! What a cluster that did not converge still has to do, and where: which keys differ on which nodes, which links are
-//! missing, what the exchanges of those nodes came to.
+//! Explains why a cluster did not converge: which keys differ on which nodes, which links are
+//! missing, and what the nodes' anti-entropy exchanges achieved.
 //!
-//! Pure, as [`super::convergence`] and [`super::proof`]: scans and statuses go in, sentences come out.
+//! Like [`super::convergence`] and [`super::proof`], this module does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,98 +15,98 @@ use hearsay_plan::{Plan, topology_at_end};
 
 use super::proof::{Neighbourhood, Statuses, counted, list, missing};
 
-/// Keys named for each group of nodes.
+/// The maximum number of keys listed for each group of nodes.
 const KEYS_NAMED_MAX: usize = 5;
-/// Sentences of each sort.
-const SENTENCES_MAX: usize = 8;
+/// The maximum number of messages of each kind.
+const MESSAGES_MAX: usize = 8;
 
-/// What was seen when the time to converge was over.
+/// The state of the cluster at the convergence deadline.
 #[derive(Debug)]
 pub struct LastLook<'a> {
-    /// What every node stores.
+    /// The local entries of each node.
     pub scans: &'a Scans,
-    /// Whether tombstones may be gone by now.
+    /// Whether tombstones may have been collected.
     pub tombstones_collected: bool,
-    /// What every node says about itself.
+    /// The status of each node.
     pub statuses: &'a Statuses,
-    /// What every node said some time before, and how long ago that was, nanoseconds.
+    /// An earlier status of each node, and its age in nanoseconds.
     pub before: Option<(&'a Statuses, u64)>,
 }
 
 /// A key whose replicas differ.
 struct Differing<'a> {
     key: &'a Key,
-    /// Its replicas that hold something older than the newest version, or nothing.
+    /// The replicas that hold an older version or no version.
     behind: Vec<NodeId>,
-    /// Its replicas that hold the newest version.
+    /// The replicas that hold the newest version.
     ahead: Vec<NodeId>,
     newest: &'a LocalEntry,
     copies: BTreeMap<NodeId, &'a LocalEntry>,
 }
 
-/// What is pending, as sentences: what differs first, then what keeps it from being mended.
-pub fn pending(plan: &Plan, look: &LastLook<'_>) -> Vec<String> {
+/// Returns messages that describe the differences, followed by the obstacles to repairing them.
+pub fn pending(plan: &Plan, snapshot: &LastLook<'_>) -> Vec<String> {
     let topology = topology_at_end(plan);
-    pending_on(&plan.cluster, topology.natural(), look)
+    pending_on(&plan.cluster, topology.natural(), snapshot)
 }
 
-fn pending_on(cluster: &ClusterConfig, ring: &Ring, look: &LastLook<'_>) -> Vec<String> {
-    let mut told = Vec::new();
-    for (node, scan) in look.scans {
+fn pending_on(cluster: &ClusterConfig, ring: &Ring, snapshot: &LastLook<'_>) -> Vec<String> {
+    let mut messages = Vec::new();
+    for (node, scan) in snapshot.scans {
         if let Err(reason) = scan {
-            told.push(format!("{node} could not be scanned: {reason}."));
+            messages.push(format!("{node} could not be scanned: {reason}."));
         }
     }
-    let differing = differing_keys(ring, look);
-    told.extend(limited(behind(&differing), "groups of nodes"));
-    told.extend(limited(strangers(ring, look.scans), "nodes"));
+    let differing = differing_keys(ring, snapshot);
+    messages.extend(truncate_messages(behind(&differing), "groups of nodes"));
+    messages.extend(truncate_messages(misplaced_keys(ring, snapshot.scans), "nodes"));
     let all: BTreeSet<NodeId> = ring.members().collect();
-    let whole = Requirements { ready: all.clone(), linked: all, ..Requirements::default() };
-    let broken = missing(&whole, &ActiveFaults::default(), &Neighbourhood::on(ring), look.statuses);
-    told.extend(limited(
+    let healthy = Requirements { ready: all.clone(), linked: all, ..Requirements::default() };
+    let broken = missing(&healthy, &ActiveFaults::default(), &Neighbourhood::on(ring), snapshot.statuses);
+    messages.extend(truncate_messages(
         broken.into_iter().map(|broken| format!("{broken}.")).collect(),
         "connectivity or readiness problems",
     ));
-    told.extend(limited(unseen_by_trees(ring, &differing, look.statuses), "pairs of nodes"));
+    messages.extend(truncate_messages(undetectable_differences(ring, &differing, snapshot.statuses), "pairs of nodes"));
     if keeps(cluster) {
-        told.extend(limited(kept(look.statuses), "nodes"));
+        messages.extend(truncate_messages(kept(snapshot.statuses), "nodes"));
     }
     if cluster.merkle_interval_ms == 0 {
-        told.push("Periodic Merkle exchanges are disabled, because merkle_interval is 0.".to_owned());
+        messages.push("Periodic Merkle exchanges are disabled, because merkle_interval is 0.".to_owned());
     }
     let involved: BTreeSet<NodeId> =
         differing.iter().flat_map(|key| key.behind.iter().chain(&key.ahead)).copied().collect();
-    told.extend(limited(exchanges(&involved, look), "nodes"));
-    told
+    messages.extend(truncate_messages(describe_exchanges(&involved, snapshot), "nodes"));
+    messages
 }
 
-fn limited(mut sentences: Vec<String>, what: &str) -> Vec<String> {
-    if sentences.len() > SENTENCES_MAX {
-        let more = sentences.len() - SENTENCES_MAX;
-        sentences.truncate(SENTENCES_MAX);
-        sentences.push(format!("{more} more {what} are not listed."));
+fn truncate_messages(mut messages: Vec<String>, noun: &str) -> Vec<String> {
+    if messages.len() > MESSAGES_MAX {
+        let more = messages.len() - MESSAGES_MAX;
+        messages.truncate(MESSAGES_MAX);
+        messages.push(format!("{more} more {noun} are not listed."));
     }
-    sentences
+    messages
 }
 
-fn differing_keys<'a>(ring: &Ring, look: &LastLook<'a>) -> Vec<Differing<'a>> {
+fn differing_keys<'a>(ring: &Ring, snapshot: &LastLook<'a>) -> Vec<Differing<'a>> {
     let mut by_key: BTreeMap<&Key, BTreeMap<NodeId, &LocalEntry>> = BTreeMap::new();
-    for (&node, scan) in look.scans {
+    for (&node, scan) in snapshot.scans {
         for entry in scan.iter().flatten() {
             by_key.entry(&entry.key).or_default().insert(node, entry);
         }
     }
-    let looked_at = |node: &NodeId| look.scans.get(node).is_some_and(Result::is_ok);
+    let was_scanned = |node: &NodeId| snapshot.scans.get(node).is_some_and(Result::is_ok);
     let differing = by_key.into_iter().filter_map(|(key, copies)| {
         let all_deleted = copies.values().all(|entry| entry.value.is_none());
-        if look.tombstones_collected && all_deleted {
+        if snapshot.tombstones_collected && all_deleted {
             return None;
         }
         let newest = copies.values().copied().max_by_key(|entry| (entry.stamp, &entry.value))?;
         let holds_newest = |node: &NodeId| {
             copies.get(node).is_some_and(|copy| (copy.stamp, &copy.value) == (newest.stamp, &newest.value))
         };
-        let owners = ring.replicas(key).iter().copied().filter(looked_at);
+        let owners = ring.replicas(key).iter().copied().filter(was_scanned);
         let (mut ahead, mut behind): (Vec<NodeId>, Vec<NodeId>) = owners.partition(holds_newest);
         ahead.sort_unstable();
         behind.sort_unstable();
@@ -115,7 +115,7 @@ fn differing_keys<'a>(ring: &Ring, look: &LastLook<'a>) -> Vec<Differing<'a>> {
     differing.collect()
 }
 
-/// A sentence for each set of nodes that is behind another.
+/// Returns a message for each group of nodes that lags behind another group.
 fn behind(differing: &[Differing<'_>]) -> Vec<String> {
     let mut groups: BTreeMap<(&[NodeId], &[NodeId]), Vec<&Differing<'_>>> = BTreeMap::new();
     for key in differing {
@@ -123,10 +123,10 @@ fn behind(differing: &[Differing<'_>]) -> Vec<String> {
     }
     let mut groups: Vec<_> = groups.into_iter().collect();
     groups.sort_by_key(|(_, keys)| std::cmp::Reverse(keys.len()));
-    let told = groups.into_iter().map(|((behind, ahead), keys)| {
+    let messages = groups.into_iter().map(|((behind, ahead), keys)| {
         let named = keys.iter().take(KEYS_NAMED_MAX).map(|key| {
             let held = key.behind.iter().map(|node| format!("{node} {}", held(key.copies.get(node).copied())));
-            let newest = held_words(key.newest);
+            let newest = describe_value(key.newest);
             format!("{} ({}; newest: {newest})", key.key.0.escape_ascii(), held.collect::<Vec<_>>().join(", "))
         });
         let named = named.collect::<Vec<_>>().join(", ");
@@ -138,14 +138,14 @@ fn behind(differing: &[Differing<'_>]) -> Vec<String> {
         let keys = if count == 1 { "key" } else { "keys" };
         format!("{behind} {are} behind {than} on {count} {keys}: {named}{more}.")
     });
-    told.collect()
+    messages.collect()
 }
 
 fn held(copy: Option<&LocalEntry>) -> String {
-    copy.map_or_else(|| "holds nothing".to_owned(), |copy| format!("holds {}", held_words(copy)))
+    copy.map_or_else(|| "holds nothing".to_owned(), |copy| format!("holds {}", describe_value(copy)))
 }
 
-fn held_words(entry: &LocalEntry) -> String {
+fn describe_value(entry: &LocalEntry) -> String {
     match &entry.value {
         None => "a tombstone".to_owned(),
         Some(value) => match decode_value(value) {
@@ -155,18 +155,19 @@ fn held_words(entry: &LocalEntry) -> String {
     }
 }
 
-/// Nodes that hold keys they do not replicate.
-fn strangers(ring: &Ring, scans: &Scans) -> Vec<String> {
-    let told = scans.iter().filter_map(|(&node, scan)| {
-        let foreign = scan.iter().flatten().filter(|entry| !ring.is_replica(node, &entry.key)).count();
-        (foreign > 0)
-            .then(|| format!("{node} stores {} for which it is not a replica.", counted(foreign as u64, "key")))
+/// Returns a message for each node that stores keys for which it is not a replica.
+fn misplaced_keys(ring: &Ring, scans: &Scans) -> Vec<String> {
+    let messages = scans.iter().filter_map(|(&node, scan)| {
+        let misplaced = scan.iter().flatten().filter(|entry| !ring.is_replica(node, &entry.key)).count();
+        (misplaced > 0)
+            .then(|| format!("{node} stores {} for which it is not a replica.", counted(misplaced as u64, "key")))
     });
-    told.collect()
+    messages.collect()
 }
 
-/// Pairs of nodes whose data differ in a range whose Merkle roots agree: an exchange finds nothing there.
-fn unseen_by_trees(ring: &Ring, differing: &[Differing<'_>], statuses: &Statuses) -> Vec<String> {
+/// Returns a message for each pair of nodes whose data differs in a range with equal Merkle roots.
+/// An exchange cannot find such a difference.
+fn undetectable_differences(ring: &Ring, differing: &[Differing<'_>], statuses: &Statuses) -> Vec<String> {
     let mut unseen: BTreeMap<(NodeId, NodeId), Vec<&Key>> = BTreeMap::new();
     for key in differing {
         let range = ring.range_at(ring.token(key.key)).id().0;
@@ -182,7 +183,7 @@ fn unseen_by_trees(ring: &Ring, differing: &[Differing<'_>], statuses: &Statuses
             }
         }
     }
-    let told = unseen.into_iter().map(|((behind, ahead), keys)| {
+    let messages = unseen.into_iter().map(|((behind, ahead), keys)| {
         let first = keys[0].0.escape_ascii();
         let others = match keys.len() {
             1 => String::new(),
@@ -193,26 +194,26 @@ fn unseen_by_trees(ring: &Ring, differing: &[Differing<'_>], statuses: &Statuses
              No exchange can detect this difference."
         )
     });
-    told.collect()
+    messages.collect()
 }
 
-/// What the exchanges of these nodes came to lately, and what is in their way.
-fn exchanges(nodes: &BTreeSet<NodeId>, look: &LastLook<'_>) -> Vec<String> {
-    let told = nodes.iter().filter_map(|&node| {
-        let status = look.statuses.get(&node)?.as_ref().ok()?;
-        let before = look.before.and_then(|(statuses, ago)| Some((statuses.get(&node)?.as_ref().ok()?, ago)));
-        // Another process counts from zero.
+/// Summarizes each node's recent exchanges, dropped messages and in-flight requests.
+fn describe_exchanges(nodes: &BTreeSet<NodeId>, snapshot: &LastLook<'_>) -> Vec<String> {
+    let messages = nodes.iter().filter_map(|&node| {
+        let status = snapshot.statuses.get(&node)?.as_ref().ok()?;
+        let before = snapshot.before.and_then(|(statuses, ago)| Some((statuses.get(&node)?.as_ref().ok()?, ago)));
+        // A restarted node counts from zero.
         let before = before.filter(|(before, _)| before.incarnation == status.incarnation);
         let count = |status: &StatusReport, name: &str| status.counters.get(name).copied().unwrap_or(0);
-        let lately = |name: &str| {
+        let recent = |name: &str| {
             count(status, name) - before.map_or(0, |(before, _)| count(before, name)).min(count(status, name))
         };
         let when = before.map_or_else(
             || "since it started".to_owned(),
             |(_, ago)| format!("in the last {:.1} s", ago as f64 / 1e9),
         );
-        let sync = |name: &str| lately(&format!("sync_{name}"));
-        let mut sentence = format!(
+        let sync = |name: &str| recent(&format!("sync_{name}"));
+        let mut message = format!(
             "{node} {when}: {} exchanges started, {} finished, {} abandoned, {} differing ranges found, {} versions applied",
             sync("sessions_started"),
             sync("sessions_finished"),
@@ -221,17 +222,17 @@ fn exchanges(nodes: &BTreeSet<NodeId>, look: &LastLook<'_>) -> Vec<String> {
             sync("keys_applied"),
         );
         let dropped = status.counters.keys().filter(|name| name.starts_with("transport_dropped"));
-        let dropped: u64 = dropped.map(|name| lately(name)).sum();
+        let dropped: u64 = dropped.map(|name| recent(name)).sum();
         if dropped > 0 {
-            sentence.push_str(&format!(", {dropped} messages dropped"));
+            message.push_str(&format!(", {dropped} messages dropped"));
         }
-        let in_work = count(status, "requests_in_work");
-        if in_work > 0 {
-            sentence.push_str(&format!(", {in_work} requests still in flight"));
+        let in_flight = count(status, "requests_in_work");
+        if in_flight > 0 {
+            message.push_str(&format!(", {in_flight} requests still in flight"));
         }
-        Some(sentence + ".")
+        Some(message + ".")
     });
-    told.collect()
+    messages.collect()
 }
 
 #[cfg(test)]
@@ -280,11 +281,12 @@ mod tests {
         (1..).map(NodeId).zip(nodes.map(|entries| Ok(entries.to_vec()))).collect()
     }
 
-    fn told(scans: &Scans, statuses: &Statuses) -> Vec<String> {
+    fn explanation(scans: &Scans, statuses: &Statuses) -> Vec<String> {
         let before = self::statuses([1, 1, 1], 2);
-        let look = LastLook { scans, tombstones_collected: false, statuses, before: Some((&before, 15_000_000_000)) };
+        let snapshot =
+            LastLook { scans, tombstones_collected: false, statuses, before: Some((&before, 15_000_000_000)) };
         let ring = Ring::new(&cluster().members, cluster().vnodes, cluster().replication);
-        pending_on(&cluster(), &ring, &look)
+        pending_on(&cluster(), &ring, &snapshot)
     }
 
     #[test]
@@ -300,36 +302,40 @@ mod tests {
             "n2 in the last 15.0 s: 8 exchanges started, 0 finished, 0 abandoned, 0 differing ranges found, 0 versions applied.",
             "n3 in the last 15.0 s: 8 exchanges started, 0 finished, 0 abandoned, 0 differing ranges found, 0 versions applied.",
         ];
-        assert_eq!(told(&scans, &seen), expected);
+        assert_eq!(explanation(&scans, &seen), expected);
     }
 
     #[test]
-    fn trees_that_do_not_see_a_difference_are_told() {
+    fn equal_roots_over_differing_data_are_reported() {
         let new = entry("k1", 5, Some(7));
         let scans = scans([std::slice::from_ref(&new), std::slice::from_ref(&new), &[]]);
-        let told = told(&scans, &statuses([1, 2, 1], 2));
+        let explanation = explanation(&scans, &statuses([1, 2, 1], 2));
         let unseen = "The Merkle roots of n3 and n1 are equal although the nodes differ on k1. \
                       No exchange can detect this difference.";
-        assert!(told.iter().any(|sentence| sentence == unseen), "{told:#?}");
+        assert!(explanation.iter().any(|message| message == unseen), "{explanation:#?}");
     }
 
     #[test]
-    fn what_is_long_is_counted() {
+    fn long_key_lists_are_truncated() {
         let keys: Vec<LocalEntry> = (0..40).map(|key| entry(&format!("k{key}"), 5, Some(key + 1))).collect();
-        let told = told(&scans([&keys, &keys, &[]]), &statuses([1, 1, 2], 2));
+        let explanation = explanation(&scans([&keys, &keys, &[]]), &statuses([1, 1, 2], 2));
         assert!(
-            told[0].starts_with("n3 is behind n1 n2 on 40 keys: k0 (") && told[0].ends_with(" and 35 more."),
-            "{told:?}"
+            explanation[0].starts_with("n3 is behind n1 n2 on 40 keys: k0 (")
+                && explanation[0].ends_with(" and 35 more."),
+            "{explanation:?}"
         );
     }
 
     #[test]
-    fn silence_is_pending_too() {
+    fn unresponsive_nodes_are_reported() {
         let mut scans = scans([&[], &[], &[]]);
         scans.insert(n(2), Err("timed out".to_owned()));
         let mut seen = statuses([1, 1, 1], 2);
         seen.insert(n(2), Err("timed out".to_owned()));
-        let told = told(&scans, &seen);
-        assert_eq!(told[..2], ["n2 could not be scanned: timed out.", "n2 did not report its status (timed out)."]);
+        let explanation = explanation(&scans, &seen);
+        assert_eq!(
+            explanation[..2],
+            ["n2 could not be scanned: timed out.", "n2 did not report its status (timed out)."]
+        );
     }
 }

@@ -1,7 +1,7 @@
-//! Proof that a cluster is whole again, from what its nodes say about themselves.
+//! Decides from the nodes' status reports whether a cluster has recovered.
 //!
-//! Pure: what should be so and what the nodes say goes in, what is still missing comes out, as sentences. Whoever waits
-//! for the proof asks again until nothing is missing or a deadline has passed, and then can say what was missing.
+//! This module does no I/O. It compares requirements with statuses and returns a message for each
+//! unmet requirement. The caller polls until none is left or a deadline passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,20 +12,21 @@ use super::non_members::all_nodes;
 use hearsay_faults::{ActiveFaults, Endpoint, Requirements, RingChange};
 use hearsay_plan::{Plan, topology_at_end};
 
-/// Things that are missing are listed up to this many.
+/// The maximum number of unmet requirements in a summary.
 const MISSING_SHOWN_MAX: usize = 3;
 
-/// What a node said, or why it said nothing.
+/// The status of each node, or the reason why it is unavailable.
 pub type Statuses = BTreeMap<NodeId, Result<StatusReport, String>>;
 
-/// Who should see whom when nothing is broken: nodes that share a range of keys.
+/// The pairs of nodes that are linked in a healthy cluster, which are those that share a key range.
 #[derive(Clone, Debug)]
 pub struct Neighbourhood {
     pairs: Vec<(NodeId, NodeId)>,
 }
 
 impl Neighbourhood {
-    /// Of a plan: where the ring changes, those who share a range whenever both are there. Others dial each other only for a request.
+    /// Returns the pairs for a plan. If the ring changes, these are the pairs that share a range
+    /// whenever both nodes are members. Other pairs connect only to serve a request.
     pub fn of_plan(plan: &Plan) -> Neighbourhood {
         if plan.spares == 0 && !plan.faults.iter().any(|planned| planned.fault.changes_ring()) {
             return Neighbourhood::of(&plan.cluster);
@@ -40,7 +41,8 @@ impl Neighbourhood {
             && all_share(&ring_of(&cluster.members))
             && all_share(topology_at_end(plan).natural()))
         {
-            // Further nodes only come between others: who shares a range with all of them there does so at any time.
+            // Adding a node can only separate others. Two nodes that share a range in the ring of
+            // all nodes therefore share one at all times.
             let changes = plan.faults.iter().filter_map(|planned| planned.fault.ring_change());
             let joining = changes.filter(|change| change.goes().is_none()).filter_map(RingChange::comes);
             let ever: BTreeSet<NodeId> = cluster.members.iter().copied().chain(joining).collect();
@@ -50,12 +52,12 @@ impl Neighbourhood {
         Neighbourhood { pairs: pairs.collect() }
     }
 
-    /// Of a cluster.
+    /// Returns the pairs for a cluster's configured members.
     pub fn of(cluster: &ClusterConfig) -> Neighbourhood {
         Neighbourhood::on(&Ring::new(&cluster.members, cluster.vnodes, cluster.replication))
     }
 
-    /// Of a ring.
+    /// Returns the pairs for a ring.
     pub fn on(ring: &Ring) -> Neighbourhood {
         let mut pairs = Vec::new();
         for node in ring.members() {
@@ -66,14 +68,14 @@ impl Neighbourhood {
     }
 }
 
-/// Nodes that gave no answer along the clients' path.
+/// Returns a message for each node that clients could not reach.
 pub fn unreached<T>(answers: &BTreeMap<NodeId, Result<T, String>>) -> Vec<String> {
     let silent = answers.iter().filter_map(|(node, answer)| Some((node, answer.as_ref().err()?)));
     silent.map(|(node, reason)| format!("clients cannot reach {node} ({reason})")).collect()
 }
 
-/// What is still missing; empty when it is proven. Nodes that other faults keep away, and links that they cut, are not
-/// asked for.
+/// Returns a message for each unmet requirement. Nodes that active faults take out of service, and
+/// links that they cut, are exempt.
 pub fn missing(
     required: &Requirements,
     active: &ActiveFaults,
@@ -85,18 +87,18 @@ pub fn missing(
     let mut silent = BTreeSet::new();
     let asked = required.restarted_from.keys().chain(&required.ready).chain(&required.linked);
     for &node in asked.collect::<BTreeSet<_>>().into_iter().filter(|node| present(node)) {
-        if let Err(reason) = said(statuses, node) {
+        if let Err(reason) = reported_status(statuses, node) {
             silent.insert(node);
             missing.push(format!("{node} did not report its status ({reason})"));
         }
     }
-    for (&node, &former) in &required.restarted_from {
-        if present(&node) && said(statuses, node).is_ok_and(|status| status.incarnation == former) {
-            missing.push(format!("{node} has not restarted: it still has incarnation {former:x}"));
+    for (&node, &old_incarnation) in &required.restarted_from {
+        if present(&node) && reported_status(statuses, node).is_ok_and(|status| status.incarnation == old_incarnation) {
+            missing.push(format!("{node} has not restarted: it still has incarnation {old_incarnation:x}"));
         }
     }
     for &node in required.ready.iter().filter(|node| present(node)) {
-        if let Ok(status) = said(statuses, node)
+        if let Ok(status) = reported_status(statuses, node)
             && !status.ready
         {
             let from = list(status.catching_up_from.iter());
@@ -104,19 +106,19 @@ pub fn missing(
         }
     }
     for &(a, b) in &neighbourhood.pairs {
-        let asked_for = required.linked.contains(&a) || required.linked.contains(&b);
+        let is_required = required.linked.contains(&a) || required.linked.contains(&b);
         let cut = active.cuts(Endpoint::Node(a), Endpoint::Node(b));
-        if !asked_for || cut || !present(&a) || !present(&b) {
+        if !is_required || cut || !present(&a) || !present(&b) {
             continue;
         }
         for (node, peer) in [(a, b), (b, a)] {
             if silent.contains(&node) {
                 continue;
             }
-            let Ok(status) = said(statuses, node) else { continue };
-            match status.peers.iter().find(|known| known.peer == peer) {
-                Some(known) if known.linked && known.alive => {}
-                Some(known) if known.linked => missing.push(format!("{node} has marked {peer} as down")),
+            let Ok(status) = reported_status(statuses, node) else { continue };
+            match status.peers.iter().find(|link| link.peer == peer) {
+                Some(link) if link.linked && link.alive => {}
+                Some(link) if link.linked => missing.push(format!("{node} has marked {peer} as down")),
                 Some(_) | None => missing.push(format!("{node} has no link to {peer}")),
             }
         }
@@ -124,7 +126,7 @@ pub fn missing(
     missing
 }
 
-/// The first few of what is missing, in one sentence.
+/// Joins the first few unmet requirements into one message.
 pub fn summary(missing: &[String]) -> String {
     let mut text = missing.iter().take(MISSING_SHOWN_MAX).cloned().collect::<Vec<_>>().join("; ");
     if missing.len() > MISSING_SHOWN_MAX {
@@ -133,17 +135,17 @@ pub fn summary(missing: &[String]) -> String {
     text
 }
 
-/// Node names with spaces between them.
+/// Joins node names with spaces.
 pub fn list<'a>(nodes: impl Iterator<Item = &'a NodeId>) -> String {
     nodes.map(NodeId::to_string).collect::<Vec<_>>().join(" ")
 }
 
-/// A count with its noun, such as `1 key` or `2 keys`.
+/// Formats a count with its noun, such as `1 key` or `2 keys`.
 pub(crate) fn counted(count: u64, noun: &str) -> String {
     if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
-fn said(statuses: &Statuses, node: NodeId) -> Result<&StatusReport, &str> {
+fn reported_status(statuses: &Statuses, node: NodeId) -> Result<&StatusReport, &str> {
     match statuses.get(&node) {
         Some(Ok(status)) => Ok(status),
         Some(Err(reason)) => Err(reason),
@@ -194,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_cluster_misses_nothing() {
+    fn a_healthy_cluster_meets_all_requirements() {
         check(&everything(), &ActiveFaults::default(), &healthy(), &[]);
     }
 
@@ -222,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_other_faults_break_is_not_asked_for() {
+    fn effects_of_active_faults_are_exempt() {
         let mut statuses = healthy();
         statuses.insert(n(3), Err("connection lost".to_owned()));
         for node in [1, 2] {
@@ -230,7 +232,7 @@ mod tests {
                 status.peers = vec![PeerStatus { peer: n(3 - node), linked: false, alive: false }];
             });
         }
-        // One direction cut is enough to bring a link down.
+        // Blocking one direction is enough to bring a link down.
         let active = ActiveFaults {
             blocked: [(Endpoint::Node(n(2)), Endpoint::Node(n(1)))].into(),
             absent: [n(3)].into(),
@@ -246,14 +248,14 @@ mod tests {
     }
 
     #[test]
-    fn who_gives_no_answer_is_not_reached() {
+    fn an_unresponsive_node_is_unreached() {
         let mut answers = healthy();
         answers.insert(n(3), Err("timed out".to_owned()));
         assert_eq!(unreached(&answers), ["clients cannot reach n3 (timed out)"]);
     }
 
     #[test]
-    fn only_the_links_asked_for_are_looked_at() {
+    fn only_required_links_are_checked() {
         let mut statuses = healthy();
         change(&mut statuses, 1, |status| status.peers[0].linked = false);
         let required = Requirements { linked: [n(3)].into(), ..Requirements::default() };

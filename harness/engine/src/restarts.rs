@@ -1,27 +1,28 @@
-//! Whether nodes come back after faults, judged by the problems of a run: no history tells it.
+//! Checks that no node exited unexpectedly. Histories do not record exits, so the verdict is
+//! derived from the run's problems.
 
 use hearsay_checkers::{Judgement, KindCount, Verdict};
 use hearsay_workloads::{Expectation, RESTARTS};
 
 use crate::report::{JudgedVerdict, Problem, ProblemKind, required_outcome};
 
-/// Takes the processes that ended by themselves out of the problems, and makes a verdict of them.
+/// Removes the unexpected exits from `problems` and returns a verdict on them.
 pub(super) fn judge_restarts(expectation: Expectation, problems: &mut Vec<Problem>) -> JudgedVerdict {
     let of_kind = |kind: ProblemKind| move |problem: &mut Problem| problem.kind == kind;
-    let ended: Vec<Problem> = problems.extract_if(.., of_kind(ProblemKind::NodeDied)).collect();
-    if !ended.is_empty() {
-        // What is gone can't be broken, and nothing could prove any more that the faults were healed.
-        let follows = |kind| matches!(kind, ProblemKind::FaultDidNotBite | ProblemKind::HealNotProven);
-        problems.retain(|problem| !follows(problem.kind));
+    let exits: Vec<Problem> = problems.extract_if(.., of_kind(ProblemKind::NodeDied)).collect();
+    if !exits.is_empty() {
+        // A dead node can neither be faulted nor recover, so these problems are only consequences.
+        let is_consequence = |kind| matches!(kind, ProblemKind::FaultDidNotBite | ProblemKind::HealNotProven);
+        problems.retain(|problem| !is_consequence(problem.kind));
     }
-    let count = ended.len() as u64;
+    let count = exits.len() as u64;
     let verdict = Verdict {
         checker: RESTARTS.to_owned(),
-        judgement: if ended.is_empty() { Judgement::Holds } else { Judgement::Violated },
+        judgement: if exits.is_empty() { Judgement::Holds } else { Judgement::Violated },
         liveness: false,
-        explanation: match ended.is_empty() {
+        explanation: match exits.is_empty() {
             true => vec!["No node exited unexpectedly.".to_owned()],
-            false => ended.into_iter().map(|problem| problem.message).collect(),
+            false => exits.into_iter().map(|problem| problem.message).collect(),
         },
         operations: Vec::new(),
         violations: count,
@@ -39,7 +40,7 @@ mod tests {
     use crate::report::outcome_of;
 
     #[test]
-    fn a_node_that_ends_is_what_the_campaign_says() {
+    fn an_unexpected_exit_is_compared_with_the_expectation() {
         let problem = |kind| Problem { kind, message: "n1 exited unexpectedly".to_owned() };
         let table = [
             (Expectation::Violated, true, Outcome::AsExpected),

@@ -1,7 +1,8 @@
-//! One run of a plan, from nodes that were just started to the final reads.
+//! Executes a plan, from freshly started nodes to the final reads.
 //!
-//! What goes wrong on the way does not undo what was seen: a run that ends early is healed, and judged by what there is. Left out:
-//! starting and ending the nodes (the environment's), and judging ([`super::judge`]).
+//! A failure does not discard earlier results: a run that ends early heals its faults, and its
+//! partial history is checked. The environment starts and stops the nodes, and [`super::judge`]
+//! checks the results.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -25,15 +26,15 @@ use crate::report::ProblemKind;
 use hearsay_faults::{Done, HarnessError};
 use hearsay_plan::Plan;
 
-/// Longest wait, when all faults are healed, for the whole cluster.
-const WHOLE_WITHIN: Duration = Duration::from_secs(30);
-/// Nodes that are sampled at once. The statuses of thousands would not fit into the processor's cache together.
+/// The maximum time to wait for the cluster to recover after all faults are healed.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The number of nodes sampled at once. Thousands of statuses would not fit in the CPU cache.
 const SAMPLED_AT_ONCE: usize = 256;
 const MILLISECOND: u64 = 1_000_000;
 
-/// Carries out a plan. Failures are among the problems of what it brought.
+/// Executes a plan. Failures are reported in [`RunOutcome::problems`].
 pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFuture<'a, RunOutcome> {
-    // Boxed, since a future is compiled again in each crate that awaits it.
+    // Without boxing, each crate that awaits the future would compile it again.
     Box::pin(run_when_ready(plan, environment))
 }
 
@@ -48,11 +49,11 @@ async fn run_when_ready(plan: &Plan, environment: &dyn Environment) -> RunOutcom
         }
         Some(Ok(_)) => {}
     }
-    let run = Run { plan, environment, probe: &probe, unsampled: RefCell::default() };
-    if let Err(error) = run.carry_out(&mut outcome).await {
+    let run = Run { plan, environment, probe: &probe, sampling_error: RefCell::default() };
+    if let Err(error) = run.execute(&mut outcome).await {
         outcome.problem(ProblemKind::Harness, error.to_string());
     }
-    if let Some(error) = run.unsampled.into_inner() {
+    if let Some(error) = run.sampling_error.into_inner() {
         outcome.problem(ProblemKind::Harness, error.to_string());
     }
     outcome
@@ -62,12 +63,12 @@ struct Run<'a> {
     plan: &'a Plan,
     environment: &'a dyn Environment,
     probe: &'a ClusterProbe<'a>,
-    /// Why no more samples are taken.
-    unsampled: RefCell<Option<HarnessError>>,
+    /// The error that stopped the sampling of counters.
+    sampling_error: RefCell<Option<HarnessError>>,
 }
 
 impl Run<'_> {
-    async fn carry_out(&self, outcome: &mut RunOutcome) -> Done<()> {
+    async fn execute(&self, outcome: &mut RunOutcome) -> Done<()> {
         self.environment.begin_load()?;
         match select(pin!(self.phases(outcome)), pin!(self.sample())).await {
             Either::Left((done, _)) => done,
@@ -77,14 +78,15 @@ impl Run<'_> {
 
     async fn phases(&self, outcome: &mut RunOutcome) -> Done<()> {
         let mut nemesis = Nemesis::new(self.plan, self.environment, self.probe);
-        let (faults, undone, ()) = join3(self.faults(&mut nemesis), self.environment.clients(), self.clock()).await;
+        let (faults, undone, ()) =
+            join3(self.faults(&mut nemesis), self.environment.clients(), self.time_phases()).await;
         let load_ended = self.now();
         nemesis.report_leader_misses(outcome);
         outcome.faults = nemesis.into_reports();
         let healed = faults.as_ref().ok().and_then(|healed| healed.as_ref().ok().copied().flatten());
         outcome.phases = phases_until(&self.plan.phases, healed, load_ended);
         outcome.note_faults();
-        // What was seen until here is kept, whatever happens next.
+        // Store the observations so far, in case a later step fails.
         self.environment.keep_observed(&outcome.observed(self.now()))?;
         outcome.undone = undone?;
         if let Err(missing) = faults? {
@@ -92,9 +94,11 @@ impl Run<'_> {
             outcome.problem(ProblemKind::HealNotProven, message);
         }
         if self.environment.primitives().nodes_tell() {
-            let Some((state, told)) = unless_ended(self.environment, self.converge()).await else { return Ok(()) };
+            let Some((state, explanation)) = unless_ended(self.environment, self.converge()).await else {
+                return Ok(());
+            };
             self.environment.keep_final_state(&state)?;
-            (outcome.final_state, outcome.pending) = (Some(state), told);
+            (outcome.final_state, outcome.pending) = (Some(state), explanation);
         }
         self.environment.phase("final reads", None);
         let from = self.now();
@@ -109,29 +113,30 @@ impl Run<'_> {
         self.environment.primitives().now()
     }
 
-    /// Faults, then the proof that nothing is broken any more: when that was, or what was missing. `None` when the run was ended before.
+    /// Executes the faults and verifies that the cluster recovers. Returns the time of recovery,
+    /// `None` if the run ended early, or the unmet requirements.
     async fn faults(&self, nemesis: &mut Nemesis<'_>) -> Done<Result<Option<u64>, String>> {
         nemesis.run().await?;
-        let whole = async {
+        let recovery = async {
             let faults_end = self.plan.phases.faults_until_ms() * MILLISECOND;
             self.environment.primitives().sleep_until(faults_end).await;
-            self.probe.prove_whole(WHOLE_WITHIN).await
+            self.probe.prove_whole(RECOVERY_TIMEOUT).await
         };
-        Ok(match unless_ended(self.environment, whole).await {
+        Ok(match unless_ended(self.environment, recovery).await {
             None => Ok(None),
-            Some(whole) => whole.map(|_| Some(self.now())),
+            Some(recovery) => recovery.map(|_| Some(self.now())),
         })
     }
 
-    /// Announces the phases and ends the load when its time has come.
-    async fn clock(&self) {
+    /// Announces each phase and ends the workload after the last one.
+    async fn time_phases(&self) {
         let phases = self.plan.phases;
         let mut until_ms = 0;
-        for (name, lasts_ms) in
+        for (name, duration_ms) in
             [("warm-up", phases.warmup_ms), ("faults", phases.faults_ms), ("healed", phases.healed_ms)]
         {
-            self.environment.phase(name, Some(Duration::from_millis(lasts_ms)));
-            until_ms += lasts_ms;
+            self.environment.phase(name, Some(Duration::from_millis(duration_ms)));
+            until_ms += duration_ms;
             let end = self.environment.primitives().sleep_until(until_ms * MILLISECOND);
             if unless_ended(self.environment, end).await.is_none() {
                 break;
@@ -140,7 +145,8 @@ impl Run<'_> {
         self.environment.end_load();
     }
 
-    /// Samples the counters of all nodes that are up. Nothing is judged by them, so a failure ends the samples alone.
+    /// Periodically samples the counters of all available nodes. A failure stops only the sampling,
+    /// and is reported when the run ends.
     async fn sample(&self) -> std::convert::Infallible {
         if !self.environment.primitives().nodes_tell() {
             return std::future::pending().await;
@@ -150,10 +156,10 @@ impl Run<'_> {
             for nodes in self.probe.present().chunks(SAMPLED_AT_ONCE) {
                 let statuses = self.probe.sampled_statuses(nodes.iter().copied()).await;
                 let time = *time.get_or_insert(self.now());
-                let keep =
+                let store =
                     |(node, status): (&NodeId, _)| self.environment.keep_sample(&Sample::of(time, *node, status));
-                if let Err(error) = statuses.iter().try_for_each(keep) {
-                    self.unsampled.replace(Some(error));
+                if let Err(error) = statuses.iter().try_for_each(store) {
+                    self.sampling_error.replace(Some(error));
                     return std::future::pending().await;
                 }
             }
@@ -161,7 +167,8 @@ impl Run<'_> {
         }
     }
 
-    /// Looks at all that is stored until all replicas are equal or the time is over: what was seen last, and what is pending then.
+    /// Scans all nodes until the replicas converge or the deadline passes. Returns the final state
+    /// and, if they did not converge, an explanation.
     async fn converge(&self) -> (FinalState, Vec<String>) {
         let (cluster, kind) = (&self.plan.cluster, self.plan.workload.kind());
         let deadline = self.plan.phases.converge_within_ms * MILLISECOND;
@@ -185,28 +192,29 @@ impl Run<'_> {
             }
             self.environment.primitives().sleep(self.environment.look_interval()).await;
         };
-        let mut told = Vec::new();
+        let mut explanation = Vec::new();
         if converged_after.is_none() {
             let (statuses, now) = (statuses().await, self.now());
             let before = before.as_ref().map(|(statuses, at)| (statuses, now.saturating_sub(*at)));
             let tombstones_collected = tombstones_collected(self.plan, now);
-            told = pending(self.plan, &LastLook { scans: &scans, tombstones_collected, statuses: &statuses, before });
+            explanation =
+                pending(self.plan, &LastLook { scans: &scans, tombstones_collected, statuses: &statuses, before });
         }
         let nodes = self.end_state(converged_after.is_some()).await;
         let (entries, unreachable) = final_entries(&scans, kind);
         let replication = u64::from(cluster.replication);
-        (FinalState { replication, converged_after, deadline, entries, unreachable, nodes }, told)
+        (FinalState { replication, converged_after, deadline, entries, unreachable, nodes }, explanation)
     }
 
-    /// What the nodes say of themselves at the end, where somebody wants to know.
-    async fn end_state(&self, is_equal: bool) -> Vec<FinalNode> {
+    /// Collects each node's end state if a checker needs it.
+    async fn end_state(&self, has_converged: bool) -> Vec<FinalNode> {
         if !end_state::is_asked(self.plan) {
             return Vec::new();
         }
         let primitives = self.environment.primitives();
         let members = self.probe.members();
         let mut second = BTreeMap::new();
-        for &node in members.iter().filter(|_| is_equal && end_state::compares_twice(self.plan)) {
+        for &node in members.iter().filter(|_| has_converged && end_state::compares_twice(self.plan)) {
             if primitives.ask(node, ClientRequest::Repair).await.is_ok()
                 && let Ok(answer) = primitives.ask(node, ClientRequest::Repair).await
             {

@@ -1,6 +1,6 @@
-//! Whether the changes of the ring are over, from what the nodes say of their ring.
+//! Decides from the nodes' views of the ring whether ring changes have completed.
 //!
-//! Pure, as [`super::proof`]: what should be so and what the nodes say goes in, what is still missing comes out.
+//! Like [`super::proof`], this module does no I/O and returns the unmet requirements.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use hearsay_core::ring::topology::Phase;
 
 use hearsay_faults::{ActiveFaults, Requirements, Rings};
 
-/// Nodes to ask for their ring; none where nothing of it is to be proven.
+/// Returns the nodes whose ring must be requested, or none if no requirement concerns the ring.
 pub fn to_ask(required: &Requirements, active: &ActiveFaults, members: &BTreeSet<NodeId>) -> Vec<NodeId> {
     if required.phases.is_empty() && !required.settled {
         return Vec::new();
@@ -17,12 +17,13 @@ pub fn to_ask(required: &Requirements, active: &ActiveFaults, members: &BTreeSet
     members.difference(&active.absent).copied().collect()
 }
 
-/// Nodes that have to have ended: to be asked whether they still answer.
+/// Returns the nodes that must have left the cluster and exited.
 pub fn to_have_ended(required: &Requirements) -> Vec<NodeId> {
     required.phases.iter().filter(|(_, phase)| **phase == Phase::Left).map(|(node, _)| *node).collect()
 }
 
-/// What is still missing of the changes of the ring; empty when it is proven. `running`: those of [`to_have_ended`] that did not.
+/// Returns a message for each unmet requirement on the ring. `running` lists the nodes from
+/// [`to_have_ended`] that are still running.
 pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, running: &[NodeId]) -> Vec<String> {
     let mut missing = Vec::new();
     for (node, phase) in &required.phases {
@@ -119,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ring_is_settled_when_all_know_the_same_and_nobody_is_on_the_way() {
+    fn a_ring_is_settled_when_views_agree_and_no_member_is_changing() {
         let required = Requirements { settled: true, ..Requirements::default() };
         let none = ActiveFaults::default();
         let same: Rings = [ring(1, 5, JOINED), ring(2, 5, JOINED)].into();
@@ -132,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn who_retires_has_to_end() {
+    fn a_retired_node_must_exit() {
         let required = Requirements { phases: phases_after(RingChange::Retire(n(1))), ..Requirements::default() };
         assert_eq!(to_have_ended(&required), [n(1)]);
         let rings: Rings = [ring(2, 5, &[(1, Phase::Left), (2, Phase::Normal)])].into();

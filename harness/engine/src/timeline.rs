@@ -1,4 +1,4 @@
-//! When which fault begins and is healed, and whom it hits. Pure.
+//! Orders the injections and heals of a plan, and formats the targets of a fault.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -8,16 +8,17 @@ use hearsay_plan::PlannedFault;
 
 use super::proof::list;
 
-/// What to do to a fault.
+/// A step in the lifetime of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultStep {
-    /// Undo it. Before what begins at the same time, so that there is never more in force than planned.
+    /// Heals the fault. Heals sort before simultaneous injections, so that no more faults are
+    /// active than planned.
     Heal,
-    /// Make it.
+    /// Injects the fault.
     Inject,
 }
 
-/// All steps by time: (milliseconds from the start, step, index of the fault).
+/// Returns all steps in time order, as (milliseconds since the start, step, fault index).
 pub fn timeline(faults: &[PlannedFault]) -> Vec<(u64, FaultStep, usize)> {
     let mut steps = Vec::with_capacity(2 * faults.len());
     for (index, fault) in faults.iter().enumerate() {
@@ -29,11 +30,11 @@ pub fn timeline(faults: &[PlannedFault]) -> Vec<(u64, FaultStep, usize)> {
     steps
 }
 
-/// More nodes than these are counted, not named; so are more groups.
+/// Larger sets of nodes or groups are shown as a count instead of a list.
 const NODES_NAMED_MAX: usize = 6;
 const GROUPS_NAMED_MAX: usize = 3;
 
-/// Whom a fault hits, such as `n1 n2 | n3 n4 n5` or `n1 n3`.
+/// Formats the targets of a fault, such as `n1 n2 | n3 n4 n5` or `n1 n3`.
 pub fn targets(fault: &Fault) -> String {
     match (fault.ring_change(), fault.pairs()) {
         (Some(RingChange::Replace { node, by }), _) => format!("{node} by {by}"),
@@ -47,7 +48,7 @@ pub fn targets(fault: &Fault) -> String {
 }
 
 fn groups(pairs: &[Pair]) -> String {
-    // Sources that are cut from the same destinations stand together: `n1 n2 > n3 n4`.
+    // Group the sources that are cut off from the same destinations: `n1 n2 > n3 n4`.
     let mut destinations: BTreeMap<Endpoint, Vec<Endpoint>> = BTreeMap::new();
     for &(from, to) in pairs {
         destinations.entry(from).or_default().push(to);
@@ -66,9 +67,9 @@ fn groups(pairs: &[Pair]) -> String {
         ..=NODES_NAMED_MAX => ends.iter().map(Endpoint::to_string).collect::<Vec<_>>().join(" "),
         many => format!("{many} nodes"),
     };
-    let both_ways = |from: &Vec<Endpoint>, to: &Vec<Endpoint>| groups.get(from) == Some(to);
+    let is_symmetric = |from: &Vec<Endpoint>, to: &Vec<Endpoint>| groups.get(from) == Some(to);
     for (to, from) in &groups {
-        let arrow = match both_ways(from, to) {
+        let arrow = match is_symmetric(from, to) {
             true if from > to => continue,
             true => "|",
             false => ">",
@@ -98,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn healing_comes_before_what_begins_at_the_same_time() {
+    fn heals_precede_simultaneous_injections() {
         use FaultStep::{Heal, Inject};
         let steps = timeline(&[crash(10, 5), crash(15, 5)]);
         assert_eq!(steps, [(10, Inject, 0), (15, Heal, 0), (15, Inject, 1), (20, Heal, 1)]);

@@ -1,44 +1,47 @@
-//! Sets and counters as values of the cluster, and what a client remembers of them between a read and the write behind it.
+//! Encodes sets and counters as values, and keeps a client's state between a read and the write
+//! that follows it.
 //!
-//! | | stored | siblings together | an update writes |
+//! | Data | Stored form | Merge of siblings | An update writes |
 //! |---|---|---|---|
-//! | set | `4,17,311` | the union | what was read and the element |
-//! | counter, `dcc` | `c2=9,c5=12`: what each client added so far | of each client the largest | what was read, with its own part |
-//! | counter, `lww` | `21` | - | what was read and the amount |
+//! | set | `4,17,311` | union | the elements read and the new element |
+//! | counter, `dcc` | `c2=9,c5=12` (per client) | maximum per client | the totals read and its own |
+//! | counter, `lww` | `21` | none | the sum read plus the amount |
 //!
-//! A blind add under `dcc` writes the element or the client's own part alone, as a sibling. Under `lww` whatever a write does not
-//! repeat is lost: that is what such a run shows.
+//! Under `dcc`, a blind add writes only the element or the client's own total, as a sibling. Under
+//! `lww`, a write loses all data that it does not repeat, which such a run demonstrates.
 //!
-//! Invariants: a client's own part counts everything it ever added but for what certainly failed; a read is used by one write
-//! only. Text without line ends, since the siblings of a key are listed a line each.
+//! Invariants:
+//! - A client's own total includes all of its adds except those that definitely failed.
+//! - At most one write uses each read.
+//! - Values contain no newlines, because the siblings of a key are listed one per line.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::{ClientRequest, Key, Level, Value};
 use hearsay_workloads::DataKind;
 
-use super::values::foreign;
+use super::values::describe_corrupt_value;
 
-/// Stands for bytes that no client wrote: an element that nobody added, a sum that nobody reached.
+/// The element or sum that is recorded for bytes that no client wrote.
 const FOREIGN_NUMBER: u64 = i64::MAX as u64;
 
-/// What is in a set or counter.
+/// The decoded content of a set or counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Content {
     /// The elements of a set.
     Elements(BTreeSet<u64>),
-    /// What each client, by its slot, added to a counter.
+    /// The total that each client has added to a counter, by client slot.
     Parts(BTreeMap<u64, u64>),
-    /// A counter that is one number.
+    /// A counter that is stored as a single number.
     Sum(u64),
 }
 
 impl Content {
-    /// Of all siblings (or the one value, or none). With what is wrong about it, if something is.
+    /// Decodes and merges the siblings of a key. Also returns an error message if one is corrupt.
     pub(super) fn decode(kind: DataKind, causal: bool, values: &[Value]) -> (Content, Option<String>) {
         let decoded = values.iter().try_fold(Content::empty(kind, causal), |content, value| {
             let text = std::str::from_utf8(&value.0).ok();
-            text.and_then(|text| content.with(text)).ok_or_else(|| foreign(value))
+            text.and_then(|text| content.merge(text)).ok_or_else(|| describe_corrupt_value(value))
         });
         match decoded {
             Ok(content) => (content, None),
@@ -56,8 +59,8 @@ impl Content {
         }
     }
 
-    /// Together with a sibling; `None`: it is none.
-    fn with(mut self, text: &str) -> Option<Content> {
+    /// Merges a sibling into the content. Returns `None` if `text` is malformed.
+    fn merge(mut self, text: &str) -> Option<Content> {
         match &mut self {
             Content::Elements(elements) => {
                 for element in text.split(',') {
@@ -67,8 +70,8 @@ impl Content {
             Content::Parts(parts) => {
                 for part in text.split(',') {
                     let (slot, sum) = part.strip_prefix('c')?.split_once('=')?;
-                    let of_slot = parts.entry(number(slot)?).or_default();
-                    *of_slot = number(sum)?.max(*of_slot);
+                    let slot_total = parts.entry(number(slot)?).or_default();
+                    *slot_total = number(sum)?.max(*slot_total);
                 }
             }
             Content::Sum(sum) => *sum = number(text)?,
@@ -78,8 +81,8 @@ impl Content {
 
     fn encode(&self) -> Value {
         let text = match self {
-            Content::Elements(elements) => listed(elements.iter().map(u64::to_string)),
-            Content::Parts(parts) => listed(parts.iter().map(|(slot, sum)| format!("c{slot}={sum}"))),
+            Content::Elements(elements) => join_with_commas(elements.iter().map(u64::to_string)),
+            Content::Parts(parts) => join_with_commas(parts.iter().map(|(slot, sum)| format!("c{slot}={sum}"))),
             Content::Sum(sum) => sum.to_string(),
         };
         Value(text.into_bytes())
@@ -103,30 +106,30 @@ impl Content {
     }
 }
 
-/// What a read returned.
+/// The result of a read.
 #[derive(Clone, Debug)]
-struct Seen {
+struct LastRead {
     content: Content,
-    /// With `dcc`.
+    /// The causal context, which exists only under `dcc`.
     context: Option<Vec<u8>>,
 }
 
-/// What one client knows of the sets or counters.
+/// One client's state for all sets or counters.
 #[derive(Debug, Default)]
 pub(super) struct Collections {
-    /// Its last read of each key, until a write uses it.
-    seen: BTreeMap<String, Seen>,
-    /// What it added to each counter, unless that certainly failed.
-    own: BTreeMap<String, u64>,
+    /// The last read of each key, until a write uses it.
+    seen: BTreeMap<String, LastRead>,
+    /// The client's total for each counter, excluding adds that definitely failed.
+    own_total: BTreeMap<String, u64>,
 }
 
 impl Collections {
-    /// A read returned this.
-    pub(super) fn saw(&mut self, key: &str, content: Content, context: Option<Vec<u8>>) {
-        self.seen.insert(key.to_owned(), Seen { content, context });
+    /// Records the result of a read for the next write.
+    pub(super) fn record_read(&mut self, key: &str, content: Content, context: Option<Vec<u8>>) {
+        self.seen.insert(key.to_owned(), LastRead { content, context });
     }
 
-    /// The write that adds to `key`; with `is_update` it replaces what was seen last.
+    /// Returns the request that adds `value` to `key`. An update also replaces the last value read.
     pub(super) fn add(
         &mut self,
         (kind, causal): (DataKind, bool),
@@ -136,7 +139,7 @@ impl Collections {
     ) -> ClientRequest {
         let seen = if is_update { self.seen.remove(key) } else { None };
         let (content, context) = match seen {
-            Some(Seen { content, context }) => (content, context),
+            Some(LastRead { content, context }) => (content, context),
             None => (Content::empty(kind, causal), None),
         };
         let content = match content {
@@ -145,49 +148,50 @@ impl Collections {
                 Content::Elements(elements)
             }
             Content::Parts(mut parts) => {
-                let own = self.own.entry(key.to_owned()).or_default();
-                *own += value;
-                parts.insert(slot, *own);
+                let own_total = self.own_total.entry(key.to_owned()).or_default();
+                *own_total += value;
+                parts.insert(slot, *own_total);
                 Content::Parts(parts)
             }
             Content::Sum(sum) => Content::Sum(sum.saturating_add(value)),
         };
-        let (of, value) = (Key(key.as_bytes().to_vec()), content.encode());
+        let (stored_key, value) = (Key(key.as_bytes().to_vec()), content.encode());
         match context {
-            Some(context) => ClientRequest::Write { key: of, value: Some(value), level, context },
-            None => ClientRequest::Put { key: of, value, level },
+            Some(context) => ClientRequest::Write { key: stored_key, value: Some(value), level, context },
+            None => ClientRequest::Put { key: stored_key, value, level },
         }
     }
 
-    /// An add to a counter certainly failed.
+    /// Removes an add that definitely failed from the client's total.
     pub(super) fn failed(&mut self, key: &str, value: u64) {
-        if let Some(own) = self.own.get_mut(key) {
-            *own = own.saturating_sub(value);
+        if let Some(own_total) = self.own_total.get_mut(key) {
+            *own_total = own_total.saturating_sub(value);
         }
     }
 
-    /// The delete that removes what was seen last, with those elements; `None`: nothing was seen.
+    /// Returns the request that deletes the elements last read, together with those elements.
+    /// Returns `None` if no elements were read.
     pub(super) fn remove(&mut self, key: &str, level: Level) -> Option<(ClientRequest, Vec<u64>)> {
-        let Seen { content, context } = self.seen.remove(key)?;
+        let LastRead { content, context } = self.seen.remove(key)?;
         let elements = content.elements();
         if elements.is_empty() {
             return None;
         }
-        let of = Key(key.as_bytes().to_vec());
+        let stored_key = Key(key.as_bytes().to_vec());
         let request = match context {
-            Some(context) => ClientRequest::Write { key: of, value: None, level, context },
-            None => ClientRequest::Delete { key: of, level },
+            Some(context) => ClientRequest::Write { key: stored_key, value: None, level, context },
+            None => ClientRequest::Delete { key: stored_key, level },
         };
         Some((request, elements))
     }
 }
 
-/// Exactly as it is written: no sign, no leading zero.
+/// Parses a number in canonical form, without a sign or leading zeros.
 fn number(text: &str) -> Option<u64> {
     text.parse::<u64>().ok().filter(|number| number.to_string() == text)
 }
 
-fn listed(items: impl Iterator<Item = String>) -> String {
+fn join_with_commas(items: impl Iterator<Item = String>) -> String {
     items.collect::<Vec<_>>().join(",")
 }
 
@@ -213,22 +217,22 @@ mod tests {
     }
 
     #[test]
-    fn siblings_are_taken_together() {
+    fn siblings_are_merged() {
         assert_eq!(decode(SET, &["3,5", "4", "5"]).0.elements(), [3, 4, 5]);
         assert_eq!(decode(COUNTER, &["c1=3,c2=9", "c1=5"]).0.sum(), 14);
         assert_eq!(decode((DataKind::Counter, false), &["21"]).0.sum(), 21);
         assert_eq!(decode(SET, &[]).0.elements(), [0; 0]);
         for (kind, texts) in [(SET, &["3,,5"][..]), (SET, &["3", ""]), (COUNTER, &["c1=3,c2"]), (COUNTER, &["1=3"])] {
-            let (content, wrong) = decode(kind, texts);
-            assert!(wrong.is_some_and(|wrong| wrong.contains("no client wrote")), "{texts:?}");
+            let (content, error) = decode(kind, texts);
+            assert!(error.is_some_and(|error| error.contains("no client wrote")), "{texts:?}");
             assert!(content.sum() == FOREIGN_NUMBER || content.elements() == [FOREIGN_NUMBER]);
         }
     }
 
     #[test]
-    fn an_update_replaces_what_was_seen_once_and_a_blind_add_nothing() {
+    fn only_the_first_update_after_a_read_replaces_it() {
         let mut client = Collections::default();
-        client.saw("k", decode(SET, &["3", "4"]).0, Some(vec![7]));
+        client.record_read("k", decode(SET, &["3", "4"]).0, Some(vec![7]));
         let add =
             |client: &mut Collections, value, update| written(&client.add(SET, ("k", value, update), 2, Level::Quorum));
         assert_eq!(add(&mut client, 5, false), ("5".to_owned(), None));
@@ -237,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clients_own_part_counts_all_but_what_failed() {
+    fn a_clients_total_excludes_failed_adds() {
         let mut client = Collections::default();
         let add = |client: &mut Collections, value, update| {
             written(&client.add(COUNTER, ("k", value, update), 2, Level::Quorum)).0
@@ -245,17 +249,17 @@ mod tests {
         assert_eq!(add(&mut client, 5, false), "c2=5");
         assert_eq!(add(&mut client, 1, false), "c2=6");
         client.failed("k", 1);
-        client.saw("k", decode(COUNTER, &["c1=9,c2=4"]).0, Some(vec![7]));
+        client.record_read("k", decode(COUNTER, &["c1=9,c2=4"]).0, Some(vec![7]));
         assert_eq!(add(&mut client, 2, true), "c1=9,c2=7");
     }
 
     #[test]
-    fn only_what_was_seen_is_removed() {
+    fn remove_deletes_only_elements_that_were_read() {
         let mut client = Collections::default();
         assert_eq!(client.remove("k", Level::Quorum), None);
-        client.saw("k", decode(SET, &[]).0, Some(vec![7]));
+        client.record_read("k", decode(SET, &[]).0, Some(vec![7]));
         assert_eq!(client.remove("k", Level::Quorum), None);
-        client.saw("k", decode(SET, &["3", "4"]).0, Some(vec![7]));
+        client.record_read("k", decode(SET, &["3", "4"]).0, Some(vec![7]));
         let (request, elements) = client.remove("k", Level::Quorum).unwrap();
         assert_eq!(elements, [3, 4]);
         assert!(matches!(request, ClientRequest::Write { value: None, context, .. } if context == [7]));

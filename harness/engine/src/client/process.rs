@@ -1,4 +1,5 @@
-//! One sequential client as a state machine: planned operations in, events and requests out.
+//! A sequential client as a state machine. It turns planned operations into requests and history
+//! events.
 //!
 //! ```text
 //! idle --next--> Wait | Done | Start(call): busy
@@ -6,9 +7,9 @@
 //! ```
 //!
 //! Invariants:
-//! - One operation at a time, when its [`Schedule`] says so.
-//! - `fail` only for what certainly never takes effect: the request never left, or the node says so. Everything else
-//!   that is no answer is `info`.
+//! - The client runs one operation at a time, when its [`Schedule`] makes the operation due.
+//! - An operation completes as `fail` only if it can never take effect: the request was not sent,
+//!   or the node rejected it. Every other error completes as `info`.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -19,62 +20,62 @@ use hearsay_workloads::{Action, DataKind};
 use hearsay_plan::PlannedOperation;
 
 use super::collections::{Collections, Content};
-use super::news::{Heard, heard, news_of_node, process, publish};
+use super::publish::{Received, decode_read, process_name, publish, read_request};
 use super::schedule::{Due, Schedule};
 use super::values::{FOREIGN_VALUE, decode_value, encode_value_of};
 
-/// What all clients of a run have in common.
+/// The settings that all clients of a run share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientSettings {
-    /// What is kept under the keys.
+    /// The kind of data that the keys hold.
     pub kind: DataKind,
-    /// Whether concurrent writes stay as siblings.
+    /// Whether concurrent writes are kept as siblings.
     pub causal: bool,
-    /// Least bytes of a register's value.
+    /// The minimum size of a register's value, in bytes.
     pub value_bytes: usize,
-    /// Level of reads.
+    /// The consistency level of reads.
     pub read_level: Level,
-    /// Level of writes and deletes.
+    /// The consistency level of writes and deletes.
     pub write_level: Level,
-    /// So many of a read's replicas are the key's own.
+    /// The number of a read's replicas that must be primary rather than fallback replicas.
     pub read_primaries: Option<Level>,
-    /// So many of a write's.
+    /// The number of a write's replicas that must be primary rather than fallback replicas.
     pub write_primaries: Option<Level>,
-    /// An operation that is overdue by more is skipped, milliseconds.
+    /// An operation that is overdue by more than this many milliseconds is skipped.
     pub overdue_skip_ms: u64,
 }
 
-/// Why there is no answer.
+/// The reason why a request has no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallError {
-    /// The request certainly never reached the node.
+    /// The request definitely did not reach the node.
     NotSent(String),
-    /// It may have, and may still take effect.
+    /// The request may have reached the node and may still take effect.
     Unknown(String),
 }
 
-/// What a client does next.
+/// A client's next step.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Next<C = Call> {
-    /// Nothing before this time, nanoseconds since the start of the run.
+    /// Wait until the next operation is due.
     Wait {
-        /// When to ask again.
+        /// The due time, in nanoseconds since the start of the run.
         until: u64,
     },
     /// Record the invocation, then send the request.
     Start(C),
-    /// Nothing any more.
+    /// The client has no operations left.
     Done,
 }
 
-/// An operation to carry out.
+/// An operation to execute.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Call {
-    /// To record before anything is sent. Index and time are the recorder's.
+    /// The event to record before sending the request. The recorder sets its index and time.
     pub invocation: Event,
-    /// Whom to ask.
+    /// The node that receives the request.
     pub node: NodeId,
-    /// What to ask.
+    /// The request to send.
     pub request: ClientRequest,
 }
 
@@ -84,14 +85,16 @@ pub struct ClientProcess {
     schedule: Schedule,
     settings: ClientSettings,
     open: Option<Event>,
-    /// What this client has last seen of each key, where the cluster gives contexts: its next write replaces that.
+    /// The causal context of the last read of each register, if the cluster returns contexts. The
+    /// next write of the key replaces the values that this context covers.
     contexts: BTreeMap<String, Vec<u8>>,
-    /// The same of sets and counters.
+    /// The last reads of sets and counters.
     collections: Collections,
 }
 
 impl ClientProcess {
-    /// The client of `slot` (of `slots` in the run) with its operations by time.
+    /// Creates the client in `slot`, out of `slots` in the run. `operations` must be sorted by
+    /// time.
     pub fn new(
         slot: u64,
         slots: u64,
@@ -107,7 +110,7 @@ impl ClientProcess {
         }
     }
 
-    /// What to do at `now`, nanoseconds since the start of the run.
+    /// Returns the next step at `now`, in nanoseconds since the start of the run.
     pub fn next(&mut self, now: u64) -> Next {
         assert!(self.open.is_none(), "a client starts no second operation while one is open");
         match self.schedule.next(now) {
@@ -126,7 +129,7 @@ impl ClientProcess {
         let is_update = matches!(operation.action, Action::Update { .. });
         let mut items = None;
         let (f, key, value, request) = match operation.action {
-            Action::Read { key } if kind.is_news() => (Function::Read, key, None, news_of_node(kind)),
+            Action::Read { key } if kind.is_news() => (Function::Read, key, None, read_request(kind)),
             Action::Add { key, value } if kind.is_news() => {
                 let request = publish(kind, &key, value);
                 (Function::Add, key, Some(value), request)
@@ -136,39 +139,41 @@ impl ClientProcess {
                 (Function::Write, key, Some(value), request)
             }
             Action::Read { key } => {
-                let of = bytes(&key);
+                let stored_key = bytes(&key);
                 let request = match read_primaries {
-                    None => ClientRequest::Get { key: of, level: read_level },
+                    None => ClientRequest::Get { key: stored_key, level: read_level },
                     primaries => {
                         let options = ReadOptions { level: read_level, primaries };
-                        ClientRequest::GetWith { key: of, options }
+                        ClientRequest::GetWith { key: stored_key, options }
                     }
                 };
                 (Function::Read, key, None, request)
             }
             Action::Write { key, value } => {
-                let (of, written, level) = (bytes(&key), encode_value_of(value, value_bytes), write_level);
+                let (stored_key, written, level) = (bytes(&key), encode_value_of(value, value_bytes), write_level);
                 let request = match self.contexts.remove(&key) {
                     None if write_primaries.is_some() => {
-                        ClientRequest::PutWith { key: of, value: Some(written), options }
+                        ClientRequest::PutWith { key: stored_key, value: Some(written), options }
                     }
-                    None => ClientRequest::Put { key: of, value: written, level },
-                    Some(context) => ClientRequest::Write { key: of, value: Some(written), level, context },
+                    None => ClientRequest::Put { key: stored_key, value: written, level },
+                    Some(context) => ClientRequest::Write { key: stored_key, value: Some(written), level, context },
                 };
                 (Function::Write, key, Some(value), request)
             }
             Action::Delete { key } => {
-                let (of, level) = (bytes(&key), write_level);
+                let (stored_key, level) = (bytes(&key), write_level);
                 let request = match self.contexts.remove(&key) {
-                    None if write_primaries.is_some() => ClientRequest::PutWith { key: of, value: None, options },
-                    None => ClientRequest::Delete { key: of, level },
-                    Some(context) => ClientRequest::Write { key: of, value: None, level, context },
+                    None if write_primaries.is_some() => {
+                        ClientRequest::PutWith { key: stored_key, value: None, options }
+                    }
+                    None => ClientRequest::Delete { key: stored_key, level },
+                    Some(context) => ClientRequest::Write { key: stored_key, value: None, level, context },
                 };
                 (Function::Delete, key, None, request)
             }
             Action::Add { key, value } | Action::Update { key, value } => {
-                let what = (key.as_str(), value, is_update);
-                let request = self.collections.add((kind, causal), what, self.schedule.slot(), write_level);
+                let addition = (key.as_str(), value, is_update);
+                let request = self.collections.add((kind, causal), addition, self.schedule.slot(), write_level);
                 (Function::Add, key, Some(value), request)
             }
             Action::Remove { key } => match self.collections.remove(&key, write_level) {
@@ -203,47 +208,49 @@ impl ClientProcess {
         Call { invocation, node: operation.node, request }
     }
 
-    /// Ends the open operation; the event is to be recorded.
+    /// Completes the open operation and returns the event to record.
     pub fn complete(&mut self, result: Result<ClientResponse, CallError>) -> Event {
         let mut event = self.open.take().expect("only an open operation completes");
         let is_register = self.settings.kind == DataKind::Register;
         let (kind, value, error) = match (event.f, result) {
             (Function::Read, Ok(ClientResponse::Siblings { values, context })) if is_register => {
                 self.contexts.insert(event.key.clone(), context);
-                self.register(&values)
+                self.decode_register(&values)
             }
-            (Function::Read, Ok(ClientResponse::Read { value, .. })) if is_register => self.register(value.as_slice()),
+            (Function::Read, Ok(ClientResponse::Read { value, .. })) if is_register => {
+                self.decode_register(value.as_slice())
+            }
             (Function::Read, Ok(ClientResponse::Siblings { values, context })) => {
-                self.collection(&mut event, &values, Some(context))
+                self.decode_collection(&mut event, &values, Some(context))
             }
             (Function::Read, Ok(ClientResponse::Read { value, .. })) => {
-                self.collection(&mut event, value.as_slice(), None)
+                self.decode_collection(&mut event, value.as_slice(), None)
             }
             (Function::Scan, Ok(ClientResponse::Rows { rows, next })) => {
                 let rows = rows.into_iter().map(|row| (row.key, vec![row.value])).collect();
-                self.scanned(&mut event, rows, next.is_some())
+                self.decode_scan(&mut event, rows, next.is_some())
             }
             (Function::Scan, Ok(ClientResponse::SiblingRows { rows, next })) => {
                 for row in &rows {
                     self.contexts.insert(String::from_utf8_lossy(&row.key.0).into_owned(), row.context.clone());
                 }
                 let rows = rows.into_iter().map(|row| (row.key, row.values)).collect();
-                self.scanned(&mut event, rows, next.is_some())
+                self.decode_scan(&mut event, rows, next.is_some())
             }
             (f, Ok(ClientResponse::Written { .. })) if !f.is_read() => (EventType::Ok, event.value, None),
             (_, Ok(ClientResponse::Published { id })) => {
-                event.node = event.node.map(|node| process(&node, id.incarnation));
+                event.node = event.node.map(|node| process_name(&node, id.incarnation));
                 (EventType::Ok, event.value, None)
             }
             (_, Ok(ClientResponse::OptionSet { .. })) => (EventType::Ok, event.value, None),
             (Function::Read, Ok(answer @ (ClientResponse::Deliveries { .. } | ClientResponse::Options { .. }))) => {
-                match heard(&event.key, event.node.as_deref().unwrap_or_default(), answer) {
-                    Ok(Heard::News(numbers, node)) => {
+                match decode_read(&event.key, event.node.as_deref().unwrap_or_default(), answer) {
+                    Ok(Received::Published(numbers, node)) => {
                         (event.items, event.node) = (Some(Items::Numbers(numbers)), Some(node));
                         (EventType::Ok, None, None)
                     }
-                    Ok(Heard::Shared(value)) => (EventType::Ok, value, None),
-                    Err(wrong) => (EventType::Fail, None, Some(wrong)),
+                    Ok(Received::Shared(value)) => (EventType::Ok, value, None),
+                    Err(message) => (EventType::Fail, None, Some(message)),
                 }
             }
             (_, Ok(ClientResponse::Failed(error))) => {
@@ -266,8 +273,9 @@ impl ClientProcess {
         event
     }
 
-    /// What a read of a register returned: of siblings the one that was drawn last stands for all, and the event says so.
-    fn register(&self, values: &[Value]) -> (EventType, Option<u64>, Option<String>) {
+    /// Decodes a register read. If there are siblings, the result is the largest one, which was
+    /// generated last, and the event's error text lists all of them.
+    fn decode_register(&self, values: &[Value]) -> (EventType, Option<u64>, Option<String>) {
         let numbers = || values.iter().map(|value| self.number(value));
         match numbers().try_fold(None, |last, number| number.map(|number| last.max(Some(number)))) {
             Ok(last) if values.len() > 1 => {
@@ -279,17 +287,17 @@ impl ClientProcess {
         }
     }
 
-    /// The number in a register's value.
+    /// Decodes the number in a register's value.
     fn number(&self, value: &Value) -> Result<u64, String> {
-        let (bytes, least) = (value.0.len(), self.settings.value_bytes);
-        if bytes < least {
-            return Err(format!("the node answered with {bytes} bytes, and no client wrote less than {least}"));
+        let (bytes, min_bytes) = (value.0.len(), self.settings.value_bytes);
+        if bytes < min_bytes {
+            return Err(format!("the node answered with {bytes} bytes, and no client wrote less than {min_bytes}"));
         }
         decode_value(value)
     }
 
-    /// What a read of a set or counter returned.
-    fn collection(
+    /// Decodes a read of a set or counter and remembers it for the next write.
+    fn decode_collection(
         &mut self,
         event: &mut Event,
         values: &[Value],
@@ -304,19 +312,20 @@ impl ClientProcess {
             }
         };
         if error.is_none() {
-            self.collections.saw(&event.key, content, context);
+            self.collections.record_read(&event.key, content, context);
         }
         (EventType::Ok, value, error)
     }
 
-    /// What a scan returned: each key with its values.
-    fn scanned(
+    /// Decodes the rows of a scan, each a key with its siblings.
+    fn decode_scan(
         &self,
         event: &mut Event,
         rows: Vec<(Key, Vec<Value>)>,
         more: bool,
     ) -> (EventType, Option<u64>, Option<String>) {
-        // Fewer rows than the limit say that there are no more; a page that was cut for another reason says nothing.
+        // In a history, fewer rows than the limit mean that no more rows exist. A page that was cut
+        // short for another reason must not be recorded as such a result.
         if more && event.value.is_some_and(|limit| (rows.len() as u64) < limit) {
             let cut = format!("the page was cut after {} rows", rows.len());
             return (EventType::Fail, event.value, Some(cut));
@@ -324,7 +333,7 @@ impl ClientProcess {
         let mut error = None;
         let row = |(key, values): (Key, Vec<Value>)| {
             let numbers: Result<Vec<u64>, String> = values.iter().map(|value| self.number(value)).collect();
-            // Of siblings the one that was drawn last stands for all.
+            // The largest sibling was generated last and represents the key.
             let number = numbers.map(|numbers| numbers.into_iter().max()).unwrap_or_else(|corrupt| {
                 error = Some(corrupt);
                 None
@@ -335,17 +344,17 @@ impl ClientProcess {
         (EventType::Ok, None, error)
     }
 
-    /// Takes the open operation back. Only before anything of it was recorded or sent.
+    /// Cancels the open operation. This is valid only before it is recorded or sent.
     pub fn withdraw(&mut self) {
         assert!(self.open.take().is_some(), "only an open operation can be withdrawn");
     }
 
-    /// Operations that were not started because they were overdue.
+    /// Returns the number of operations that were skipped because they were overdue.
     pub fn skipped(&self) -> u64 {
         self.schedule.skipped()
     }
 
-    /// Operations that are still to come.
+    /// Returns the number of operations that have not started yet.
     pub fn remaining(&self) -> usize {
         self.schedule.remaining()
     }

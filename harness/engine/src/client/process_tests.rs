@@ -1,4 +1,4 @@
-//! What clients record of each kind of answer, and of none.
+//! Tests the requests that a client sends and the events that it records for each kind of result.
 
 use hearsay_core::{ClientError, ClientErrorKind, Row, WallTime};
 
@@ -19,15 +19,15 @@ const SETTINGS: ClientSettings = ClientSettings {
 };
 
 #[test]
-fn who_asks_for_the_keys_own_replicas_says_so() {
+fn requests_carry_the_required_primaries() {
     let settings = ClientSettings { read_primaries: Some(Level::Two), write_primaries: Some(Level::One), ..SETTINGS };
     let key = || "k7".to_owned();
     let actions = [Action::Read { key: key() }, Action::Write { key: key(), value: 3 }, Action::Delete { key: key() }];
     let operations = actions.into_iter().map(|action| operation(0, action)).collect();
     let mut client = ClientProcess::new(2, 5, settings, operations);
-    let mut asked = Vec::new();
+    let mut requests = Vec::new();
     while let Next::Start(call) = client.next(0) {
-        asked.push(match call.request {
+        requests.push(match call.request {
             ClientRequest::GetWith { options, .. } => (options.level, options.primaries, false),
             ClientRequest::PutWith { options, value, .. } => (options.level, options.primaries, value.is_some()),
             other => panic!("{other:?}"),
@@ -35,7 +35,7 @@ fn who_asks_for_the_keys_own_replicas_says_so() {
         client.complete(Err(CallError::NotSent("it is only asked".to_owned())));
     }
     let (read, write) = ((Level::Quorum, Some(Level::Two)), (Level::All, Some(Level::One)));
-    assert_eq!(asked, [(read.0, read.1, false), (write.0, write.1, true), (write.0, write.1, false)]);
+    assert_eq!(requests, [(read.0, read.1, false), (write.0, write.1, true), (write.0, write.1, false)]);
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn a_scan_is_recorded_with_its_rows_and_a_page_that_was_cut_fails() {
 }
 
 #[test]
-fn a_value_that_is_too_short_is_foreign() {
+fn a_value_that_is_too_short_is_corrupt() {
     let settings = ClientSettings { value_bytes: 10, ..SETTINGS };
     let mut client = ClientProcess::new(2, 5, settings, VecDeque::from([write(0, 311), read(0), read(0)]));
     let call = start(&mut client, 0);
@@ -185,7 +185,7 @@ fn value_311() -> hearsay_core::Value {
 }
 
 #[test]
-fn each_way_to_end_is_recorded_as_what_is_known() {
+fn definite_errors_fail_and_other_errors_are_indeterminate() {
     use EventType::{Fail, Info};
     let cases = [
         (failed(ClientErrorKind::Refused), Fail),
@@ -210,7 +210,7 @@ fn each_way_to_end_is_recorded_as_what_is_known() {
 }
 
 #[test]
-fn corrupt_bytes_are_a_value_that_nobody_wrote() {
+fn corrupt_bytes_are_recorded_as_an_unwritten_value() {
     let mut client = client([read(0)]);
     start(&mut client, 0);
     let value = Some(hearsay_core::Value(b"garbage".to_vec()));
@@ -220,9 +220,10 @@ fn corrupt_bytes_are_a_value_that_nobody_wrote() {
 }
 
 #[test]
-fn the_overdue_is_skipped_and_counted() {
+fn overdue_operations_are_skipped_and_counted() {
     let mut client = client([write(0, 1), write(10, 2), write(100, 3), write(900, 4)]);
-    // 110 ms and 101 ms overdue are too much, 11 ms is not.
+    // The first two operations are 111 ms and 101 ms overdue, over the limit. The third is 11 ms
+    // overdue.
     let call = start(&mut client, 111_000_000);
     assert_eq!(call.invocation.value, Some(3));
     assert_eq!((client.skipped(), client.remaining()), (2, 1));

@@ -1,16 +1,16 @@
-//! When a sequential client does what, and under which process number.
+//! Decides when a sequential client starts each operation, and under which process number.
 //!
 //! Invariants:
-//! - An operation that ended `info` retires the process number, the client goes on under the next one (its number plus the count of client
-//!   slots), as in Jepsen.
-//! - What is overdue by more than the workload allows is skipped and counted, never squeezed in.
+//! - An operation that completes as `info` retires the process number. As in Jepsen, the client
+//!   continues under its previous number plus the number of client slots.
+//! - An operation that is more overdue than the workload allows is skipped and counted.
 
 use std::collections::VecDeque;
 
 use hearsay_checkers::ProcessId;
 use hearsay_plan::PlannedOperation;
 
-/// The operations of one client that are still to come.
+/// The operations that one client has yet to start.
 #[derive(Debug)]
 pub struct Schedule {
     slot: u64,
@@ -21,27 +21,27 @@ pub struct Schedule {
     skipped: u64,
 }
 
-/// What is due.
+/// The state of a schedule at a given time.
 #[derive(Debug)]
 pub enum Due {
-    /// Nothing before this time, nanoseconds since the start of the run.
+    /// The next operation is due at this time, in nanoseconds since the start of the run.
     At(u64),
-    /// This, now.
+    /// This operation is due.
     Now(PlannedOperation),
-    /// Nothing any more.
+    /// No operations are left.
     Never,
 }
 
 impl Schedule {
-    /// That of the client of `slot` (of `slots` in the run), by time. An operation that is overdue by more than `overdue_skip_ms` is
-    /// skipped.
+    /// Creates the schedule of the client in `slot`, out of `slots` in the run. `operations` must
+    /// be sorted by time. An operation that is overdue by more than `overdue_skip_ms` is skipped.
     pub fn new((slot, slots): (u64, u64), overdue_skip_ms: u64, operations: VecDeque<PlannedOperation>) -> Schedule {
         assert!(slot < slots, "client slot {slot} of {slots}");
         assert!(operations.iter().is_sorted_by_key(|operation| operation.at_ms), "operations are by time");
         Schedule { slot, slots, retired: 0, operations, overdue_skip_ms, skipped: 0 }
     }
 
-    /// What is due at `now`, nanoseconds since the start of the run.
+    /// Takes the operation that is due at `now`, in nanoseconds since the start of the run.
     pub fn next(&mut self, now: u64) -> Due {
         loop {
             let Some(first) = self.operations.front() else { return Due::Never };
@@ -58,27 +58,27 @@ impl Schedule {
         }
     }
 
-    /// The client's place among all clients.
+    /// Returns the client's index among all clients.
     pub fn slot(&self) -> u64 {
         self.slot
     }
 
-    /// Whose operation is next.
+    /// Returns the process number of the next operation.
     pub fn process(&self) -> ProcessId {
         ProcessId(self.slot + self.slots * self.retired)
     }
 
-    /// Nobody knows what became of the last operation: the next one is another process's.
+    /// Switches to a new process number after an indeterminate operation.
     pub fn retire_process(&mut self) {
         self.retired += 1;
     }
 
-    /// Operations that were not started because they were overdue.
+    /// Returns the number of operations that were skipped because they were overdue.
     pub fn skipped(&self) -> u64 {
         self.skipped
     }
 
-    /// Operations that are still to come.
+    /// Returns the number of operations that have not started yet.
     pub fn remaining(&self) -> usize {
         self.operations.len()
     }

@@ -1,21 +1,23 @@
-//! How the numbers of a history are stored in the cluster: as decimal text, so that `hearsay kv scan` shows them. A large
-//! value is its number over and over (`311|311|311|3`), so that bytes of another value in it are noticed.
+//! Encodes the numbers of a history as values.
+//!
+//! A value is decimal text, so that `hearsay kv scan` shows it. A large value repeats its number
+//! (`311|311|311|3`), so that bytes from another value can be detected.
 
 use hearsay_core::Value;
 
-/// Stands in a history for bytes that no client ever wrote. No workload writes this number, so the checkers report a
-/// read of it as a value out of thin air.
+/// The number that a history records for bytes that no client wrote. No workload writes it, so the
+/// checkers report a read of it as a read of an unwritten value.
 pub const FOREIGN_VALUE: u64 = u64::MAX;
 
-/// Between the repetitions of a number in a large value.
+/// Separates the repetitions of a number in a large value.
 const SEPARATOR: u8 = b'|';
 
-/// What is stored for a number.
+/// Encodes a number as decimal text.
 pub fn encode_value(number: u64) -> Value {
     Value(number.to_string().into_bytes())
 }
 
-/// What is stored for a number in a value of so many bytes; of more, where the number alone has more.
+/// Encodes a number as a value of `bytes` bytes, or longer if the number itself is longer.
 pub fn encode_value_of(number: u64, bytes: usize) -> Value {
     let mut text = number.to_string().into_bytes();
     if text.len() < bytes {
@@ -26,23 +28,23 @@ pub fn encode_value_of(number: u64, bytes: usize) -> Value {
     Value(text)
 }
 
-/// The number that is stored; `Err` describes bytes that [`encode_value_of`] never makes.
+/// Decodes the number in a value.
 ///
 /// # Errors
-/// Corrupt bytes, as a sentence for the history.
+/// Returns a message for the history if [`encode_value_of`] cannot have produced the bytes.
 pub fn decode_value(value: &Value) -> Result<u64, String> {
     let digits = value.0.split(|byte| *byte == SEPARATOR).next().unwrap_or_default();
     let number = std::str::from_utf8(digits).ok().and_then(|text| text.parse::<u64>().ok());
     let repeats = value.0.get(digits.len() + 1..).is_none_or(|rest| value.0.starts_with(rest));
-    let is_made_of = |number: u64| repeats && itoa::Buffer::new().format(number).as_bytes() == digits;
+    let is_encoding_of = |number: u64| repeats && itoa::Buffer::new().format(number).as_bytes() == digits;
     match number {
-        Some(number) if number != FOREIGN_VALUE && is_made_of(number) => Ok(number),
-        _ => Err(foreign(value)),
+        Some(number) if number != FOREIGN_VALUE && is_encoding_of(number) => Ok(number),
+        _ => Err(describe_corrupt_value(value)),
     }
 }
 
-/// Says that nobody wrote these bytes.
-pub(super) fn foreign(value: &Value) -> String {
+/// Returns the error message for bytes that no client wrote.
+pub(super) fn describe_corrupt_value(value: &Value) -> String {
     let shown = value.0.get(..32).unwrap_or(&value.0).escape_ascii();
     format!("the node answered with {} bytes that no client wrote: {shown}", value.0.len())
 }
@@ -52,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_come_back_and_everything_else_is_corrupt() {
+    fn numbers_round_trip_and_other_bytes_are_corrupt() {
         for number in [0, 7, 10, u64::MAX - 1] {
             assert_eq!(decode_value(&encode_value(number)), Ok(number));
             for bytes in [1, 2, 5, 64, 65_536] {

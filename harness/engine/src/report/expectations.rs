@@ -1,4 +1,4 @@
-//! From verdicts and problems to the outcome of a run.
+//! Derives the outcome of a run from its verdicts, expectations and problems.
 
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_workloads::Expectation;
@@ -7,7 +7,7 @@ use crate::exit::Outcome;
 
 use super::{JudgedVerdict, Problem};
 
-/// What a verdict makes of a run that expected `expectation` of it.
+/// Returns the outcome of comparing a verdict with its expectation.
 pub fn required_outcome(expectation: Expectation, verdict: &Verdict) -> Outcome {
     match (expectation, verdict.judgement) {
         (Expectation::Any, _) => Outcome::AsExpected,
@@ -15,16 +15,16 @@ pub fn required_outcome(expectation: Expectation, verdict: &Verdict) -> Outcome 
         (Expectation::Holds, Judgement::Holds) | (Expectation::Violated, Judgement::Violated) => Outcome::AsExpected,
         (Expectation::Holds, Judgement::Violated) if verdict.liveness => Outcome::NotConverged,
         (Expectation::Holds, Judgement::Violated) => Outcome::Violation,
-        // The run was made to break this model: a harness that sees nothing is blind.
+        // The campaign is designed to violate this model, so the harness has missed the violation.
         (Expectation::Violated, Judgement::Holds) => Outcome::Violation,
     }
 }
 
-/// The outcome of the run: the worst of all.
+/// Returns the worst outcome among the verdicts and problems.
 pub fn outcome_of(verdicts: &[JudgedVerdict], problems: &[Problem]) -> Outcome {
     let judged = verdicts.iter().map(|judged| judged.outcome);
     let others = problems.iter().map(|problem| problem.kind.outcome());
-    // Nothing judged is nothing known.
+    // A run that checked nothing is not a pass.
     judged.chain(others).max().unwrap_or(Outcome::Unknown)
 }
 
@@ -74,15 +74,15 @@ mod tests {
     }
 
     #[test]
-    fn a_violation_outranks_a_fault_that_never_bit() {
+    fn a_violation_outranks_an_ineffective_fault() {
         let judged = |outcome| JudgedVerdict {
             expectation: Expectation::Holds,
             outcome,
             verdict: verdict(Judgement::Violated, false),
         };
-        let unbitten = Problem { kind: ProblemKind::FaultDidNotBite, message: String::new() };
-        assert_eq!(outcome_of(&[judged(Outcome::Violation)], std::slice::from_ref(&unbitten)), Outcome::Violation);
-        assert_eq!(outcome_of(&[judged(Outcome::AsExpected)], &[unbitten]), Outcome::Unknown);
+        let ineffective = Problem { kind: ProblemKind::FaultDidNotBite, message: String::new() };
+        assert_eq!(outcome_of(&[judged(Outcome::Violation)], std::slice::from_ref(&ineffective)), Outcome::Violation);
+        assert_eq!(outcome_of(&[judged(Outcome::AsExpected)], &[ineffective]), Outcome::Unknown);
         assert_eq!(outcome_of(&[judged(Outcome::AsExpected)], &[]), Outcome::AsExpected);
     }
 }

@@ -1,45 +1,47 @@
-//! Which rare branches of the node's code were taken, and which never: a campaign that stays away from a branch says
-//! nothing about it.
+//! Summarizes coverage probes, which count executions of rare branches in the node. A campaign that
+//! never reaches a branch has not tested it.
 
 use std::collections::BTreeMap;
 
 use hearsay_core::{CoverageCounts, CoverageProbe, Trigger};
 
-/// Counters of marks in the status of a node begin with this.
+/// The prefix of coverage probe counters in a node's status.
 pub const MARK_PREFIX: &str = "mark_";
 
-/// How often each mark was hit, by name; marks that were not are left out.
-pub fn by_name(marks: &CoverageCounts) -> BTreeMap<String, u64> {
-    marks.hits().map(|(mark, count)| (mark.name().to_owned(), count)).collect()
+/// Returns the hit count of each probe that was hit, by name.
+pub fn by_name(probes: &CoverageCounts) -> BTreeMap<String, u64> {
+    probes.hits().map(|(probe, count)| (probe.name().to_owned(), count)).collect()
 }
 
-/// CoverageCounts that faults and load can reach, and that were not hit.
+/// Returns the probes that faults and workloads can reach but that were not hit.
 pub fn never_hit(hits: &BTreeMap<String, u64>) -> Vec<CoverageProbe> {
-    let reachable = CoverageProbe::ALL.iter().filter(|mark| mark.trigger() == Trigger::Faults);
-    reachable.filter(|mark| !hits.contains_key(mark.name())).copied().collect()
+    let reachable = CoverageProbe::ALL.iter().filter(|probe| probe.trigger() == Trigger::Faults);
+    reachable.filter(|probe| !hits.contains_key(probe.name())).copied().collect()
 }
 
-/// How many there are and were hit, such as `coverage probes: 37 of 44 hit`. `None`: nobody counted.
+/// Returns a summary such as `coverage probes: 37 of 44 hit`, or `None` if there are no counts.
 pub fn marks_count(hits: &BTreeMap<String, u64>) -> Option<String> {
-    let reachable = CoverageProbe::ALL.iter().filter(|mark| mark.trigger() == Trigger::Faults).count();
+    let reachable = CoverageProbe::ALL.iter().filter(|probe| probe.trigger() == Trigger::Faults).count();
     (!hits.is_empty()).then(|| format!("coverage probes: {} of {reachable} hit", reachable - never_hit(hits).len()))
 }
 
-/// The same with the names of those that were not, such as `coverage probes: 37 of 44 hit; not hit: own_pause, stamp_tie`. `None`: nobody counted.
+/// Returns [`marks_count`] followed by the names of the missed probes, such as `not hit: own_pause,
+/// stamp_tie`, and of the probes that were hit unexpectedly.
 pub fn marks_line(hits: &BTreeMap<String, u64>) -> Option<String> {
     let never = never_hit(hits);
     let mut line = marks_count(hits)?;
-    let names = |marks: Vec<CoverageProbe>| marks.into_iter().map(CoverageProbe::name).collect::<Vec<_>>().join(", ");
+    let names = |probes: Vec<CoverageProbe>| probes.into_iter().map(CoverageProbe::name).collect::<Vec<_>>().join(", ");
     if !never.is_empty() {
         line.push_str(&format!("; not hit: {}", names(never)));
     }
-    let strange =
-        CoverageProbe::ALL.iter().filter(|mark| mark.trigger() == Trigger::Strangers && hits.contains_key(mark.name()));
-    let strange: Vec<CoverageProbe> = strange.copied().collect();
-    if !strange.is_empty() {
+    let unexpected = CoverageProbe::ALL
+        .iter()
+        .filter(|probe| probe.trigger() == Trigger::Strangers && hits.contains_key(probe.name()));
+    let unexpected: Vec<CoverageProbe> = unexpected.copied().collect();
+    if !unexpected.is_empty() {
         line.push_str(&format!(
             "; hit unexpectedly (Hearsay's own clients and nodes should never trigger these): {}",
-            names(strange)
+            names(unexpected)
         ));
     }
     Some(line)
@@ -50,10 +52,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_line_counts_what_faults_can_reach_and_names_what_was_never_hit() {
+    fn the_summary_counts_reachable_probes_and_names_missed_ones() {
         assert_eq!(marks_line(&BTreeMap::new()), None);
-        let reachable = || CoverageProbe::ALL.iter().filter(|mark| mark.trigger() == Trigger::Faults);
-        let mut hits: BTreeMap<String, u64> = reachable().map(|mark| (mark.name().to_owned(), 3)).collect();
+        let reachable = || CoverageProbe::ALL.iter().filter(|probe| probe.trigger() == Trigger::Faults);
+        let mut hits: BTreeMap<String, u64> = reachable().map(|probe| (probe.name().to_owned(), 3)).collect();
         let all = hits.len();
         assert_eq!(marks_line(&hits), Some(format!("coverage probes: {all} of {all} hit")));
         hits.remove("stamp_tie");

@@ -1,4 +1,4 @@
-//! What a run ended with, as data: [`RunReport`], the content of `verdict.json`.
+//! The report of a run: [`RunReport`], which is stored as `verdict.json`.
 
 mod expectations;
 pub mod marks;

@@ -1,4 +1,4 @@
-//! What the clients saw, counted by phase.
+//! Operation counts and latencies for each phase of a run.
 
 use std::time::Duration;
 
@@ -6,26 +6,26 @@ use hdrhistogram::Histogram;
 use hearsay_checkers::{Case, History, Operation, Outcome, Phase};
 use serde::{Deserialize, Serialize};
 
-/// Operations that were invoked in a phase.
+/// Statistics of the operations that were invoked in one phase.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PhaseOperations {
-    /// Name of the phase.
+    /// The name of the phase.
     pub phase: String,
-    /// It happened.
+    /// The number of operations that took effect.
     pub ok: u64,
-    /// It certainly did not happen.
+    /// The number of operations that definitely did not take effect.
     pub fail: u64,
-    /// Not known.
+    /// The number of indeterminate operations.
     pub info: u64,
-    /// Operations per second that ended `ok`.
+    /// The number of `ok` operations per second.
     pub ok_per_s: f64,
-    /// Median latency of those that ended `ok`, milliseconds.
+    /// The median latency of `ok` operations, in milliseconds.
     pub p50_ms: f64,
-    /// 99th percentile of those that ended `ok`, milliseconds.
+    /// The 99th percentile latency of `ok` operations, in milliseconds.
     pub p99_ms: f64,
 }
 
-/// When an operation was, and how it ended.
+/// The timing and outcome of an operation.
 #[derive(Clone, Copy, Debug)]
 struct Timed {
     invoked: u64,
@@ -33,7 +33,8 @@ struct Timed {
     outcome: Outcome,
 }
 
-/// As [`operations_by_phase`], of whatever the case is about.
+/// Applies [`operations_by_phase`] to the case's history, or to its recording if the history is
+/// empty.
 pub fn operations_of_case(case: &Case, phases: &[Phase]) -> Vec<PhaseOperations> {
     let recorded = case.recording.as_ref().filter(|_| case.history.operations.is_empty());
     let Some(recorded) = recorded.and_then(|recording| recording.operations().ok()) else {
@@ -46,7 +47,8 @@ pub fn operations_of_case(case: &Case, phases: &[Phase]) -> Vec<PhaseOperations>
     by_phase(&timed.collect::<Vec<_>>(), phases)
 }
 
-/// Counts each operation in the phase of its invocation. What was invoked between two phases counts for the earlier.
+/// Counts each operation in the phase of its invocation. An operation that was invoked between two
+/// phases counts toward the earlier one.
 pub fn operations_by_phase(history: &History, phases: &[Phase]) -> Vec<PhaseOperations> {
     let timed = history.operations.iter().map(|operation| {
         let Operation { invoked, completed, outcome, .. } = *operation;

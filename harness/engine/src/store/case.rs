@@ -1,4 +1,5 @@
-//! From files back to a case, so that `hearsay check` judges exactly what the run judged.
+//! Loads a stored run as a [`Case`], so that `hearsay check` checks exactly the data that the run
+//! checked.
 
 use std::fs;
 use std::io;
@@ -12,27 +13,28 @@ use serde::{Deserialize, Serialize};
 
 use super::{RunDirectory, StoreError, failed, open_lines};
 
-/// What was observed around the history: the content of `phases.json`.
+/// The timing of phases and faults, which is stored as `phases.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Observed {
-    /// Phases in order.
+    /// The phases, in order.
     pub phases: Vec<Phase>,
-    /// When faults were in force.
+    /// The intervals in which faults were active.
     pub faults: Vec<FaultWindow>,
 }
 
-/// What is in `path`: a run's directory, or a history by itself.
+/// Loads a run directory or a single history file.
 ///
 /// # Errors
-/// No history there, or a file that can't be read; with line and column.
+/// Returns an error if the history is missing or a file is unreadable or malformed. Parse errors
+/// include the line and column.
 pub fn load_case(path: &Path) -> Result<Case, StoreError> {
     if !path.is_dir() {
         return Ok(Case { history: load_history(path)?, ..Case::default() });
     }
     let run = RunDirectory::open(path);
     let history = load_history(&run.history());
-    // A run that crashed has no more than its history.
+    // A run that crashed may have stored only its history.
     let observed: Observed = load_json(&run.phases())?.unwrap_or_default();
     let final_state: Option<FinalState> = load_json(&run.final_state())?;
     let recorded = || {
@@ -42,7 +44,8 @@ pub fn load_case(path: &Path) -> Result<Case, StoreError> {
     let (history, recording) = match history {
         Ok(history) if needs_recording(&history) => (history, Some(recorded()?)),
         Ok(history) => (history, None),
-        // Of other data than our own nodes have. What is no history at all was told better before.
+        // The history may be of a data type that Hearsay's nodes lack. If it is not a history at
+        // all, the first parser's error is more helpful.
         Err(error) => match recorded() {
             Ok(recording) if recording.client_records().next().is_some() => (History::default(), Some(recording)),
             _ => return Err(error),
@@ -51,15 +54,16 @@ pub fn load_case(path: &Path) -> Result<Case, StoreError> {
     Ok(Case { history, recording, final_state, phases: observed.phases, faults: observed.faults, ..Case::default() })
 }
 
-/// Whether a history has values that are no numbers, which its operations do not hold.
+/// Returns whether checking needs a [`Recording`], because the history has non-numeric values that
+/// its operations do not store.
 pub fn needs_recording(history: &History) -> bool {
     history.has_collections || history.operations.iter().any(|operation| !operation.f.is_of_register())
 }
 
-/// What a history file says, values as data.
+/// Parses a history file into a recording, which preserves arbitrary values.
 ///
 /// # Errors
-/// It is no history, with line and column.
+/// Returns a message with the line and column if the file is not a history.
 pub fn recording_of(file: impl io::Read) -> Result<Recording, String> {
     let options = ImportOptions { format: Some(Format::Json), keyed: Some(false) };
     read_recording(file, &options).map_err(|error| error.to_string())
@@ -70,10 +74,10 @@ fn load_history(path: &Path) -> Result<History, StoreError> {
     read_jsonl(file).map_err(|error| StoreError::History { path: path.to_owned(), reason: error.to_string() })
 }
 
-/// A JSON file of the store; `None` when there is none.
+/// Loads a JSON file. Returns `None` if the file does not exist.
 ///
 /// # Errors
-/// It can't be read, or holds something else.
+/// Returns an error if the file is unreadable or does not contain a `T`.
 pub fn load_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, StoreError> {
     let text = match fs::read(path) {
         Ok(text) => text,
@@ -128,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_observed_comes_back() {
+    fn phases_and_final_state_round_trip() {
         let store = tempfile::tempdir().unwrap();
         let run = RunDirectory::create(store.path(), "c", "t", 1).unwrap();
         fs::write(run.history(), "").unwrap();
@@ -145,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_named_with_their_place() {
+    fn errors_name_their_location() {
         let store = tempfile::tempdir().unwrap();
         let run = RunDirectory::create(store.path(), "c", "t", 1).unwrap();
         let missing = load_case(run.path()).unwrap_err().to_string();

@@ -1,4 +1,4 @@
-//! A file with one JSON value a line, each line handed to the kernel as it is written.
+//! Writes JSON Lines files. Each line is passed to the kernel immediately, without buffering.
 
 use std::fs::File;
 use std::io::Write;
@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::{StoreError, failed};
 
-/// A file that grows by lines of JSON.
+/// An append-only file with one JSON value per line.
 #[derive(Debug)]
 pub struct JsonLines {
     path: PathBuf,
@@ -17,10 +17,10 @@ pub struct JsonLines {
 }
 
 impl JsonLines {
-    /// A new file.
+    /// Creates the file.
     ///
     /// # Errors
-    /// It exists already or can't be made.
+    /// Returns an error if the file already exists or cannot be created.
     pub fn create(path: &Path) -> Result<JsonLines, StoreError> {
         let file = File::create_new(path).map_err(failed("can't create", path))?;
         Ok(JsonLines { path: path.to_owned(), file, line: Vec::new() })
@@ -29,7 +29,7 @@ impl JsonLines {
     /// Appends a line.
     ///
     /// # Errors
-    /// It can't be written.
+    /// Returns an error if the write fails.
     pub fn append<T: Serialize>(&mut self, value: &T) -> Result<(), StoreError> {
         self.line.clear();
         serde_json::to_writer(&mut self.line, value).expect("the store's own types always serialize");

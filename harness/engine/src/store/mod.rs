@@ -1,28 +1,28 @@
-//! The store: one directory per run, written as the run goes on, so that what is there after a crash tells the story
-//! up to the crash.
+//! The store holds one directory per run. Files are written as the run proceeds, so a crash leaves
+//! a record of everything before it.
 //!
 //! ```text
 //! store/<campaign>/<time>-<seed>/
-//!   plan.yaml          what was to happen; written first, replays the run
-//!   history.jsonl      what the clients saw, as it happened
-//!   faults.jsonl       what was done to the cluster, with the evidence, as it happened
-//!   metrics.jsonl      the nodes' counters, every second
+//!   plan.yaml          the plan; written first, and sufficient to replay the run
+//!   history.jsonl      the clients' operations
+//!   faults.jsonl       each fault step, with its evidence
+//!   metrics.jsonl      the nodes' counters, sampled every second
 //!   phases.json        phases and fault windows, for the checkers
-//!   final_state.json   what every node stored at the end
-//!   verdict.json       the report for programs
-//!   report.txt         the report for people
-//!   report.html        the same with a timeline, in one file
-//!   trace.svg          of a simulated violation: the messages around it
-//!   logs/n1.log ...    what the nodes said
-//!   data/n1 ...        their disks; removed when all was as expected
-//! store/latest         the newest run
+//!   final_state.json   the final contents of each node
+//!   verdict.json       the machine-readable report
+//!   report.txt         the text report
+//!   report.html        the report with a timeline, in a single file
+//!   trace.svg          the messages around a violation in a simulated run
+//!   logs/n1.log ...    the nodes' logs
+//!   data/n1 ...        the nodes' data; removed if the outcome is as expected
+//! store/latest         a link to the newest run
 //! ```
 //!
-//! Once a run has been judged, its history and its counters are packed: `history.jsonl.gz`, `metrics.jsonl.gz`.
+//! After a run is checked, two files are compressed to `history.jsonl.gz` and `metrics.jsonl.gz`.
 
 mod case;
+mod compression;
 mod jsonl;
-mod packed;
 
 use std::fs;
 use std::io;
@@ -32,43 +32,43 @@ use serde::Serialize;
 
 pub use case::{Observed, load_case, load_json};
 pub use case::{needs_recording, recording_of};
+pub use compression::{open_lines, plain_or_packed};
 pub use jsonl::JsonLines;
-pub use packed::{open_lines, plain_or_packed};
 
 /// The name of the symbolic link to the newest run.
 const LATEST: &str = "latest";
 /// The directory of a campaign that is named like the link. No campaign name has an underscore.
 const LATEST_CAMPAIGN: &str = "latest_campaign";
 
-/// Why the store could not be used.
+/// An error in reading or writing the store.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// A file or directory could not be made, written or read.
+    /// A file or directory could not be created, written or read.
     #[error("{action} {path}: {source}")]
     Io {
-        /// Such as `can't write`.
+        /// The failed action, such as `can't write`.
         action: &'static str,
-        /// Where.
+        /// The path of the file or directory.
         path: PathBuf,
-        /// The system's words.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// A file of a run does not hold what it should.
+    /// A file of a run is malformed.
     #[error(
         "{path} is damaged: {reason}\nhelp: `hearsay run` writes this file; restore the original or repeat the run"
     )]
     Damaged {
-        /// Which.
+        /// The path of the file.
         path: PathBuf,
-        /// Where in it and why.
+        /// The parse error and its position.
         reason: String,
     },
-    /// The history can't be read.
+    /// The history is malformed.
     #[error("{path}: {reason}")]
     History {
-        /// Which.
+        /// The path of the history.
         path: PathBuf,
-        /// Where in it and why.
+        /// The parse error and its position.
         reason: String,
     },
 }
@@ -84,17 +84,18 @@ pub struct RunDirectory {
 }
 
 impl RunDirectory {
-    /// Makes `store/<campaign>/<time>-<seed>/` with its sub-directories and points `store/latest` at it.
+    /// Creates `store/<campaign>/<time>-<seed>/` and its subdirectories, and points `store/latest`
+    /// at it.
     ///
     /// # Errors
-    /// The store can't be written.
+    /// Returns an error if the store is not writable.
     pub fn create(store: &Path, campaign: &str, time: &str, seed: u64) -> Result<RunDirectory, StoreError> {
         let campaign = if campaign == LATEST { LATEST_CAMPAIGN } else { campaign };
         free_latest(store)?;
         let parent = store.join(campaign);
         fs::create_dir_all(&parent).map_err(failed("can't create", &parent))?;
         let mut name = format!("{time}-{seed}");
-        // Two runs of one seed within a second.
+        // Two runs of one seed can start within the same second.
         for attempt in 2.. {
             let path = parent.join(&name);
             match fs::create_dir(&path) {
@@ -113,76 +114,76 @@ impl RunDirectory {
         Ok(directory)
     }
 
-    /// An existing run.
+    /// Refers to an existing run directory.
     pub fn open(path: &Path) -> RunDirectory {
         RunDirectory { path: path.to_owned() }
     }
 
-    /// The directory.
+    /// Returns the path of the directory.
     pub fn path(&self) -> &Path {
         &self.path
     }
-    /// What was to happen.
+    /// Returns the path of the plan.
     pub fn plan(&self) -> PathBuf {
         self.path.join("plan.yaml")
     }
-    /// What the clients saw. [`open_lines`] reads it, also when it was packed.
+    /// Returns the path of the history. [`open_lines`] reads it even after compression.
     pub fn history(&self) -> PathBuf {
         self.path.join("history.jsonl")
     }
-    /// What was done to the cluster.
+    /// Returns the path of the fault log.
     pub fn faults(&self) -> PathBuf {
         self.path.join("faults.jsonl")
     }
-    /// Counters over time; packed as the history is.
+    /// Returns the path of the counter samples, which are compressed like the history.
     pub fn metrics(&self) -> PathBuf {
         self.path.join("metrics.jsonl")
     }
-    /// Phases and fault windows.
+    /// Returns the path of the phases and fault windows.
     pub fn phases(&self) -> PathBuf {
         self.path.join("phases.json")
     }
-    /// What every node stored at the end.
+    /// Returns the path of the nodes' final contents.
     pub fn final_state(&self) -> PathBuf {
         self.path.join("final_state.json")
     }
-    /// The report for programs.
+    /// Returns the path of the machine-readable report.
     pub fn verdict(&self) -> PathBuf {
         self.path.join("verdict.json")
     }
-    /// The report for people.
+    /// Returns the path of the text report.
     pub fn report(&self) -> PathBuf {
         self.path.join("report.txt")
     }
-    /// The report as a page.
+    /// Returns the path of the HTML report.
     pub fn page(&self) -> PathBuf {
         self.path.join("report.html")
     }
-    /// The messages around a violation, drawn.
+    /// Returns the path of the diagram of the messages around a violation.
     pub fn drawing(&self) -> PathBuf {
         self.path.join("trace.svg")
     }
-    /// Directory of what the nodes said.
+    /// Returns the directory of the nodes' logs.
     pub fn logs(&self) -> PathBuf {
         self.path.join("logs")
     }
-    /// Directory of the nodes' disks.
+    /// Returns the directory of the nodes' data.
     pub fn data(&self) -> PathBuf {
         self.path.join("data")
     }
 
-    /// Packs the files of lines that grow large. Nothing is lost when that fails: they stay as they are.
+    /// Compresses the history and the counter samples.
     ///
     /// # Errors
-    /// A packed one can't be written.
+    /// Returns an error if a compressed file cannot be written. The original file is then kept.
     pub fn pack(&self) -> Result<(), StoreError> {
-        packed::pack(&self.history()).and_then(|()| packed::pack(&self.metrics()))
+        compression::compress(&self.history()).and_then(|()| compression::compress(&self.metrics()))
     }
 
-    /// Removes the nodes' disks.
+    /// Removes the nodes' data.
     ///
     /// # Errors
-    /// They can't be removed.
+    /// Returns an error if the data cannot be removed.
     pub fn remove_data(&self) -> Result<(), StoreError> {
         let data = self.data();
         match fs::remove_dir_all(&data) {
@@ -192,15 +193,15 @@ impl RunDirectory {
     }
 }
 
-/// Writes a file so that a reader sees all of it or nothing.
+/// Writes a file atomically, so that readers never see partial content.
 ///
 /// # Errors
-/// It can't be written.
+/// Returns an error if the file cannot be written.
 pub fn write_whole(path: &Path, content: &[u8]) -> Result<(), StoreError> {
     let partial = path.with_extension("partial");
     let written = fs::write(&partial, content).and_then(|()| fs::rename(&partial, path));
     written.map_err(|error| {
-        // A part of it is of no use to anybody, and on a full disk in the way.
+        // A partial file is useless and takes up space on a disk that may be full.
         let _ = fs::remove_file(&partial);
         failed("can't write", path)(error)
     })
@@ -209,7 +210,7 @@ pub fn write_whole(path: &Path, content: &[u8]) -> Result<(), StoreError> {
 /// Writes a value as indented JSON with [`write_whole`].
 ///
 /// # Errors
-/// It can't be written.
+/// Returns an error if the file cannot be written.
 pub fn write_json<T: Serialize>(path: &Path, value: &T) -> Result<(), StoreError> {
     let mut text = serde_json::to_vec_pretty(value).expect("the store's own types always serialize");
     text.push(b'\n');
@@ -228,7 +229,7 @@ fn free_latest(store: &Path) -> Result<(), StoreError> {
 
 fn point_latest(store: &Path, target: &Path) -> Result<(), StoreError> {
     let latest = store.join(LATEST);
-    // By renaming, so that `latest` always points somewhere.
+    // Replace the link by renaming, so that `latest` always exists.
     let next = store.join(format!(".latest-{}", std::process::id()));
     let _ = fs::remove_file(&next);
     std::os::unix::fs::symlink(target, &next).map_err(failed("can't create", &next))?;
@@ -272,16 +273,16 @@ mod tests {
     fn nothing_is_left_of_a_file_that_could_not_be_written() {
         let store = tempfile::tempdir().unwrap();
         let path = store.path().join("verdict.json");
-        // A directory in its place is as good as a full disk, and needs no disk of its own.
+        // A directory at the path makes the write fail, as a full disk would.
         fs::create_dir(&path).unwrap();
         let error = write_whole(&path, b"{}").unwrap_err().to_string();
         assert!(error.contains("verdict.json"), "{error}");
-        let left: Vec<_> = fs::read_dir(store.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
-        assert_eq!(left, ["verdict.json"]);
+        let remaining: Vec<_> = fs::read_dir(store.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+        assert_eq!(remaining, ["verdict.json"]);
     }
 
     #[test]
-    fn a_store_that_is_a_file_is_named() {
+    fn the_error_names_a_store_that_is_a_file() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let error = RunDirectory::create(file.path(), "quickstart", "20260102T030405", 7).unwrap_err();
         assert!(error.to_string().contains(&*file.path().to_string_lossy()), "{error}");

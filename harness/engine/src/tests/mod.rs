@@ -1,4 +1,5 @@
-//! The run against clusters that lie, hang or never heal, which neither real nor simulated nodes do on demand.
+//! Tests the engine against clusters that misreport, hang or never recover. Neither real nor
+//! simulated nodes do so on demand.
 
 mod toy;
 
@@ -12,7 +13,7 @@ use crate::report::ProblemKind;
 const MILLISECOND: u64 = 1_000_000;
 const CRASH: &str = "crash: {nodes: one, for: 2s}";
 
-/// A plan with one fault of this kind.
+/// Returns a plan with a single fault of the given kind.
 fn plan(kind: &str) -> Plan {
     let mut plan = full_plan(kind);
     plan.faults.truncate(1);
@@ -25,7 +26,7 @@ fn full_plan(kind: &str) -> Plan {
          workload: {{register: {{keys: 1, clients: 1, rate: 1, mix: {{read: 1}}, read_level: one, write_level: one}}}}\n\
          faults: {{between: 1s, kinds: [{kind}]}}\n"
     );
-    make_plan(&campaign::parse("toy", &text).unwrap_or_else(|mistakes| panic!("{mistakes}")), 1)
+    make_plan(&campaign::parse("toy", &text).unwrap_or_else(|errors| panic!("{errors}")), 1)
 }
 
 fn problems(outcome: &RunOutcome) -> Vec<ProblemKind> {
@@ -44,7 +45,7 @@ fn a_cluster_that_behaves_goes_through_all_phases_and_is_healed_on_time() {
 }
 
 #[test]
-fn a_firewall_that_only_says_that_it_blocks_is_not_believed() {
+fn a_partition_that_drops_nothing_did_not_take_effect() {
     let outcome = Toy::default().run(&plan("partition: {shapes: [isolate-one], for: 2s}"));
     assert_eq!(problems(&outcome), [ProblemKind::FaultDidNotBite]);
 }
@@ -65,7 +66,7 @@ fn nothing_is_done_to_a_cluster_that_never_was_ready() {
 }
 
 #[test]
-fn a_run_that_is_ended_heals_what_is_broken_and_waits_for_nobody() {
+fn an_interrupted_run_heals_its_faults_without_waiting() {
     let plan = plan(CRASH);
     let end = (plan.faults[0].until_ms() - 500) * MILLISECOND;
     for (hangs, killed) in [(false, 1), (true, 0)] {
@@ -76,26 +77,26 @@ fn a_run_that_is_ended_heals_what_is_broken_and_waits_for_nobody() {
 }
 
 #[test]
-fn what_the_harness_can_not_do_is_not_held_against_the_cluster() {
+fn an_unsupported_fault_is_a_harness_problem() {
     assert_eq!(problems(&Toy::default().run(&plan("pause: {nodes: one, for: 2s}"))), [ProblemKind::Harness]);
 }
 
 #[test]
-fn faults_behind_a_slow_one_last_as_long_as_planned_or_are_left_out() {
-    let outcome = Toy { dying: 5_000 * MILLISECOND, ..Toy::default() }.run(&full_plan(CRASH));
+fn faults_after_a_slow_step_keep_their_duration_or_are_skipped() {
+    let outcome = Toy { kill_delay: 5_000 * MILLISECOND, ..Toy::default() }.run(&full_plan(CRASH));
     assert_eq!(problems(&outcome), []);
-    let (left_out, made): (Vec<_>, Vec<_>) = outcome.faults.iter().partition(|fault| fault.left_out);
-    assert!(made.len() > 1 && !left_out.is_empty(), "{outcome:?}");
-    assert!(made.iter().all(|fault| fault.to.unwrap() - fault.from.unwrap() > 1_990 * MILLISECOND), "{made:?}");
+    let (left_out, injected): (Vec<_>, Vec<_>) = outcome.faults.iter().partition(|fault| fault.left_out);
+    assert!(injected.len() > 1 && !left_out.is_empty(), "{outcome:?}");
+    assert!(injected.iter().all(|fault| fault.to.unwrap() - fault.from.unwrap() > 1_990 * MILLISECOND), "{injected:?}");
 }
 
 #[test]
-fn a_fault_that_needs_the_connection_that_a_proof_holds_gets_it() {
+fn a_fault_does_not_deadlock_with_a_verification() {
     let mut plan = full_plan(CRASH);
     plan.faults.truncate(2);
-    // The second fault begins while the proof of the first one connects.
+    // The second fault begins while the verification of the first one is connecting.
     plan.faults[1].at_ms = plan.faults[0].until_ms() + 100;
-    let outcome = Toy { connecting: 200 * MILLISECOND, ..Toy::default() }.run(&plan);
+    let outcome = Toy { connect_delay: 200 * MILLISECOND, ..Toy::default() }.run(&plan);
     assert_eq!(problems(&outcome), []);
     assert!(outcome.faults.iter().all(|fault| fault.bit && fault.healed), "{outcome:?}");
 }

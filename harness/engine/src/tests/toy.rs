@@ -1,4 +1,5 @@
-//! An environment of nothing but a clock and the names of the nodes that are down, which misbehaves on demand.
+//! A minimal test environment that misbehaves on demand. It consists of a virtual clock and the set
+//! of nodes that are down.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,19 +22,19 @@ use crate::metrics::Sample;
 use crate::store::Observed;
 use crate::{Environment, FaultLine, RunOutcome, Undone, run};
 
-/// A cluster. Its firewall lies: it says that it blocks, and drops nothing.
+/// A fake cluster. Its firewall reports that it blocks traffic but drops no packets.
 #[derive(Default)]
 pub(super) struct Toy {
-    /// A node that was killed never serves again.
+    /// Whether a killed node never serves again.
     pub(super) never_heals: bool,
-    /// Whoever asks a node waits for ever.
+    /// Whether requests to nodes never complete.
     pub(super) hangs: bool,
-    /// How long a node takes to die, nanoseconds.
-    pub(super) dying: u64,
-    /// How long a node takes to be reached, nanoseconds. Meanwhile nobody else gets through.
-    pub(super) connecting: u64,
+    /// The time that killing a node takes, in nanoseconds.
+    pub(super) kill_delay: u64,
+    /// The time that connecting to a node takes, in nanoseconds. Other callers wait meanwhile.
+    pub(super) connect_delay: u64,
     pub(super) connection: futures::lock::Mutex<()>,
-    /// When the user ends the run, nanoseconds.
+    /// The time at which the user interrupts the run, in nanoseconds.
     pub(super) ended_at: Option<u64>,
     pub(super) down: RefCell<BTreeSet<NodeId>>,
     pub(super) killed: RefCell<BTreeSet<NodeId>>,
@@ -42,7 +43,7 @@ pub(super) struct Toy {
 }
 
 impl Toy {
-    /// Carries out a plan, from one timer to the next.
+    /// Executes a plan, advancing the virtual clock from one timer to the next.
     pub(super) fn run(&self, plan: &Plan) -> RunOutcome {
         let mut running = run(plan, self);
         let woken = Arc::new(Woken::default());
@@ -62,7 +63,7 @@ impl Toy {
     }
 }
 
-/// Whether the run can go on before time passes.
+/// Records whether the run can make progress without advancing the clock.
 #[derive(Default)]
 struct Woken(AtomicBool);
 
@@ -72,7 +73,7 @@ impl Wake for Woken {
     }
 }
 
-fn lacks<T>() -> Done<T> {
+fn unsupported<T>() -> Done<T> {
     Err(HarnessError("a toy has none of that".to_owned()))
 }
 
@@ -89,13 +90,13 @@ impl Primitives for Toy {
     async fn reach(&self, node: NodeId) -> Result<(), String> {
         if self.hangs { pending::<()>().await }
         let _held = self.connection.lock().await;
-        self.sleep_until(self.now() + self.connecting).await;
-        let away = if self.never_heals { &self.killed } else { &self.down };
-        if away.borrow().contains(&node) { Err("it is away".to_owned()) } else { Ok(()) }
+        self.sleep_until(self.now() + self.connect_delay).await;
+        let unavailable = if self.never_heals { &self.killed } else { &self.down };
+        if unavailable.borrow().contains(&node) { Err("it is away".to_owned()) } else { Ok(()) }
     }
     async fn kill(&self, _: &mut Evidence, nodes: &[NodeId], _: KillTime) -> Done<bool> {
         drop(self.connection.lock().await);
-        self.sleep_until(self.now() + self.dying).await;
+        self.sleep_until(self.now() + self.kill_delay).await;
         self.killed.borrow_mut().extend(nodes);
         Ok(nodes.iter().all(|node| self.down.borrow_mut().insert(*node)))
     }
@@ -110,18 +111,18 @@ impl Primitives for Toy {
     async fn damage_disk(&self, _: &mut Evidence, _: NodeId, _: u64) -> Done<u64> { Ok(1) }
     async fn ask(&self, _: NodeId, _: ClientRequest) -> Result<ClientResponse, String> { Err("it tells nothing".to_owned()) }
     async fn read_clock(&self, _: NodeId) -> Result<Reading, String> { Err("it tells nothing".to_owned()) }
-    async fn terminate(&self, _: &mut Evidence, _: &[NodeId]) -> Done<bool> { lacks() }
-    async fn pause(&self, _: &mut Evidence, _: NodeId) -> Done<Option<PausedProcess>> { lacks() }
-    async fn stood_still(&self, _: &mut Evidence, _: NodeId, _: PausedProcess) -> Done<Option<bool>> { lacks() }
-    async fn resume(&self, _: &mut Evidence, _: NodeId) -> Done<bool> { lacks() }
-    async fn impair(&self, _: &mut Evidence, _: &[Pair], _: LinkConditions, _: &BTreeSet<Pair>) -> Done<Result<(), String>> { lacks() }
-    async fn restore_links(&self, _: &mut Evidence, _: &BTreeSet<Pair>) -> Done<()> { lacks() }
-    async fn empty_disk(&self, _: &mut Evidence, _: NodeId) -> Done<bool> { lacks() }
-    async fn is_empty(&self, _: &mut Evidence, _: NodeId) -> Done<bool> { lacks() }
-    async fn set_disks(&self, _: &[NodeId], _: DiskMode) -> Done<Option<Syncs>> { lacks() }
-    async fn cut_power(&self, _: &mut Evidence, _: &[NodeId], _: Option<u64>) -> Done<bool> { lacks() }
-    async fn skew_clocks(&self, _: &mut Evidence, _: &[ClockSkew]) -> Done<()> { lacks() }
-    async fn set_clocks_right(&self, _: &mut Evidence, _: &[NodeId]) -> Done<bool> { lacks() }
+    async fn terminate(&self, _: &mut Evidence, _: &[NodeId]) -> Done<bool> { unsupported() }
+    async fn pause(&self, _: &mut Evidence, _: NodeId) -> Done<Option<PausedProcess>> { unsupported() }
+    async fn stood_still(&self, _: &mut Evidence, _: NodeId, _: PausedProcess) -> Done<Option<bool>> { unsupported() }
+    async fn resume(&self, _: &mut Evidence, _: NodeId) -> Done<bool> { unsupported() }
+    async fn impair(&self, _: &mut Evidence, _: &[Pair], _: LinkConditions, _: &BTreeSet<Pair>) -> Done<Result<(), String>> { unsupported() }
+    async fn restore_links(&self, _: &mut Evidence, _: &BTreeSet<Pair>) -> Done<()> { unsupported() }
+    async fn empty_disk(&self, _: &mut Evidence, _: NodeId) -> Done<bool> { unsupported() }
+    async fn is_empty(&self, _: &mut Evidence, _: NodeId) -> Done<bool> { unsupported() }
+    async fn set_disks(&self, _: &[NodeId], _: DiskMode) -> Done<Option<Syncs>> { unsupported() }
+    async fn cut_power(&self, _: &mut Evidence, _: &[NodeId], _: Option<u64>) -> Done<bool> { unsupported() }
+    async fn skew_clocks(&self, _: &mut Evidence, _: &[ClockSkew]) -> Done<()> { unsupported() }
+    async fn set_clocks_right(&self, _: &mut Evidence, _: &[NodeId]) -> Done<bool> { unsupported() }
 }
 
 #[rustfmt::skip]

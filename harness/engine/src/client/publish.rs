@@ -1,30 +1,30 @@
-//! Broadcasts and cluster options as clients see them: numbers that are published, and what each node has of them.
+//! The client side of the broadcast and cluster-option workloads. Clients publish unique numbers
+//! and read which numbers each node has received.
 //!
-//! | | published as | what a node has |
-//! |---|---|---|
-//! | broadcasts | a payload, the number in decimal | what it delivered, with its process: another process begins anew |
-//! | options | an option `schema.tN` of its own | its options of that kind; they are durable, whatever the process |
-//!
-//! Shared options are called `schema.sharedN`, and read by themselves.
+//! - A broadcast's payload is the number in decimal. Deliveries belong to one process of a node, so
+//!   a restarted node starts with none.
+//! - An option is published as `schema.tN`. Options are durable and survive restarts.
+//! - Shared options are named `schema.sharedN` and are read individually.
 
 use hearsay_core::{ClientRequest, ClientResponse, Key, KnownMember, LocalEntry, NodeId, Value, WallTime};
 use hearsay_workloads::{DataKind, NEWS};
 
 use super::values::{decode_value, encode_value};
 
-/// As many as a node gives at once, of either.
-const ALL: u32 = 100_000;
+/// The maximum number of deliveries, options or members that a node returns in one response.
+const PAGE_LIMIT: u32 = 100_000;
 
-/// What a node has.
+/// The decoded result of a read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Heard {
-    /// News, and where: the node, with its process where that matters.
-    News(Vec<u64>, String),
+pub(super) enum Received {
+    /// The published numbers that a node has, and the name of the node. For broadcasts, the name
+    /// includes the incarnation.
+    Published(Vec<u64>, String),
     /// The value of a shared option.
     Shared(Option<u64>),
 }
 
-/// The request that publishes a number, or changes a shared option to it.
+/// Returns the request that publishes `value` or assigns it to a shared option.
 pub(super) fn publish(kind: DataKind, key: &str, value: u64) -> ClientRequest {
     match (kind, key) {
         (DataKind::Broadcast, _) => ClientRequest::Publish { payload: encode_value(value) },
@@ -33,63 +33,66 @@ pub(super) fn publish(kind: DataKind, key: &str, value: u64) -> ClientRequest {
     }
 }
 
-/// The request for all that a node has.
-pub(super) fn news_of_node(kind: DataKind) -> ClientRequest {
+/// Returns the request that reads all of a node's deliveries or options.
+pub(super) fn read_request(kind: DataKind) -> ClientRequest {
     match kind {
-        DataKind::Broadcast => ClientRequest::Deliveries { after: 0, limit: ALL },
-        _ => ClientRequest::Options { after: None, limit: ALL },
+        DataKind::Broadcast => ClientRequest::Deliveries { after: 0, limit: PAGE_LIMIT },
+        _ => ClientRequest::Options { after: None, limit: PAGE_LIMIT },
     }
 }
 
-/// The requests for all that nodes are compared by.
+/// Returns the requests whose responses are compared between nodes to check convergence.
 pub fn looks_at_node(kind: DataKind) -> Vec<ClientRequest> {
     match kind {
-        DataKind::Broadcast => vec![news_of_node(kind)],
-        _ => vec![news_of_node(kind), ClientRequest::Members { after: None, limit: ALL }],
+        DataKind::Broadcast => vec![read_request(kind)],
+        _ => vec![read_request(kind), ClientRequest::Members { after: None, limit: PAGE_LIMIT }],
     }
 }
 
-/// What the answer says.
+/// Decodes the response to a read of `key`.
 ///
 /// # Errors
-/// It does not say all, or something that no client published, as a sentence.
-pub(super) fn heard(key: &str, node: &str, response: ClientResponse) -> Result<Heard, String> {
+/// Returns a message if the response is incomplete or contains a value that no client published.
+pub(super) fn decode_read(key: &str, node: &str, response: ClientResponse) -> Result<Received, String> {
     match response {
         ClientResponse::Deliveries { deliveries, missed, incarnation, .. } => {
-            complete(missed)?;
+            require_complete(missed)?;
             let numbers =
                 deliveries.iter().map(|delivered| decode_value(&delivered.payload)).collect::<Result<_, _>>()?;
-            Ok(Heard::News(numbers, process(node, incarnation)))
+            Ok(Received::Published(numbers, process_name(node, incarnation)))
         }
         ClientResponse::Options { more: true, .. } => Err("the node has more options than one answer holds".to_owned()),
         ClientResponse::Options { options, .. } => {
             let number = |text: &str| decode_value(&Value(text.as_bytes().to_vec()));
             if key != NEWS {
                 let shared = options.iter().find(|row| row.name.strip_prefix("schema.") == Some(key));
-                return Ok(Heard::Shared(shared.map(|row| number(&row.option.value)).transpose()?));
+                return Ok(Received::Shared(shared.map(|row| number(&row.option.value)).transpose()?));
             }
             let tables = options.iter().filter(|row| row.name.starts_with("schema.t"));
             let numbers = tables.map(|row| number(&row.option.value)).collect::<Result<_, _>>()?;
-            Ok(Heard::News(numbers, node.to_owned()))
+            Ok(Received::Published(numbers, node.to_owned()))
         }
         _ => Err("the node sent a response of the wrong type".to_owned()),
     }
 }
 
-/// The process of a node, as histories name it.
-pub(super) fn process(node: &str, incarnation: u64) -> String {
+/// Returns the name that histories use for one process of a node.
+pub(super) fn process_name(node: &str, incarnation: u64) -> String {
     format!("{node}#{incarnation:x}")
 }
 
-/// An answer to one of [`looks_at_node`] as entries of a store, so that nodes are compared as replicas are. Whoever is looked at
-/// lives, so a failure mark is wrong: its entry has the stamp of the node that believes it, and no two nodes agree on it.
+/// Converts a response to one of [`looks_at_node`] into store entries, so that nodes can be
+/// compared like replicas.
+///
+/// Every node that is compared is alive, so no member should be marked down. The entry for such a
+/// marker is stamped with the reporting node, which makes it differ between any two nodes.
 ///
 /// # Errors
-/// As a sentence: it does not say all.
+/// Returns a message if the response is incomplete or reports a failure.
 pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<LocalEntry>, String> {
     let mut entries: Vec<LocalEntry> = match response {
         ClientResponse::Deliveries { deliveries, missed, .. } => {
-            complete(missed)?;
+            require_complete(missed)?;
             let entry = |payload: Value| LocalEntry {
                 key: Key([b"broadcast ", payload.0.as_slice()].concat()),
                 stamp: WallTime(0),
@@ -100,15 +103,15 @@ pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<Loc
         ClientResponse::Options { options, more: false } => options
             .into_iter()
             .map(|row| LocalEntry {
-                // As clients call the shared ones.
+                // Clients name shared options without the prefix.
                 key: Key(row.name.trim_start_matches("schema.").as_bytes().to_vec()),
                 stamp: WallTime(row.option.version << 16 | u64::from(row.option.origin.0)),
                 value: Some(Value(row.option.value.into_bytes())),
             })
             .collect(),
         ClientResponse::Members { members, more: false } => {
-            let entry = |what: &str, of: NodeId, stamp: u64, value: u64| LocalEntry {
-                key: Key(format!("member {of} {what}").into_bytes()),
+            let entry = |field: &str, subject: NodeId, stamp: u64, value: u64| LocalEntry {
+                key: Key(format!("member {subject} {field}").into_bytes()),
                 stamp: WallTime(stamp),
                 value: Some(encode_value(value)),
             };
@@ -128,7 +131,7 @@ pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<Loc
     Ok(entries)
 }
 
-fn complete(missed: u64) -> Result<(), String> {
+fn require_complete(missed: u64) -> Result<(), String> {
     if missed > 0 {
         return Err(format!("the node has forgotten {missed} of its deliveries: publish less"));
     }
@@ -159,31 +162,31 @@ mod tests {
     }
 
     #[test]
-    fn what_a_node_delivered_is_of_its_process_and_what_it_keeps_is_not() {
-        let news = heard(NEWS, "n3", deliveries(&["7", "9", "7"], 0));
-        assert_eq!(news, Ok(Heard::News(vec![7, 9, 7], "n3#2a".to_owned())));
+    fn deliveries_belong_to_a_process_and_options_to_a_node() {
+        let received = decode_read(NEWS, "n3", deliveries(&["7", "9", "7"], 0));
+        assert_eq!(received, Ok(Received::Published(vec![7, 9, 7], "n3#2a".to_owned())));
         let rows = [("schema.shared1", "5"), ("schema.t7", "7"), ("read_repair", "async")];
-        assert_eq!(heard(NEWS, "n3", options(&rows, false)), Ok(Heard::News(vec![7], "n3".to_owned())));
-        assert_eq!(heard("shared1", "n3", options(&rows, false)), Ok(Heard::Shared(Some(5))));
-        assert_eq!(heard("shared2", "n3", options(&rows, false)), Ok(Heard::Shared(None)));
+        assert_eq!(decode_read(NEWS, "n3", options(&rows, false)), Ok(Received::Published(vec![7], "n3".to_owned())));
+        assert_eq!(decode_read("shared1", "n3", options(&rows, false)), Ok(Received::Shared(Some(5))));
+        assert_eq!(decode_read("shared2", "n3", options(&rows, false)), Ok(Received::Shared(None)));
     }
 
     #[test]
-    fn half_an_answer_is_none() {
-        for (response, why) in [
+    fn incomplete_responses_are_errors() {
+        for (response, expected) in [
             (deliveries(&["7"], 3), "forgotten 3"),
             (options(&[], true), "more options"),
             (deliveries(&["x"], 0), "no client wrote"),
             (ClientResponse::Replicas(Vec::new()), "wrong type"),
         ] {
-            assert!(heard(NEWS, "n3", response).is_err_and(|error| error.contains(why)), "{why}");
+            assert!(decode_read(NEWS, "n3", response).is_err_and(|error| error.contains(expected)), "{expected}");
         }
         assert!(entries_of_node(NodeId(1), deliveries(&["7"], 1)).is_err());
         assert!(entries_of_node(NodeId(1), options(&[], true)).is_err());
     }
 
     #[test]
-    fn nodes_are_compared_by_what_they_have_however_often() {
+    fn entries_ignore_duplicates_and_expose_down_markers() {
         let entries = entries_of_node(NodeId(1), deliveries(&["9", "7", "9"], 0)).unwrap();
         let keys: Vec<&[u8]> = entries.iter().map(|entry| entry.key.0.as_slice()).collect();
         assert_eq!(keys, [b"broadcast 7", b"broadcast 9"]);
