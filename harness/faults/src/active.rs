@@ -1,4 +1,4 @@
-//! What faults in force keep from being whole, all together.
+//! The combined effects of the active faults.
 
 use std::collections::BTreeSet;
 
@@ -6,26 +6,26 @@ use hearsay_core::NodeId;
 
 use super::Endpoint;
 
-/// Packets from the first to the second. One way: the way back is another pair.
+/// A directed link, as (source, destination). The reverse direction is a separate pair.
 pub type Pair = (Endpoint, Endpoint);
 
-/// The effects of some faults.
+/// The combined effects of a set of faults.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ActiveFaults {
     /// Directed pairs whose packets are dropped.
     pub blocked: BTreeSet<Pair>,
-    /// Nodes without a process, until the fault is healed.
+    /// Nodes that have no process until their fault is healed.
     pub down: BTreeSet<NodeId>,
-    /// Nodes that stand still.
+    /// Nodes that are paused.
     pub paused: BTreeSet<NodeId>,
-    /// Nodes that give no answer: those that are down or stand still, and those that are no members.
+    /// Nodes that do not respond, because they are down, paused or not members.
     pub absent: BTreeSet<NodeId>,
-    /// Nodes whose wall clocks are off.
+    /// Nodes whose wall clocks are skewed.
     pub skewed: BTreeSet<NodeId>,
 }
 
 impl ActiveFaults {
-    /// Some nodes are down.
+    /// Marks nodes as down.
     pub(super) fn take_down<'a>(&mut self, nodes: impl IntoIterator<Item = &'a NodeId>) {
         for &node in nodes {
             self.down.insert(node);
@@ -33,13 +33,13 @@ impl ActiveFaults {
         }
     }
 
-    /// Some nodes stand still.
+    /// Marks nodes as paused.
     pub(super) fn pause(&mut self, nodes: &[NodeId]) {
         self.paused.extend(nodes);
         self.absent.extend(nodes);
     }
 
-    /// Whether packets between the two are dropped, one way or both.
+    /// Returns whether packets between `a` and `b` are dropped in at least one direction.
     pub fn cuts(&self, a: Endpoint, b: Endpoint) -> bool {
         self.blocked.contains(&(a, b)) || self.blocked.contains(&(b, a))
     }

@@ -1,24 +1,27 @@
-//! The nodes of a fault, and the same fault of other nodes.
+//! Reads and changes the nodes that a fault targets.
 
 use hearsay_core::NodeId;
 
 use super::{Endpoint, Fault};
 
 impl Fault {
-    /// The nodes whose processes, disks or clocks it touches: none for a partition, bad links or a change of the ring, in the
-    /// middle of which other faults may take the same nodes.
+    /// Returns the nodes whose processes, disks or clocks the fault affects.
+    ///
+    /// The result is empty for partitions, degraded links and ring changes, because other faults
+    /// may target the same nodes while those are active.
     pub fn processes(&self) -> Vec<NodeId> {
         if self.changes_ring() { Vec::new() } else { self.targets().nodes() }
     }
 
-    /// Gives it other [processes](Fault::processes), or fewer.
+    /// Replaces the fault's [processes](Fault::processes) with different or fewer nodes.
     pub fn take_nodes(&mut self, nodes: &[NodeId]) {
         if !self.changes_ring() {
             self.targets_mut().take_nodes(nodes);
         }
     }
 
-    /// The node that it is about, if it is about one: the only one that it touches, or the one that all its links begin or end at.
+    /// Returns the fault's single target, if it has one: the only node that it affects, or the node
+    /// at which all of its links begin or end.
     pub fn only_node(&self) -> Option<NodeId> {
         if let Some(pairs) = self.pairs() {
             let &(from, to) = pairs.pairs.first()?;
@@ -34,7 +37,7 @@ impl Fault {
         }
     }
 
-    /// Lets two nodes change places in it.
+    /// Swaps two nodes in the fault's targets.
     pub fn exchange(&mut self, one: NodeId, other: NodeId) {
         let exchanged = |node: NodeId| match node {
             node if node == one => other,
@@ -62,21 +65,21 @@ mod tests {
     use crate::kinds::{Partition, Pause};
 
     #[test]
-    fn a_fault_of_one_node_can_be_of_another() {
+    fn a_single_node_fault_can_be_redirected() {
         let [one, two, three] = [1, 2, 3].map(NodeId);
         let mut pause = Fault::from(Pause { nodes: vec![one] });
         assert_eq!(pause.only_node(), Some(one));
         pause.exchange(one, three);
         assert_eq!(pause, Pause { nodes: vec![three] }.into());
         assert_eq!(Fault::from(Pause { nodes: vec![one, two] }).only_node(), None);
-        let apart = |node: NodeId| {
+        let isolate = |node: NodeId| {
             let others = [one, two, three].into_iter().filter(|other| *other != node).map(Endpoint::Node);
             let node = Endpoint::Node(node);
             let mut pairs: Vec<_> = others.flat_map(|other| [(node, other), (other, node)]).collect();
             pairs.sort_unstable();
             Fault::from(Partition { shape: PartitionShape::IsolateOne, blocked: pairs })
         };
-        let mut partition = apart(two);
+        let mut partition = isolate(two);
         assert_eq!(partition.only_node(), Some(two));
         partition.exchange(two, three);
         assert_eq!(partition.only_node(), Some(three));

@@ -1,5 +1,8 @@
-//! How far the nodes' wall clocks are off, by the nodes' own words against the harness's clock, and what that proves of a
-//! fault `clock`. Pure, for both worlds: who asks gives what was said and how long the asking took.
+//! Measures the skew of the nodes' wall clocks against the harness's clock, as evidence for the
+//! `clock` fault.
+//!
+//! This module does no I/O and serves real and simulated runs. The caller supplies each node's
+//! reported time and the timing of the request.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,27 +11,27 @@ use hearsay_core::NodeId;
 
 use super::{CLOCK_SKEW_MIN_NS, ClockSkew, Evidence};
 
-/// A clock is as it should be when it is proven to be off by less, nanoseconds; one that a fault has put off shows what was
-/// planned as well as that.
+/// The maximum difference between a clock's measured and expected offset, in nanoseconds.
 const TOLERANCE_NS: u64 = CLOCK_SKEW_MIN_NS.unsigned_abs();
 
-/// How long a node may take to follow a correction of its clock.
+/// The maximum time that a node may take to apply a change to its clock.
 pub const FOLLOWED_WITHIN: Duration = Duration::from_secs(3);
 
-/// A look at a wall clock.
+/// A measurement of a wall clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reading {
-    /// Ahead of the harness's clock by so much (behind when negative), nanoseconds.
+    /// The offset from the harness's clock in nanoseconds, negative if the clock is behind.
     pub ahead_ns: i64,
-    /// Give or take so much: half of the time that asking took, nanoseconds.
+    /// The measurement error in nanoseconds, which is half of the request's round-trip time.
     pub uncertainty_ns: u64,
 }
 
-/// What each node's clock showed, or why that is not known.
+/// The measurement of each node's clock, or the reason why it failed.
 pub type Readings = BTreeMap<NodeId, Result<Reading, String>>;
 
 impl Reading {
-    /// From a clock that showed `wall_ns` at some time between `asked_ns` and `answered_ns` of the harness's.
+    /// Creates a measurement of a clock that showed `wall_ns` at some time between `asked_ns` and
+    /// `answered_ns` on the harness's clock.
     pub fn between(asked_ns: u64, wall_ns: u64, answered_ns: u64) -> Reading {
         let uncertainty_ns = answered_ns.saturating_sub(asked_ns) / 2;
         let ahead = i128::from(wall_ns) - i128::from(asked_ns) - i128::from(uncertainty_ns);
@@ -36,13 +39,14 @@ impl Reading {
         Reading { ahead_ns, uncertainty_ns }
     }
 
-    /// How much this clock has moved against the harness's since `former`: (nanoseconds, give or take).
-    fn since(self, former: Reading) -> (i64, u64) {
-        (self.ahead_ns.saturating_sub(former.ahead_ns), self.uncertainty_ns.saturating_add(former.uncertainty_ns))
+    /// Returns the change of the offset since `earlier` and its measurement error, in nanoseconds.
+    fn since(self, earlier: Reading) -> (i64, u64) {
+        (self.ahead_ns.saturating_sub(earlier.ahead_ns), self.uncertainty_ns.saturating_add(earlier.uncertainty_ns))
     }
 }
 
-/// Whether the clocks show what was planned, `elapsed_ns` after the start of the fault, against what they showed `before`.
+/// Returns whether the offsets have changed from `before` by the planned skew, `elapsed_ns` after
+/// the start of the fault.
 pub fn show_the_skew(clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, now: &Readings) -> bool {
     clocks.iter().all(|clock| {
         let (Some(Ok(before)), Some(Ok(now))) = (before.get(&clock.node), now.get(&clock.node)) else { return false };
@@ -51,8 +55,8 @@ pub fn show_the_skew(clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, n
     })
 }
 
-/// Whether every clock is off by more than could be a slow answer.
-fn all_are_off(clocks: &[ClockSkew], before: &Readings, now: &Readings) -> bool {
+/// Returns whether every offset has changed by more than its measurement error.
+fn all_exceed_error(clocks: &[ClockSkew], before: &Readings, now: &Readings) -> bool {
     clocks.iter().all(|clock| {
         let (Some(Ok(before)), Some(Ok(now))) = (before.get(&clock.node), now.get(&clock.node)) else { return false };
         let (moved_ns, uncertainty_ns) = now.since(*before);
@@ -60,22 +64,23 @@ fn all_are_off(clocks: &[ClockSkew], before: &Readings, now: &Readings) -> bool 
     })
 }
 
-/// Notes what the clocks showed once the fault was made.
+/// Records the measurements taken right after the injection.
 pub fn note_made(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, now: &Readings) {
-    let shown = show_the_skew(clocks, elapsed_ns, before, now);
-    note(evidence, clocks, elapsed_ns, before, now);
-    if !shown {
+    let is_skewed = show_the_skew(clocks, elapsed_ns, before, now);
+    record_readings(evidence, clocks, elapsed_ns, before, now);
+    if !is_skewed {
         evidence.bit = Some(false);
     }
 }
 
-/// Notes what the clocks showed right before the fault was healed: that decides whether it bit.
+/// Records the measurements taken right before the heal, which decide whether the fault took
+/// effect.
 pub fn note_end(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, end: &Readings) {
-    note(evidence, clocks, elapsed_ns, before, end);
-    evidence.bit = Some(show_the_skew(clocks, elapsed_ns, before, end) && all_are_off(clocks, before, end));
+    record_readings(evidence, clocks, elapsed_ns, before, end);
+    evidence.bit = Some(show_the_skew(clocks, elapsed_ns, before, end) && all_exceed_error(clocks, before, end));
 }
 
-fn note(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, now: &Readings) {
+fn record_readings(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64, before: &Readings, now: &Readings) {
     for clock in clocks {
         let node = clock.node;
         match (before.get(&node), now.get(&node)) {
@@ -100,9 +105,9 @@ fn note(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u64, before: 
     }
 }
 
-/// Clocks that are not proven to be right, as sentences.
+/// Returns a message for each clock that cannot be shown to be correct.
 pub fn still_off(readings: &Readings) -> Vec<String> {
-    let sentence = |(node, reading): (&NodeId, &Result<Reading, String>)| match reading {
+    let message = |(node, reading): (&NodeId, &Result<Reading, String>)| match reading {
         Ok(reading) if reading.ahead_ns.unsigned_abs().saturating_add(reading.uncertainty_ns) < TOLERANCE_NS => None,
         Ok(reading) => Some(format!(
             "the clock of {node} is off by {}, with a measurement error of {}",
@@ -111,7 +116,7 @@ pub fn still_off(readings: &Readings) -> Vec<String> {
         )),
         Err(reason) => Some(format!("{node} did not report its clock ({reason})")),
     };
-    readings.iter().filter_map(sentence).collect()
+    readings.iter().filter_map(message).collect()
 }
 
 fn milliseconds(nanoseconds: i64) -> String {
@@ -134,13 +139,13 @@ mod tests {
     }
 
     #[test]
-    fn a_reading_lies_in_the_middle_of_the_asking() {
+    fn a_reading_assumes_the_midpoint_of_the_round_trip() {
         assert_eq!(Reading::between(100, 160, 120), Reading { ahead_ns: 50, uncertainty_ns: 10 });
         assert_eq!(Reading::between(100, 60, 120), Reading { ahead_ns: -50, uncertainty_ns: 10 });
     }
 
     #[test]
-    fn the_skew_is_what_was_planned_give_or_take_the_asking() {
+    fn the_skew_must_match_the_plan_within_the_measurement_error() {
         let bit = |clocks: &[ClockSkew], elapsed_s: u64, before: Readings, end: Readings| {
             let mut evidence = Evidence::new("f1", Step::Heal);
             note_end(&mut evidence, clocks, elapsed_s * 1_000_000_000, &before, &end);
@@ -154,7 +159,7 @@ mod tests {
             Some(false),
             "a slow answer proves nothing"
         );
-        // 10 % gain in 3 s.
+        // The clock gains 10% over 3 s.
         assert_eq!(bit(&skew(100, 100_000_000), 3, readings(0, 1), readings(400, 1)), Some(true));
         assert_eq!(bit(&skew(100, 100_000_000), 3, readings(0, 1), readings(100, 1)), Some(false), "it does not drift");
         let silent: Readings = [(NodeId(1), Err("timed out".to_owned()))].into();
@@ -163,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_is_right_when_that_is_proven() {
+    fn a_clock_is_correct_only_if_measured_within_tolerance() {
         assert!(still_off(&readings(2, 3)).is_empty());
         for (ahead_ms, uncertainty_ms) in [(50, 1), (-50, 1), (0, 50)] {
             assert_eq!(still_off(&readings(ahead_ms, uncertainty_ms)).len(), 1, "{ahead_ms} {uncertainty_ms}");

@@ -1,44 +1,47 @@
-//! Evidence of a fault: what was measured when it was made and when it was healed, for `faults.jsonl` and the verdict.
+//! The measurements taken when a fault is injected and healed. They go into `faults.jsonl` and the
+//! report.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Which end of a fault a piece of evidence is about.
+/// The step of a fault that evidence belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Step {
-    /// It was made.
+    /// The fault was injected.
     Inject,
-    /// It was taken back.
+    /// The fault was healed.
     Heal,
 }
 
-/// What was measured. One line of `faults.jsonl` holds one.
+/// The measurements of one step of a fault, stored in one line of `faults.jsonl`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Evidence {
     /// The fault's id in the plan.
     pub fault: String,
-    /// Which end of it.
+    /// The step that was measured.
     pub step: Step,
-    /// From the decision to the fault being in force, or gone, in microseconds.
+    /// The time that the step took, in microseconds.
     pub took_us: u64,
-    /// Whether the fault bit. `None` while only the heal can tell, as with partitions; always known at the heal.
+    /// Whether the fault took effect. It is `None` at the injection if only the heal can decide, as
+    /// for partitions, and always set at the heal.
     pub bit: Option<bool>,
-    /// Whether it is gone, as far as this machine's kernel is concerned. Only at the heal.
+    /// Whether the environment has removed the fault. It is set only at the heal.
     pub healed: Option<bool>,
-    /// What was measured; the unit is the name's last part.
+    /// The measurements by name. A name ends with its unit.
     pub numbers: BTreeMap<String, u64>,
-    /// The same for a person, with what the numbers can't say.
+    /// A description of the measurements for people, with details that the numbers lack.
     pub sentences: Vec<String>,
-    /// Why this machine can't make the fault at all, with the mend; the run goes on without it. Only at the inject.
+    /// The reason why this machine cannot inject the fault, and how to fix that. The run then skips
+    /// the fault. It is set only at the injection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_out: Option<String>,
 }
 
 impl Evidence {
-    /// Nothing measured yet.
+    /// Creates evidence without any measurements.
     pub fn new(fault: &str, step: Step) -> Evidence {
         Evidence {
             fault: fault.to_string(),
@@ -52,39 +55,41 @@ impl Evidence {
         }
     }
 
-    /// How long the step took.
+    /// Records how long the step took.
     pub fn took(&mut self, time: Duration) {
         self.took_us = micros(time);
     }
 
-    /// Something measured, with its unit last in the name, such as `n3_stopped_us`.
+    /// Records a measurement under a name that ends with its unit, such as `n3_stopped_us`.
     pub fn number(&mut self, name: impl Into<String>, value: u64) {
         self.numbers.insert(name.into(), value);
     }
 
-    /// What was measured under this name; `None`: nobody did.
+    /// Returns the measurement with this name, if there is one.
     pub fn get(&self, name: &str) -> Option<u64> {
         self.numbers.get(name).copied()
     }
 
-    /// The same in words. What was not measured is not said to be 0.
+    /// Formats a measurement for a message. A missing measurement is shown as unknown rather than
+    /// 0.
     pub fn shown(&self, name: &str) -> String {
         self.get(name).map_or_else(|| "an unknown number of".to_owned(), |number| number.to_string())
     }
 
-    /// The sum of all that was measured under names with this ending, one for each node.
-    pub fn sum(&self, ending: &str) -> Option<u64> {
-        let found = self.numbers.iter().filter(|(name, _)| name.ends_with(ending)).map(|(_, number)| *number);
+    /// Returns the sum of the per-node measurements whose names end with `suffix`, if there are
+    /// any.
+    pub fn sum(&self, suffix: &str) -> Option<u64> {
+        let found = self.numbers.iter().filter(|(name, _)| name.ends_with(suffix)).map(|(_, number)| *number);
         found.reduce(|sum, number| sum + number)
     }
 
-    /// A sentence for people.
+    /// Appends a sentence to the description.
     pub fn say(&mut self, sentence: impl Into<String>) {
         self.sentences.push(sentence.into());
     }
 }
 
-/// Whole microseconds.
+/// Converts a duration to microseconds, saturating at `u64::MAX`.
 pub fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }

@@ -1,4 +1,5 @@
-//! What a kind of fault has to say: its keys in a campaign, how it is drawn, what it does, and its words in reports.
+//! The [`Kind`] trait, which defines a kind of fault: its campaign keys, random generation,
+//! injection, healing and report text. Also contains keys and helpers that kinds share.
 
 use std::fmt::Debug;
 
@@ -16,9 +17,9 @@ use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Mistake, Node, Re
 pub(super) const AT_LEAST_MAX: u64 = 1000;
 /// The largest value of the key `weight`.
 pub(super) const WEIGHT_MAX: u64 = 1000;
-/// Shortest fault: below, it is over before anything has noticed.
+/// The minimum duration of a fault. A shorter one would end before the cluster notices it.
 pub const FAULT_MIN_MS: u64 = 100;
-/// How long nothing else happens around a fault that empties a disk, unless the campaign says otherwise.
+/// The default fault-free time before and after a fault that empties a disk.
 pub(super) const EMPTY_QUIET_MS: u64 = 3_000;
 
 pub(super) const LENGTH: Shape = Shape::Range(&Shape::Duration(FAULT_MIN_MS, DURATION_MAX_MS));
@@ -50,82 +51,92 @@ pub(super) const NODES: KeySpec = key!(
 /// The parameters of a fault that only needs a number of nodes.
 pub(super) const NODES_PARAMETERS: &[KeySpec] = &[NODES, FOR, QUIET, AT_LEAST, WEIGHT];
 
-/// A kind of fault. What most kinds have in common is the default.
+/// A kind of fault. The default items suit most kinds.
 #[expect(async_fn_in_trait, reason = "a run is one task: its futures never move between threads")]
 pub trait Kind: Clone + Debug + Eq {
-    /// Its name in campaigns, plans and reports.
+    /// The name in campaigns, plans and reports.
     const NAME: &'static str;
-    /// What it does, in a sentence.
+    /// A one-sentence description of the effect.
     const ABOUT: &'static str;
-    /// Its keys in a campaign. `for` is one; without `weight` there are only as many as `at_least` says.
+    /// The campaign keys, which include `for`. Without `weight`, a run has exactly `at_least`
+    /// faults of this kind.
     const KEYS: &'static [KeyDoc];
-    /// The same keys with their types and defaults. Derive `KEYS` from them with [`key_docs!`](crate::key_docs).
+    /// The campaign keys with their types and defaults. Derive `KEYS` from them with
+    /// [`key_docs!`](crate::key_docs).
     const PARAMETERS: &'static [KeySpec] = &[];
-    /// It takes no process and no data away, and is in force beside all others.
+    /// Whether the fault runs concurrently with all others. It must not remove processes or data.
     const IS_BACKGROUND: bool = false;
-    /// Whether it does nothing where nodes' disks are plain directories: a run with it is not even started there.
+    /// Whether the fault has no effect on plain directories. A run that contains it does not start
+    /// without emulated disks.
     const NEEDS_DISKS: bool = false;
-    /// Its nodes are down while it is in force, and healing it starts them again.
+    /// Whether the targets are down while the fault is active and restart when it is healed.
     const TAKES_DOWN: bool = false;
-    /// Where its targets are directed pairs: the words for what it does to them, without any pair.
+    /// The wording for validation errors, if the targets are directed pairs. Its `pairs` is empty.
     const OF_PAIRS: Option<Pairs<'static>> = None;
 
-    /// What it may be, before its targets are drawn.
+    /// One configuration of the fault in a campaign, before targets are chosen.
     type Variant: Copy + Debug + Ord;
-    /// What it has to remember until it is healed.
+    /// The state that is kept from the injection to the heal.
     type State: Debug;
 
-    // In a campaign.
+    // Campaign parsing and plan generation.
 
-    /// Its variants, in a cluster of so many nodes (unknown after a mistake there).
+    /// Parses the variants from a campaign. `nodes` is the cluster size, or `None` if that was
+    /// invalid.
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<Self::Variant>>;
 
-    /// How long nothing else happens before and after it, unless the campaign says otherwise.
+    /// Returns the default fault-free time before and after the fault.
     fn quiet_ms(_variants: &[Self::Variant]) -> u64 {
         0
     }
 
-    /// A number that stays the same when the variants of a campaign change; its draws hang on it.
+    /// Returns a stable number that selects the variant's random streams. It must not depend on the
+    /// other variants of a campaign.
     fn code(variant: &Self::Variant) -> u64;
 
-    /// Draws its targets among so many nodes.
+    /// Generates a fault with random targets in a cluster of `nodes` nodes.
     fn draw(variant: &Self::Variant, nodes: u16, random: &mut impl Rng) -> Self;
 
-    // In a plan.
+    // Properties of a planned fault.
 
-    /// Its name with what matters of its parameters, such as `partition halves`.
+    /// Returns the name with the main parameters, such as `partition halves`.
     fn title(&self) -> String {
         Self::NAME.to_owned()
     }
 
-    /// Whether the disks of its nodes may be empty afterwards. They have to catch up, and nothing else may happen meanwhile.
+    /// Returns whether the fault may empty its targets' disks. They must then catch up before
+    /// another fault starts.
     fn empties(&self) -> bool {
         false
     }
 
-    /// How it changes who is on the ring.
+    /// Returns the fault's change to the ring membership, if any.
     fn ring_change(&self) -> Option<RingChange> {
         None
     }
 
-    /// Names who comes and who goes; the nodes of a change are known when all faults before it are.
+    /// Sets the nodes that join and leave, which are known only once all earlier faults are
+    /// planned.
     fn take_ring_change(&mut self, _change: RingChange) {}
 
-    /// What keeps it from being carried out, a sentence each that follows its id; `duration_ms` is how long it lasts.
+    /// Returns the validation errors for a fault that lasts `duration_ms`, each phrased to follow
+    /// the fault's id.
     fn problems(&self, _duration_ms: u64) -> Vec<String> {
         Vec::new()
     }
 
-    // In a run.
+    // Execution.
 
-    /// What it keeps from being whole while it is in force; `nodes` are those whose processes, disks or clocks it touches.
+    /// Adds the fault's effects to `active`. `nodes` are those whose processes, disks or clocks it
+    /// affects.
     fn take_effect(&self, nodes: &[NodeId], active: &mut ActiveFaults) {
         if Self::TAKES_DOWN {
             active.take_down(nodes);
         }
     }
 
-    /// What the cluster has to show once it is healed: that its nodes have caught up, and that the ring has changed.
+    /// Adds the requirements for recovery. By default, the targets must have caught up and any ring
+    /// change must be complete.
     fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
         required.caught_up(nodes);
         if let Some(change) = self.ring_change() {
@@ -134,56 +145,60 @@ pub trait Kind: Clone + Debug + Eq {
         }
     }
 
-    /// Makes it. What is known only at its end leaves `evidence.bit` open.
+    /// Injects the fault. Leaves `evidence.bit` unset if only the heal can show whether it took
+    /// effect.
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Self::State>;
 
-    /// Undoes it; `evidence` says then whether it bit and is gone, as far as the environment can tell.
+    /// Heals the fault, and records in `evidence` whether it took effect and was removed.
     async fn heal(&self, state: Self::State, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()>;
 
-    // In a report.
+    // Report text.
 
-    /// How it is known that it bit; `healed` when it is by now. Unless the kind has words of its own, the latest evidence begins with them.
-    fn bit_words(&self, made: &Evidence, healed: Option<&Evidence>) -> String {
-        healed.unwrap_or(made).sentences.first().cloned().unwrap_or_default()
+    /// Summarizes the evidence that the fault took effect. `healed` is the evidence of the heal, if
+    /// it has happened. The default is the first sentence of the latest evidence.
+    fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
+        healed.unwrap_or(injected).sentences.first().cloned().unwrap_or_default()
     }
 
-    /// How it is known that it was undone.
+    /// Summarizes the evidence that the fault was healed.
     fn healed_words(&self, _healed: &Evidence) -> String {
         if Self::TAKES_DOWN { "restarted".to_owned() } else { "nothing to undo".to_owned() }
     }
 }
 
-/// Directed pairs that a fault does something to.
+/// The directed pairs that a fault affects, with the wording for validation errors.
 #[derive(Clone, Copy, Debug)]
 pub struct Pairs<'a> {
-    /// What it does: `block`, `impair`.
+    /// The verb for the effect, such as `block` or `impair`.
     pub does: &'static str,
-    /// Why two faults may not do it to the same pair at once.
+    /// The reason why two such faults cannot affect one pair at the same time.
     pub alone: &'static str,
-    /// The pairs.
+    /// The affected pairs.
     pub pairs: &'a [Pair],
 }
 
-/// Where a fault is made and healed.
+/// The context in which a fault is injected or healed.
 pub struct FaultContext<'a> {
-    /// The environment.
+    /// The environment's primitive operations.
     pub primitives: &'a dyn Primitives,
-    /// What all other faults in force do.
+    /// The effects of all other active faults.
     pub others: ActiveFaults,
 }
 
 impl FaultContext<'_> {
-    /// Starts nodes that no other fault holds down. Says in the evidence whether the fault is healed by it.
+    /// Restarts the nodes that no other fault keeps down, and records in `evidence` whether that
+    /// healed the fault.
     ///
     /// # Errors
-    /// The harness can't start one.
+    /// Returns an error if the harness cannot start a node.
     pub async fn start_again(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<()> {
         let mut healed = true;
         for &node in nodes {
             if self.others.down.contains(&node) {
                 evidence.say(format!("{node} stays down because another fault is active on it."));
             } else if !self.primitives.start(evidence, node).await? {
-                // Somebody else started it, so our fault did not hold: that is no healing of ours.
+                // Something else started the node, so the fault did not hold and this is not its
+                // heal.
                 healed = false;
                 evidence.say(format!("{node} was running although it should have been down."));
             }
@@ -192,10 +207,11 @@ impl FaultContext<'_> {
         Ok(())
     }
 
-    /// Starts nodes whose disks were emptied, with a look whether these still are.
+    /// Restarts nodes. If `join` is [`Disk::Empty`], first verifies that their disks are still
+    /// empty.
     ///
     /// # Errors
-    /// The harness can't look, or start one.
+    /// Returns an error if the harness cannot inspect a disk or start a node.
     pub(super) async fn start_empty(&self, evidence: &mut Evidence, nodes: &[NodeId], join: Disk) -> Done<()> {
         for &node in nodes.iter().filter(|_| join == Disk::Empty) {
             let still_empty = self.primitives.is_empty(evidence, node).await?;
@@ -205,21 +221,21 @@ impl FaultContext<'_> {
     }
 }
 
-/// Reads `nodes`: a variant for each size.
+/// Parses the key `nodes` into one variant for each size.
 pub(super) fn read_sizes(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<Size>> {
     let node = fields.need("nodes", reader)?;
     let items = reader.one_or_more(node, "nodes", SIZES_ALLOWED)?;
     read_variants(items, reader, |item, reader| {
         let size: Size = reader.word(item, "nodes", SIZES_ALLOWED, |word| word.parse().ok())?;
-        if let Some(Err((what, allowed))) = nodes.map(|nodes| size.of(nodes)) {
-            reader.note(Mistake::new(item.place, what).allowed(allowed));
+        if let Some(Err((message, allowed))) = nodes.map(|nodes| size.of(nodes)) {
+            reader.note(Mistake::new(item.place, message).allowed(allowed));
             return None;
         }
         Some(size)
     })
 }
 
-/// Reads a list in which nothing stands twice.
+/// Parses each item of a list and rejects duplicates.
 pub fn read_variants<T: PartialEq>(
     items: &[Node],
     reader: &mut Reader,
@@ -229,8 +245,8 @@ pub fn read_variants<T: PartialEq>(
     for item in items {
         let Some(variant) = read(item, reader) else { continue };
         if variants.contains(&variant) {
-            let mistake = Mistake::new(item.place, format!("{} is listed twice", item.describe()));
-            reader.note(mistake.mend("remove the duplicate; to inject a fault more often, raise `at_least`"));
+            let error = Mistake::new(item.place, format!("{} is listed twice", item.describe()));
+            reader.note(error.mend("remove the duplicate; to inject a fault more often, raise `at_least`"));
             continue;
         }
         variants.push(variant);
@@ -238,7 +254,7 @@ pub fn read_variants<T: PartialEq>(
     (variants.len() == items.len()).then_some(variants)
 }
 
-/// A number that stands for a size.
+/// Returns a stable number for a size, for use in [`Kind::code`].
 pub(super) fn size_code(size: Size) -> u64 {
     match size {
         Size::Minority => 1,
@@ -248,7 +264,7 @@ pub(super) fn size_code(size: Size) -> u64 {
     }
 }
 
-/// Draws so many of n1 to n(`nodes`), ascending.
+/// Chooses `size` random nodes out of n1 to n(`nodes`), in ascending order.
 pub(super) fn draw_nodes(size: Size, nodes: u16, random: &mut impl Rng) -> Vec<NodeId> {
     let count = size.of(nodes).expect("the campaign was checked: its sizes exist");
     let mut all: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
@@ -258,7 +274,7 @@ pub(super) fn draw_nodes(size: Size, nodes: u16, random: &mut impl Rng) -> Vec<N
     all
 }
 
-/// `2.4 ms`.
+/// Formats microseconds as milliseconds, such as `2.4 ms`.
 pub(super) fn milliseconds(microseconds: u64) -> String {
     format!("{:.1} ms", microseconds as f64 / 1e3)
 }

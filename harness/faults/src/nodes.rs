@@ -1,4 +1,4 @@
-//! How faults name their nodes, in campaigns and in plans.
+//! The types and text forms with which campaigns and plans name a fault's targets.
 
 use std::fmt;
 use std::str::FromStr;
@@ -45,17 +45,17 @@ impl TryFrom<String> for Endpoint {
     }
 }
 
-/// Digits alone, so that there is one text for one value: no sign, no leading zero.
+/// Parses a number without a sign or leading zeros, so that each value has exactly one text form.
 pub fn parse_number<T: FromStr>(text: &str) -> Option<T> {
     let plain = text.bytes().all(|byte| byte.is_ascii_digit()) && (text == "0" || !text.starts_with('0'));
     if plain { text.parse().ok() } else { None }
 }
 
-/// What a node finds when it starts again.
+/// The state of a node's disk when it restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Disk {
-    /// Its disk, as it was.
+    /// The disk keeps its data.
     Kept,
     /// An empty disk.
     Empty,
@@ -77,24 +77,25 @@ impl FromStr for Disk {
     }
 }
 
-/// How many nodes a fault takes.
+/// The number of nodes that a fault targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Size {
-    /// So many. `one` is 1.
+    /// A fixed number. `one` means 1.
     Count(u16),
-    /// The most that are less than half.
+    /// The largest number that is less than half of the cluster.
     Minority,
-    /// The fewest that are more than half.
+    /// The smallest number that is more than half of the cluster.
     Majority,
     /// Every node.
     All,
 }
 
-/// What can be written for a size.
+/// The valid sizes, for error messages.
 pub const SIZES_ALLOWED: &str = "one, minority, majority, all, or a number of nodes";
 
 impl Size {
-    /// The number of nodes in a cluster of `nodes`; an error with its mend when there is no such set.
+    /// Returns the number of targets in a cluster of `nodes`. If the size is impossible, the error
+    /// holds a message and the allowed values.
     pub fn of(self, nodes: u16) -> Result<u16, (String, String)> {
         let up_to = || format!("a number from 1 to {nodes}, unless you raise `cluster.nodes`");
         match self {
@@ -141,22 +142,22 @@ impl FromStr for Size {
     }
 }
 
-/// Nodes as `n1`, `n2`, ... in a saved plan.
+/// Serializes a list of nodes as `n1`, `n2` and so on, for `#[serde(with)]`.
 pub mod node_names {
     use hearsay_core::NodeId;
     use serde::{Deserialize, Deserializer, Serializer, de};
 
     use super::Endpoint;
 
-    /// For `#[serde(with)]`.
+    /// Serializes the nodes by name.
     pub fn serialize<S: Serializer>(nodes: &[NodeId], serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_seq(nodes.iter().map(ToString::to_string))
     }
 
-    /// For `#[serde(with)]`.
+    /// Deserializes a list of node names.
     ///
     /// # Errors
-    /// It is not of this form.
+    /// Returns an error if a name is invalid.
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<NodeId>, D::Error> {
         let names = Vec::<String>::deserialize(deserializer)?;
         names.into_iter().map(|name| parse(&name).map_err(de::Error::custom)).collect()
@@ -170,40 +171,40 @@ pub mod node_names {
     }
 }
 
-/// One node, as `n1`.
+/// Serializes one node as `n1`, for `#[serde(with)]`.
 pub mod node_name {
     use hearsay_core::NodeId;
     use serde::{Deserialize, Deserializer, Serializer, de};
 
-    /// For `#[serde(with)]`.
+    /// Serializes the node by name.
     pub fn serialize<S: Serializer>(node: &NodeId, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(node)
     }
 
-    /// For `#[serde(with)]`.
+    /// Deserializes a node name.
     ///
     /// # Errors
-    /// It is not of this form.
+    /// Returns an error if the name is invalid.
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<NodeId, D::Error> {
         super::node_names::parse(&String::deserialize(deserializer)?).map_err(de::Error::custom)
     }
 }
 
-/// Directed pairs, as `n1 -> n3`.
+/// Serializes directed pairs as `n1 -> n3`, for `#[serde(with)]`.
 pub mod pairs {
     use serde::{Deserialize, Deserializer, Serializer, de};
 
     use super::Endpoint;
 
-    /// For `#[serde(with)]`.
+    /// Serializes the pairs as strings.
     pub fn serialize<S: Serializer>(pairs: &[(Endpoint, Endpoint)], serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_seq(pairs.iter().map(|(from, to)| format!("{from} -> {to}")))
     }
 
-    /// For `#[serde(with)]`.
+    /// Deserializes a list of pairs.
     ///
     /// # Errors
-    /// It is not of this form.
+    /// Returns an error if a pair is invalid.
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<(Endpoint, Endpoint)>, D::Error> {
         let texts = Vec::<String>::deserialize(deserializer)?;
         texts.iter().map(|text| parse(text).map_err(de::Error::custom)).collect()

@@ -1,8 +1,8 @@
-//! The shapes of partitions, as sets of directed pairs.
+//! Generates the blocked directed pairs for each shape of partition.
 //!
-//! The shapes are Jepsen's where it has one (`jepsen.nemesis`: bisect, split-one, majorities-ring, bridge). A pair
-//! (source, destination) means: packets from the source do not reach the destination. Clients are only touched by the
-//! shape `clients`; the harness's own connections by none.
+//! Where possible, the shapes follow `jepsen.nemesis` (bisect, split-one, majorities-ring, bridge).
+//! A blocked pair (source, destination) drops packets from the source to the destination. Only the
+//! shape `clients` affects clients, and no shape affects the harness's own connections.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -15,28 +15,28 @@ use serde::{Deserialize, Serialize};
 
 use super::Endpoint;
 
-/// Names of the partitions, Jepsen's where it has one.
+/// The shape of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PartitionShape {
-    /// The first half of the nodes against the rest.
+    /// Separates the first half of the nodes from the rest.
     Halves,
-    /// A random half against the rest.
+    /// Separates a random half of the nodes from the rest.
     RandomHalves,
-    /// One node against the rest.
+    /// Separates one node from the rest.
     IsolateOne,
-    /// Every node sees a majority, no two the same.
+    /// Lets every node reach a majority, but a different one for each node.
     MajoritiesRing,
-    /// Two halves with one node that sees both.
+    /// Separates two halves, except for one node that reaches both.
     Bridge,
-    /// Packets from a random group to the rest are dropped, the way back stays open.
+    /// Drops packets from a random group to the rest, but not in the other direction.
     OneWay,
-    /// Clients and some nodes, both ways.
+    /// Separates the clients from some of the nodes.
     Clients,
 }
 
 impl PartitionShape {
-    /// All of them.
+    /// All shapes.
     pub const ALL: [PartitionShape; 7] = [
         PartitionShape::Halves,
         PartitionShape::RandomHalves,
@@ -47,7 +47,7 @@ impl PartitionShape {
         PartitionShape::Clients,
     ];
 
-    /// A sentence on who can't reach whom.
+    /// Returns a description of the shape.
     pub fn meaning(self) -> &'static str {
         match self {
             PartitionShape::Halves => "separates the first half of the nodes from the rest",
@@ -60,7 +60,7 @@ impl PartitionShape {
         }
     }
 
-    /// Directed pairs that it blocks among so many nodes, at most.
+    /// Returns an upper bound on the number of blocked pairs in a cluster of `nodes`.
     pub fn pairs_max(self, nodes: u16) -> u64 {
         let nodes = u64::from(nodes);
         match self {
@@ -74,7 +74,7 @@ impl PartitionShape {
         }
     }
 
-    /// Fewest nodes for which it is a partition at all.
+    /// Returns the smallest cluster size for which the shape exists.
     pub fn nodes_min(self) -> u16 {
         match self {
             PartitionShape::MajoritiesRing | PartitionShape::Bridge => 3,
@@ -108,11 +108,11 @@ impl FromStr for PartitionShape {
     }
 }
 
-/// Draws the pairs blocked by a partition of this shape among n1 to n(`nodes`), in order.
+/// Generates the sorted pairs that a partition of this shape blocks among n1 to n(`nodes`).
 ///
 /// # Panics
 ///
-/// With fewer nodes than [`PartitionShape::nodes_min`].
+/// Panics if there are fewer nodes than [`PartitionShape::nodes_min`].
 pub fn draw_blocked(shape: PartitionShape, nodes: u16, random: &mut impl Rng) -> Vec<(Endpoint, Endpoint)> {
     assert!(nodes >= shape.nodes_min(), "no partition {shape} exists among {nodes} nodes");
     let mut all: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
@@ -123,13 +123,13 @@ pub fn draw_blocked(shape: PartitionShape, nodes: u16, random: &mut impl Rng) ->
     let mut blocked = BTreeSet::new();
     match shape {
         PartitionShape::Halves | PartitionShape::RandomHalves => {
-            cut_both_ways(&all[..half], &all[half..], &mut blocked)
+            cut_both_directions(&all[..half], &all[half..], &mut blocked)
         }
-        PartitionShape::IsolateOne => cut_both_ways(&all[..1], &all[1..], &mut blocked),
+        PartitionShape::IsolateOne => cut_both_directions(&all[..1], &all[1..], &mut blocked),
         PartitionShape::Bridge => {
-            // The first sees both sides of the rest.
+            // The first node is the bridge and reaches both halves of the rest.
             let (one_side, other_side) = all[1..].split_at((all.len() - 1) / 2);
-            cut_both_ways(one_side, other_side, &mut blocked);
+            cut_both_directions(one_side, other_side, &mut blocked);
         }
         PartitionShape::OneWay => {
             let group = usize::from(random.random_range(1..nodes));
@@ -156,19 +156,21 @@ fn cut_one_way(from: &[NodeId], to: &[NodeId], blocked: &mut BTreeSet<(Endpoint,
     }
 }
 
-fn cut_both_ways(one: &[NodeId], other: &[NodeId], blocked: &mut BTreeSet<(Endpoint, Endpoint)>) {
+fn cut_both_directions(one: &[NodeId], other: &[NodeId], blocked: &mut BTreeSet<(Endpoint, Endpoint)>) {
     cut_one_way(one, other, blocked);
     cut_one_way(other, one, blocked);
 }
 
-/// Nodes on a ring; each sees its neighbours up to a distance, so that it sees just a majority, itself included.
+/// Arranges the nodes in a ring in which each reaches just enough neighbors to form a majority with
+/// itself.
 ///
-/// A majority of even size needs the node on the other side as well; on a ring of odd length there is none, so there
-/// every node sees one more than a majority. Three nodes are a path instead: its middle sees all.
+/// A majority of even size also needs the opposite node. A ring of odd length has no opposite node,
+/// so there each node reaches one more than a majority. Three nodes form a path instead, whose
+/// middle node reaches both ends.
 fn cut_ring(ring: &[NodeId], blocked: &mut BTreeSet<(Endpoint, Endpoint)>) {
     let length = ring.len();
     if length == 3 {
-        return cut_both_ways(&ring[..1], &ring[2..], blocked);
+        return cut_both_directions(&ring[..1], &ring[2..], blocked);
     }
     let majority = length / 2 + 1;
     let antipode = majority.is_multiple_of(2) && length.is_multiple_of(2);
@@ -193,7 +195,7 @@ mod tests {
 
     use super::*;
 
-    /// For every node, the nodes (itself included) that its packets reach.
+    /// Returns, for each node, the nodes that its packets reach, including itself.
     fn reaches(nodes: u16, blocked: &[(Endpoint, Endpoint)]) -> BTreeMap<NodeId, BTreeSet<NodeId>> {
         let blocked: BTreeSet<_> = blocked.iter().copied().collect();
         let all = || (1..=nodes).map(NodeId);
@@ -211,7 +213,7 @@ mod tests {
         blocked.iter().all(|(from, to)| blocked.contains(&(*to, *from)))
     }
 
-    /// The groups of nodes that see each other, when everyone in a group sees just that group.
+    /// Returns the groups of mutually reachable nodes, assuming that the groups do not overlap.
     fn components(nodes: u16, blocked: &[(Endpoint, Endpoint)]) -> BTreeSet<BTreeSet<NodeId>> {
         reaches(nodes, blocked).into_values().collect()
     }

@@ -1,4 +1,4 @@
-//! What a cluster has to show, to have proven that a fault is healed.
+//! The conditions that a cluster must meet to count as recovered from a fault.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,27 +7,27 @@ use hearsay_core::ring::topology::Phase;
 
 use super::{ActiveFaults, Endpoint, Pair};
 
-/// What must be so.
+/// The requirements for recovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Requirements {
-    /// These nodes run under another incarnation than this one.
+    /// Nodes that must have restarted, each with its previous incarnation.
     pub restarted_from: BTreeMap<NodeId, u64>,
-    /// These nodes answer replica reads.
+    /// Nodes that must be ready to answer replica reads.
     pub ready: BTreeSet<NodeId>,
-    /// Links of these nodes are looked at; all others are not asked about theirs.
+    /// Nodes whose links must be up. Links between other nodes are not checked.
     pub linked: BTreeSet<NodeId>,
-    /// Clients reach these nodes.
+    /// Nodes that clients must be able to reach.
     pub reached: BTreeSet<NodeId>,
-    /// The wall clocks of these nodes are right.
+    /// Nodes whose wall clocks must be correct.
     pub clocks: BTreeSet<NodeId>,
-    /// Every node knows these members in these phases.
+    /// The ring phase that every node must report for each of these members.
     pub phases: BTreeMap<NodeId, Phase>,
-    /// No change of the ring is under way as any node knows, and all know the same.
+    /// Whether all nodes must agree on the ring and report no change in progress.
     pub settled: bool,
 }
 
 impl Requirements {
-    /// Each end of these pairs has the other again.
+    /// Requires the ends of each pair to be connected.
     pub(super) fn connect(&mut self, pairs: &[Pair]) {
         for &(from, to) in pairs {
             for (end, other) in [(from, to), (to, from)] {
@@ -40,19 +40,21 @@ impl Requirements {
         }
     }
 
-    /// These nodes have their links, and have caught up: a store that lost its head would never be ready.
+    /// Requires nodes to be linked and caught up. A node whose store is damaged may never become
+    /// ready.
     pub(super) fn caught_up(&mut self, nodes: &[NodeId]) {
         self.linked.extend(nodes);
         self.ready.extend(nodes);
     }
 
-    /// Nodes to ask for their wall clocks, as far as other faults leave them alone.
+    /// Returns the nodes whose clocks must be read, excluding those that other faults affect.
     pub fn clocks_to_read(&self, active: &ActiveFaults) -> Vec<NodeId> {
         let touched = |node: &&NodeId| active.absent.contains(node) || active.skewed.contains(node);
         self.clocks.iter().filter(|node| !touched(node)).copied().collect()
     }
 
-    /// Nodes to ask along the clients' path, as far as other faults leave it open.
+    /// Returns the nodes that clients must reach, excluding those that other faults make
+    /// unreachable.
     pub fn to_reach(&self, active: &ActiveFaults) -> Vec<NodeId> {
         let open =
             |node: &NodeId| !active.absent.contains(node) && !active.cuts(Endpoint::Clients, Endpoint::Node(*node));
@@ -69,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_are_asked_to_reach_what_is_open_to_them() {
+    fn nodes_cut_off_by_other_faults_need_not_be_reachable() {
         let required = Requirements { reached: [n(1), n(2), n(3)].into(), ..Requirements::default() };
         let active = ActiveFaults {
             blocked: [(Endpoint::Node(n(1)), Endpoint::Clients)].into(),
@@ -81,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn clocks_that_another_fault_has_are_not_read() {
+    fn clocks_affected_by_other_faults_are_not_read() {
         let required = Requirements { clocks: [n(1), n(2), n(3)].into(), ..Requirements::default() };
         let active = ActiveFaults { absent: [n(1)].into(), skewed: [n(2)].into(), ..ActiveFaults::default() };
         assert_eq!(required.clocks_to_read(&active), [n(3)]);

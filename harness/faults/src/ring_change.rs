@@ -1,4 +1,4 @@
-//! Changes of the ring: who comes, who goes, and how far it is as the nodes know it.
+//! Changes to the ring's membership, and their progress as the nodes report it.
 
 use std::collections::BTreeMap;
 
@@ -7,27 +7,27 @@ use hearsay_core::{NodeId, RingReport};
 
 use super::Evidence;
 
-/// What a node says of its ring, or why it says nothing.
+/// Each node's view of the ring, or the reason why it is unavailable.
 pub type Rings = BTreeMap<NodeId, Result<RingReport, String>>;
 
-/// A change of who is on the ring.
+/// A change to the ring's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RingChange {
     /// A spare node becomes a member.
     Join(NodeId),
-    /// A member leaves for good, on its own feet.
+    /// A member leaves gracefully and permanently.
     Retire(NodeId),
-    /// A member is dead for good, and a spare node takes its place.
+    /// A member fails permanently, and a spare node takes its place.
     Replace {
-        /// The dead.
+        /// The failed member.
         node: NodeId,
-        /// A spare.
+        /// The spare node that replaces the member.
         by: NodeId,
     },
 }
 
 impl RingChange {
-    /// The member that goes.
+    /// Returns the member that leaves, if any.
     pub fn goes(self) -> Option<NodeId> {
         match self {
             RingChange::Join(_) => None,
@@ -35,7 +35,7 @@ impl RingChange {
         }
     }
 
-    /// The spare node that comes.
+    /// Returns the spare node that joins, if any.
     pub fn comes(self) -> Option<NodeId> {
         match self {
             RingChange::Join(node) | RingChange::Replace { by: node, .. } => Some(node),
@@ -43,39 +43,42 @@ impl RingChange {
         }
     }
 
-    /// Whom it is about, those that go first.
+    /// Returns the affected nodes, with the leaving node first.
     pub(super) fn nodes(self) -> Vec<NodeId> {
         self.goes().into_iter().chain(self.comes()).collect()
     }
 
-    /// How far it is, as the nodes know it, into the evidence: the first sentence says it all. Whether anybody knows of it.
+    /// Records the progress that the nodes report, with a summary as the first sentence of
+    /// `evidence`. Returns whether any node knows of the change.
     pub fn note_phases(self, evidence: &mut Evidence, rings: &Rings) -> bool {
-        let mut told = Vec::new();
-        let mut known = !rings.is_empty();
+        let mut summaries = Vec::new();
+        let mut is_observed = !rings.is_empty();
         for node in phases_after(self).into_keys() {
-            let mut seen: BTreeMap<Phase, u64> = BTreeMap::new();
+            let mut phase_counts: BTreeMap<Phase, u64> = BTreeMap::new();
             for ring in rings.values().flatten() {
                 if let Some(member) = ring.members.iter().find(|member| member.node == node) {
-                    *seen.entry(member.phase).or_default() += 1;
+                    *phase_counts.entry(member.phase).or_default() += 1;
                 }
             }
-            // A founder is known to all: only another phase shows that it is on its way.
+            // All nodes know an initial member as normal, so only another phase shows that it is
+            // leaving.
             let is_new = |phase: &Phase| *phase != Phase::Normal || self.comes().is_some();
-            known &= seen.keys().any(is_new);
-            for (phase, count) in &seen {
+            is_observed &= phase_counts.keys().any(is_new);
+            for (phase, count) in &phase_counts {
                 evidence.number(format!("{node}_{}_for_nodes", phase.name()), *count);
             }
             let phases: Vec<String> =
-                seen.iter().map(|(phase, count)| format!("{} according to {count}", phase.name())).collect();
+                phase_counts.iter().map(|(phase, count)| format!("{} according to {count}", phase.name())).collect();
             let phases = if phases.is_empty() { "unknown".to_owned() } else { phases.join(", ") };
-            told.push(format!("{node} {phases} of {} nodes", rings.values().flatten().count()));
+            summaries.push(format!("{node} {phases} of {} nodes", rings.values().flatten().count()));
         }
-        evidence.sentences.insert(0, told.join("; "));
-        known
+        evidence.sentences.insert(0, summaries.join("; "));
+        is_observed
     }
 }
 
-/// In which phase every node has to know whom once the change is over.
+/// Returns the phase that every node must report for each affected member once the change is
+/// complete.
 pub fn phases_after(change: RingChange) -> BTreeMap<NodeId, Phase> {
     let gone = change.goes().map(|node| (node, Phase::Left));
     gone.into_iter().chain(change.comes().map(|node| (node, Phase::Normal))).collect()
@@ -112,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_nobody_has_heard_of_did_not_bite() {
+    fn a_change_that_no_node_reports_did_not_take_effect() {
         let mut evidence = Evidence::new("f1", Step::Heal);
         let retire = RingChange::Retire(NodeId(3));
         let joined = ring(&[(1, Phase::Normal), (3, Phase::Normal)]);

@@ -1,22 +1,23 @@
-//! Whom a fault hits: nodes, their clocks, or directed pairs. Plans rename and shrinking drops them, whatever the kind.
+//! Uniform access to a fault's targets, which are nodes, clocks or directed pairs. Planning and
+//! shrinking use it to replace or drop targets of any kind of fault.
 
 use hearsay_core::NodeId;
 
 use super::{ClockSkew, Pair};
 
-/// The field of a fault that names its targets: the first one in its line of the registry.
+/// The field that holds a fault's targets. It is the first field in the fault's registry entry.
 pub(super) trait Targets {
-    /// None where they are pairs.
+    /// Returns the target nodes, or none if the targets are pairs.
     fn nodes(&self) -> Vec<NodeId> {
         self.node_slice().to_vec()
     }
 
-    /// The same, where they are nothing but nodes.
+    /// Returns the targets if they are plain nodes, and otherwise an empty slice.
     fn node_slice(&self) -> &[NodeId] {
         &[]
     }
 
-    /// Takes other nodes, or fewer.
+    /// Replaces the targets with different or fewer nodes.
     fn take_nodes(&mut self, _nodes: &[NodeId]) {}
 
     fn pairs(&self) -> &[Pair] {

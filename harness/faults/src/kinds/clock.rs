@@ -1,6 +1,8 @@
-//! Wall clocks are off and drift; last-write-wins then may drop later writes. No other clock of a node is touched.
+//! The `clock` fault skews wall clocks, which can make last-write-wins discard newer writes. It
+//! does not affect a node's other clocks.
 //!
-//! It bit when the nodes themselves say that their clocks are off as planned; it is healed when these are right.
+//! The fault took effect if the nodes report the planned skew. It is healed once their clocks are
+//! correct.
 
 use std::time::Duration;
 
@@ -20,21 +22,21 @@ use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape, Valu
 use crate::targets::Targets;
 use crate::{key, key_docs};
 
-/// Between two looks at the clocks.
-const LOOK: Duration = Duration::from_millis(100);
+/// The interval between measurements of the clocks.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Wall clocks are off; healing sets them right.
+/// Skews wall clocks until the fault is healed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Clock {
-    /// Whose, by how much, and how fast they drift.
+    /// The skew of each affected node.
     pub clocks: Vec<ClockSkew>,
 }
 
-/// The least and the most.
+/// An inclusive range, as (minimum, maximum).
 type Range = (i64, i64);
 
-/// Clocks before the fault, and since when they are off.
+/// The clock measurements before the fault, and the time of the injection.
 #[derive(Debug)]
 pub struct Before {
     readings: Readings,
@@ -69,7 +71,8 @@ impl Kind for Clock {
     const ABOUT: &'static str = "skews the wall clocks of nodes, which can make last-write-wins discard newer writes";
     const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
-    /// How many nodes, their offset in nanoseconds, and their drift in parts per thousand million.
+    /// The number of nodes, the offset range in nanoseconds, and the drift range in parts per
+    /// billion.
     type Variant = (Size, Range, Range);
     type State = Before;
 
@@ -80,11 +83,11 @@ impl Kind for Clock {
             Some(node) => read_range(node, "drift", &DRIFT, reader),
             None => Some((0, 0)),
         };
-        if let (Some(node), Some((least, most))) = (offset, offset_ns)
-            && least.abs().max(most.abs()) < CLOCK_SKEW_MIN_NS
+        if let (Some(node), Some((min, max))) = (offset, offset_ns)
+            && min.abs().max(max.abs()) < CLOCK_SKEW_MIN_NS
         {
-            let mistake = Mistake::new(node.place, "`offset` is too small to be measured".to_owned());
-            reader.note(mistake.allowed("at least 10ms, ahead or behind"));
+            let error = Mistake::new(node.place, "`offset` is too small to be measured".to_owned());
+            reader.note(error.allowed("at least 10ms, ahead or behind"));
             return None;
         }
         let (offset_ns, drift_ppb) = (offset_ns.unwrap_or_default(), drift_ppb.unwrap_or_default());
@@ -114,22 +117,22 @@ impl Kind for Clock {
     }
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Before> {
-        let readings = self.look(context).await;
+        let readings = self.read_clocks(context).await;
         let since = context.primitives.now();
         context.primitives.skew_clocks(evidence, &self.clocks).await?;
         loop {
-            let now = self.look(context).await;
+            let now = self.read_clocks(context).await;
             let elapsed = context.primitives.now() - since;
             if show_the_skew(&self.clocks, elapsed, &readings, &now) || elapsed > FOLLOWED_WITHIN.as_nanos() as u64 {
                 note_made(evidence, &self.clocks, elapsed, &readings, &now);
                 return Ok(Before { readings, since });
             }
-            context.primitives.sleep(LOOK).await;
+            context.primitives.sleep(POLL_INTERVAL).await;
         }
     }
 
     async fn heal(&self, before: Before, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
-        let end = self.look(context).await;
+        let end = self.read_clocks(context).await;
         let elapsed = context.primitives.now() - before.since;
         let held = context.primitives.set_clocks_right(evidence, &self.clocks.nodes()).await?;
         note_end(evidence, &self.clocks, elapsed, &before.readings, &end);
@@ -138,11 +141,11 @@ impl Kind for Clock {
         Ok(())
     }
 
-    fn bit_words(&self, made: &Evidence, healed: Option<&Evidence>) -> String {
-        let evidence = healed.unwrap_or(made);
+    fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
+        let evidence = healed.unwrap_or(injected);
         let off = self.clocks.iter().filter_map(|clock| evidence.get(&format!("{}_off_us", clock.node)));
         match off.max() {
-            Some(most_us) => format!("nodes reported a skew of up to {}", milliseconds(most_us)),
+            Some(max_us) => format!("nodes reported a skew of up to {}", milliseconds(max_us)),
             None => "skewed by an unknown amount".to_owned(),
         }
     }
@@ -153,7 +156,7 @@ impl Kind for Clock {
 }
 
 impl Clock {
-    async fn look(&self, context: &FaultContext<'_>) -> Readings {
+    async fn read_clocks(&self, context: &FaultContext<'_>) -> Readings {
         let read = |clock: &ClockSkew| {
             let node = clock.node;
             async move { (node, context.primitives.read_clock(node).await) }
@@ -162,7 +165,8 @@ impl Clock {
     }
 }
 
-/// A clock that is off by enough to be seen: where chance has it nearly right, it takes the end of the range that is farther off.
+/// Generates a measurable skew. If the random offset is too small, the end of the range that is
+/// farther from zero is used instead.
 fn draw_clock(node: NodeId, offset_ns: Range, drift_ppb: Range, random: &mut impl Rng) -> ClockSkew {
     let drawn_ns = random.random_range(offset_ns.0..=offset_ns.1);
     let farther_ns = if offset_ns.0.abs() > offset_ns.1 { offset_ns.0 } else { offset_ns.1 };
@@ -170,46 +174,46 @@ fn draw_clock(node: NodeId, offset_ns: Range, drift_ppb: Range, random: &mut imp
     ClockSkew { node, offset_ns, drift_ppb: random.random_range(drift_ppb.0..=drift_ppb.1) }
 }
 
-/// A kind of signed number with a unit.
+/// The syntax and limits of a signed number with a unit.
 struct Quantity {
     allowed: &'static str,
-    /// The unit's name and its factor.
+    /// The name and factor of each unit.
     units: &'static [(&'static str, i64)],
-    /// Largest, either way.
-    most: i64,
+    /// The maximum absolute value.
+    max: i64,
     range: &'static str,
 }
 
 const OFFSET: Quantity = Quantity {
     allowed: "an offset such as 500ms or -2s, or a range [min, max] such as [-2s, 2s]",
     units: &[("ns", 1), ("us", 1_000), ("ms", 1_000_000), ("s", 1_000_000_000), ("m", 60_000_000_000)],
-    most: CLOCK_OFFSET_MAX_NS,
+    max: CLOCK_OFFSET_MAX_NS,
     range: "from -60m to 60m",
 };
 
 const DRIFT: Quantity = Quantity {
     allowed: "a drift such as 500ppm, or a range [min, max] such as [-500ppm, 500ppm]",
     units: &[("ppb", 1), ("ppm", 1_000)],
-    most: CLOCK_DRIFT_MAX_PPB,
+    max: CLOCK_DRIFT_MAX_PPB,
     range: "from -100000ppm to 100000ppm",
 };
 
-/// One value, or a list of the two ends of a range. After a mistake `None`.
+/// Parses a single value or a `[min, max]` list. Returns `None` after reporting an error.
 fn read_range(node: &Node, name: &str, quantity: &Quantity, reader: &mut Reader) -> Option<(i64, i64)> {
     let Value::List(ends) = &node.value else {
         return read_quantity(node, name, quantity, reader).map(|value| (value, value));
     };
-    let [least, most] = ends.as_slice() else {
+    let [min, max] = ends.as_slice() else {
         reader.note(Mistake::range_length(node.place, name, ends.len()).allowed(quantity.allowed));
         return None;
     };
-    let (least, most) = (read_quantity(least, name, quantity, reader), read_quantity(most, name, quantity, reader));
-    let (least, most) = (least?, most?);
-    if least > most {
+    let (min, max) = (read_quantity(min, name, quantity, reader), read_quantity(max, name, quantity, reader));
+    let (min, max) = (min?, max?);
+    if min > max {
         reader.note(Mistake::range_order(node.place, name).allowed(quantity.allowed));
         return None;
     }
-    Some((least, most))
+    Some((min, max))
 }
 
 fn read_quantity(node: &Node, name: &str, quantity: &Quantity, reader: &mut Reader) -> Option<i64> {
@@ -218,19 +222,19 @@ fn read_quantity(node: &Node, name: &str, quantity: &Quantity, reader: &mut Read
         return None;
     };
     let Some(value) = parse(text, quantity.units) else {
-        let mistake = Mistake::new(node.place, format!("`{name}` cannot be {}", node.describe()));
-        reader.note(mistake.allowed(quantity.allowed));
+        let error = Mistake::new(node.place, format!("`{name}` cannot be {}", node.describe()));
+        reader.note(error.allowed(quantity.allowed));
         return None;
     };
-    if value.unsigned_abs() > quantity.most.unsigned_abs() {
-        let mistake = Mistake::new(node.place, format!("`{name}` is too large: {text}"));
-        reader.note(mistake.allowed(quantity.range));
+    if value.unsigned_abs() > quantity.max.unsigned_abs() {
+        let error = Mistake::new(node.place, format!("`{name}` is too large: {text}"));
+        reader.note(error.allowed(quantity.range));
         return None;
     }
     Some(value)
 }
 
-/// `-1500ms`, `2s`, `300ppm`.
+/// Parses a signed number with a unit, such as `-1500ms`, `2s` or `300ppm`.
 fn parse(text: &str, units: &[(&str, i64)]) -> Option<i64> {
     let (sign, text) = match text.strip_prefix('-') {
         Some(rest) => (-1, rest),

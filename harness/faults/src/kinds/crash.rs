@@ -1,6 +1,8 @@
-//! Nodes are killed at once (SIGKILL), right after a client heard that a write is durable, and started again with their disks.
+//! The `crash` fault kills nodes simultaneously with SIGKILL, right after a write is acknowledged
+//! to a client, and restarts them with their data.
 //!
-//! It bit when every process ran and died of it; it is healed when new ones run.
+//! The fault took effect if every process was running and died from the signal. It is healed once
+//! new processes are running.
 
 use hearsay_core::NodeId;
 use rand::Rng;
@@ -12,11 +14,11 @@ use super::super::{Done, Evidence, KillTime, Requirements, Size};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
-/// SIGKILL, all at once, right after a client heard that a write is durable; healing starts them again with their disks.
+/// Kills nodes right after an acknowledged write. Healing restarts them with their data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Crash {
-    /// Whom.
+    /// The nodes to kill.
     #[serde(with = "node_names")]
     pub nodes: Vec<NodeId>,
 }
@@ -28,7 +30,7 @@ impl Kind for Crash {
     const PARAMETERS: &'static [KeySpec] = NODES_PARAMETERS;
     const TAKES_DOWN: bool = true;
     type Variant = Size;
-    /// Whether it bit.
+    /// Whether the fault took effect.
     type State = bool;
 
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<Size>> {
@@ -58,10 +60,10 @@ impl Kind for Crash {
         context.start_again(evidence, &self.nodes).await
     }
 
-    fn bit_words(&self, made: &Evidence, _healed: Option<&Evidence>) -> String {
-        match made.sum("_batches_lost") {
+    fn bit_words(&self, injected: &Evidence, _healed: Option<&Evidence>) -> String {
+        match injected.sum("_batches_lost") {
             Some(lost) => format!("killed, {lost} unsynced batches lost"),
-            None => format!("killed in {}", milliseconds(made.took_us)),
+            None => format!("killed in {}", milliseconds(injected.took_us)),
         }
     }
 }

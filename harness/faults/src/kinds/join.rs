@@ -1,6 +1,7 @@
-//! The ring changes: a spare node starts and becomes a member.
+//! The `join` fault changes the ring: a spare node starts and becomes a member.
 //!
-//! It bit when it was made and nodes know of it before its proof is given up; it is over when every node knows it as done. Nothing undoes it.
+//! The fault took effect if the node started and the change became known before verification timed
+//! out. It is complete when every node reports it as finished, and is never undone.
 
 use hearsay_core::NodeId;
 use rand::Rng;
@@ -12,7 +13,8 @@ use super::super::{Done, Evidence, RingChange};
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 use crate::{key, key_docs};
 
-/// Of every change of the ring. Each takes a node for good, so none is drawn beyond those that are counted.
+/// The keys of all ring changes. Each change uses up a node, so a run has exactly `at_least` of
+/// them.
 pub(super) const RING_PARAMETERS: &[KeySpec] = &[
     key!(
         "for",
@@ -28,7 +30,7 @@ pub(super) const RING_PARAMETERS: &[KeySpec] = &[
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Join {
-    /// A spare.
+    /// The spare node that joins.
     #[serde(with = "node_name")]
     pub node: NodeId,
 }
@@ -39,7 +41,7 @@ impl Kind for Join {
     const KEYS: &'static [KeyDoc] = key_docs!(RING_PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = RING_PARAMETERS;
     type Variant = ();
-    /// Whether it was made.
+    /// Whether the change was started.
     type State = bool;
 
     fn read(_fields: &Fields<'_>, _nodes: Option<u16>, _reader: &mut Reader) -> Option<Vec<()>> {
@@ -50,7 +52,7 @@ impl Kind for Join {
         13_000_000
     }
 
-    /// Who that is depends on what came before: the plan names them.
+    /// Returns a placeholder. The planner chooses the node, which depends on earlier faults.
     fn draw(_variant: &(), _nodes: u16, _random: &mut impl Rng) -> Join {
         Join { node: NodeId(0) }
     }
@@ -75,14 +77,14 @@ impl Kind for Join {
     }
 }
 
-/// Starts a spare node, which joins; false when it runs already.
+/// Starts a spare node, which then joins. Returns false if it was already running.
 pub(super) async fn start_spare(context: &FaultContext<'_>, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
     let started = context.primitives.start(evidence, node).await?;
     evidence.say(if started { format!("{node} joins.") } else { format!("{node} was running already.") });
     Ok(started)
 }
 
-/// The planned end of a change of the ring.
+/// Records the evidence at the planned end of a ring change, where there is nothing to undo.
 pub(super) fn settle(bit: bool, evidence: &mut Evidence) {
     evidence.bit = Some(bit);
     evidence.healed = Some(true);

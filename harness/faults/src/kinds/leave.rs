@@ -1,8 +1,12 @@
-//! Nodes end in order (SIGTERM): they finish and answer what they have taken, close their connections and end. They join again with their
-//! disk or an empty one. Their tokens stay theirs meanwhile: it is no change of the ring. A node of a subject with `leave` commands is
-//! taken out of its cluster by them first, if it is to join empty.
+//! The `leave` fault shuts nodes down gracefully with SIGTERM and restarts them with their data or
+//! an empty disk.
 //!
-//! It bit when all of them ended in time, with all answered, and where they join empty as with a wipe; it is healed when new processes run.
+//! The nodes finish their accepted requests, close their connections and exit. They keep their
+//! tokens, so the ring does not change. If a subject has `leave` commands and its node is to rejoin
+//! empty, those commands first remove the node from its cluster.
+//!
+//! The fault took effect if all nodes answered their requests and exited in time, and if any disks
+//! were emptied as in `wipe`. It is healed once new processes are running.
 
 use hearsay_core::NodeId;
 use rand::Rng;
@@ -18,14 +22,14 @@ use crate::{key, key_docs};
 
 const DISKS_ALLOWED: &str = "kept, empty";
 
-/// SIGTERM, to all at once; healing lets them join again.
+/// Sends SIGTERM to nodes simultaneously. Healing lets them rejoin.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Leave {
-    /// Whom.
+    /// The nodes to shut down.
     #[serde(with = "node_names")]
     pub nodes: Vec<NodeId>,
-    /// What they join with. Empty: one node at a time, as with a wipe.
+    /// The disk that the nodes rejoin with. As in `wipe`, only one node at a time may be emptied.
     pub join: Disk,
 }
 
@@ -34,15 +38,15 @@ impl Leave {
         if self.empties() { &self.nodes } else { &[] }
     }
 
-    /// Ends the nodes; true when all went in order.
-    async fn end(&self, primitives: &dyn Primitives, evidence: &mut Evidence) -> Done<bool> {
+    /// Shuts the nodes down. Returns whether the shutdown was graceful.
+    async fn shut_down(&self, primitives: &dyn Primitives, evidence: &mut Evidence) -> Done<bool> {
         let leaving = self.emptied().first().and_then(|&node| Some((node, primitives.decommission(node)?)));
         let Some((node, leaving)) = leaving else { return primitives.terminate(evidence, &self.nodes).await };
-        // Some end as soon as they hear that they are members no more.
+        // Some systems exit as soon as they learn that they were removed.
         primitives.may_end(node, true)?;
-        let left = leaving.await;
-        evidence.number("decommissioned", left.is_ok().into());
-        evidence.say(match &left {
+        let removal = leaving.await;
+        evidence.number("decommissioned", removal.is_ok().into());
+        evidence.say(match &removal {
             Ok(()) => format!("{node} was removed from the cluster."),
             Err(reason) => format!("{node} was not removed from the cluster: {reason}."),
         });
@@ -50,7 +54,7 @@ impl Leave {
             primitives.terminate(evidence, &self.nodes).await?;
         }
         primitives.may_end(node, false)?;
-        Ok(left.is_ok())
+        Ok(removal.is_ok())
     }
 }
 
@@ -73,10 +77,10 @@ impl Kind for Leave {
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const TAKES_DOWN: bool = true;
     type Variant = (Size, Disk);
-    /// Whether it bit.
+    /// Whether the fault took effect.
     type State = bool;
 
-    /// A variant for each number of nodes with each disk.
+    /// Returns a variant for each combination of size and disk.
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<(Size, Disk)>> {
         let Some(join) = fields.get("join") else {
             return Some(read_sizes(fields, nodes, reader)?.into_iter().map(|size| (size, Disk::Kept)).collect());
@@ -86,18 +90,18 @@ impl Kind for Leave {
             let disk: Disk = reader.word(item, "join", DISKS_ALLOWED, |word| word.parse().ok())?;
             let sizes = read_sizes(fields, nodes, reader)?;
             if disk == Disk::Empty && sizes.iter().any(|size| *size != Size::Count(1)) {
-                let mistake =
+                let error =
                     Mistake::new(item.place, "only one node at a time can rejoin with an empty disk".to_owned());
-                reader.note(mistake.mend("set `nodes: one` here, and add a separate `leave` fault for larger groups"));
+                reader.note(error.mend("set `nodes: one` here, and add a separate `leave` fault for larger groups"));
                 return None;
             }
-            let of_disk: Vec<(Size, Disk)> = sizes.into_iter().map(|size| (size, disk)).collect();
-            if of_disk.iter().any(|variant| variants.contains(variant)) {
-                let mistake = Mistake::new(item.place, format!("{} is listed twice", item.describe()));
-                reader.note(mistake.mend("remove the duplicate; to inject a fault more often, raise `at_least`"));
+            let disk_variants: Vec<(Size, Disk)> = sizes.into_iter().map(|size| (size, disk)).collect();
+            if disk_variants.iter().any(|variant| variants.contains(variant)) {
+                let error = Mistake::new(item.place, format!("{} is listed twice", item.describe()));
+                reader.note(error.mend("remove the duplicate; to inject a fault more often, raise `at_least`"));
                 return None;
             }
-            variants.extend(of_disk);
+            variants.extend(disk_variants);
         }
         Some(variants)
     }
@@ -134,7 +138,7 @@ impl Kind for Leave {
     }
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
-        let mut bit = self.end(context.primitives, evidence).await?;
+        let mut bit = self.shut_down(context.primitives, evidence).await?;
         for &node in self.emptied() {
             bit &= context.primitives.empty_disk(evidence, node).await?;
         }
@@ -147,11 +151,11 @@ impl Kind for Leave {
         context.start_empty(evidence, &self.nodes, self.join).await
     }
 
-    fn bit_words(&self, made: &Evidence, _healed: Option<&Evidence>) -> String {
-        match made.get("decommissioned") {
+    fn bit_words(&self, injected: &Evidence, _healed: Option<&Evidence>) -> String {
+        match injected.get("decommissioned") {
             Some(0) => "shut down, but not removed from the cluster".to_owned(),
             Some(_) => "removed from the cluster and shut down".to_owned(),
-            None => format!("shut down on request in {}", milliseconds(made.took_us)),
+            None => format!("shut down on request in {}", milliseconds(injected.took_us)),
         }
     }
 

@@ -1,6 +1,8 @@
-//! Packets on some links are held, lost, doubled and overtaken, beside all other faults.
+//! The `links` fault delays, drops, duplicates and reorders packets. It runs concurrently with all
+//! other faults.
 //!
-//! It bit when packets got what was planned, as measured; it is healed when no link of it is bad any more.
+//! The fault took effect if the measured packets show the planned conditions. It is healed once all
+//! of its links are restored.
 
 use hearsay_core::NodeId;
 use rand::{Rng, RngExt};
@@ -16,31 +18,31 @@ use super::super::{Done, Evidence, Pair, Requirements};
 use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape, Span, Value, join};
 use crate::{key, key_docs};
 
-const NOTHING: Span = Span { min_ms: 0, max_ms: 0 };
+const NO_DELAY: Span = Span { min_ms: 0, max_ms: 0 };
 const SHARES_ALLOWED: &str = "a percentage from 0% to 50%, such as 1% or 0.5%";
 const BANDWIDTHS_ALLOWED: &str = "a bandwidth from 64kbit/s to 10Gbit/s, such as 500kbit/s, 10Mbit/s or 1Gbit/s";
 
-/// Packets from the first to the second of each pair are held, lost, duplicated, overtaken.
+/// Delays, drops, duplicates and reorders the packets on some directed links.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Links {
-    /// The scope that the pairs were drawn for.
+    /// The scope from which the pairs were chosen.
     pub scope: LinkScope,
     /// Directed (source, destination) pairs.
     #[serde(with = "pairs")]
     pub impaired: Vec<Pair>,
-    /// What happens to their packets.
+    /// The conditions on those links.
     pub conditions: LinkConditions,
 }
 
-/// What is drawn for bad links, and what is fixed.
+/// The link conditions in a campaign, where latency and jitter are ranges to sample from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LinkRanges {
-    /// Of the latency.
+    /// The range of the latency.
     pub latency: Span,
-    /// Of the jitter.
+    /// The range of the jitter.
     pub jitter: Span,
-    /// Everything else; latency and jitter in it mean nothing.
+    /// The fixed conditions. Their latency and jitter are ignored.
     pub conditions: LinkConditions,
 }
 
@@ -97,7 +99,7 @@ impl Kind for Links {
     }
 
     fn code((scope, _): &Self::Variant) -> u64 {
-        let position = LinkScope::ALL.iter().position(|known| known == scope);
+        let position = LinkScope::ALL.iter().position(|candidate| candidate == scope);
         7_000_000 + u64::try_from(position.expect("ALL has every scope")).expect("few scopes")
     }
 
@@ -132,8 +134,8 @@ impl Kind for Links {
         context.primitives.restore_links(evidence, &context.others.blocked).await
     }
 
-    fn bit_words(&self, made: &Evidence, healed: Option<&Evidence>) -> String {
-        text(healed.unwrap_or(made), self.impaired.len())
+    fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
+        text(healed.unwrap_or(injected), self.impaired.len())
     }
 
     fn healed_words(&self, healed: &Evidence) -> String {
@@ -144,7 +146,7 @@ impl Kind for Links {
 fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
     let span = |key: &'static str, reader: &mut Reader| match fields.get(key) {
         Some(node) => reader.span(node, key, 0..=LINK_DELAY_MAX_MS),
-        None => Some(NOTHING),
+        None => Some(NO_DELAY),
     };
     let (latency, jitter) = (span("latency", reader), span("jitter", reader));
     let distribution = match fields.get("distribution") {
@@ -190,23 +192,23 @@ fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
             after_pause_ms: after_pause_ms?,
         },
     };
-    let held_at_least_ms = ranges.latency.min_ms + ranges.jitter.min_ms;
-    if held_at_least_ms == 0 && !ranges.conditions.is_bad() {
-        let what = "this `links` fault does not affect any packet";
+    let min_delay_ms = ranges.latency.min_ms + ranges.jitter.min_ms;
+    if min_delay_ms == 0 && !ranges.conditions.is_bad() {
+        let message = "this `links` fault does not affect any packet";
         reader.note(
-            Mistake::new(fields.place, what)
+            Mistake::new(fields.place, message)
                 .mend("add `latency`, `jitter`, `loss`, `duplicate`, `bandwidth` or `stalls`"),
         );
         return None;
     }
-    if held_at_least_ms == 0 && ranges.conditions.reorder_per_million > 0 {
-        let what = "`reorder` lets packets overtake delayed packets, but no packet is delayed";
-        reader.note(Mistake::new(fields.place, what).mend("add `latency` or `jitter`"));
+    if min_delay_ms == 0 && ranges.conditions.reorder_per_million > 0 {
+        let message = "`reorder` lets packets overtake delayed packets, but no packet is delayed";
+        reader.note(Mistake::new(fields.place, message).mend("add `latency` or `jitter`"));
         return None;
     }
     if ranges.conditions.queue_ms > 0 && ranges.conditions.bandwidth_bytes_per_s == 0 {
-        let what = "`queue` has no effect without a bandwidth limit";
-        reader.note(Mistake::new(fields.place, what).mend("add `bandwidth`, or remove `queue`"));
+        let message = "`queue` has no effect without a bandwidth limit";
+        reader.note(Mistake::new(fields.place, message).mend("add `bandwidth`, or remove `queue`"));
         return None;
     }
     Some(ranges)
@@ -220,8 +222,9 @@ fn read_scopes(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> 
     read_variants(items, reader, |item, reader| {
         let scope: LinkScope = reader.word(item, "between", &allowed, |word| word.parse().ok())?;
         if nodes.is_some_and(|nodes| nodes < scope.nodes_min()) {
-            let what = format!("`between: {scope}` selects no links in a cluster of one node");
-            reader.note(Mistake::new(item.place, what).mend("raise `cluster.nodes` to 2, or use `between: clients`"));
+            let message = format!("`between: {scope}` selects no links in a cluster of one node");
+            reader
+                .note(Mistake::new(item.place, message).mend("raise `cluster.nodes` to 2, or use `between: clients`"));
             return None;
         }
         Some(scope)
@@ -246,19 +249,19 @@ fn read_number<T>(
     parsed
 }
 
-/// `1%` or `0.25%`, per million.
+/// Parses a percentage such as `1%` or `0.25%` into parts per million.
 fn parse_share(text: &str) -> Option<u32> {
     let number = text.strip_suffix('%')?;
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
+    let (integer, fraction) = number.split_once('.').unwrap_or((number, "0"));
     let digits = |text: &str| !text.is_empty() && text.len() <= 4 && text.bytes().all(|byte| byte.is_ascii_digit());
-    if !digits(whole) || !digits(fraction) {
+    if !digits(integer) || !digits(fraction) {
         return None;
     }
-    let share = whole.parse::<u32>().ok()? * 10_000 + format!("{fraction:0<4}").parse::<u32>().ok()?;
+    let share = integer.parse::<u32>().ok()? * 10_000 + format!("{fraction:0<4}").parse::<u32>().ok()?;
     (share <= LINK_SHARE_MAX_PER_MILLION).then_some(share)
 }
 
-/// `10Mbit/s`, in bytes per second.
+/// Parses a bandwidth such as `10Mbit/s` into bytes per second.
 fn parse_bandwidth(text: &str) -> Option<u64> {
     let unit_at = text.find(|c: char| !c.is_ascii_digit())?;
     let (number, unit) = text.split_at(unit_at);

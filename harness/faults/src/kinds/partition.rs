@@ -1,6 +1,7 @@
-//! Packets between nodes, or between clients and nodes, are dropped.
+//! The `partition` fault drops packets between nodes, or between clients and nodes.
 //!
-//! It bit when packets were dropped on its pairs; it is healed when only the pairs of other partitions are blocked.
+//! The fault took effect if packets were dropped on its pairs. It is healed once only the pairs of
+//! other partitions remain blocked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,26 +16,26 @@ use super::super::{ActiveFaults, Done, Evidence, Pair, PartitionShape, Requireme
 use crate::reading::{Fields, KeyDoc, KeySpec, Mistake, Reader, Shape, join};
 use crate::{key, key_docs};
 
-/// Directed pairs of one partition, at most: a plan names each of them.
+/// The maximum number of directed pairs in a partition, because a plan lists each one.
 const PAIRS_MAX: u64 = 500_000;
-/// Pairs that are named in a sentence before it says how many more there are.
+/// The maximum number of pairs listed in a message.
 const NAMED_MAX: usize = 12;
 
-/// Packets from the first to the second of each pair are dropped.
+/// Drops all packets on some directed links.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Partition {
-    /// The shape that the pairs were drawn for.
+    /// The shape from which the pairs were generated.
     pub shape: PartitionShape,
     /// Directed (source, destination) pairs.
     #[serde(with = "pairs")]
     pub blocked: Vec<Pair>,
 }
 
-/// Before it was made.
+/// The state recorded at the injection.
 #[derive(Debug)]
 pub struct Before {
-    /// What earlier partitions of the same pairs dropped is not this one's.
+    /// The packets that earlier partitions dropped on these pairs, which do not count for this one.
     dropped: BTreeMap<Pair, u64>,
     is_blocked: bool,
 }
@@ -72,14 +73,14 @@ impl Kind for Partition {
         let items = reader.one_or_more(node, "shapes", &allowed)?;
         read_variants(items, reader, |item, reader| {
             let shape: PartitionShape = reader.word(item, "shapes", &allowed, |word| word.parse().ok())?;
-            match nodes.map_or(Ok(()), |nodes| fits(shape, nodes)) {
+            match nodes.map_or(Ok(()), |nodes| validate_shape(shape, nodes)) {
                 Ok(()) => Some(shape),
-                Err((what, mend, possible)) => {
-                    let mut mistake = Mistake::new(item.place, what).mend(mend);
+                Err((message, mend, possible)) => {
+                    let mut error = Mistake::new(item.place, message).mend(mend);
                     if !possible.is_empty() {
-                        mistake = mistake.allowed(join(possible.iter().map(String::as_str)));
+                        error = error.allowed(join(possible.iter().map(String::as_str)));
                     }
-                    reader.note(mistake);
+                    reader.note(error);
                     None
                 }
             }
@@ -87,7 +88,7 @@ impl Kind for Partition {
     }
 
     fn code(shape: &PartitionShape) -> u64 {
-        let position = PartitionShape::ALL.iter().position(|known| known == shape);
+        let position = PartitionShape::ALL.iter().position(|candidate| candidate == shape);
         1_000_000 + u64::try_from(position.expect("ALL has every shape")).expect("few shapes")
     }
 
@@ -130,26 +131,28 @@ impl Kind for Partition {
         let total: u64 = self.blocked.iter().map(lost).sum();
         let silent: Vec<&Pair> = self.blocked.iter().filter(|pair| lost(pair) == 0).collect();
         let sources: BTreeSet<_> = self.blocked.iter().map(|pair| pair.0).collect();
-        let heard: BTreeSet<_> = self.blocked.iter().filter(|pair| lost(pair) > 0).map(|pair| pair.0).collect();
+        let sources_with_drops: BTreeSet<_> =
+            self.blocked.iter().filter(|pair| lost(pair) > 0).map(|pair| pair.0).collect();
         evidence.number("packets_dropped", total);
         evidence.number("pairs_without_drops", silent.len() as u64);
-        evidence.number("sources_without_drops", sources.difference(&heard).count() as u64);
-        let on = self.blocked.len() - silent.len();
-        evidence.say(format!("{total} packets dropped, on {on} of {} blocked pairs.", self.blocked.len()));
+        evidence.number("sources_without_drops", sources.difference(&sources_with_drops).count() as u64);
+        let pairs_with_drops = self.blocked.len() - silent.len();
+        evidence
+            .say(format!("{total} packets dropped, on {pairs_with_drops} of {} blocked pairs.", self.blocked.len()));
         if !silent.is_empty() {
-            evidence.say(format!("No packet was lost from {}.", named(&silent)));
+            evidence.say(format!("No packet was lost from {}.", format_pairs(&silent)));
         }
         evidence.say(match context.others.blocked.len() {
             0 => "No pair should remain blocked.".to_owned(),
-            left => format!("Only the {left} pairs of other partitions should remain blocked."),
+            remaining => format!("Only the {remaining} pairs of other partitions should remain blocked."),
         });
         evidence.bit = Some(before.is_blocked && total > 0);
         evidence.healed = Some(is_healed);
         Ok(())
     }
 
-    fn bit_words(&self, made: &Evidence, healed: Option<&Evidence>) -> String {
-        let Some(healed) = healed else { return format!("{} pairs blocked", made.shown("blocked_pairs")) };
+    fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
+        let Some(healed) = healed else { return format!("{} pairs blocked", injected.shown("blocked_pairs")) };
         let (dropped, pairs) = (healed.shown("packets_dropped"), self.blocked.len() as u64);
         match healed.get("pairs_without_drops") {
             Some(0) | None => format!("{dropped} packets dropped on {pairs} pairs"),
@@ -162,28 +165,29 @@ impl Kind for Partition {
     }
 }
 
-/// Whether there is such a partition of so many nodes; otherwise what is wrong, the mend, and which there are.
-fn fits(shape: PartitionShape, nodes: u16) -> Result<(), (String, String, Vec<String>)> {
+/// Checks that the shape is possible with `nodes` nodes. The error holds a message, a fix and the
+/// possible shapes.
+fn validate_shape(shape: PartitionShape, nodes: u16) -> Result<(), (String, String, Vec<String>)> {
     let possible = |is_possible: &dyn Fn(&PartitionShape) -> bool| -> Vec<String> {
         PartitionShape::ALL.iter().filter(|shape| is_possible(shape)).map(ToString::to_string).collect()
     };
     if nodes < shape.nodes_min() {
-        let what =
+        let message =
             format!("the partition shape `{shape}` needs {} nodes, but the cluster has {nodes}", shape.nodes_min());
-        let mend = format!("raise `cluster.nodes` to {}, or remove the shape", shape.nodes_min());
-        return Err((what, mend, possible(&|shape| nodes >= shape.nodes_min())));
+        let help = format!("raise `cluster.nodes` to {}, or remove the shape", shape.nodes_min());
+        return Err((message, help, possible(&|shape| nodes >= shape.nodes_min())));
     }
     if shape.pairs_max(nodes) > PAIRS_MAX {
         let pairs = shape.pairs_max(nodes);
-        let what =
+        let message =
             format!("the shape `{shape}` blocks {pairs} pairs among {nodes} nodes, but the limit is {PAIRS_MAX}");
-        let mend = "remove the shape, or make the cluster smaller".to_owned();
-        return Err((what, mend, possible(&|shape| shape.pairs_max(nodes) <= PAIRS_MAX)));
+        let help = "remove the shape, or make the cluster smaller".to_owned();
+        return Err((message, help, possible(&|shape| shape.pairs_max(nodes) <= PAIRS_MAX)));
     }
     Ok(())
 }
 
-fn named(pairs: &[&Pair]) -> String {
+fn format_pairs(pairs: &[&Pair]) -> String {
     let names: Vec<String> = pairs.iter().take(NAMED_MAX).map(|(from, to)| format!("{from} to {to}")).collect();
     match pairs.len().saturating_sub(NAMED_MAX) {
         0 => names.join(", "),

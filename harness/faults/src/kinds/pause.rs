@@ -1,7 +1,7 @@
-//! Nodes are frozen (SIGSTOP), and go on.
+//! The `pause` fault freezes nodes with SIGSTOP and later resumes them.
 //!
-//! It bit when processes ran, and did nothing until the end; it is healed when they go on. A node that two faults have paused goes on
-//! when the last of them is healed.
+//! The fault took effect if the processes were running and then made no progress until the heal. It
+//! is healed once they resume. A node that two faults pause resumes when the last one is healed.
 
 use std::collections::BTreeMap;
 
@@ -15,11 +15,11 @@ use super::super::{ActiveFaults, Done, Evidence, PausedProcess, Requirements, Si
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
-/// SIGSTOP; healing lets them go on.
+/// Freezes nodes with SIGSTOP. Healing resumes them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Pause {
-    /// Whom.
+    /// The nodes to pause.
     #[serde(with = "node_names")]
     pub nodes: Vec<NodeId>,
 }
@@ -30,7 +30,7 @@ impl Kind for Pause {
     const KEYS: &'static [KeyDoc] = key_docs!(NODES_PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = NODES_PARAMETERS;
     type Variant = Size;
-    /// Each process when it stood still; `None`: there was none.
+    /// The state of each process when it was paused, or `None` if the node was not running.
     type State = BTreeMap<NodeId, Option<PausedProcess>>;
 
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<Size>> {
@@ -56,25 +56,25 @@ impl Kind for Pause {
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<Self::State> {
         let mut paused = BTreeMap::new();
         for &node in &self.nodes {
-            let standstill = context.primitives.pause(evidence, node).await?;
-            if standstill.is_none() {
+            let process = context.primitives.pause(evidence, node).await?;
+            if process.is_none() {
                 evidence.bit = Some(false);
                 evidence.say(format!("{node} was not running, so it could not be paused."));
             }
-            paused.insert(node, standstill);
+            paused.insert(node, process);
         }
         Ok(paused)
     }
 
     async fn heal(&self, paused: Self::State, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let (mut bit, mut healed) = (!paused.is_empty(), true);
-        for (node, standstill) in paused {
-            let Some(standstill) = standstill else {
+        for (node, process) in paused {
+            let Some(process) = process else {
                 bit = false;
                 evidence.say(format!("{node} was never paused."));
                 continue;
             };
-            let Some(stood_still) = context.primitives.stood_still(evidence, node, standstill).await? else {
+            let Some(stood_still) = context.primitives.stood_still(evidence, node, process).await? else {
                 evidence.say(format!("{node}: another fault killed it while it was paused."));
                 continue;
             };
@@ -83,9 +83,9 @@ impl Kind for Pause {
                 evidence.say(format!("{node} stays paused because another fault is active on it."));
                 continue;
             }
-            let goes_on = context.primitives.resume(evidence, node).await?;
-            healed &= goes_on;
-            evidence.say(if goes_on {
+            let resumed = context.primitives.resume(evidence, node).await?;
+            healed &= resumed;
+            evidence.say(if resumed {
                 format!("{node} has been resumed.")
             } else {
                 format!("{node} could not be resumed.")
@@ -96,10 +96,14 @@ impl Kind for Pause {
         Ok(())
     }
 
-    fn bit_words(&self, made: &Evidence, healed: Option<&Evidence>) -> String {
+    fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         match healed.and_then(|healed| healed.sum("_cpu_while_paused_ns")) {
             Some(used) => {
-                format!("paused in {}, {} us of CPU time used while paused", milliseconds(made.took_us), used / 1000)
+                format!(
+                    "paused in {}, {} us of CPU time used while paused",
+                    milliseconds(injected.took_us),
+                    used / 1000
+                )
             }
             None => "paused, no events handled".to_owned(),
         }

@@ -1,6 +1,8 @@
-//! The ring changes: a member is killed, its disk is lost, and a spare node takes its place.
+//! The `replace` fault changes the ring: a member is killed and loses its disk, and a spare node
+//! takes its place.
 //!
-//! It bit when it was made and nodes know of it before its proof is given up; it is over when every node knows it as done. Nothing undoes it.
+//! The fault took effect if these steps succeeded and the change became known before verification
+//! timed out. It is complete when every node reports it as finished, and is never undone.
 
 use hearsay_core::NodeId;
 use rand::Rng;
@@ -17,10 +19,10 @@ use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Replace {
-    /// The dead.
+    /// The member that is killed.
     #[serde(with = "node_name")]
     pub node: NodeId,
-    /// A spare.
+    /// The spare node that replaces the member.
     #[serde(with = "node_name")]
     pub by: NodeId,
 }
@@ -32,7 +34,7 @@ impl Kind for Replace {
     const KEYS: &'static [KeyDoc] = key_docs!(RING_PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = RING_PARAMETERS;
     type Variant = ();
-    /// Whether it was made.
+    /// Whether the change was started.
     type State = bool;
 
     fn read(_fields: &Fields<'_>, _nodes: Option<u16>, _reader: &mut Reader) -> Option<Vec<()>> {
@@ -43,7 +45,7 @@ impl Kind for Replace {
         15_000_000
     }
 
-    /// Who that is depends on what came before: the plan names them.
+    /// Returns a placeholder. The planner chooses the nodes, which depend on earlier faults.
     fn draw(_variant: &(), _nodes: u16, _random: &mut impl Rng) -> Replace {
         Replace { node: NodeId(0), by: NodeId(0) }
     }

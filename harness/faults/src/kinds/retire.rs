@@ -1,6 +1,8 @@
-//! The ring changes: a member is told to leave for good, hands over what it has, and its process ends.
+//! The `retire` fault changes the ring: a member hands off its data, leaves permanently and exits.
 //!
-//! It bit when it was made and nodes know of it before its proof is given up; it is over when every node knows it as done. Nothing undoes it.
+//! The fault took effect if the member accepted the request and the change became known before
+//! verification timed out. It is complete when every node reports it as finished, and is never
+//! undone.
 
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use rand::Rng;
@@ -13,14 +15,14 @@ use super::join::{RING_PARAMETERS, settle};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
-/// How often a node is told to leave until it answers.
-const TRIES: usize = 3;
+/// The maximum number of attempts to send the request to leave.
+const ATTEMPTS_MAX: usize = 3;
 
-/// A member is told to leave for good, hands over what it has, and its process ends.
+/// Asks a member to hand off its data and leave permanently.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Retire {
-    /// A member.
+    /// The member that leaves.
     #[serde(with = "node_name")]
     pub node: NodeId,
 }
@@ -31,7 +33,7 @@ impl Kind for Retire {
     const KEYS: &'static [KeyDoc] = key_docs!(RING_PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = RING_PARAMETERS;
     type Variant = ();
-    /// Whether it was made.
+    /// Whether the change was started.
     type State = bool;
 
     fn read(_fields: &Fields<'_>, _nodes: Option<u16>, _reader: &mut Reader) -> Option<Vec<()>> {
@@ -42,7 +44,7 @@ impl Kind for Retire {
         14_000_000
     }
 
-    /// Who that is depends on what came before: the plan names them.
+    /// Returns a placeholder. The planner chooses the node, which depends on earlier faults.
     fn draw(_variant: &(), _nodes: u16, _random: &mut impl Rng) -> Retire {
         Retire { node: NodeId(0) }
     }
@@ -58,15 +60,15 @@ impl Kind for Retire {
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
         let node = self.node;
         context.primitives.may_end(node, true)?;
-        let mut told = context.primitives.ask(node, ClientRequest::Leave).await;
-        for _ in 1..TRIES {
-            if told.is_ok() {
+        let mut response = context.primitives.ask(node, ClientRequest::Leave).await;
+        for _ in 1..ATTEMPTS_MAX {
+            if response.is_ok() {
                 break;
             }
-            told = context.primitives.ask(node, ClientRequest::Leave).await;
+            response = context.primitives.ask(node, ClientRequest::Leave).await;
         }
-        let bit = matches!(told, Ok(ClientResponse::Ring(_)));
-        evidence.say(match told {
+        let bit = matches!(response, Ok(ClientResponse::Ring(_)));
+        evidence.say(match response {
             Ok(ClientResponse::Ring(_)) => format!("{node} was asked to leave permanently."),
             Ok(ClientResponse::Failed(error)) => format!("{node} did not start to leave: {}.", error.message),
             Ok(_) => format!("{node} answered with the wrong type of response."),

@@ -1,7 +1,9 @@
-//! One node is killed and its disk emptied; it is started again and has to catch up from the others.
+//! The `wipe` fault kills one node and empties its disk. The restarted node must catch up from the
+//! others.
 //!
-//! It bit when the process died of it, the disk held something and then nothing until the start; it is healed when a new process runs.
-//! One at a time: no other node may still be catching up.
+//! The fault took effect if the process died from the signal, and its disk held data and then
+//! stayed empty until the restart. It is healed once a new process is running. No other node may
+//! still be catching up.
 
 use hearsay_core::NodeId;
 use rand::Rng;
@@ -15,11 +17,11 @@ use super::super::{Disk, Done, Evidence, KillTime, Size};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
-/// SIGKILL and removal of the disk's content; healing starts it again, empty.
+/// Kills a node and empties its disk. Healing restarts it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Wipe {
-    /// Whom.
+    /// The node to wipe.
     #[serde(with = "node_name")]
     pub node: NodeId,
 }
@@ -33,7 +35,7 @@ impl Kind for Wipe {
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const TAKES_DOWN: bool = true;
     type Variant = ();
-    /// Whether it bit.
+    /// Whether the fault took effect.
     type State = bool;
 
     fn read(_fields: &Fields<'_>, _nodes: Option<u16>, _reader: &mut Reader) -> Option<Vec<()>> {
@@ -68,8 +70,8 @@ impl Kind for Wipe {
         context.start_empty(evidence, &[self.node], Disk::Empty).await
     }
 
-    fn bit_words(&self, made: &Evidence, _healed: Option<&Evidence>) -> String {
-        format!("killed, {} bytes removed", made.shown("bytes_removed"))
+    fn bit_words(&self, injected: &Evidence, _healed: Option<&Evidence>) -> String {
+        format!("killed, {} bytes removed", injected.shown("bytes_removed"))
     }
 
     fn healed_words(&self, _healed: &Evidence) -> String {

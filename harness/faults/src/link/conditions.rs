@@ -1,10 +1,13 @@
-//! What a bad link does to packets: the numbers of a plan, and the draw of one packet's fate. Pure; both worlds use it.
+//! The conditions of a degraded link, and the random outcome for each packet. This module does no
+//! I/O and serves real and simulated runs.
 //!
-//! The words are those of `tc-netem`: latency and jitter, loss, duplication, reordering (a share of the packets does not
-//! wait, and so overtakes those that do), bandwidth. Draws are made with whole numbers alone, so that they are the same
-//! on every machine, and every packet takes the same count of them, whatever its fate.
+//! The terms follow `tc-netem`: latency, jitter, loss, duplication, bandwidth and reordering (some
+//! packets skip the delay and overtake the others). Sampling uses only integers, so results are
+//! equal on every machine. Every packet consumes the same amount of randomness, whatever its
+//! outcome.
 //!
-//! Left out: corruption (QUIC turns it into loss), correlation between the fates of neighbouring packets.
+//! Corruption is not modeled, because QUIC turns it into loss. Neither is correlation between
+//! consecutive packets.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -20,42 +23,45 @@ use crate::Endpoint;
 
 const MILLISECOND_NS: u64 = 1_000_000;
 const MILLION: u64 = 1_000_000;
-/// Of a `pareto` jitter: half of all packets get at most this share of the jitter, one in about twenty gets all of it.
+/// The maximum `pareto` jitter divided by its median. About 5% of packets get the maximum.
 const PARETO_MEDIAN_SHARE: u64 = 20;
 
-/// Longest latency, and longest jitter. Above, connections break: that is a partition's work.
+/// The maximum latency and the maximum jitter. Longer delays break connections, which is the job of
+/// a partition.
 pub const LINK_DELAY_MAX_MS: u64 = 1_000;
-/// Longest time that a link stands still at once, milliseconds.
+/// The maximum duration of a stall, in milliseconds.
 pub const LINK_STALL_MAX_MS: u64 = 10_000;
-/// How long a packet may wait for the line of a bad link, at most.
+/// The maximum time that a packet may wait for bandwidth.
 pub const LINK_QUEUE_MS: u64 = 2_000;
-/// Largest share of packets that are lost, duplicated or reordered. Above, connections break: that is a partition's work.
+/// The maximum rate of loss, duplication or reordering. Higher rates break connections, which is
+/// the job of a partition.
 pub const LINK_SHARE_MAX_PER_MILLION: u32 = 500_000;
-/// Bandwidths, bytes per second: 64 kbit/s to 10 Gbit/s.
+/// The allowed bandwidths in bytes per second, from 64 kbit/s to 10 Gbit/s.
 pub const LINK_BANDWIDTH_BYTES_PER_S: RangeInclusive<u64> = 8_000..=1_250_000_000;
 
-/// Which links of a cluster are bad.
+/// The set of links to degrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LinkScope {
-    /// Every link between two nodes, both ways.
+    /// Every link between two nodes, in both directions.
     Nodes,
-    /// The links between clients and nodes, both ways.
+    /// The links between clients and nodes, in both directions.
     Clients,
-    /// Every link there is.
+    /// All links.
     All,
-    /// The links between one node and the others, both ways.
+    /// The links between one node and the others, in both directions.
     OneNode,
-    /// A random half of the directed links between nodes: a way may be bad, and the way back good.
+    /// A random half of the directed links between nodes, so a link may be degraded in one
+    /// direction only.
     RandomPairs,
 }
 
 impl LinkScope {
-    /// All of them.
+    /// All scopes.
     pub const ALL: [LinkScope; 5] =
         [LinkScope::Nodes, LinkScope::Clients, LinkScope::All, LinkScope::OneNode, LinkScope::RandomPairs];
 
-    /// Fewest nodes that have such links.
+    /// Returns the smallest cluster size that has links in this scope.
     pub fn nodes_min(self) -> u16 {
         match self {
             LinkScope::Clients | LinkScope::All => 1,
@@ -63,7 +69,7 @@ impl LinkScope {
         }
     }
 
-    /// Draws the directed pairs of n1 to n(`nodes`), in order.
+    /// Chooses the directed pairs among n1 to n(`nodes`), in sorted order.
     pub(crate) fn draw_pairs(self, nodes: u16, random: &mut impl Rng) -> Vec<(Endpoint, Endpoint)> {
         let node = |number| Endpoint::Node(NodeId(number));
         let between_nodes = || {
@@ -111,16 +117,16 @@ impl FromStr for LinkScope {
     }
 }
 
-/// How the jitter of packets is distributed between nothing and all of it.
+/// The distribution of the jitter between zero and its maximum.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Distribution {
-    /// Evenly.
+    /// Every value is equally likely.
     #[default]
     Uniform,
-    /// Around half of it (the mean of four even draws).
+    /// Centered on half of the maximum, as the mean of four uniform samples.
     Normal,
-    /// A long tail: half of the packets get a twentieth of it at most, one in about twenty gets all of it.
+    /// Long-tailed: half of the packets get at most 5% of the maximum, and about 5% get all of it.
     Pareto,
 }
 
@@ -136,33 +142,35 @@ impl FromStr for Distribution {
     }
 }
 
-/// What a bad link does to each of its packets.
+/// The conditions that a degraded link applies to each packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LinkConditions {
-    /// Every packet is held so long.
+    /// The fixed delay of every packet.
     pub latency_ms: u64,
-    /// And up to so much longer.
+    /// The maximum random delay that is added to the latency.
     pub jitter_ms: u64,
-    /// How the jitter is distributed.
+    /// The distribution of the jitter.
     pub distribution: Distribution,
-    /// So many of a million packets are lost.
+    /// The number of packets per million that are dropped.
     pub loss_per_million: u32,
-    /// So many of a million packets come twice.
+    /// The number of packets per million that are delivered twice.
     pub duplicate_per_million: u32,
-    /// So many of a million packets are not held at all, and overtake those that are.
+    /// The number of packets per million that skip the delay and overtake others.
     pub reorder_per_million: u32,
-    /// Bytes per second; 0: no limit.
+    /// The bandwidth in bytes per second, or 0 for no limit.
     pub bandwidth_bytes_per_s: u64,
-    /// A packet that would wait longer than this for the line is lost; 0: [`LINK_QUEUE_MS`].
+    /// A packet that would wait longer than this for bandwidth is dropped. 0 means
+    /// [`LINK_QUEUE_MS`].
     #[serde(default, skip_serializing_if = "is_zero")]
     pub queue_ms: u64,
-    /// Now and then the link stands still, for up to so long, and then lets go of everything at once; in between it is well, for up to as
-    /// long. Of TCP's streams nothing is lost then, as it is in a partition. 0: never.
+    /// The maximum duration of a stall and of the gap between stalls, or 0 for no stalls. After a
+    /// stall, the link delivers all waiting packets at once. Unlike a partition, it loses nothing
+    /// from TCP streams.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub stall_ms: u64,
-    /// What is sent to a paused node waits, and arrives at once up to so long after it goes on: each link has a time of its own. 0: it
-    /// waits in the node's sockets, and is there when the node goes on.
+    /// The maximum time after a node resumes until the packets sent during its pause arrive. Each
+    /// link samples its own delay. With 0, the packets wait in the node's sockets instead.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub after_pause_ms: u64,
 }
@@ -171,57 +179,57 @@ fn is_zero(number: &u64) -> bool {
     *number == 0
 }
 
-/// What happens to one packet.
+/// The random outcome for one packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fate {
-    /// It never arrives.
+    /// Whether the packet is dropped.
     pub lost: bool,
-    /// It arrives twice.
+    /// Whether the packet is delivered twice.
     pub duplicated: bool,
-    /// It is held so long, besides the time that the bandwidth takes, nanoseconds.
+    /// The delay in nanoseconds, excluding transmission time.
     pub delay_ns: u64,
 }
 
 impl LinkConditions {
-    /// How long a packet may wait for the line, nanoseconds.
+    /// Returns the maximum time that a packet may wait for bandwidth, in nanoseconds.
     pub fn queue_ns(&self) -> u64 {
         let queue_ms = if self.queue_ms == 0 { LINK_QUEUE_MS } else { self.queue_ms };
         queue_ms * MILLISECOND_NS
     }
 
-    /// Whether packets are held at all.
+    /// Returns whether the link delays packets.
     pub fn delays(&self) -> bool {
         self.latency_ms > 0 || self.jitter_ms > 0 || self.bandwidth_bytes_per_s > 0 || self.stall_ms > 0
     }
 
-    /// Whether they do anything.
+    /// Returns whether the conditions affect any packet.
     pub fn is_bad(&self) -> bool {
         self.delays() || self.loss_per_million > 0 || self.duplicate_per_million > 0
     }
 
-    /// What keeps them from being carried out, a sentence each that follows the id of the fault.
+    /// Returns the validation errors, each phrased to follow the fault's id.
     pub(crate) fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         if !self.is_bad() {
             problems.push("does not affect any packet".to_owned());
         }
-        for (what, value_ms) in [("latency_ms", self.latency_ms), ("jitter_ms", self.jitter_ms)] {
+        for (field, value_ms) in [("latency_ms", self.latency_ms), ("jitter_ms", self.jitter_ms)] {
             if value_ms > LINK_DELAY_MAX_MS {
-                problems.push(format!("has {what} {value_ms}, but the maximum is {LINK_DELAY_MAX_MS}"));
+                problems.push(format!("has {field} {value_ms}, but the maximum is {LINK_DELAY_MAX_MS}"));
             }
         }
-        for (what, share) in [
+        for (field, share) in [
             ("loss_per_million", self.loss_per_million),
             ("duplicate_per_million", self.duplicate_per_million),
             ("reorder_per_million", self.reorder_per_million),
         ] {
             if share > LINK_SHARE_MAX_PER_MILLION {
-                problems.push(format!("has {what} {share}, but the maximum is {LINK_SHARE_MAX_PER_MILLION}"));
+                problems.push(format!("has {field} {share}, but the maximum is {LINK_SHARE_MAX_PER_MILLION}"));
             }
         }
-        for (what, value_ms) in [("stall_ms", self.stall_ms), ("after_pause_ms", self.after_pause_ms)] {
+        for (field, value_ms) in [("stall_ms", self.stall_ms), ("after_pause_ms", self.after_pause_ms)] {
             if value_ms > LINK_STALL_MAX_MS {
-                problems.push(format!("has {what} {value_ms}, but the maximum is {LINK_STALL_MAX_MS}"));
+                problems.push(format!("has {field} {value_ms}, but the maximum is {LINK_STALL_MAX_MS}"));
             }
         }
         if self.queue_ms > LINK_QUEUE_MS {
@@ -229,45 +237,46 @@ impl LinkConditions {
         }
         let bandwidth = self.bandwidth_bytes_per_s;
         if bandwidth > 0 && !LINK_BANDWIDTH_BYTES_PER_S.contains(&bandwidth) {
-            let (least, most) = (LINK_BANDWIDTH_BYTES_PER_S.start(), LINK_BANDWIDTH_BYTES_PER_S.end());
-            problems.push(format!("has bandwidth_bytes_per_s {bandwidth}, but it must be from {least} to {most}"));
+            let (min, max) = (LINK_BANDWIDTH_BYTES_PER_S.start(), LINK_BANDWIDTH_BYTES_PER_S.end());
+            problems.push(format!("has bandwidth_bytes_per_s {bandwidth}, but it must be from {min} to {max}"));
         }
         problems
     }
 
-    /// Draws what happens to the next packet.
+    /// Samples the outcome for the next packet.
     pub fn draw(&self, random: &mut impl Rng) -> Fate {
         let [first, second, third] = [random.next_u64(), random.next_u64(), random.next_u64()];
         let happens = |bits: u64, per_million: u32| ((bits & 0xffff_ffff) * MILLION) >> 32 < u64::from(per_million);
-        let ahead = happens(second, self.reorder_per_million);
+        let overtakes = happens(second, self.reorder_per_million);
         Fate {
             lost: happens(first, self.loss_per_million),
             duplicated: happens(first >> 32, self.duplicate_per_million),
-            delay_ns: if ahead { 0 } else { self.latency_ms * MILLISECOND_NS + self.jitter_ns(third) },
+            delay_ns: if overtakes { 0 } else { self.latency_ms * MILLISECOND_NS + self.jitter_ns(third) },
         }
     }
 
     fn jitter_ns(&self, bits: u64) -> u64 {
-        let whole_ns = self.jitter_ms * MILLISECOND_NS;
-        let share = |bits: u64, of_bits: u32| {
-            let scaled = (u128::from(bits) * u128::from(whole_ns)) >> of_bits;
+        let max_jitter_ns = self.jitter_ms * MILLISECOND_NS;
+        let share = |bits: u64, width: u32| {
+            let scaled = (u128::from(bits) * u128::from(max_jitter_ns)) >> width;
             u64::try_from(scaled).expect("a share of it is not more than it")
         };
         match self.distribution {
             Distribution::Uniform => share(bits >> 32, 32),
             Distribution::Normal => (0..4).map(|part| share((bits >> (16 * part)) & 0xffff, 16)).sum::<u64>() / 4,
             Distribution::Pareto => {
-                // Lomax with the exponent 1: the median is the scale.
+                // This is a Lomax distribution with shape 1, whose median equals its scale.
                 let inverse = (1_u64 << 32) / ((bits >> 32) + 1);
-                let longer = (whole_ns / PARETO_MEDIAN_SHARE).saturating_mul(inverse - 1);
-                // `inverse` is a whole number: what is between two of them is drawn evenly.
-                let between = ((bits & 0xffff_ffff) * (whole_ns / PARETO_MEDIAN_SHARE)) >> 32;
-                longer.saturating_add(between).min(whole_ns)
+                let longer = (max_jitter_ns / PARETO_MEDIAN_SHARE).saturating_mul(inverse - 1);
+                // `inverse` is an integer, so add a uniform sample to fill the gaps between its
+                // values.
+                let between = ((bits & 0xffff_ffff) * (max_jitter_ns / PARETO_MEDIAN_SHARE)) >> 32;
+                longer.saturating_add(between).min(max_jitter_ns)
             }
         }
     }
 
-    /// What a packet of so many bytes takes of the line, nanoseconds.
+    /// Returns the time that transmitting `bytes` bytes takes, in nanoseconds.
     pub fn transmission_ns(&self, bytes: u32) -> u64 {
         match self.bandwidth_bytes_per_s {
             0 => 0,
@@ -275,7 +284,7 @@ impl LinkConditions {
         }
     }
 
-    /// What about half of the packets are held, nanoseconds.
+    /// Returns the approximate median delay, in nanoseconds.
     pub fn usual_ns(&self) -> u64 {
         let share = match self.distribution {
             Distribution::Uniform | Distribution::Normal => 2,
@@ -284,7 +293,7 @@ impl LinkConditions {
         self.latency_ms * MILLISECOND_NS + self.jitter_ms * MILLISECOND_NS / share
     }
 
-    /// The longest that a packet is held, besides the time that the bandwidth takes, nanoseconds.
+    /// Returns the maximum delay in nanoseconds, excluding transmission time.
     pub fn longest_ns(&self) -> u64 {
         (self.latency_ms + self.jitter_ms) * MILLISECOND_NS
     }
@@ -303,7 +312,7 @@ mod tests {
         std::iter::repeat_with(|| conditions.draw(&mut random)).take(DRAWS).collect()
     }
 
-    /// The delays' given percentile, in milliseconds.
+    /// Returns the given percentiles of the delay, in milliseconds.
     fn percentiles(conditions: LinkConditions, wanted: [usize; 3]) -> [u64; 3] {
         let mut delays: Vec<u64> = fates(conditions).iter().map(|fate| fate.delay_ns).collect();
         delays.sort_unstable();
@@ -312,22 +321,22 @@ mod tests {
 
     #[test]
     fn delays_follow_their_distribution() {
-        let of = |distribution| {
+        let sample = |distribution| {
             let conditions = LinkConditions { latency_ms: 100, jitter_ms: 1_000, distribution, ..Default::default() };
-            let [least, median, most] = percentiles(conditions, [0, 50, 100]);
-            assert!(least >= 100 && most <= 1_100, "{distribution:?}: {least} to {most}");
+            let [min, median, max] = percentiles(conditions, [0, 50, 100]);
+            assert!(min >= 100 && max <= 1_100, "{distribution:?}: {min} to {max}");
             (median, percentiles(conditions, [10, 90, 95]))
         };
-        let (median, [low, high, _]) = of(Distribution::Uniform);
+        let (median, [low, high, _]) = sample(Distribution::Uniform);
         assert!((580..=620).contains(&median) && (180..=220).contains(&low) && (980..=1_020).contains(&high));
-        let (median, [low, high, _]) = of(Distribution::Normal);
+        let (median, [low, high, _]) = sample(Distribution::Normal);
         assert!((580..=620).contains(&median) && low > 350 && high < 850, "{low} {median} {high}");
-        let (median, [low, high, almost_all]) = of(Distribution::Pareto);
+        let (median, [low, high, almost_all]) = sample(Distribution::Pareto);
         assert!((130..=170).contains(&median) && low < 130 && high > 400 && almost_all > 800, "{median} {high}");
     }
 
     #[test]
-    fn shares_are_as_planned_and_do_not_shift_each_other() {
+    fn rates_match_the_plan_and_are_independent() {
         let all = LinkConditions {
             latency_ms: 10,
             loss_per_million: 10_000,
@@ -348,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn scopes_are_the_pairs_they_say() {
+    fn each_scope_selects_the_expected_pairs() {
         let draw = |scope: LinkScope, nodes| scope.draw_pairs(nodes, &mut stream(3, "test", 0));
         assert_eq!(draw(LinkScope::Nodes, 5).len(), 20);
         assert_eq!(draw(LinkScope::Clients, 5).len(), 10);
@@ -368,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_busy_as_long_as_its_bandwidth_says() {
+    fn transmission_time_follows_the_bandwidth() {
         let line = LinkConditions { bandwidth_bytes_per_s: 125_000, ..Default::default() };
         assert_eq!(line.transmission_ns(1_250), 10 * MILLISECOND_NS);
         assert_eq!(LinkConditions::default().transmission_ns(1_250), 0);

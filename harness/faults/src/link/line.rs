@@ -1,40 +1,42 @@
-//! One bad directed link: the fates of its packets, one after the other. Both worlds have the same.
+//! Models one degraded directed link, for both real and simulated runs.
 //!
-//! A packet waits while the link stands still, takes the line for the time that the bandwidth says, then it is held. The time of day comes from outside.
+//! A packet first queues for bandwidth, then waits for any stall to end, and is then delayed. The
+//! caller supplies the current time.
 
 use rand::Rng;
 
 use super::{LinkConditions, Tally};
 
-/// A bad directed link.
+/// The state of a degraded directed link.
 #[derive(Debug)]
 pub struct Line<R> {
     conditions: LinkConditions,
     random: R,
     busy_until_ns: u64,
     last_out_ns: u64,
-    /// The link stands still from then until then.
+    /// The start and end of the current or next stall.
     stall_ns: (u64, u64),
-    /// And until then, because the node at its end was paused.
+    /// Packets also wait until this time because the destination was paused.
     after_pause_ns: u64,
 }
 
-/// When a packet comes out.
+/// The delivery of a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Passage {
-    /// At this time, nanoseconds.
+    /// The delivery time, in nanoseconds.
     pub out_ns: u64,
-    /// It comes out twice.
+    /// Whether the packet is delivered twice.
     pub duplicated: bool,
 }
 
 impl<R: Rng> Line<R> {
-    /// One that no packet has come to. `random` is its own stream of draws.
+    /// Creates an idle link with its own random stream.
     pub fn new(conditions: LinkConditions, random: R) -> Line<R> {
         Line { conditions, random, busy_until_ns: 0, last_out_ns: 0, stall_ns: (0, 0), after_pause_ns: 0 }
     }
 
-    /// A packet comes to the link; `None`: it is lost. Counts it, but for the delay that it really gets.
+    /// Accepts a packet and returns its delivery, or `None` if it is dropped. Updates `tally`
+    /// except for the delay, which the caller measures.
     pub fn take(&mut self, tally: &mut Tally, now_ns: u64, bytes: u32) -> Option<Passage> {
         tally.packets += 1;
         let fate = self.conditions.draw(&mut self.random);
@@ -48,53 +50,54 @@ impl<R: Rng> Line<R> {
             return None;
         }
         self.busy_until_ns = free_ns + self.conditions.transmission_ns(bytes);
-        let out_ns = self.moving_from(self.busy_until_ns).max(self.after_pause_ns) + fate.delay_ns;
+        let out_ns = self.after_stall(self.busy_until_ns).max(self.after_pause_ns) + fate.delay_ns;
         tally.reordered += u64::from(out_ns < self.last_out_ns);
         tally.duplicated += u64::from(fate.duplicated);
         self.last_out_ns = self.last_out_ns.max(out_ns);
         Some(Passage { out_ns, duplicated: fate.duplicated })
     }
 
-    /// When the link moves that a packet is to leave by at `time`.
-    fn moving_from(&mut self, time: u64) -> u64 {
-        let most_ns = self.conditions.stall_ms * 1_000_000;
-        if most_ns == 0 {
+    /// Returns the earliest time at or after `time` at which the link is not stalled.
+    fn after_stall(&mut self, time: u64) -> u64 {
+        let max_ns = self.conditions.stall_ms * 1_000_000;
+        if max_ns == 0 {
             return time;
         }
         while self.stall_ns.1 <= time {
-            // What nobody saw of a long silence needs no draws.
-            let since = self.stall_ns.1.max(time.saturating_sub(most_ns));
-            let [well, still] = [(); 2].map(|()| ((self.random.next_u64() >> 32) * most_ns) >> 32);
-            self.stall_ns = (since + well, since + well + still.max(1));
+            // Skip the stalls of a long idle period, because no packet observed them.
+            let since = self.stall_ns.1.max(time.saturating_sub(max_ns));
+            let [gap, stall] = [(); 2].map(|()| ((self.random.next_u64() >> 32) * max_ns) >> 32);
+            self.stall_ns = (since + gap, since + gap + stall.max(1));
         }
         if time < self.stall_ns.0 { time } else { self.stall_ns.1 }
     }
 
-    /// Whether packets wait while the node at its end is paused.
+    /// Returns whether the link holds packets while its destination is paused.
     pub fn waits_for_paused(&self) -> bool {
         self.conditions.after_pause_ms > 0
     }
 
-    /// The node at its end goes on: when what waited for it arrives.
+    /// Handles the resumption of the destination. Returns the time at which the held packets
+    /// arrive.
     pub fn goes_on(&mut self, now_ns: u64) -> u64 {
         if self.waits_for_paused() {
-            let most_ns = self.conditions.after_pause_ms * 1_000_000;
-            self.after_pause_ns = now_ns + (((self.random.next_u64() >> 32) * most_ns) >> 32);
+            let max_ns = self.conditions.after_pause_ms * 1_000_000;
+            self.after_pause_ns = now_ns + (((self.random.next_u64() >> 32) * max_ns) >> 32);
         }
         self.after_pause_ns.max(now_ns)
     }
 
-    /// Where its draws come from.
+    /// Returns the link's random stream.
     pub fn random(&mut self) -> &mut R {
         &mut self.random
     }
 
-    /// What it does to packets.
+    /// Returns the link's conditions.
     pub fn conditions(&self) -> &LinkConditions {
         &self.conditions
     }
 
-    /// The line is busy until then, nanoseconds.
+    /// Returns the time until which the link is transmitting, in nanoseconds.
     pub fn busy_until_ns(&self) -> u64 {
         self.busy_until_ns
     }
@@ -109,7 +112,7 @@ mod tests {
     const MILLISECOND: u64 = 1_000_000;
 
     #[test]
-    fn a_narrow_line_takes_one_after_the_other_and_its_queue_ends() {
+    fn limited_bandwidth_serializes_packets_and_overflows_the_queue() {
         let conditions = LinkConditions { bandwidth_bytes_per_s: 10_000, ..Default::default() };
         let mut line = Line::new(conditions, stream(1, "test", 0));
         let mut tally = Tally::default();
@@ -121,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_that_stands_still_lets_go_of_everything_at_once_and_in_order() {
+    fn a_stall_releases_its_packets_together_and_in_order() {
         let conditions = LinkConditions { stall_ms: 1_000, ..Default::default() };
         let mut line = Line::new(conditions, stream(1, "test", 0));
         let mut tally = Tally::default();
@@ -135,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waited_for_a_paused_node_arrives_some_time_after_it_goes_on() {
+    fn packets_for_a_paused_node_arrive_after_it_resumes() {
         let conditions = LinkConditions { after_pause_ms: 300, ..Default::default() };
         let mut line = Line::new(conditions, stream(1, "test", 0));
         let mut tally = Tally::default();
@@ -168,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_not_held_overtakes() {
+    fn undelayed_packets_overtake_others() {
         let conditions = LinkConditions { latency_ms: 10, reorder_per_million: 300_000, ..Default::default() };
         let mut line = Line::new(conditions, stream(1, "test", 0));
         let mut tally = Tally::default();

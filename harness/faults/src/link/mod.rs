@@ -1,5 +1,7 @@
-//! What a bad link does to packets: the numbers of a plan ([`LinkConditions`]), one packet after the other ([`Line`]), and what was measured
-//! of it ([`Tally`]). Pure, for every environment.
+//! A model of degraded links that does no I/O and serves every environment.
+//!
+//! [`LinkConditions`] holds the planned parameters, [`Line`] applies them to successive packets,
+//! and [`Tally`] counts the results.
 
 mod conditions;
 mod line;

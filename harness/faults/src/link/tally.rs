@@ -1,29 +1,29 @@
-//! What bad links did to packets, counted, as evidence: the same numbers and words in both worlds.
+//! Counts the packets that degraded links affected, as evidence in real and simulated runs.
 //!
-//! Invariant: the delays are those that packets really got, not those that were drawn.
+//! Invariant: the recorded delays are measured, not the sampled ones.
 
 use hdrhistogram::Histogram;
 
 use super::LinkConditions;
 use crate::Evidence;
 
-/// Longest delay that is told apart from longer ones, microseconds.
+/// The histogram's upper bound, in microseconds. Longer delays are recorded as this value.
 const DELAY_MAX_US: u64 = 60_000_000;
 
-/// Counts of one fault, over all its pairs.
+/// The packet counts of one fault, over all of its pairs.
 #[derive(Clone, Debug)]
 pub struct Tally {
-    /// Packets that came to a bad link.
+    /// The packets that entered a degraded link.
     pub packets: u64,
-    /// Of those, held.
+    /// The packets that were delayed.
     pub held: u64,
-    /// Of those, lost by chance.
+    /// The packets that were dropped at random.
     pub lost: u64,
-    /// Of those, lost because the queue was full.
+    /// The packets that were dropped because the queue was full.
     pub overflowed: u64,
-    /// Of those, delivered twice.
+    /// The packets that were delivered twice.
     pub duplicated: u64,
-    /// Of those, delivered before one that came earlier on the same directed pair.
+    /// The packets that overtook an earlier packet on the same directed pair.
     pub reordered: u64,
     delays_us: Histogram<u64>,
 }
@@ -36,31 +36,32 @@ impl Default for Tally {
 }
 
 impl Tally {
-    /// A packet was held so long.
+    /// Records the measured delay of a packet.
     pub fn delayed(&mut self, nanoseconds: u64) {
         self.held += 1;
         self.delays_us.saturating_record(nanoseconds / 1_000);
     }
 
-    /// The delay that so many percent of the held packets did not exceed, microseconds.
+    /// Returns a percentile of the recorded delays, in microseconds.
     pub fn delay_us(&self, percent: f64) -> u64 {
         self.delays_us.value_at_percentile(percent)
     }
 
-    /// Whether it shows that the links were as bad as that. What one packet in ten thousand would show need not be seen.
+    /// Returns whether the counts confirm `conditions`. Loss or duplication may be absent if fewer
+    /// than ten such packets were expected.
     pub fn shows(&self, conditions: &LinkConditions) -> bool {
         let held = !conditions.delays() || self.held > 0 && self.delay_us(50.0) >= conditions.latency_ms * 1_000;
-        let seen = |count: u64, per_million: u32| {
+        let is_plausible = |count: u64, per_million: u32| {
             let expected = self.packets * u64::from(per_million) / 1_000_000;
             count > 0 || expected < 10
         };
-        let lost = seen(self.lost, conditions.loss_per_million);
-        let duplicated = seen(self.duplicated, conditions.duplicate_per_million);
+        let lost = is_plausible(self.lost, conditions.loss_per_million);
+        let duplicated = is_plausible(self.duplicated, conditions.duplicate_per_million);
         let anything = self.held + self.lost + self.duplicated > 0;
         anything && held && lost && duplicated
     }
 
-    /// Adds what was counted to the evidence.
+    /// Adds the counts to `evidence`.
     pub fn tell(&self, evidence: &mut Evidence) {
         for (name, count) in [
             ("packets", self.packets),
@@ -92,7 +93,8 @@ impl Tally {
     }
 }
 
-/// The evidence that the links were bad, for the report's line: `heal` when they are good again, `inject` before.
+/// Summarizes for the report how the links were degraded. `evidence` is that of the heal, or of the
+/// injection if the fault is still active.
 pub fn text(evidence: &Evidence, pairs: usize) -> String {
     let number = |name: &str| evidence.numbers.get(name).copied().unwrap_or(0);
     let mut parts = Vec::new();
@@ -100,17 +102,17 @@ pub fn text(evidence: &Evidence, pairs: usize) -> String {
         let (p50, p99) = (milliseconds(number("delay_p50_us")), milliseconds(number("delay_p99_us")));
         parts.push(format!("{} packets delayed, p50 {p50}, p99 {p99}", number("packets_held")));
     }
-    for (name, what) in
+    for (name, label) in
         [("packets_lost", "lost"), ("packets_duplicated", "duplicated"), ("packets_reordered", "reordered")]
     {
         if number(name) > 0 {
-            parts.push(format!("{} {what}", number(name)));
+            parts.push(format!("{} {label}", number(name)));
         }
     }
     if parts.is_empty() { format!("{pairs} directed pairs") } else { parts.join(", ") }
 }
 
-/// The evidence that they are good again, for the report's line.
+/// Summarizes for the report that the links were restored.
 pub fn healed_text(heal: &Evidence) -> String {
     match heal.numbers.get("probe_after_us") {
         Some(&after_us) => format!("links restored, {} one-way delay", milliseconds(after_us)),
@@ -135,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_delay_that_was_not_given_is_not_shown() {
+    fn counts_must_confirm_the_planned_conditions() {
         let slow = LinkConditions { latency_ms: 20, jitter_ms: 10, ..Default::default() };
         assert!(tally(&[21, 25, 30], 0).shows(&slow));
         assert!(!tally(&[1, 2, 30], 0).shows(&slow), "half of the packets were faster than the shortest delay");
@@ -149,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn words_for_the_report() {
+    fn report_text_summarizes_the_counts() {
         let mut evidence = Evidence::new("f1", Step::Heal);
         let mut counted = tally(&[20, 21, 22], 2);
         counted.reordered = 1;
