@@ -1,14 +1,16 @@
-//! What a client does, and its text form: `read k7`, `write k7=311`, `delete k7`; of sets and counters `add k7=311`,
-//! `update k7=311`, `remove k7`; of ranges `scan k=20`.
+//! Client operations and their text form in plans.
+//!
+//! Registers use `read k7`, `write k7=311` and `delete k7`. Sets and counters use `add k7=311`,
+//! `update k7=311` and `remove k7`. Range scans use `scan k=20`.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// What can be written for an action.
+/// The valid actions, for error messages.
 pub const ACTIONS_ALLOWED: &str = "`read KEY`, `write KEY=NUMBER`, `delete KEY`, `add KEY=NUMBER`, `update KEY=NUMBER`, \
                                    `remove KEY` or `scan PREFIX=LIMIT`";
 
-/// Longest key, in bytes.
+/// The maximum length of a key, in bytes.
 pub const KEY_LENGTH_MAX: usize = 128;
 
 /// One operation of a client. Values are unique over the whole run.
@@ -31,36 +33,38 @@ pub enum Action {
         /// The key.
         key: String,
     },
-    /// Add an element to a set, or an amount to a counter, whatever is in it.
+    /// Add an element to a set or an amount to a counter, without reading it first.
     Add {
         /// The key.
         key: String,
         /// The element, which is added only once in a run, or the amount.
         value: u64,
     },
-    /// The same, by a write that replaces what this client has read last; where it has read nothing, as [`Action::Add`].
+    /// Add by overwriting the value that this client last read. Without a previous read, this acts
+    /// like [`Action::Add`].
     Update {
         /// The key.
         key: String,
         /// The element or the amount.
         value: u64,
     },
-    /// Remove from a set what this client has read last; where it has read nothing, a read.
+    /// Remove the elements that this client last read from a set. If it has read none, this acts as
+    /// a read.
     Remove {
         /// The key.
         key: String,
     },
-    /// Read all keys that begin so, in order, up to a limit.
+    /// Read the keys with a given prefix in order, up to a limit.
     Scan {
-        /// How the keys begin.
+        /// The prefix.
         key: String,
-        /// Most rows.
+        /// The maximum number of rows.
         limit: u64,
     },
 }
 
 impl Action {
-    /// The key that it is about.
+    /// Returns the key, or the prefix of a scan.
     pub fn key(&self) -> &str {
         match self {
             Action::Read { key } | Action::Write { key, .. } | Action::Delete { key } => key,
@@ -87,22 +91,22 @@ impl fmt::Display for Action {
 impl FromStr for Action {
     type Err = String;
     fn from_str(text: &str) -> Result<Action, String> {
-        let wrong = || format!("invalid action `{text}`; allowed: {ACTIONS_ALLOWED}");
-        let (verb, rest) = text.split_once(' ').ok_or_else(wrong)?;
+        let invalid_action = || format!("invalid action `{text}`; allowed: {ACTIONS_ALLOWED}");
+        let (verb, rest) = text.split_once(' ').ok_or_else(invalid_action)?;
         match verb {
             "read" => Ok(Action::Read { key: parse_key(rest)? }),
             "delete" => Ok(Action::Delete { key: parse_key(rest)? }),
             "remove" => Ok(Action::Remove { key: parse_key(rest)? }),
             "write" | "add" | "update" | "scan" => {
-                let (key, value) = rest.split_once('=').ok_or_else(wrong)?;
-                let number =
+                let (key, value) = rest.split_once('=').ok_or_else(invalid_action)?;
+                let invalid_number =
                     || format!("invalid value `{value}` in `{text}`; allowed: a number from 0 to {}", u64::MAX);
-                // One text for one value: no sign, no leading zero.
+                // Reject signs and leading zeros, so that each value has exactly one text form.
                 let leading_zero = value.len() > 1 && value.starts_with('0');
                 if leading_zero || !value.bytes().all(|byte| byte.is_ascii_digit()) {
-                    return Err(number());
+                    return Err(invalid_number());
                 }
-                let (key, value) = (parse_key(key)?, value.parse().map_err(|_| number())?);
+                let (key, value) = (parse_key(key)?, value.parse().map_err(|_| invalid_number())?);
                 Ok(match verb {
                     "add" => Action::Add { key, value },
                     "update" => Action::Update { key, value },
@@ -110,7 +114,7 @@ impl FromStr for Action {
                     _ => Action::Write { key, value },
                 })
             }
-            _ => Err(wrong()),
+            _ => Err(invalid_action()),
         }
     }
 }

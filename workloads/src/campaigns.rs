@@ -1,5 +1,7 @@
-//! The campaigns that ship, inside the program: a bare binary can run them. A new one is a file in `campaigns/` and a
-//! line here. Those of claims are in a folder of their own; there `claims/NAME` calls itself `claims-NAME`.
+//! The built-in campaigns, which are embedded so that the binary can run them on its own.
+//!
+//! To add one, create a file in `campaigns/` and list it here. The campaign in the subdirectory
+//! file `claims/NAME` is named `claims-NAME`.
 
 const CAMPAIGNS: &[(&str, &str)] = &[
     ("absent-siblings", include_str!("../campaigns/absent-siblings.yaml")),
@@ -115,14 +117,14 @@ const CAMPAIGNS: &[(&str, &str)] = &[
     ("zookeeper-power", include_str!("../campaigns/zookeeper-power.yaml")),
 ];
 
-/// (name, text of the file) of every campaign that ships, by name.
+/// Returns the name and YAML text of every built-in campaign, sorted by name.
 pub fn campaigns() -> &'static [(&'static str, &'static str)] {
     CAMPAIGNS
 }
 
-/// The text of the campaign called `name`.
+/// Returns the YAML text of the built-in campaign called `name`.
 pub fn campaign(name: &str) -> Option<&'static str> {
-    CAMPAIGNS.iter().find(|(known, _)| *known == name).map(|(_, text)| *text)
+    CAMPAIGNS.iter().find(|(candidate, _)| *candidate == name).map(|(_, text)| *text)
 }
 
 #[cfg(test)]
@@ -131,22 +133,22 @@ mod tests {
 
     #[test]
     fn every_file_is_registered_under_its_name() {
-        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/campaigns");
-        let listed = |folder: &str| -> Vec<String> {
-            std::fs::read_dir(folder)
+        let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/campaigns");
+        let listed = |directory: &str| -> Vec<String> {
+            std::fs::read_dir(directory)
                 .expect("the folder of campaigns")
                 .map(|entry| entry.expect("an entry").file_name().into_string().expect("UTF-8"))
                 .collect()
         };
-        let mut files = listed(folder);
+        let mut files = listed(directory);
         files.retain(|name| name != "claims");
-        files.extend(listed(&format!("{folder}/claims")).into_iter().map(|name| format!("claims/{name}")));
+        files.extend(listed(&format!("{directory}/claims")).into_iter().map(|name| format!("claims/{name}")));
         files.sort();
         let registered: Vec<String> = campaigns().iter().map(|(name, _)| format!("{name}.yaml")).collect();
         assert_eq!(files, registered, "register it in campaigns.rs, in the order of the names");
         for (name, text) in campaigns() {
-            let own = format!("campaign: {}", name.replace('/', "-"));
-            assert!(text.lines().any(|line| line == own), "{name} calls itself otherwise");
+            let name_line = format!("campaign: {}", name.replace('/', "-"));
+            assert!(text.lines().any(|line| line == name_line), "{name} calls itself otherwise");
         }
         assert_eq!(campaign(campaigns()[0].0), Some(campaigns()[0].1));
         assert_eq!(campaign("no-such"), None);

@@ -1,11 +1,14 @@
-//! The workloads of sets and counters: elements and amounts are added to keys that hold many of them at once.
+//! The set and counter workloads, which add elements or amounts to keys.
 //!
-//! Load, keys and coordinators are those of a register workload ([`RegisterSpec`]), whose writes stand for adds and whose
-//! deletes for removals. An *update* is a read, and right behind it an add by the same client through the same node: it
-//! replaces what that read returned (`dcc`: with its context, so that siblings become one; `lww`: whatever came in between
-//! is lost). A removal follows a read in the same way.
+//! Timing, keys and coordinators come from a register workload ([`RegisterSpec`]), whose writes
+//! become adds and whose deletes become removals.
 //!
-//! Invariants: an element is added only once in a run; whether an add is an update comes from a stream of its own.
+//! An *update* is a read followed immediately by an add from the same client through the same node.
+//! The add replaces the value that was read. Under `dcc` it carries the read's context and merges
+//! the siblings. Under `lww` it overwrites concurrent adds. A removal also follows a read.
+//!
+//! Invariants: each element is added only once per run, and a separate random stream decides which
+//! adds are updates.
 
 use rand::RngExt;
 use serde::{Deserialize, Serialize};
@@ -16,10 +19,10 @@ use crate::{Action, GeneratedOperation, RegisterSpec, stream};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetSpec {
-    /// Load and keys; of the mix, `write` stands for adds and `delete` for removals.
+    /// The timing and keys. In the mix, `write` stands for adds and `delete` for removals.
     pub load: RegisterSpec,
-    /// Of a hundred adds so many are updates. Zero where elements are removed: an update writes what it has read once more, and
-    /// so would bring back what is removed meanwhile.
+    /// The percentage of adds that are updates. It is zero if elements are removed, because an
+    /// update rewrites the elements that it read and would restore concurrently removed ones.
     pub updates_percent: u32,
 }
 
@@ -27,53 +30,53 @@ pub struct SetSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CounterSpec {
-    /// Load and keys; of the mix, `write` stands for adds, and there are no deletes.
+    /// The timing and keys. In the mix, `write` stands for adds, and there are no deletes.
     pub load: RegisterSpec,
-    /// Of a hundred adds so many are updates.
+    /// The percentage of adds that are updates.
     pub updates_percent: u32,
 }
 
-/// Largest amount that is added at once.
+/// The maximum amount of a single add.
 const AMOUNT_MAX: u64 = 5;
 
 impl SetSpec {
-    /// The checkers that can judge the history of sets that only grow.
+    /// The checkers for grow-only sets.
     pub const CHECKERS: &'static [&'static str] = &["set", "set-full", "convergence", "availability"];
-    /// The checkers that can judge the history of sets from which elements are removed.
+    /// The checkers for sets with removals.
     pub const CHECKERS_OF_REMOVALS: &'static [&'static str] = &["removals", "convergence", "availability"];
 
-    /// The checkers that can judge its history.
+    /// Returns the checkers that apply to this workload.
     pub fn checkers(&self) -> &'static [&'static str] {
         if self.load.mix.delete > 0 { Self::CHECKERS_OF_REMOVALS } else { Self::CHECKERS }
     }
 
-    /// All operations, by client, then time.
+    /// Generates all operations, sorted by client and then time.
     ///
     /// # Panics
-    /// As [`RegisterSpec::generate`].
+    /// Panics in the same cases as [`RegisterSpec::generate`].
     pub fn generate(&self, nodes: u16, load_ms: u64, seed: u64) -> Vec<GeneratedOperation> {
         let operations = self.load.generate(nodes, load_ms, seed);
-        collections(operations, self.updates_percent, seed, |value| value)
+        to_collection_operations(operations, self.updates_percent, seed, |value| value)
     }
 }
 
 impl CounterSpec {
-    /// The checkers that can judge the history of counters.
+    /// The checkers for counters.
     pub const CHECKERS: &'static [&'static str] = &["counter", "convergence", "availability"];
 
-    /// All operations, by client, then time.
+    /// Generates all operations, sorted by client and then time.
     ///
     /// # Panics
-    /// As [`RegisterSpec::generate`].
+    /// Panics in the same cases as [`RegisterSpec::generate`].
     pub fn generate(&self, nodes: u16, load_ms: u64, seed: u64) -> Vec<GeneratedOperation> {
         let operations = self.load.generate(nodes, load_ms, seed);
-        collections(operations, self.updates_percent, seed, |value| value % AMOUNT_MAX + 1)
+        to_collection_operations(operations, self.updates_percent, seed, |value| value % AMOUNT_MAX + 1)
     }
 }
 
-/// Writes become adds or updates, deletes removals, each after the read that it needs. `value` makes an element or amount of
-/// a number that is unique over the run.
-fn collections(
+/// Converts writes to adds or updates and deletes to removals, and inserts the reads that they
+/// need. `value` maps a write's unique number to an element or amount.
+fn to_collection_operations(
     operations: Vec<GeneratedOperation>,
     updates_percent: u32,
     seed: u64,
@@ -102,7 +105,7 @@ fn collections(
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
+    use std::to_collection_operations::BTreeSet;
 
     use super::*;
     use crate::{KeyChoice, Level, Mix};
@@ -129,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn their_checkers_exist() {
+    fn the_listed_checkers_exist() {
         for name in [SetSpec::CHECKERS, SetSpec::CHECKERS_OF_REMOVALS, CounterSpec::CHECKERS].concat() {
             assert!(hearsay_checkers::find(name).is_some(), "no checker is called {name}");
         }

@@ -1,65 +1,67 @@
-//! Workloads of data that other people's systems have, and our own nodes have not.
+//! Workloads for data types that only third-party systems have.
 //!
-//! Load, keys and nodes are those of a register workload ([`RegisterSpec`]): its reads, writes and deletes stand for the operations of the
-//! data type, which follow from key and value alone. So a plan says what happens, and shrinks, as one of registers does.
+//! Timing, keys and nodes come from a register workload ([`RegisterSpec`]). Each read, write or
+//! delete maps to an operation of the data type that depends only on its key and value. A plan
+//! therefore determines every operation and shrinks like a register plan.
 
 use hearsay_checkers::record::Datum;
 use serde::{Deserialize, Serialize};
 
 use crate::{Action, GeneratedOperation, MaelstromSpec, RegisterSpec};
 
-/// What is kept.
+/// The data type that a workload exercises.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DataType {
-    /// Registers with few values, changed by writes and by compare-and-set.
+    /// Registers with few distinct values, changed by writes and compare-and-set.
     Cas,
-    /// Lists, read and appended to by transactions over several of them.
+    /// Lists that multi-key transactions read and append to.
     ListAppend,
-    /// Accounts, between which money is transferred. They begin with nothing, and may be overdrawn.
+    /// Accounts with transfers between them. Balances start at zero and may become negative.
     Bank,
-    /// Queues: what goes in comes out once.
+    /// Queues, from which each enqueued element must be dequeued once.
     Queue,
     /// Locks that one client holds at a time.
     Lock,
-    /// Registers, and who watches them.
+    /// Registers with watches.
     Watch,
-    /// Registers in a store that counts its changes.
+    /// Registers in a store that assigns a revision to each change.
     Revision,
-    /// What nodes that speak Maelstrom's protocol keep.
+    /// The data of nodes that use Maelstrom's protocol.
     Maelstrom(MaelstromSpec),
 }
 
-/// Parameters of such a workload.
+/// Parameters of a workload for a [`DataType`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DataSpec {
-    /// What is kept.
+    /// The data type.
     pub data: DataType,
-    /// Load and keys.
+    /// The timing and keys.
     pub load: RegisterSpec,
 }
 
-/// An operation in the words of Jepsen's histories.
+/// An operation in the form of Jepsen's histories.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DataOperation {
-    /// `read`, `write`, `cas`, `txn`, `transfer`, `enqueue`, `dequeue`, `drain`, `acquire`, `final-watch`, `delete`, `revision`.
+    /// The function, such as `read`, `write`, `cas`, `txn`, `transfer`, `enqueue`, `dequeue`,
+    /// `drain`, `acquire`, `final-watch`, `delete` or `revision`.
     pub f: &'static str,
-    /// What it is about, where that is one thing.
+    /// The key, if the operation concerns a single one.
     pub key: Option<String>,
-    /// Its argument.
+    /// The argument.
     pub value: Datum,
 }
 
-/// Values of a register that is compared: few, so that a comparison often finds what it expects.
+/// The number of distinct register values. It is small so that compare-and-set often succeeds.
 const CAS_VALUES: u64 = 5;
-/// Most that is transferred at once.
+/// The maximum amount of a transfer.
 const TRANSFER_MAX: u64 = 5;
-/// Lists that one transaction touches at most.
+/// The maximum number of lists in a transaction.
 const LISTS_MAX: u64 = 3;
 
 impl DataType {
-    /// All of them, with a sentence each.
+    /// All data types, each with a description.
     pub const ALL: &'static [(DataType, &'static str)] = &[
         (DataType::Cas, "reads, writes and compare-and-set on registers with few distinct values"),
         (DataType::ListAppend, "transactions that read and append to several lists"),
@@ -71,7 +73,7 @@ impl DataType {
         (DataType::Revision, "register writes and deletes, and reads of the store's revision"),
     ];
 
-    /// Its name in campaigns.
+    /// Returns the name used in campaigns.
     pub fn name(self) -> &'static str {
         match self {
             DataType::Cas => "cas",
@@ -85,12 +87,12 @@ impl DataType {
         }
     }
 
-    /// The data type of that name.
+    /// Returns the data type called `name`.
     pub fn named(name: &str) -> Option<DataType> {
         Self::ALL.iter().map(|(data, _)| *data).find(|data| data.name() == name)
     }
 
-    /// The checkers that can judge its history.
+    /// Returns the checkers that apply to this data type.
     pub fn checkers(self) -> &'static [&'static str] {
         match self {
             DataType::Cas => &["linearizable"],
@@ -112,10 +114,11 @@ impl DataType {
         }
     }
 
-    /// What a planned read, write or delete stands for, among so many keys.
+    /// Maps a planned read, write or delete to an operation. `keys` is the number of keys in use at
+    /// a time.
     pub fn operation(self, action: &Action, keys: u32) -> DataOperation {
         let key = action.key().to_owned();
-        let of_key = |f, value| DataOperation { f, key: Some(key.clone()), value };
+        let keyed = |f, value| DataOperation { f, key: Some(key.clone()), value };
         let written = match action {
             Action::Write { value, .. } => Some(*value),
             _ => None,
@@ -123,37 +126,38 @@ impl DataType {
         match (self, written) {
             (DataType::Maelstrom(maelstrom), _) => maelstrom.operation(action, keys),
             (DataType::Bank, _) => bank(&key, keys, written),
-            (DataType::Queue, Some(value)) => of_key("enqueue", number(value)),
-            (DataType::Queue, None) if matches!(action, Action::Delete { .. }) => of_key("dequeue", Datum::Nil),
-            // Only the last reads are planned as such.
-            (DataType::Queue, None) => of_key("drain", Datum::Nil),
-            (DataType::Lock, Some(value)) => of_key("acquire", number(value)),
-            (DataType::Lock | DataType::Cas, None) => of_key("read", Datum::Nil),
-            (DataType::Revision, None) if matches!(action, Action::Delete { .. }) => of_key("delete", Datum::Nil),
+            (DataType::Queue, Some(value)) => keyed("enqueue", number(value)),
+            (DataType::Queue, None) if matches!(action, Action::Delete { .. }) => keyed("dequeue", Datum::Nil),
+            // A queue workload has no planned reads except the final ones.
+            (DataType::Queue, None) => keyed("drain", Datum::Nil),
+            (DataType::Lock, Some(value)) => keyed("acquire", number(value)),
+            (DataType::Lock | DataType::Cas, None) => keyed("read", Datum::Nil),
+            (DataType::Revision, None) if matches!(action, Action::Delete { .. }) => keyed("delete", Datum::Nil),
             (DataType::Revision, None) => DataOperation { f: "revision", key: None, value: Datum::Nil },
-            (DataType::Watch | DataType::Revision, Some(value)) => of_key("write", number(value)),
-            (DataType::Watch, None) => of_key("final-watch", Datum::Nil),
+            (DataType::Watch | DataType::Revision, Some(value)) => keyed("write", number(value)),
+            (DataType::Watch, None) => keyed("final-watch", Datum::Nil),
             (DataType::Cas, Some(value)) => {
-                let (drawn, to) = (mix(value), number(value % CAS_VALUES));
-                // Every third one writes whatever is there: without, a register could get stuck.
-                let (f, value) = match drawn % 3 {
+                let (hash, to) = (mix(value), number(value % CAS_VALUES));
+                // A third of the changes are unconditional writes, so that a register cannot get
+                // stuck.
+                let (f, value) = match hash % 3 {
                     0 => ("write", to),
-                    _ => ("cas", Datum::List(vec![number(drawn / 3 % CAS_VALUES), to])),
+                    _ => ("cas", Datum::List(vec![number(hash / 3 % CAS_VALUES), to])),
                 };
-                of_key(f, value)
+                keyed(f, value)
             }
             (DataType::ListAppend, written) => {
                 let read = |key: String| Datum::List(vec![Datum::text("r"), Datum::text(&key), Datum::Nil]);
                 let append = |key: String, value: u64| {
                     Datum::List(vec![Datum::text("append"), Datum::text(&key), number(value)])
                 };
-                let drawn = mix(written.unwrap_or(0) ^ u64::from(keys) << 32);
-                let others = neighbours(&key, keys, drawn % LISTS_MAX);
+                let hash = mix(written.unwrap_or(0) ^ u64::from(keys) << 32);
+                let others = neighbours(&key, keys, hash % LISTS_MAX);
                 let mut all: Vec<Datum> = others.map(&read).collect();
                 match written {
                     None => all.insert(0, read(key)),
-                    // Before, between or behind the reads.
-                    Some(value) => all.insert((drawn / LISTS_MAX) as usize % (all.len() + 1), append(key, value)),
+                    // Put the append at a random position among the reads.
+                    Some(value) => all.insert((hash / LISTS_MAX) as usize % (all.len() + 1), append(key, value)),
                 }
                 DataOperation { f: "txn", key: None, value: Datum::List(all) }
             }
@@ -162,16 +166,17 @@ impl DataType {
 }
 
 impl DataSpec {
-    /// All operations, by client, then time.
+    /// Generates all operations, sorted by client and then time.
     ///
     /// # Panics
-    /// As [`RegisterSpec::generate`].
+    /// Panics in the same cases as [`RegisterSpec::generate`].
     pub fn generate(&self, nodes: u16, load_ms: u64, seed: u64) -> Vec<GeneratedOperation> {
         self.load.generate(nodes, load_ms, seed)
     }
 }
 
-/// A read of all accounts, or a transfer from this one to another. Accounts that are in use together are one bank, named by the first.
+/// Returns a read of all accounts, or a transfer from `key` to another account. The accounts that
+/// are in use together form one bank, which is named after the first of them.
 fn bank(key: &str, keys: u32, written: Option<u64>) -> DataOperation {
     let mut accounts: Vec<String> = neighbours(key, keys, u64::from(keys)).chain([key.to_owned()]).collect();
     let value = match written {
@@ -188,19 +193,20 @@ fn bank(key: &str, keys: u32, written: Option<u64>) -> DataOperation {
     DataOperation { f: if written.is_some() { "transfer" } else { "read" }, key: bank, value }
 }
 
-/// So many keys behind this one.
+/// Returns up to `count` keys that follow `key`, wrapping around within its generation of keys.
 pub(crate) fn neighbours(key: &str, keys: u32, count: u64) -> impl Iterator<Item = String> {
     let number: u64 = key.trim_start_matches('k').parse().unwrap_or(0);
-    let (life, place) = (number / u64::from(keys), number % u64::from(keys));
+    let (generation, position) = (number / u64::from(keys), number % u64::from(keys));
     let count = count.min(u64::from(keys) - 1);
-    (1..=count).map(move |step| format!("k{}", life * u64::from(keys) + (place + step) % u64::from(keys)))
+    (1..=count).map(move |step| format!("k{}", generation * u64::from(keys) + (position + step) % u64::from(keys)))
 }
 
 pub(crate) fn number(value: u64) -> Datum {
     Datum::Int(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
-/// Numbers that follow each other become ones that have nothing to do with each other (SplitMix64's finalizer).
+/// Scrambles a number with SplitMix64's finalizer, so that consecutive inputs give unrelated
+/// results.
 pub(crate) fn mix(number: u64) -> u64 {
     let number = (number ^ number >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let number = (number ^ number >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -216,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn every_append_brings_its_value_once_and_touches_other_lists() {
+    fn a_transaction_appends_its_value_once_and_reads_other_lists() {
         let operations = (1..200).map(|value| DataType::ListAppend.operation(&write("k4", value), 5));
         let texts: Vec<String> = operations.map(|operation| operation.value.to_string()).collect();
         for (value, text) in (1..).zip(&texts) {
@@ -232,12 +238,12 @@ mod tests {
     }
 
     #[test]
-    fn comparisons_and_writes_take_turns() {
-        let of = |f: &str| {
+    fn cas_workloads_mix_writes_and_compare_and_set() {
+        let count = |f: &str| {
             let all = (1..300).map(|value| DataType::Cas.operation(&write("k0", value), 5));
             all.filter(|operation| operation.f == f).count()
         };
-        assert!(of("write") > 50 && of("cas") > 100, "{} {}", of("write"), of("cas"));
+        assert!(count("write") > 50 && count("cas") > 100, "{} {}", count("write"), count("cas"));
     }
 
     #[test]
@@ -262,9 +268,9 @@ mod tests {
 
     #[test]
     fn queues_are_filled_emptied_and_drained() {
-        let of = |action| DataType::Queue.operation(&action, 5).f;
+        let function = |action| DataType::Queue.operation(&action, 5).f;
         let key = || "k1".to_owned();
-        let all = [write("k1", 7), Action::Delete { key: key() }, Action::Read { key: key() }].map(of);
+        let all = [write("k1", 7), Action::Delete { key: key() }, Action::Read { key: key() }].map(function);
         assert_eq!(all, ["enqueue", "dequeue", "drain"]);
     }
 }

@@ -1,30 +1,31 @@
-//! What a campaign expects a checker to say.
+//! The verdict that a campaign expects from a checker.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// Stands among the checkers of a campaign for something that no history tells: whether nodes run again after faults, and go on to.
+/// The name of the pseudo-checker that verifies that nodes restart after faults and keep running.
+/// It does not read the history.
 pub const RESTARTS: &str = "restarts";
 
-/// The same for whether what the nodes counted is within the `limits` of the campaign.
+/// The name of the pseudo-checker that compares the nodes' counters with the campaign's `limits`.
 pub const LIMITS: &str = "limits";
 
-/// What a checker is expected to say.
+/// The expected verdict of a checker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Expectation {
     /// The model must hold.
     Holds,
-    /// A violation must be found, or the harness is blind.
+    /// The checker must find a violation.
     Violated,
-    /// Reported, not judged.
+    /// The verdict is reported but does not affect the outcome.
     Any,
 }
 
 impl Expectation {
-    /// All of them.
+    /// All expectations.
     pub const ALL: [Expectation; 3] = [Expectation::Holds, Expectation::Violated, Expectation::Any];
 }
 

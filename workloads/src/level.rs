@@ -1,17 +1,19 @@
-//! Consistency levels, as workloads name them. The node has its own type: a workload may not import the node.
+//! Consistency levels. The node has its own type for them, because workloads must not depend on the
+//! node.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// What can be written for a level.
+/// The valid levels, for error messages.
 pub const LEVELS_ALLOWED: &str = "one, two, three, quorum, all, or a number from 1 to 255";
 
-/// What can be written for the level of writes.
+/// The valid write levels, for error messages.
 pub const WRITE_LEVELS_ALLOWED: &str = "any, one, two, three, quorum, all, or a number from 1 to 255";
 
-/// How many replicas must take part. Written `one`, `two`, `three`, `quorum`, `all`, as a plain number, or, of writes, `any`.
+/// The number of replicas that must take part in an operation. It is written as `one`, `two`,
+/// `three`, `quorum`, `all`, a number, or `any` (writes only).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub enum Level {
@@ -25,14 +27,15 @@ pub enum Level {
     Quorum,
     /// Every replica of the key.
     All,
-    /// A plain R or W.
+    /// An explicit number of replicas (R or W).
     Count(u8),
     /// Writes only: one replica, or a hint for one.
     Any,
 }
 
 impl Level {
-    /// Replicas needed when a key has `replication` of them. May exceed `replication`: such a level can't be met.
+    /// Returns the number of replicas needed if a key has `replication` of them. A result above
+    /// `replication` means that the level cannot be met.
     pub fn needed(self, replication: u8) -> u8 {
         match self {
             Level::One => 1,

@@ -1,8 +1,12 @@
-//! Generators of client operations, each naming its checkers, and the campaigns that ship.
+//! Generators of client operations, and the built-in campaigns and subjects.
 //!
-//! Pure: parameters and a seed in, operations out. No clock, no ambient randomness, no I/O: a campaign file that ships is
-//! part of the program. What a workload does not do: final reads (the runner reads every key at the end), and deciding
-//! what a result means (the recorder's and the checkers' work).
+//! A [`WorkloadSpec`] turns its parameters and a seed into a list of [`GeneratedOperation`]s, and
+//! names the checkers that apply to the resulting history. Every workload derives its timing and
+//! keys from a [`RegisterSpec`]. [`campaigns()`] and [`subjects()`] list the embedded YAML files.
+//!
+//! The crate is deterministic: it uses no clock and no I/O, and all randomness comes from
+//! [`stream()`]. The engine adds the final reads, and the recorder and the checkers interpret the
+//! results.
 
 mod action;
 mod campaigns;
@@ -32,6 +36,6 @@ pub use stream::stream;
 pub use subjects::{subject, subjects};
 pub use workload::{DataKind, END_CHECKERS, GeneratedOperation, OPERATIONS_MAX, WorkloadSpec};
 
-/// The name of earlier releases.
+/// The name of [`PublishSpec`] in earlier releases.
 #[deprecated(note = "use `PublishSpec`")]
 pub type NewsSpec = PublishSpec;

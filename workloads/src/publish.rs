@@ -1,11 +1,13 @@
-//! The workloads of broadcasts and of cluster options: every client publishes numbers, and at the end every node says which it
-//! has.
+//! The broadcast and cluster-option workloads. Clients publish numbers, and at the end each node
+//! reports the numbers that it has.
 //!
-//! A broadcast is an *add* to the key [`NEWS`], of which each node keeps a copy of its own; the final *read* is that copy. With
-//! options every number is an option of its own, as if each were the creation of a table, and some changes overwrite one of few
-//! shared options instead (*writes*), so that changes of one option travel at once.
+//! A broadcast is an *add* to the key [`NEWS`], of which each node has its own copy. The final
+//! *read* returns that copy. In the option workload, each number normally creates a new option,
+//! much like creating a table. Some changes instead *write* one of a few shared options, so that
+//! changes to one option propagate concurrently.
 //!
-//! Load and coordinators are those of a register workload. One publisher: one client that keeps to one node.
+//! Timing and coordinators come from a register workload. For a single publisher, use one sticky
+//! client.
 
 use hearsay_checkers::GossipBounds;
 use rand::RngExt;
@@ -13,39 +15,39 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Action, GeneratedOperation, RegisterSpec, stream};
 
-/// The key that news is added to.
+/// The key to which published numbers are added.
 pub const NEWS: &str = "news";
-/// Options that changes share.
-const SHARED: u64 = 3;
+/// The number of shared options.
+const SHARED_OPTIONS: u64 = 3;
 
 /// Parameters of both workloads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PublishSpec {
-    /// The load; all of the mix are writes.
+    /// The timing. The mix consists only of writes.
     pub load: RegisterSpec,
-    /// Of a hundred changes of options so many are of shared ones; 0 for broadcasts.
+    /// The percentage of changes that write a shared option. It is 0 for broadcasts.
     pub shared_percent: u32,
-    /// What broadcasts may cost; the checker `gossip-cost` judges it.
+    /// The bounds on the cost of broadcasts, which the checker `gossip-cost` enforces.
     #[serde(default, skip_serializing_if = "GossipBounds::is_none")]
     pub at_most: GossipBounds,
 }
 
 impl PublishSpec {
-    /// The checkers that can judge its history.
+    /// The checkers that apply to these workloads.
     pub const CHECKERS: &'static [&'static str] = &["broadcast", "convergence", "availability"];
 
-    /// All operations, by client, then time.
+    /// Generates all operations, sorted by client and then time.
     ///
     /// # Panics
-    /// As [`RegisterSpec::generate`].
+    /// Panics in the same cases as [`RegisterSpec::generate`].
     pub fn generate(&self, nodes: u16, load_ms: u64, seed: u64) -> Vec<GeneratedOperation> {
         let mut shared = stream(seed, "shared", 0);
         let mut operations = self.load.generate(nodes, load_ms, seed);
         for operation in &mut operations {
             let Action::Write { value, .. } = operation.action else { continue };
             operation.action = match shared.random_range(0..100) < self.shared_percent {
-                true => Action::Write { key: format!("shared{}", value % SHARED), value },
+                true => Action::Write { key: format!("shared{}", value % SHARED_OPTIONS), value },
                 false => Action::Add { key: NEWS.to_owned(), value },
             };
         }
@@ -101,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn its_checkers_exist() {
+    fn the_listed_checkers_exist() {
         for name in PublishSpec::CHECKERS {
             assert!(hearsay_checkers::find(name).is_some(), "no checker is called {name}");
         }

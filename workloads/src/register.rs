@@ -1,11 +1,12 @@
 //! The register workload: put, get and delete on a few keys.
 //!
-//! Open loop: the times of a client's operations are drawn in advance, whatever the cluster does, so that a slow cluster
-//! is not asked less. Values count up over the whole run, so that a value names its write. With few keys, a write is soon
-//! followed by reads of the same key by other clients at other coordinators: what stale replicas need to be seen.
+//! The workload is open-loop: operation times are generated in advance, so a slow cluster does not
+//! get fewer requests. Written values increase over the run, so each value identifies its write.
+//! With few keys, other clients soon read a written key through other coordinators, which exposes
+//! stale replicas.
 //!
-//! Invariant: times, kinds, keys and coordinators come from separate streams per client. Neither faults nor other
-//! clients shift them.
+//! Invariant: each client has separate random streams for times, operation kinds, keys and
+//! coordinators. Neither faults nor other clients affect them.
 
 use rand::{Rng, RngExt};
 use serde::{Deserialize, Serialize};
@@ -23,40 +24,43 @@ pub struct RegisterSpec {
     pub keys: u32,
     /// Number of clients. Each does one operation at a time.
     pub clients: u32,
-    /// Operations per second of all clients together.
+    /// The total number of operations per second, over all clients.
     pub rate_per_s: u32,
-    /// How often each kind of operation is drawn.
+    /// The relative frequency of each kind of operation.
     pub mix: Mix,
-    /// Level of reads.
+    /// The consistency level of reads.
     pub read_level: Level,
-    /// Level of writes and deletes.
+    /// The consistency level of writes and deletes.
     pub write_level: Level,
-    /// So many of the clients keep to one coordinator each; the others draw a coordinator for every operation.
+    /// The number of clients that always use the same coordinator. The others choose a random one
+    /// for each operation.
     pub sticky_clients: u32,
-    /// How keys are drawn.
+    /// The distribution of keys.
     pub key_choice: KeyChoice,
-    /// After so long, in milliseconds, all keys are left and as many fresh ones take their place; 0: never. What a replica
-    /// missed of a key that nobody reads any more, only anti-entropy brings.
+    /// The interval in milliseconds at which all keys are replaced by fresh ones, or 0 for never.
+    /// Only anti-entropy can repair a key that is no longer read.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub key_life_ms: u64,
-    /// A share of the operations goes to a few keys.
+    /// The hot keys, which receive a fixed share of the operations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hot: Option<Hot>,
-    /// Least bytes of a stored value: shorter ones are padded. 0: as short as it goes.
+    /// The minimum size of a stored value in bytes. Shorter values are padded.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub value_bytes: u64,
-    /// Of the replicas that a read asks so many must be the key's own, no stand-ins (Riak's PR).
+    /// The number of a read's replicas that must be primary rather than fallback replicas (Riak's
+    /// PR).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_primaries: Option<Level>,
-    /// Of the replicas that acknowledge a write so many must be the key's own (Riak's PW).
+    /// The number of a write's acknowledgments that must come from primary replicas (Riak's PW).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_primaries: Option<Level>,
-    /// So many percent of the operations have to succeed while there are faults: what the checker availability judges by.
+    /// The percentage of operations that the checker `availability` requires to succeed during
+    /// faults.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub success_in_faults_percent: Option<u8>,
-    /// How long a client waits before it records an operation as unknown, in milliseconds.
+    /// The time in milliseconds after which a client records an operation as indeterminate.
     pub client_timeout_ms: u64,
-    /// An operation that could start only so much too late, in milliseconds, is skipped and counted.
+    /// An operation that is overdue by more than this many milliseconds is skipped and counted.
     pub overdue_skip_ms: u64,
 }
 
@@ -72,28 +76,28 @@ pub struct Mix {
     pub delete: u32,
 }
 
-/// How keys are drawn.
+/// The distribution of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum KeyChoice {
-    /// All alike.
+    /// All keys are equally likely.
     Uniform,
-    /// The i-th key with weight 1/i: the first ones are hot.
+    /// The i-th key has weight 1/i, so the first keys are hot.
     Zipf,
 }
 
-/// Keys that are asked more often than others.
+/// Keys that receive more operations than the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Hot {
-    /// The first so many.
+    /// The number of hot keys, counted from the first key.
     pub keys: u32,
-    /// Operations of a hundred that go to one of them; the others go to the other keys.
+    /// The percentage of operations that go to a hot key.
     pub share_percent: u32,
 }
 
 impl RegisterSpec {
-    /// The checkers that can judge the history of registers.
+    /// The checkers that always apply to registers.
     pub const CHECKERS: &'static [&'static str] = &[
         "monotonic-reads",
         "monotonic-quorum-reads",
@@ -104,30 +108,31 @@ impl RegisterSpec {
         "availability",
     ];
 
-    /// Further consistency models that a history of registers can be judged by. They take time, and few campaigns promise
-    /// them, so they judge where one expects them.
+    /// Returns further consistency models for registers. They are expensive and few campaigns
+    /// guarantee them, so they run only if a campaign has an expectation for them.
     pub fn models() -> impl Iterator<Item = &'static str> {
         let all = hearsay_checkers::REGISTER_MODELS.iter().map(|model| model.name);
         all.filter(|name| !Self::CHECKERS.contains(name))
     }
 
-    /// All operations, by client, then time.
+    /// Generates all operations, sorted by client and then time.
     ///
     /// # Panics
     ///
-    /// When `nodes`, `keys`, `clients`, `rate_per_s` or all of the mix is zero, or there would be more than
-    /// [`OPERATIONS_MAX`]: who parsed the parameters has refused that.
+    /// Panics if `nodes`, `keys`, `clients`, `rate_per_s` or the entire mix is zero, or if there
+    /// would be more than [`OPERATIONS_MAX`] operations. The campaign parser rejects such
+    /// parameters.
     pub fn generate(&self, nodes: u16, load_ms: u64, seed: u64) -> Vec<GeneratedOperation> {
         assert!(nodes > 0 && self.keys > 0 && self.clients > 0 && self.rate_per_s > 0, "an empty workload: {self:?}");
         assert!(self.sticky_clients <= self.clients, "more clients stick than there are: {self:?}");
         assert!(load_ms.saturating_mul(u64::from(self.rate_per_s)) / 1000 <= OPERATIONS_MAX, "too many: {self:?}");
         let keys = Weighted::new((0..self.keys).map(|key| (key, self.key_weight(key))));
-        let first_home = stream(seed, "register-home", 0).random_range(0..u32::from(nodes));
+        let first_sticky_node = stream(seed, "register-home", 0).random_range(0..u32::from(nodes));
         let mut operations = Vec::new();
         for client in 0..self.clients {
-            let home = (client < self.sticky_clients)
-                .then(|| u16::try_from((first_home + client) % u32::from(nodes)).expect("below a u16"));
-            self.generate_client(client, home, nodes, load_ms, seed, &keys, &mut operations);
+            let sticky_node = (client < self.sticky_clients)
+                .then(|| u16::try_from((first_sticky_node + client) % u32::from(nodes)).expect("below a u16"));
+            self.generate_client(client, sticky_node, nodes, load_ms, seed, &keys, &mut operations);
         }
         number_the_writes(&mut operations);
         operations
@@ -137,7 +142,7 @@ impl RegisterSpec {
     fn generate_client(
         &self,
         client: u32,
-        home: Option<u16>,
+        sticky_node: Option<u16>,
         nodes: u16,
         load_ms: u64,
         seed: u64,
@@ -145,10 +150,10 @@ impl RegisterSpec {
         operations: &mut Vec<GeneratedOperation>,
     ) {
         let index = u64::from(client);
-        let mut when = stream(seed, "register-when", index);
-        let mut what = stream(seed, "register-what", index);
-        let mut where_to = stream(seed, "register-where", index);
-        let mut which = stream(seed, "register-which", index);
+        let mut time_rng = stream(seed, "register-when", index);
+        let mut kind_rng = stream(seed, "register-what", index);
+        let mut node_rng = stream(seed, "register-where", index);
+        let mut key_rng = stream(seed, "register-which", index);
         let Mix { read, write, delete } = self.mix;
         let mix = Weighted::new(
             [(Kind::Read, read), (Kind::Write, write), (Kind::Delete, delete)].map(|(kind, w)| (kind, u64::from(w))),
@@ -157,29 +162,29 @@ impl RegisterSpec {
         // Rounding a short gap to microseconds would distort the rate, so such gaps use nanoseconds.
         let ticks_per_ms = if gap_in(1_000) < PRECISE_GAP_MIN_US { 1_000_000 } else { 1_000 };
         let (gap, end) = (gap_in(ticks_per_ms).max(2), load_ms * ticks_per_ms);
-        let mut at = when.random_range(0..gap);
+        let mut at = time_rng.random_range(0..gap);
         // A plan needs an operation, even if the rate is too low for so short a run.
         if operations.is_empty() && client + 1 == self.clients {
             at %= end.max(1);
         }
         while at < end {
             let at_ms = at / ticks_per_ms;
-            let drawn_node = where_to.random_range(0..nodes);
-            let life = at_ms.checked_div(self.key_life_ms).unwrap_or(0);
-            let key = key_name(u64::from(keys.draw(&mut which)) + life * u64::from(self.keys));
-            let action = match mix.draw(&mut what) {
+            let drawn_node = node_rng.random_range(0..nodes);
+            let generation = at_ms.checked_div(self.key_life_ms).unwrap_or(0);
+            let key = key_name(u64::from(keys.draw(&mut key_rng)) + generation * u64::from(self.keys));
+            let action = match mix.draw(&mut kind_rng) {
                 Kind::Read => Action::Read { key },
                 Kind::Write => Action::Write { key, value: 0 },
                 Kind::Delete => Action::Delete { key },
             };
-            operations.push(GeneratedOperation { at_ms, client, node: home.unwrap_or(drawn_node), action });
-            at += when.random_range(gap / 2..=gap + gap / 2);
+            operations.push(GeneratedOperation { at_ms, client, node: sticky_node.unwrap_or(drawn_node), action });
+            at += time_rng.random_range(gap / 2..=gap + gap / 2);
         }
     }
 
     fn key_weight(&self, key: u32) -> u64 {
         if let Some(Hot { keys, share_percent }) = self.hot {
-            // Each share in equal parts among its keys: multiplied out, so that no part is rounded.
+            // Divide each share equally among its keys. Cross-multiplying avoids rounding.
             let (hot, cold) = (u64::from(keys), u64::from(self.keys.saturating_sub(keys)).max(1));
             let share = u64::from(share_percent.min(100));
             return if key < keys { share * cold } else { (100 - share) * hot };
@@ -196,28 +201,28 @@ fn is_zero(number: &u64) -> bool {
     *number == 0
 }
 
-/// Things to draw from, with the sum of the weights up to and including each.
+/// Items for weighted sampling, each with the cumulative weight up to and including it.
 struct Weighted<T> {
-    cumulated: Vec<(u64, T)>,
+    cumulative: Vec<(u64, T)>,
     total: u64,
 }
 
 impl<T: Copy> Weighted<T> {
     fn new(weights: impl IntoIterator<Item = (T, u64)>) -> Weighted<T> {
         let mut total = 0;
-        let cumulated = weights.into_iter().map(|(thing, weight)| {
+        let cumulative = weights.into_iter().map(|(item, weight)| {
             total += weight;
-            (total, thing)
+            (total, item)
         });
-        let cumulated = cumulated.collect();
+        let cumulative = cumulative.collect();
         assert!(total > 0, "nothing to draw from: every weight is zero");
-        Weighted { cumulated, total }
+        Weighted { cumulative, total }
     }
 
     fn draw(&self, random: &mut impl Rng) -> T {
         let at = random.random_range(0..self.total);
-        let position = self.cumulated.partition_point(|(until, _)| *until <= at);
-        self.cumulated[position].1
+        let position = self.cumulative.partition_point(|(until, _)| *until <= at);
+        self.cumulative[position].1
     }
 }
 
@@ -232,7 +237,7 @@ fn key_name(key: u64) -> String {
     format!("k{key}")
 }
 
-/// Values count up from 1 in the order of time, over all clients and keys.
+/// Numbers the written values from 1 in time order, over all clients and keys.
 fn number_the_writes(operations: &mut [GeneratedOperation]) {
     let mut order: Vec<usize> = (0..operations.len()).collect();
     order.sort_by_key(|&position| (operations[position].at_ms, operations[position].client));
@@ -273,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn its_checkers_exist() {
+    fn the_listed_checkers_exist() {
         for name in RegisterSpec::CHECKERS.iter().copied().chain(RegisterSpec::models()) {
             assert!(hearsay_checkers::find(name).is_some(), "no checker is called {name}");
         }
@@ -322,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_left_for_fresh_ones_at_the_end_of_their_life() {
+    fn keys_are_replaced_when_their_lifetime_ends() {
         let operations = RegisterSpec { key_life_ms: 5_000, ..spec() }.generate(5, 20_000, 7);
         for operation in &operations {
             let key = operation.action.key();
@@ -376,7 +381,7 @@ mod tests {
             operations.iter().filter(|operation| operation.action.key() == "k0").count() as f64
                 / operations.len() as f64
         };
-        // The 30th harmonic number is 3.99: the first key gets a quarter.
+        // The 30th harmonic number is 3.99, so the first key gets 25% of the operations.
         assert!((share(&zipf) - 0.25).abs() < 0.03, "{}", share(&zipf));
         assert!((share(&spec()) - 1.0 / 30.0).abs() < 0.01, "{}", share(&spec()));
     }

@@ -1,7 +1,9 @@
-//! The workload of ranges: registers in groups, written, deleted and read one by one, and scanned group by group.
+//! The range scan workload. Registers are arranged in groups, accessed individually and scanned by
+//! group.
 //!
-//! A key is called `g2/k17`; scans name a group's prefix, now and then that of all, and a limit. Everything else is as
-//! with registers: the same operations on the same keys at the same times, with scans in place of some reads.
+//! Keys have the form `g2/k17`. A scan has a limit and the prefix of one group, or occasionally of
+//! all groups. Otherwise the operations are those of the register workload, with scans in place of
+//! some reads.
 
 use rand::RngExt;
 use serde::{Deserialize, Serialize};
@@ -12,21 +14,21 @@ use crate::{Action, GeneratedOperation, RegisterSpec, stream};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ScanSpec {
-    /// Load and keys.
+    /// The timing and keys.
     pub load: RegisterSpec,
-    /// Of a hundred reads so many are scans.
+    /// The percentage of reads that become scans.
     pub scans_percent: u32,
-    /// Groups of keys.
+    /// The number of key groups.
     pub groups: u32,
-    /// A scan may return from 1 up to so many rows.
+    /// The maximum row limit. Each scan gets a random limit from 1 to this number.
     pub limit_max: u32,
 }
 
-/// Of a hundred scans so many are of all groups.
+/// The percentage of scans that cover all groups.
 const ALL_GROUPS_PERCENT: u32 = 10;
 
 impl ScanSpec {
-    /// The checkers that can judge the history of scanned registers.
+    /// The checkers that apply to this workload.
     pub const CHECKERS: &'static [&'static str] = &[
         "scans",
         "monotonic-reads",
@@ -38,22 +40,23 @@ impl ScanSpec {
         "availability",
     ];
 
-    /// All operations, by client, then time.
+    /// Generates all operations, sorted by client and then time.
     ///
     /// # Panics
-    /// As [`RegisterSpec::generate`], and without groups or with a limit of zero.
+    /// Panics if `groups` or `limit_max` is zero, and in the same cases as
+    /// [`RegisterSpec::generate`].
     pub fn generate(&self, nodes: u16, load_ms: u64, seed: u64) -> Vec<GeneratedOperation> {
         assert!(self.groups > 0 && self.limit_max > 0, "nothing to scan: {self:?}");
         let mut operations = self.load.generate(nodes, load_ms, seed);
-        let mut which = stream(seed, "scan-which", 0);
+        let mut rng = stream(seed, "scan-which", 0);
         for operation in &mut operations {
             let group = self.group_of(operation.action.key());
             let grouped = |key: &str| format!("g{group}/{key}");
             operation.action = match &operation.action {
-                Action::Read { .. } if which.random_range(0..100) < self.scans_percent => {
-                    let all = which.random_range(0..100) < ALL_GROUPS_PERCENT;
+                Action::Read { .. } if rng.random_range(0..100) < self.scans_percent => {
+                    let all = rng.random_range(0..100) < ALL_GROUPS_PERCENT;
                     let key = if all { "g".to_owned() } else { format!("g{group}/") };
-                    Action::Scan { key, limit: which.random_range(1..=self.limit_max).into() }
+                    Action::Scan { key, limit: rng.random_range(1..=self.limit_max).into() }
                 }
                 Action::Read { key } => Action::Read { key: grouped(key) },
                 Action::Write { key, value } => Action::Write { key: grouped(key), value: *value },
@@ -78,14 +81,14 @@ mod tests {
     use crate::{KeyChoice, Level, Mix};
 
     #[test]
-    fn its_checkers_exist() {
+    fn the_listed_checkers_exist() {
         for name in ScanSpec::CHECKERS {
             assert!(hearsay_checkers::find(name).is_some(), "no checker is called {name}");
         }
     }
 
     #[test]
-    fn scans_take_the_place_of_reads_and_meet_the_groups() {
+    fn scans_replace_reads_and_cover_every_group() {
         let load = RegisterSpec {
             keys: 40,
             clients: 5,

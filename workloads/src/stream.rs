@@ -1,20 +1,24 @@
 //! Named streams of random numbers.
 //!
-//! Whoever draws for a purpose of its own takes a stream of its own: one more draw for one purpose shifts no other, so a
-//! plan with a fault taken out still has the same operations, and the other faults keep their times and targets.
+//! Each purpose has its own stream, so an extra sample for one purpose does not affect another. A
+//! plan from which a fault is removed thus keeps its operations and the times and targets of its
+//! other faults.
 
 use rand_chacha::ChaCha12Rng;
 use rand_chacha::rand_core::SeedableRng;
 
-/// Longest name of a purpose, in bytes.
+/// The maximum length of a purpose, in bytes.
 const PURPOSE_LENGTH_MAX: usize = 16;
 
-/// The stream for the `index`-th thing drawn for `purpose`. Distinct (seed, purpose, index) give independent streams: the
-/// three fill the key of the cipher side by side, without a hash in between.
+/// Returns the random stream for item `index` of `purpose`.
+///
+/// Distinct arguments give independent streams, because they are concatenated without hashing to
+/// form the cipher's key.
 ///
 /// # Panics
 ///
-/// When `purpose` is empty, longer than 16 bytes or not ASCII: purposes are constants of the program.
+/// Panics if `purpose` is empty, longer than 16 bytes or not ASCII. Purposes are constants, so this
+/// indicates a bug.
 pub fn stream(seed: u64, purpose: &str, index: u64) -> ChaCha12Rng {
     assert!(
         !purpose.is_empty() && purpose.len() <= PURPOSE_LENGTH_MAX && purpose.is_ascii(),
@@ -34,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_part_of_the_name_counts() {
+    fn each_argument_changes_the_stream() {
         let first = |seed, purpose, index| stream(seed, purpose, index).next_u64();
         assert_eq!(first(1, "gap", 2), first(1, "gap", 2));
         let others =
@@ -46,7 +50,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "1 to 16 ASCII characters")]
-    fn a_long_purpose_is_a_mistake_of_the_program() {
+    fn a_long_purpose_panics() {
         stream(1, "seventeen letters", 0);
     }
 }

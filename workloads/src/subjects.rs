@@ -1,4 +1,5 @@
-//! Other people's systems that ship, inside the program. A new one is a file in `subjects/` and a line here.
+//! The built-in subjects, which describe third-party systems and are embedded in the binary. To add
+//! one, create a file in `subjects/` and list it here.
 
 const SUBJECTS: &[(&str, &str)] = &[
     ("etcd", include_str!("../subjects/etcd.yaml")),
@@ -11,14 +12,14 @@ const SUBJECTS: &[(&str, &str)] = &[
     ("zookeeper", include_str!("../subjects/zookeeper.yaml")),
 ];
 
-/// (name, text of the file) of every subject that ships, by name.
+/// Returns the name and YAML text of every built-in subject, sorted by name.
 pub fn subjects() -> &'static [(&'static str, &'static str)] {
     SUBJECTS
 }
 
-/// The text of the subject called `name`.
+/// Returns the YAML text of the built-in subject called `name`.
 pub fn subject(name: &str) -> Option<&'static str> {
-    SUBJECTS.iter().find(|(known, _)| *known == name).map(|(_, text)| *text)
+    SUBJECTS.iter().find(|(candidate, _)| *candidate == name).map(|(_, text)| *text)
 }
 
 #[cfg(test)]
@@ -27,10 +28,10 @@ mod tests {
 
     #[test]
     fn every_file_is_registered_under_its_name() {
-        let folder =
+        let directory =
             std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/subjects")).expect("the folder of subjects");
         let name = |entry: std::io::Result<std::fs::DirEntry>| entry.expect("an entry").file_name().into_string();
-        let files = folder.map(|entry| name(entry).expect("UTF-8"));
+        let files = directory.map(|entry| name(entry).expect("UTF-8"));
         let mut files: Vec<String> = files.filter_map(|name| Some(name.strip_suffix(".yaml")?.to_string())).collect();
         files.sort();
         let registered: Vec<&str> = subjects().iter().map(|(name, _)| *name).collect();

@@ -1,11 +1,13 @@
-//! Every workload there is. A new one is a file with its parameters and generator, and one line per function here.
+//! The enum of all workloads. To add one, create a file with its parameters and generator, and add
+//! a match arm to each function here.
 
 use hearsay_checkers::{DataOptions, GossipBounds};
 use serde::{Deserialize, Serialize};
 
 use crate::{Action, CounterSpec, DataSpec, DataType, Level, PublishSpec, RegisterSpec, ScanSpec, SetSpec};
 
-/// Most operations of one run: a plan is held in memory and saved with the run.
+/// The maximum number of operations in a run, because a plan is held in memory and stored with the
+/// run.
 pub const OPERATIONS_MAX: u64 = 2_000_000;
 
 /// A workload with its parameters.
@@ -14,7 +16,7 @@ pub const OPERATIONS_MAX: u64 = 2_000_000;
 pub enum WorkloadSpec {
     /// Registers: put, get and delete on a few keys.
     Register(RegisterSpec),
-    /// Sets: elements are added, and removed as they were seen.
+    /// Sets: elements are added, and observed elements are removed.
     Set(SetSpec),
     /// Counters: amounts are added.
     Counter(CounterSpec),
@@ -24,52 +26,53 @@ pub enum WorkloadSpec {
     Broadcast(PublishSpec),
     /// Changes of cluster options.
     Options(PublishSpec),
-    /// Data that only other people's systems have.
+    /// Data types that only third-party systems have.
     Data(DataSpec),
 }
 
-/// Checkers of what the nodes say of themselves at the end, whatever the workload. Nothing is asked where none is expected.
-/// Part of [`WorkloadSpec::checkers_on_demand`].
+/// The checkers of the nodes' end state, which apply to every workload. The state is collected only
+/// if a campaign has an expectation for one of them. They are part of
+/// [`WorkloadSpec::checkers_on_demand`].
 pub const END_CHECKERS: &[&str] = &["hints-drained", "dot-log-bounded", "second-exchange-empty", "gossip-cost"];
 
-/// What is kept under a key.
+/// The kind of data that a key holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DataKind {
-    /// One number.
+    /// A single number.
     #[default]
     Register,
-    /// Many numbers.
+    /// A set of numbers.
     Set,
-    /// The sum of many numbers.
+    /// A sum of numbers.
     Counter,
-    /// What was broadcast, a copy at every node.
+    /// Broadcast messages, of which every node has a copy.
     Broadcast,
-    /// Cluster options, a copy at every node.
+    /// Cluster options, of which every node has a copy.
     Options,
 }
 
 impl DataKind {
-    /// Whether every node has a copy of it, whatever the ring.
+    /// Returns whether every node has a copy of the data, regardless of the ring.
     pub fn is_news(self) -> bool {
         matches!(self, DataKind::Broadcast | DataKind::Options)
     }
 }
 
-/// An operation with its time and place.
+/// An operation with its time, client and coordinator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GeneratedOperation {
-    /// Milliseconds from the start of the load.
+    /// The start time, in milliseconds since the start of the workload.
     pub at_ms: u64,
-    /// Client, from 0.
+    /// The client's index, starting at 0.
     pub client: u32,
     /// The coordinator, as an index into the cluster's nodes.
     pub node: u16,
-    /// What to do.
+    /// The operation to execute.
     pub action: Action,
 }
 
 impl WorkloadSpec {
-    /// Name and a sentence for each workload.
+    /// The name and description of each workload.
     pub const ALL: &'static [(&'static str, &'static str)] = &[
         ("register", "reads, writes and deletes on registers; each value is written only once"),
         ("set", "adds, reads, and removes of observed elements; each element is added only once"),
@@ -87,7 +90,7 @@ impl WorkloadSpec {
         ("revision", DataType::ALL[7].1),
     ];
 
-    /// Its name in campaigns.
+    /// Returns the name used in campaigns.
     pub fn name(&self) -> &'static str {
         match self {
             WorkloadSpec::Register(_) => "register",
@@ -100,39 +103,40 @@ impl WorkloadSpec {
         }
     }
 
-    /// Load and keys, which are those of registers in every workload.
+    /// Returns the register parameters, from which every workload takes its timing and keys.
     pub fn load(&self) -> &RegisterSpec {
         match self {
             WorkloadSpec::Register(register) => register,
             WorkloadSpec::Set(set) => &set.load,
             WorkloadSpec::Counter(counter) => &counter.load,
             WorkloadSpec::Scan(scan) => &scan.load,
-            WorkloadSpec::Broadcast(news) | WorkloadSpec::Options(news) => &news.load,
+            WorkloadSpec::Broadcast(publish) | WorkloadSpec::Options(publish) => &publish.load,
             WorkloadSpec::Data(data) => &data.load,
         }
     }
 
-    /// The same, to change it.
+    /// Returns the register parameters for modification.
     pub fn load_mut(&mut self) -> &mut RegisterSpec {
         match self {
             WorkloadSpec::Register(register) => register,
             WorkloadSpec::Set(set) => &mut set.load,
             WorkloadSpec::Counter(counter) => &mut counter.load,
             WorkloadSpec::Scan(scan) => &mut scan.load,
-            WorkloadSpec::Broadcast(news) | WorkloadSpec::Options(news) => &mut news.load,
+            WorkloadSpec::Broadcast(publish) | WorkloadSpec::Options(publish) => &mut publish.load,
             WorkloadSpec::Data(data) => &mut data.load,
         }
     }
 
-    /// What its broadcasts may cost; nothing is bounded where there are none.
+    /// Returns the bounds on the cost of broadcasts. Other workloads have no bounds.
     pub fn gossip_bounds(&self) -> GossipBounds {
         match self {
-            WorkloadSpec::Broadcast(news) | WorkloadSpec::Options(news) => news.at_most,
+            WorkloadSpec::Broadcast(publish) | WorkloadSpec::Options(publish) => publish.at_most,
             _ => GossipBounds::default(),
         }
     }
 
-    /// What its checkers have to know of its data: accounts begin with nothing, and may be overdrawn.
+    /// Returns the checkers' options for this data. Bank accounts start at zero and may be
+    /// overdrawn.
     pub fn data_options(&self) -> DataOptions {
         match self {
             WorkloadSpec::Data(DataSpec { data: DataType::Bank, .. }) => {
@@ -142,7 +146,7 @@ impl WorkloadSpec {
         }
     }
 
-    /// What is kept under a key.
+    /// Returns the kind of data that the keys hold.
     pub fn kind(&self) -> DataKind {
         match self {
             WorkloadSpec::Register(_) | WorkloadSpec::Scan(_) | WorkloadSpec::Data(_) => DataKind::Register,
@@ -153,7 +157,7 @@ impl WorkloadSpec {
         }
     }
 
-    /// The checkers that can judge its history, by name.
+    /// Returns the names of the checkers that apply to this workload.
     pub fn checkers(&self) -> &'static [&'static str] {
         match self {
             WorkloadSpec::Register(_) => RegisterSpec::CHECKERS,
@@ -165,7 +169,7 @@ impl WorkloadSpec {
         }
     }
 
-    /// Checkers that judge only where a campaign expects something of them, by name.
+    /// Returns the names of the checkers that run only if a campaign has an expectation for them.
     pub fn checkers_on_demand(&self) -> Vec<&'static str> {
         let models = matches!(self, WorkloadSpec::Register(_)).then(RegisterSpec::models);
         let only_adds = matches!(self, WorkloadSpec::Set(_) | WorkloadSpec::Counter(_)) && self.load().mix.delete == 0;
@@ -177,7 +181,7 @@ impl WorkloadSpec {
             .collect()
     }
 
-    /// Whether an action is one of this workload.
+    /// Returns whether this workload can contain `action`.
     pub fn allows(&self, action: &Action) -> bool {
         match action {
             Action::Read { .. } => true,
@@ -190,7 +194,7 @@ impl WorkloadSpec {
         }
     }
 
-    /// What no other action of the run may bring, if the action brings something of that sort.
+    /// Returns the action's value if it must be unique within the run.
     pub fn unique_value(&self, action: &Action) -> Option<u64> {
         match action {
             Action::Write { value, .. } => Some(*value),
@@ -201,44 +205,46 @@ impl WorkloadSpec {
         }
     }
 
-    /// Number of clients.
+    /// Returns the number of clients.
     pub fn clients(&self) -> u32 {
         self.load().clients
     }
 
-    /// Level of the reads, final reads included.
+    /// Returns the consistency level of reads, including the final reads.
     pub fn read_level(&self) -> Level {
         self.load().read_level
     }
 
-    /// Level of the writes and deletes.
+    /// Returns the consistency level of writes and deletes.
     pub fn write_level(&self) -> Level {
         self.load().write_level
     }
 
-    /// How long a client waits before it records an operation as unknown.
+    /// Returns the time after which a client records an operation as indeterminate.
     pub fn client_timeout_ms(&self) -> u64 {
         self.load().client_timeout_ms
     }
 
-    /// How late an operation may start before it is skipped.
+    /// Returns how late an operation may start before it is skipped.
     pub fn overdue_skip_ms(&self) -> u64 {
         self.load().overdue_skip_ms
     }
 
-    /// Operations per second of all clients together; a read that an update or removal needs comes on top.
+    /// Returns the total operations per second, excluding the reads that precede updates and
+    /// removals.
     pub fn rate_per_s(&self) -> u32 {
         self.load().rate_per_s
     }
 
-    /// All operations of a load of `load_ms` on a cluster of `nodes`, by client, then time. Pure.
+    /// Generates the operations for `load_ms` on a cluster of `nodes`, sorted by client and then
+    /// time.
     pub fn generate(&self, nodes: u16, load_ms: u64, seed: u64) -> Vec<GeneratedOperation> {
         match self {
             WorkloadSpec::Register(register) => register.generate(nodes, load_ms, seed),
             WorkloadSpec::Set(set) => set.generate(nodes, load_ms, seed),
             WorkloadSpec::Counter(counter) => counter.generate(nodes, load_ms, seed),
             WorkloadSpec::Scan(scan) => scan.generate(nodes, load_ms, seed),
-            WorkloadSpec::Broadcast(news) | WorkloadSpec::Options(news) => news.generate(nodes, load_ms, seed),
+            WorkloadSpec::Broadcast(publish) | WorkloadSpec::Options(publish) => publish.generate(nodes, load_ms, seed),
             WorkloadSpec::Data(data) => data.generate(nodes, load_ms, seed),
         }
     }
