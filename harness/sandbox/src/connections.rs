@@ -1,4 +1,5 @@
-//! A client's connections: one per node, made when first needed, left when it gave no answer.
+//! A client's connections to Hearsay nodes. Each is opened on first use and discarded after a
+//! failed request.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,8 +11,8 @@ use hearsay_node::client::{ClientConnection, ClientEndpoint, RequestError};
 
 use hearsay_engine::client::CallError;
 
-/// Longest wait for a connection. Shorter than what a client waits for an answer, so that a client that is cut off
-/// mostly learns that its request certainly did not leave.
+/// The timeout for connecting. It is shorter than the request timeout, so that a partitioned client
+/// usually knows that its request was not sent.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// The connections of one client.
@@ -23,15 +24,16 @@ pub struct Connections {
 }
 
 impl Connections {
-    /// None yet. `endpoint` may be shared with other clients, connections are not.
+    /// Creates an empty set. Clients may share `endpoint`, but they do not share connections.
     pub fn new(endpoint: Arc<ClientEndpoint>, addresses: Arc<BTreeMap<NodeId, SocketAddr>>) -> Connections {
         Connections { endpoint, addresses, open: BTreeMap::new() }
     }
 
-    /// Asks `node`, connecting first where needed, within `timeout` in all.
+    /// Sends a request to `node`, connecting first if necessary. `timeout` covers both steps.
     ///
     /// # Errors
-    /// Whether the request certainly never left, or nobody knows.
+    /// The error distinguishes a request that was definitely not sent from one whose result is
+    /// unknown.
     pub async fn call(
         &mut self,
         node: NodeId,
@@ -44,20 +46,20 @@ impl Connections {
             None => {
                 let address = self.addresses.get(&node).expect("a plan names members only");
                 let connected = self.endpoint.connect(node, *address, timeout.min(CONNECT_TIMEOUT)).await;
-                // Whatever keeps a connection from being made, nothing was asked on it.
+                // Without a connection, the request was definitely not sent.
                 let connection = connected.map_err(|error| CallError::NotSent(error.to_string()))?;
                 self.open.insert(node, connection.clone());
                 connection
             }
         };
-        let left = deadline.saturating_duration_since(Instant::now());
-        let answer = connection.request(request, left).await;
-        if answer.is_err() {
-            // Its peer may be dead or cut off: the next request starts with a fresh handshake instead of this
-            // connection's backed-off timers.
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        let response = connection.request(request, remaining).await;
+        if response.is_err() {
+            // The node may be dead or partitioned. Let the next request start a new handshake
+            // rather than inherit this connection's backed-off timers.
             self.open.remove(&node);
         }
-        answer.map_err(|error| match error {
+        response.map_err(|error| match error {
             RequestError::NotSent(_) => CallError::NotSent(error.to_string()),
             RequestError::Unknown(_) => CallError::Unknown(error.to_string()),
         })

@@ -1,4 +1,5 @@
-//! Lets a client act: waits, records, asks, records.
+//! The loop that runs one client: wait, record the invocation, send the request, record the
+//! completion.
 
 use std::time::{Duration, Instant};
 
@@ -10,11 +11,11 @@ use hearsay_engine::client::Next;
 use super::stop::Stop;
 use super::system::Client;
 
-/// Drives one client until it has nothing left to do or there is a reason to stop; an open operation is ended first. Gives the
-/// client back with what it left undone.
+/// Runs a client until it has no operations left or is stopped, and then returns it. An open
+/// operation always completes first.
 ///
 /// # Errors
-/// The recorder has stopped. What was not recorded was not sent.
+/// Returns an error if the recorder has stopped. A request is never sent without being recorded.
 pub(super) async fn drive<C: Client>(
     mut client: C,
     recorder: Recorder,

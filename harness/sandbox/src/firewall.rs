@@ -1,7 +1,7 @@
-//! Cutting links: a set of blocked (source, destination) pairs in the router, replaced as a whole.
+//! Implements partitions as a set of blocked (source, destination) pairs in the sandbox's router.
 //!
-//! Two ways to do it, one contract: [`Nftables`] over netlink, which needs nothing installed, and
-//! [`Iptables`]. Both answer to the same conformance test (`harness/tests/kernel`).
+//! There are two implementations: [`Nftables`], which uses netlink and needs no installed programs,
+//! and [`Iptables`]. Both pass the same conformance test in `harness/tests/kernel`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -14,26 +14,27 @@ mod nftables;
 pub use iptables::Iptables;
 pub use nftables::Nftables;
 
-/// Packets from the first to the second address. One-way: the way back is another pair.
+/// A directed link, as (source, destination). The reverse direction is a separate pair.
 pub type AddressPair = (Ipv4Addr, Ipv4Addr);
 
-/// Drops the packets of blocked pairs in the namespace it was opened in, forwarded ones and its own.
+/// Drops the forwarded and local packets of blocked pairs in the namespace where it was opened.
 pub trait Firewall: Send {
-    /// What it is called on the command line and in reports.
+    /// Returns the name used on the command line and in reports.
     fn name(&self) -> &'static str;
 
-    /// Blocks exactly these pairs from now on, in one transaction: no packet of a pair that was blocked before and is blocked
-    /// after passes meanwhile. On an error nothing has changed.
+    /// Atomically replaces the set of blocked pairs. A pair that is in both the old and the new set
+    /// lets no packet through during the change. After an error, the set is unchanged.
     fn apply(&mut self, blocked: &BTreeSet<AddressPair>) -> Result<(), FirewallError>;
 
-    /// The blocked pairs as the kernel has them.
+    /// Reads the blocked pairs from the kernel.
     fn blocked(&mut self) -> Result<BTreeSet<AddressPair>, FirewallError>;
 
-    /// Packets dropped of each pair since the firewall was opened. Pairs that lost none may be missing.
+    /// Returns the number of packets dropped per pair since the firewall was opened. Pairs without
+    /// drops may be missing.
     fn drops(&mut self) -> Result<BTreeMap<AddressPair, u64>, FirewallError>;
 }
 
-/// Which firewall.
+/// A choice of firewall implementation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum FirewallKind {
@@ -47,7 +48,8 @@ pub enum FirewallKind {
 }
 
 impl FirewallKind {
-    /// Opens it in this thread's network namespace, with nothing blocked, for at most `pairs_max` blocked pairs.
+    /// Opens an empty firewall in this thread's network namespace, with capacity for `pairs_max`
+    /// blocked pairs.
     pub fn open(self, pairs_max: usize) -> Result<Box<dyn Firewall>, FirewallError> {
         match self {
             FirewallKind::Nftables => Ok(Box::new(Nftables::open(pairs_max)?)),
@@ -63,20 +65,20 @@ impl FirewallKind {
     }
 }
 
-/// How many pairs a cluster can block at most: everybody from everybody, clients included.
+/// Returns the number of directed pairs among `nodes` nodes and the clients.
 pub fn pairs_max(nodes: usize) -> usize {
     (nodes + 1) * nodes
 }
 
-/// A firewall that could not be set up, changed or read.
+/// An error in setting up, changing or reading a firewall.
 #[derive(Debug, thiserror::Error)]
 pub enum FirewallError {
-    /// The kernel said no to nftables.
+    /// The kernel rejected an nftables request.
     #[error("nftables: {what}: {reason}")]
     Nftables {
-        /// The step.
+        /// The step that failed.
         what: &'static str,
-        /// The kernel's words.
+        /// The kernel's error message.
         reason: String,
     },
     /// The iptables programs are missing.
@@ -88,25 +90,25 @@ pub enum FirewallError {
     /// An iptables program failed.
     #[error("iptables: {what}: {reason}")]
     Iptables {
-        /// The step.
+        /// The step that failed.
         what: &'static str,
-        /// What the program said.
+        /// The program's error message.
         reason: String,
     },
-    /// More pairs than it was opened for.
+    /// The number of pairs exceeds the firewall's capacity.
     #[error("cannot block {wanted} address pairs: the firewall was set up for at most {most}")]
     TooMany {
-        /// How many pairs.
+        /// The requested number of pairs.
         wanted: usize,
-        /// How many it was opened for.
+        /// The capacity.
         most: usize,
     },
-    /// Neither way works.
+    /// Neither implementation works.
     #[error("no firewall is usable on this machine: {nftables}; {iptables}")]
     Neither {
-        /// Why not nftables.
+        /// The error from nftables.
         nftables: Box<FirewallError>,
-        /// Why not iptables.
+        /// The error from iptables.
         iptables: Box<FirewallError>,
     },
 }

@@ -1,15 +1,27 @@
-//! Where real processes run: namespaces that end with the harness, a star network inside them, and the processes themselves.
+//! Runs real processes in Linux namespaces that end with the harness, connected by a star network.
+//!
+//! - [`enter`](mod@enter) creates the [`Sandbox`], and [`doctor`] checks that the machine supports
+//!   it.
+//! - [`network`] and [`addresses`] build the network. [`firewall`] partitions it, and [`links`]
+//!   degrades it.
+//! - [`process`] starts and stops nodes, [`disk`] emulates their disks, and [`process_clock`] skews
+//!   their clocks. [`Machine`] combines these into the primitives that faults use.
+//! - [`execute`] runs a plan by implementing the engine's
+//!   [`Environment`](hearsay_engine::Environment). [`System`] abstracts the system under test, and
+//!   [`cluster`] sets up Hearsay's own nodes.
+//! - [`recorder`] writes the history, [`observer`] queries nodes, [`progress`] displays the run,
+//!   and [`stop`] ends it early.
 //!
 //! Invariants:
-//! - **Nothing leaks onto the host.** Every process, interface, rule and mount lives in namespaces that the kernel takes down
-//!   when the sandbox's first process ends, and that process ends with its supervisor, `kill -9` included.
-//! - Nothing is written outside [`Sandbox::scratch`], which is memory and private to the sandbox.
-//! - No unsafe code: instead of forking, the program runs itself again (see [`enter`](mod@enter)).
-//!
-//! The primitives of faults are [`Machine`]'s, the run's [`Environment`](hearsay_engine::Environment) is behind [`execute`].
+//! - **Nothing leaks onto the host.** Every process, interface, rule and mount lives in namespaces
+//!   that the kernel removes when the sandbox's first process exits. That process exits with its
+//!   supervisor, even after `kill -9`.
+//! - The sandbox writes only to [`Sandbox::scratch`], which is in memory and private to it.
+//! - There is no unsafe code. Instead of forking, the program executes itself again.
 
 pub mod addresses;
 pub mod cluster;
+mod compat;
 mod connections;
 pub mod disk;
 pub mod doctor;
@@ -18,7 +30,6 @@ pub mod enter;
 mod environment;
 mod final_reads;
 pub mod firewall;
-mod former_names;
 mod host;
 mod inside;
 pub mod links;

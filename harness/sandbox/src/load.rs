@@ -1,4 +1,4 @@
-//! The clients of a run on real processes: all at once, each a task of its own.
+//! Runs the clients of a real run concurrently, one task per client.
 
 use anyhow::Context;
 use tokio::sync::watch;
@@ -12,10 +12,10 @@ use hearsay_engine::Undone;
 use hearsay_engine::load::{Load, operations_by_client};
 use hearsay_plan::Plan;
 
-/// Runs all clients until they are done or have a reason to stop.
+/// Runs all clients until they finish or are stopped, and counts the operations that never started.
 ///
 /// # Errors
-/// A client's task ended.
+/// Returns an error if a client's task panics or is canceled.
 pub(super) async fn run<S: System>(
     load: &Load,
     plan: &Plan,
@@ -35,7 +35,7 @@ pub(super) async fn run<S: System>(
                 undone.skipped += client.skipped();
                 undone.remaining += client.remaining() as u64;
             }
-            // Everybody hears of it through the recorder itself.
+            // The recorder reports its own failure to the run.
             Err(RecorderError::Write { .. } | RecorderError::Overflow { .. }) => {}
         }
     }

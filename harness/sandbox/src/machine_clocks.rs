@@ -1,4 +1,4 @@
-//! The wall clocks of processes that know nothing of us, as a fault has them in hand.
+//! Skews and restores the wall clocks of nodes whose processes are unmodified third-party programs.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -10,24 +10,25 @@ use super::machine::MachineTools;
 use super::process::ProcessError;
 use super::{process_clock, procfs};
 
-/// Longest wait for a further process of a node to stop.
+/// The maximum time to wait for each additional process of a node to stop.
 const STOP_WITHIN: Duration = Duration::from_millis(500);
 
 impl MachineTools<'_> {
-    /// Changes the clocks of running processes that know nothing of it.
+    /// Skews the clocks of the running nodes by patching their vDSO.
     pub(super) fn put_clocks_off(&mut self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> Done<()> {
         for &ClockSkew { node, offset_ns, .. } in clocks {
-            self.standing_still(node, |pid| process_clock::put_off(pid, offset_ns))?;
+            self.while_stopped(node, |pid| process_clock::skew(pid, offset_ns))?;
             evidence.say(format!("The wall clock of {node} was skewed by {offset_ns} ns by patching its vDSO."));
         }
         Ok(())
     }
 
-    /// False when one of them was right already: it was started meanwhile.
+    /// Restores the clocks of `nodes`. Returns false if one was already correct, because its node
+    /// was restarted during the fault.
     pub(super) fn set_clocks_right(&mut self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool> {
         let mut held = true;
         for &node in nodes {
-            if !self.standing_still(node, process_clock::set_right)?.unwrap_or(false) {
+            if !self.while_stopped(node, process_clock::restore)?.unwrap_or(false) {
                 held = false;
                 evidence.say(format!("The wall clock of {node} was already correct."));
             }
@@ -35,31 +36,33 @@ impl MachineTools<'_> {
         Ok(held)
     }
 
-    /// Does something with each process of a node while they stand still; what the first one gave. `None`: there is none.
-    fn standing_still<T>(&self, node: NodeId, act: impl Fn(u32) -> io::Result<T>) -> Done<Option<T>> {
+    /// Stops all processes of a node and calls `act` for each. Returns the result for the main
+    /// process, or `None` if the node is not running.
+    fn while_stopped<T>(&self, node: NodeId, act: impl Fn(u32) -> io::Result<T>) -> Done<Option<T>> {
         let Some(pid) = self.nodes.pid(node) else { return Ok(None) };
         let (stopped, ..) = self.nodes.look(node).map_err(failed)?;
         self.nodes.pause(node).map_err(failed)?;
         // The server may be the child of a script, or have a process for each client.
         let mut others = self.nodes.processes(node).into_iter().filter(|other| *other != pid);
-        let acted = others.try_for_each(|other| match stands_still(other) {
+        let result = others.try_for_each(|other| match wait_until_stopped(other) {
             true => act(other).map(drop),
             false => Ok(()),
         });
-        let acted =
-            acted.and_then(|()| act(pid)).map_err(|error| HarnessError(format!("the wall clock of {node}: {error}")));
+        let result =
+            result.and_then(|()| act(pid)).map_err(|error| HarnessError(format!("the wall clock of {node}: {error}")));
         if stopped == 0 {
             self.nodes.proceed(node).map_err(failed)?;
         }
-        acted.map(Some)
+        result.map(Some)
     }
 }
 
-/// Waits for a process that was told to stop; false when it has ended instead, or was started too late to be told.
-fn stands_still(pid: u32) -> bool {
+/// Waits for a signaled process to stop. Returns false if it exits instead, or if it started too
+/// late to get the signal.
+fn wait_until_stopped(pid: u32) -> bool {
     let began = Instant::now();
-    while let (Ok(seen), true) = (procfs::threads(pid), began.elapsed() < STOP_WITHIN) {
-        if seen.count > 0 && seen.stopped == seen.count {
+    while let (Ok(threads), true) = (procfs::threads(pid), began.elapsed() < STOP_WITHIN) {
+        if threads.count > 0 && threads.stopped == threads.count {
             return true;
         }
         std::thread::sleep(Duration::from_millis(1));

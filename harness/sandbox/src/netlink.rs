@@ -1,12 +1,14 @@
-//! Netlink by hand: messages, nested attributes, one blocking-free exchange per batch.
+//! A minimal netlink client that sends many messages in one system call.
 //!
-//! Both users, the network (NETLINK_ROUTE) and the firewall (NETLINK_NETFILTER), want *many changes in one system call*, which the
-//! request-and-answer interface of the usual crates does not give. The kernel works off a whole buffer inside `send`, so every
-//! answer is already waiting when it returns and nothing here ever blocks.
+//! The network (NETLINK_ROUTE) and the firewall (NETLINK_NETFILTER) both need batching, which the
+//! request-response interface of the usual crates lacks. The kernel processes an entire buffer
+//! inside `send`, so all responses are ready when it returns and this module never blocks.
 //!
-//! Invariants: an acknowledgement is asked for the last message of a buffer only (one for each would overflow the receive
-//! buffer at a few hundred), errors are reported for each message regardless; a buffer counts as accepted only when that last
-//! acknowledgement was seen. A single attribute never exceeds 65,535 bytes, the length field being 16 bits wide.
+//! Invariants:
+//! - Only the last message of a batch requests an acknowledgment, because a few hundred would
+//!   overflow the receive buffer. The kernel still reports errors for every message.
+//! - A batch counts as accepted only if that acknowledgment arrives.
+//! - An attribute never exceeds 65,535 bytes, because its length field has 16 bits.
 
 use std::io;
 
@@ -18,9 +20,9 @@ pub(crate) const REQUEST: u16 = 0x1;
 const ACK: u16 = 0x4;
 /// `NLM_F_EXCL`: fail when the object exists.
 pub(crate) const EXCL: u16 = 0x200;
-/// `NLM_F_CREATE`: make the object.
+/// `NLM_F_CREATE`: create the object.
 pub(crate) const CREATE: u16 = 0x400;
-/// `NLM_F_APPEND`: at the end of a list (rules).
+/// `NLM_F_APPEND`: add at the end of a list, such as a chain of rules.
 pub(crate) const APPEND: u16 = 0x800;
 const DUMP: u16 = 0x300;
 const DUMP_INTERRUPTED: u16 = 0x10;
@@ -30,20 +32,20 @@ const NESTED: u16 = 0x8000;
 const TYPE_MASK: u16 = 0x3fff;
 const TYPE_ERROR: u16 = 2;
 const TYPE_DONE: u16 = 3;
-/// Larger than any single datagram that the kernel makes for a dump (32 KiB).
+/// Larger than any datagram of a kernel dump (32 KiB).
 const RECEIVE_BYTES: usize = 256 * 1024;
-/// Dumps that ran into concurrent changes are started again this often.
+/// The maximum number of attempts at a dump that concurrent changes interrupt.
 const DUMP_ATTEMPTS_MAX: usize = 5;
 
-/// What went wrong with a buffer of messages.
+/// An error in a netlink exchange.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NetlinkError {
-    /// The socket itself.
+    /// A socket operation failed.
     #[error("{what}: {source}")]
     Socket {
-        /// Which step.
+        /// The step that failed.
         what: &'static str,
-        /// The system's word.
+        /// The operating system's error.
         source: io::Error,
     },
     /// The kernel refused messages.
@@ -52,44 +54,44 @@ pub(crate) enum NetlinkError {
          {reason}"
     )]
     Refused {
-        /// How many were refused.
+        /// The number of rejected messages.
         refused: usize,
-        /// How many were sent.
+        /// The number of messages sent.
         sent: usize,
         /// Position of the first refused message in its buffer.
         index: u32,
-        /// Its type.
+        /// The type of that message.
         kind: u16,
         /// The error and the kernel's own explanation, if it gave one.
         reason: String,
-        /// The number of the error.
+        /// The error number.
         errno: i32,
     },
     /// The acknowledgement is missing.
     #[error("the kernel did not acknowledge {0} netlink messages")]
-    Silent(usize),
-    /// A dump that never settled.
+    Unacknowledged(usize),
+    /// Concurrent changes interrupted every attempt at a dump.
     #[error("a netlink dump was interrupted by changes {0} times in a row")]
-    Restless(usize),
+    DumpInterrupted(usize),
 }
 
 impl NetlinkError {
-    /// The error number behind it, 0 when there is none.
+    /// Returns the error number, or 0 if there is none.
     pub(crate) fn errno(&self) -> i32 {
         match self {
             NetlinkError::Socket { source, .. } => source.raw_os_error().unwrap_or(0),
             NetlinkError::Refused { errno, .. } => *errno,
-            NetlinkError::Silent(_) | NetlinkError::Restless(_) => 0,
+            NetlinkError::Unacknowledged(_) | NetlinkError::DumpInterrupted(_) => 0,
         }
     }
 
-    /// Whether the batch was longer than the socket takes.
+    /// Returns whether the batch exceeded the socket's send buffer.
     pub(crate) fn is_too_long(&self) -> bool {
         self.errno() == nix::errno::Errno::EMSGSIZE as i32
     }
 }
 
-/// Messages on their way to the kernel.
+/// A buffer of messages for the kernel.
 #[derive(Default)]
 pub(crate) struct Batch {
     bytes: Vec<u8>,
@@ -112,12 +114,12 @@ impl Batch {
         self.close(start);
     }
 
-    /// Number of messages.
+    /// Returns the number of messages.
     pub(crate) fn len(&self) -> usize {
         self.starts.len()
     }
 
-    /// Size in bytes.
+    /// Returns the size in bytes.
     pub(crate) fn size_bytes(&self) -> usize {
         self.bytes.len()
     }
@@ -160,17 +162,17 @@ pub(crate) struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    /// Bytes as they are: a family's fixed header.
+    /// Writes raw bytes, such as a protocol family's fixed header.
     pub(crate) fn fixed(&mut self, bytes: &[u8]) {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// An attribute of bytes.
+    /// Writes a binary attribute.
     pub(crate) fn bytes(&mut self, kind: u16, value: &[u8]) {
         self.attribute(kind, |writer| writer.bytes.extend_from_slice(value));
     }
 
-    /// An attribute of a string with its closing zero.
+    /// Writes a NUL-terminated string attribute.
     pub(crate) fn text(&mut self, kind: u16, value: &str) {
         self.attribute(kind, |writer| {
             writer.bytes.extend_from_slice(value.as_bytes());
@@ -178,12 +180,12 @@ impl Writer<'_> {
         });
     }
 
-    /// An attribute of 32 bits in network order, as netfilter has them.
+    /// Writes a 32-bit attribute in network byte order, as netfilter expects.
     pub(crate) fn be32(&mut self, kind: u16, value: u32) {
         self.bytes(kind, &value.to_be_bytes());
     }
 
-    /// An attribute of attributes.
+    /// Writes an attribute that contains other attributes.
     pub(crate) fn nested(&mut self, kind: u16, fill: impl FnOnce(&mut Writer<'_>)) {
         self.attribute(kind | NESTED, fill);
     }
@@ -202,7 +204,7 @@ impl Writer<'_> {
     }
 }
 
-/// The attributes in `bytes`, as (kind, value). Stops at the first that is cut short.
+/// Iterates over the attributes in `bytes` as (kind, value), stopping at the first truncated one.
 pub(crate) fn attributes(bytes: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
@@ -213,7 +215,7 @@ pub(crate) fn attributes(bytes: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
     })
 }
 
-/// The first attribute of a kind.
+/// Returns the value of the first attribute of a kind.
 pub(crate) fn attribute(bytes: &[u8], wanted: u16) -> Option<&[u8]> {
     attributes(bytes).find(|(kind, _)| *kind == wanted).map(|(_, value)| value)
 }
@@ -226,25 +228,27 @@ pub(crate) struct Netlink {
 }
 
 impl Netlink {
-    /// Opens one for a protocol (`rtnetlink::sys::protocols`).
+    /// Opens a socket for a protocol from `rtnetlink::sys::protocols`.
     pub(crate) fn open(protocol: isize) -> Result<Netlink, NetlinkError> {
         let failed = |what| move |source| NetlinkError::Socket { what, source };
         let mut socket = Socket::new(protocol).map_err(failed("cannot open a netlink socket"))?;
         socket.bind_auto().map_err(failed("cannot bind a netlink socket"))?;
         socket.set_cap_ack(true).map_err(failed("cannot configure a netlink socket"))?;
-        // Explanations in words; kernels before 4.12 have none.
+        // Request textual error messages, which kernels before 4.12 do not support.
         let _ = socket.set_ext_ack(true);
-        // Above the system's limit only with CAP_NET_ADMIN; without it we live with what there is.
+        // Exceeding the system's limit needs CAP_NET_ADMIN. Without it, the default size is used.
         let _ = setsockopt(&socket, sockopt::RcvBufForce, &(8 << 20));
         Ok(Netlink { socket, buffer: Vec::with_capacity(RECEIVE_BYTES), send_bytes_max: 0 })
     }
 
-    /// Sends a buffer of messages and checks that the kernel accepted all of them. `acknowledged` is the index of the message
-    /// asked for an acknowledgement: the last one, except that netfilter's end of batch does not answer on older kernels.
+    /// Sends a batch and checks that the kernel accepted every message.
+    ///
+    /// `acknowledged` is the index of the message that requests an acknowledgment. It is normally
+    /// the last one, but older kernels do not acknowledge netfilter's end-of-batch message.
     pub(crate) fn execute(&mut self, mut batch: Batch, acknowledged: usize) -> Result<(), NetlinkError> {
         assert!(acknowledged < batch.len(), "the acknowledged message is one of the batch");
         batch.ask_for_acknowledgement(acknowledged);
-        self.make_room(batch.size_bytes());
+        self.grow_send_buffer(batch.size_bytes());
         self.discard();
         self.send(&batch)?;
         let mut done = false;
@@ -280,11 +284,12 @@ impl Netlink {
             }
             Some(other) => Err(other),
             None if done => Ok(()),
-            None => Err(NetlinkError::Silent(batch.len())),
+            None => Err(NetlinkError::Unacknowledged(batch.len())),
         }
     }
 
-    /// Asks for a dump; `each` gets the body of every message of it. A dump that changes ran into is begun again, after `restart`.
+    /// Requests a dump and passes the body of each message to `each`. If concurrent changes
+    /// interrupt the dump, it restarts with a fresh `State`.
     pub(crate) fn dump<State: Default>(
         &mut self,
         kind: u16,
@@ -313,13 +318,13 @@ impl Netlink {
                 }
             }
             if !done {
-                return Err(NetlinkError::Silent(1));
+                return Err(NetlinkError::Unacknowledged(1));
             }
             if !interrupted {
                 return Ok(state);
             }
         }
-        Err(NetlinkError::Restless(DUMP_ATTEMPTS_MAX))
+        Err(NetlinkError::DumpInterrupted(DUMP_ATTEMPTS_MAX))
     }
 
     fn send(&self, batch: &Batch) -> Result<(), NetlinkError> {
@@ -329,9 +334,9 @@ impl Netlink {
         }
     }
 
-    /// Grows the send buffer for a large batch. SO_SNDBUFFORCE needs CAP_NET_ADMIN over the namespace, else the system's limit holds
-    /// and `send` says EMSGSIZE.
-    fn make_room(&mut self, bytes: usize) {
+    /// Enlarges the send buffer for a batch. SO_SNDBUFFORCE needs CAP_NET_ADMIN in the namespace.
+    /// Without it, the system's limit applies and `send` may fail with EMSGSIZE.
+    fn grow_send_buffer(&mut self, bytes: usize) {
         let wanted = bytes.saturating_mul(2).max(1 << 20);
         if wanted > self.send_bytes_max
             && (setsockopt(&self.socket, sockopt::SndBufForce, &wanted).is_ok()
@@ -341,7 +346,7 @@ impl Netlink {
         }
     }
 
-    /// The next datagram into the buffer; false when there is none.
+    /// Reads the next datagram into the buffer. Returns false if there is none.
     fn receive(&mut self) -> Result<bool, NetlinkError> {
         self.buffer.clear();
         match self.socket.recv(&mut self.buffer, MsgFlags::MSG_DONTWAIT.bits()) {
@@ -351,7 +356,8 @@ impl Netlink {
         }
     }
 
-    /// Throws away what an exchange that ended early left behind. An overrun shows up here once and is over then.
+    /// Discards responses left by an aborted exchange. This also clears an overrun, which is
+    /// reported only once.
     fn discard(&mut self) {
         while !matches!(self.receive(), Ok(false)) {}
     }
@@ -376,13 +382,13 @@ fn messages(bytes: &[u8]) -> impl Iterator<Item = Received<'_>> {
     })
 }
 
-/// The error in words, with the kernel's own explanation where it gave one (after the header of the message it answers).
+/// Formats an error, with the kernel's explanation if one follows the echoed message header.
 fn reason(errno: i32, body: &[u8]) -> String {
-    let words = io::Error::from_raw_os_error(errno).to_string();
+    let message = io::Error::from_raw_os_error(errno).to_string();
     let explained = body.get(4 + HEADER_BYTES..).and_then(|extended| attribute(extended, 1));
     match explained {
-        Some(text) => format!("{words} ({})", String::from_utf8_lossy(text).trim_end_matches('\0')),
-        None => words,
+        Some(text) => format!("{message} ({})", String::from_utf8_lossy(text).trim_end_matches('\0')),
+        None => message,
     }
 }
 
@@ -399,7 +405,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn attributes_come_back_as_written() {
+    fn attributes_round_trip() {
         let mut batch = Batch::default();
         batch.message(7, 0, |m| {
             m.text(1, "abc");

@@ -1,4 +1,4 @@
-//! A client of our own nodes: its state machine, and its connections.
+//! Connects the engine's client state machine to real Hearsay nodes.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::connections::Connections;
 use super::system::Client;
 use crate::recorder::Line;
 
-/// A client of our own nodes.
+/// A client of Hearsay's own nodes.
 #[derive(Debug)]
 pub struct NodeClient {
     process: ClientProcess,

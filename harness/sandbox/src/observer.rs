@@ -1,5 +1,5 @@
-//! Asks nodes about themselves: the harness's own eyes, over a path that no fault touches, and a look along the
-//! clients' path.
+//! Queries Hearsay nodes for their status. The harness observes nodes over a path that no fault
+//! affects, and also over the clients' path to check reachability.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,13 +12,13 @@ use tokio::sync::Mutex;
 
 use hearsay_faults::Reading;
 
-/// Longest wait for a connection or an answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_millis(1_000);
-/// Longest wait for a repair that compares everything.
+/// The timeout for connecting and for a response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1_000);
+/// The timeout for a full repair.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(20);
-/// Looks at a wall clock, of which one counts.
-const CLOCK_LOOKS: u32 = 3;
-/// Asks every node about itself.
+/// The number of measurements of a wall clock, of which the most precise is used.
+const CLOCK_SAMPLES: u32 = 3;
+/// Queries nodes over one cached connection each.
 #[derive(Debug)]
 pub struct Observer {
     endpoint: Arc<ClientEndpoint>,
@@ -32,17 +32,17 @@ struct Observed {
 }
 
 impl Observer {
-    /// Nothing is asked yet. The endpoint's socket decides which path is taken.
+    /// Creates an observer without connecting. The endpoint's socket determines the network path.
     pub fn new(endpoint: Arc<ClientEndpoint>, addresses: &BTreeMap<NodeId, SocketAddr>) -> Observer {
         let observed = |&address| Observed { address, connection: Mutex::new(None) };
         let nodes = addresses.iter().map(|(&node, address)| (node, observed(address))).collect();
         Observer { endpoint, nodes }
     }
 
-    /// What one node says about itself.
+    /// Requests a node's status.
     ///
     /// # Errors
-    /// It gave no answer, as a sentence.
+    /// Returns a message if the node gives no valid response.
     pub async fn status(&self, node: NodeId) -> Result<StatusReport, String> {
         match self.ask(node, &ClientRequest::Status).await? {
             ClientResponse::Status(report) if report.node == node => Ok(report),
@@ -51,10 +51,10 @@ impl Observer {
         }
     }
 
-    /// What one node says of its place in the overlay.
+    /// Requests a node's view of the overlay.
     ///
     /// # Errors
-    /// It gave no answer, or has no overlay, as a sentence.
+    /// Returns a message if the node gives no valid response or has no overlay.
     pub async fn overlay(&self, node: NodeId) -> Result<OverlayReport, String> {
         match self.ask(node, &ClientRequest::Overlay).await? {
             ClientResponse::Overlay(report) if report.node == node => Ok(report),
@@ -64,17 +64,18 @@ impl Observer {
         }
     }
 
-    /// What a node's wall clock shows; of a few looks the one that took least.
+    /// Measures a node's wall clock several times and returns the measurement with the shortest
+    /// round trip.
     ///
     /// # Errors
-    /// It gave no answer, as a sentence.
+    /// Returns a message if the node gives no valid response.
     pub async fn clock(&self, node: NodeId) -> Result<Reading, String> {
         let now_ns = || {
             let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
             u64::try_from(since_epoch.as_nanos()).unwrap_or(u64::MAX)
         };
         let mut best: Option<Reading> = None;
-        for _ in 0..CLOCK_LOOKS {
+        for _ in 0..CLOCK_SAMPLES {
             let asked_ns = now_ns();
             let wall = self.status(node).await?.wall;
             let reading = Reading::between(asked_ns, wall.0, now_ns());
@@ -85,12 +86,12 @@ impl Observer {
         Ok(best.expect("there is at least one look"))
     }
 
-    /// Asks a node. A repair, which compares everything, may take longer than a look.
+    /// Sends a request to a node. A repair gets a longer timeout than other requests.
     ///
     /// # Errors
-    /// It gave no answer, as a sentence.
+    /// Returns a message if the node does not respond.
     pub async fn ask(&self, node: NodeId, request: &ClientRequest) -> Result<ClientResponse, String> {
-        let timeout = if matches!(request, ClientRequest::Repair) { REPAIR_TIMEOUT } else { ANSWER_TIMEOUT };
+        let timeout = if matches!(request, ClientRequest::Repair) { REPAIR_TIMEOUT } else { RESPONSE_TIMEOUT };
         self.ask_within(node, request, timeout).await
     }
 
@@ -101,20 +102,20 @@ impl Observer {
         timeout: Duration,
     ) -> Result<ClientResponse, String> {
         let observed = self.nodes.get(&node).expect("only members are asked");
-        // Held while connecting, so that two questions make one connection.
-        let mut held = observed.connection.lock().await;
-        let connection = match held.as_ref().filter(|connection| !connection.is_closed()) {
+        // Hold the lock while connecting, so that concurrent requests share one connection.
+        let mut cached = observed.connection.lock().await;
+        let connection = match cached.as_ref().filter(|connection| !connection.is_closed()) {
             Some(connection) => connection.clone(),
             None => {
-                let connected = self.endpoint.connect(node, observed.address, ANSWER_TIMEOUT).await;
-                held.insert(connected.map_err(|error| error.to_string())?).clone()
+                let connected = self.endpoint.connect(node, observed.address, RESPONSE_TIMEOUT).await;
+                cached.insert(connected.map_err(|error| error.to_string())?).clone()
             }
         };
-        drop(held);
-        let answer = connection.request(request, timeout).await;
-        if answer.is_err() {
+        drop(cached);
+        let response = connection.request(request, timeout).await;
+        if response.is_err() {
             *observed.connection.lock().await = None;
         }
-        answer.map_err(|error| error.to_string())
+        response.map_err(|error| error.to_string())
     }
 }

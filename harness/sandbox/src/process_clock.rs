@@ -1,16 +1,23 @@
-//! The wall clock of a process that knows nothing of us, put off.
+//! Skews the wall clock of an unmodified process by patching its vDSO.
 //!
-//! Programs ask for the time without a system call, in code that the kernel maps into each of them (the vDSO). Its three functions that
-//! tell the wall clock get a jump to code of ours, in the room behind them: it makes the system call and adds an offset. That reaches
-//! static programs too, which a preloaded library does not. The monotonic clock stays as it is.
+//! Programs read the time through the vDSO, which the kernel maps into every process. This module
+//! writes replacements for the three wall-clock functions into the free space at the end of the
+//! vDSO, and patches their entry points with jumps. Each replacement makes the system call and adds
+//! an offset. Unlike a preloaded library, this also works for static programs. The monotonic clock
+//! is not affected.
 //!
 //! ```text
 //! clock_gettime, gettimeofday, time --jump--> [offset | code] --> system call + offset
 //! ```
 //!
-//! Invariants: the process stands still meanwhile, and no thread of it is in the bytes that change. What was there is put back to the
-//! bit, and a new program of the same process has its own copy, with the right time. Source: the way of Chaos Mesh's TimeChaos. Left out:
-//! drift, and processors other than x86-64.
+//! Invariants:
+//! - The process is stopped during a change, and none of its threads is executing the changed
+//!   bytes.
+//! - Restoring the clock restores the entry points exactly.
+//! - After `exec`, a process has a fresh vDSO and the correct time.
+//!
+//! The technique comes from Chaos Mesh's TimeChaos. Drift and CPUs other than x86-64 are not
+//! supported.
 
 use std::fs::{self, File};
 use std::io;
@@ -19,15 +26,16 @@ use std::os::unix::fs::FileExt;
 use elf::ElfBytes;
 use elf::endian::NativeEndian;
 
-/// Whether this machine's processor is one that the code is for.
+/// Whether the replacement code supports this platform.
 pub const IS_SUPPORTED: bool = cfg!(all(target_arch = "x86_64", target_os = "linux"));
 
-/// Three numbers stand in front of the code, which finds them by their distance: seconds, nanoseconds and microseconds to add.
-const NUMBERS_BYTES: usize = 24;
+/// The size of the offset in seconds, nanoseconds and microseconds. These three numbers precede the
+/// code, which addresses them relative to the instruction pointer.
+const OFFSET_BYTES: usize = 24;
 const SECOND_NS: i64 = 1_000_000_000;
 
-/// Of each function the name and the code:
-/// the system call; if it succeeded, and the clock is the wall clock, add the numbers with a carry; return.
+/// The symbol and replacement code of each function. The code makes the system call and, if that
+/// succeeded for the wall clock, adds the offset with a carry.
 const FUNCTIONS: [(&str, &[u8]); 3] =
     [("__vdso_clock_gettime", CLOCK_GETTIME), ("__vdso_gettimeofday", GETTIMEOFDAY), ("__vdso_time", TIME)];
 
@@ -51,19 +59,19 @@ const TIME: &[u8] = &[
     0x89, 0x07, 0xc3,
 ];
 
-/// `jmp` with a distance of 32 bits.
+/// The opcode of `jmp` with a 32-bit displacement.
 const JUMP: u8 = 0xe9;
 const JUMP_BYTES: usize = 5;
 
-/// The kernel's code in a process.
+/// The vDSO of a process.
 struct Vdso {
     memory: File,
     from: u64,
     bytes: Vec<u8>,
-    /// Where each of [`FUNCTIONS`] begins.
+    /// The entry point of each of [`FUNCTIONS`].
     entries: [usize; FUNCTIONS.len()],
-    /// Where there is room.
-    room: usize,
+    /// The start of the free space.
+    free_space: usize,
 }
 
 impl Vdso {
@@ -78,26 +86,26 @@ impl Vdso {
         let memory = File::options().read(true).write(true).open(format!("/proc/{pid}/mem"))?;
         let mut bytes = vec![0; usize::try_from(until - from).map_err(io::Error::other)?];
         memory.read_exact_at(&mut bytes, from)?;
-        let (entries, room) = places(&bytes).map_err(io::Error::other)?;
-        Ok(Vdso { memory, from, bytes, entries, room })
+        let (entries, free_space) = locate_functions(&bytes).map_err(io::Error::other)?;
+        Ok(Vdso { memory, from, bytes, entries, free_space })
     }
 
     fn write(&self, at: usize, bytes: &[u8]) -> io::Result<()> {
         self.memory.write_all_at(bytes, self.from + at as u64)
     }
 
-    /// Whether its functions lead to ours.
-    fn is_off(&self) -> bool {
-        let targets = targets(self.room);
+    /// Returns whether the entry points jump to the replacement code.
+    fn is_patched(&self) -> bool {
+        let targets = targets(self.free_space);
         self.entries.iter().zip(targets).all(|(&entry, target)| self.bytes[entry..].starts_with(&jump(entry, target)))
     }
 }
 
-/// Where the functions begin, and where there is room behind everything that the kernel put there.
-fn places(bytes: &[u8]) -> Result<([usize; FUNCTIONS.len()], usize), String> {
-    let said = |error: elf::ParseError| error.to_string();
-    let file = ElfBytes::<NativeEndian>::minimal_parse(bytes).map_err(said)?;
-    let (symbols, names) = file.dynamic_symbol_table().map_err(said)?.ok_or("the vDSO has no symbols")?;
+/// Returns the entry points of the functions and the start of the free space after the ELF image.
+fn locate_functions(bytes: &[u8]) -> Result<([usize; FUNCTIONS.len()], usize), String> {
+    let to_message = |error: elf::ParseError| error.to_string();
+    let file = ElfBytes::<NativeEndian>::minimal_parse(bytes).map_err(to_message)?;
+    let (symbols, names) = file.dynamic_symbol_table().map_err(to_message)?.ok_or("the vDSO has no symbols")?;
     let mut entries = [0; FUNCTIONS.len()];
     for (entry, (name, _)) in entries.iter_mut().zip(FUNCTIONS) {
         let found = symbols.iter().find(|symbol| names.get(symbol.st_name as usize).is_ok_and(|found| found == name));
@@ -105,17 +113,17 @@ fn places(bytes: &[u8]) -> Result<([usize; FUNCTIONS.len()], usize), String> {
     }
     let header = file.ehdr;
     let end = header.e_shoff as usize + usize::from(header.e_shnum) * usize::from(header.e_shentsize);
-    let room = end.next_multiple_of(64);
-    let needed = NUMBERS_BYTES + FUNCTIONS.iter().map(|(_, code)| code.len()).sum::<usize>();
-    if room + needed > bytes.len() {
+    let free_space = end.next_multiple_of(64);
+    let needed = OFFSET_BYTES + FUNCTIONS.iter().map(|(_, code)| code.len()).sum::<usize>();
+    if free_space + needed > bytes.len() {
         return Err("the vDSO has no free space after its functions".to_owned());
     }
-    Ok((entries, room))
+    Ok((entries, free_space))
 }
 
-/// Where the code of each function goes.
-fn targets(room: usize) -> [usize; FUNCTIONS.len()] {
-    let mut next = room + NUMBERS_BYTES;
+/// Returns the position of each function's replacement code.
+fn targets(free_space: usize) -> [usize; FUNCTIONS.len()] {
+    let mut next = free_space + OFFSET_BYTES;
     FUNCTIONS.map(|(_, code)| {
         next += code.len();
         next - code.len()
@@ -127,48 +135,48 @@ fn jump(from: usize, to: usize) -> [u8; JUMP_BYTES] {
     [JUMP, distance[0], distance[1], distance[2], distance[3]]
 }
 
-/// Puts the wall clock of a process off by so many nanoseconds. The process has to stand still.
+/// Skews the wall clock of a stopped process by `offset_ns`.
 ///
 /// # Errors
-/// The system lets nobody change it, or the kernel's code looks otherwise than we know it.
-pub(crate) fn put_off(pid: u32, offset_ns: i64) -> io::Result<()> {
+/// Returns an error if the process's memory is not writable or its vDSO has an unexpected layout.
+pub(crate) fn skew(pid: u32, offset_ns: i64) -> io::Result<()> {
     let vdso = Vdso::of(pid)?;
     let (seconds, rest) = (offset_ns.div_euclid(SECOND_NS), offset_ns.rem_euclid(SECOND_NS));
-    let mut ours: Vec<u8> = [seconds, rest, rest / 1_000].iter().flat_map(|number| number.to_le_bytes()).collect();
-    FUNCTIONS.iter().for_each(|(_, code)| ours.extend_from_slice(code));
-    vdso.write(vdso.room, &ours)?;
-    for (entry, target) in vdso.entries.into_iter().zip(targets(vdso.room)) {
+    let mut patch: Vec<u8> = [seconds, rest, rest / 1_000].iter().flat_map(|number| number.to_le_bytes()).collect();
+    FUNCTIONS.iter().for_each(|(_, code)| patch.extend_from_slice(code));
+    vdso.write(vdso.free_space, &patch)?;
+    for (entry, target) in vdso.entries.into_iter().zip(targets(vdso.free_space)) {
         vdso.write(entry, &jump(entry, target))?;
     }
     Ok(())
 }
 
-/// By how much the wall clock of a process is off, nanoseconds, read back out of it.
+/// Reads the current skew of a process's wall clock from its memory, in nanoseconds.
 ///
 /// # Errors
-/// It can't be looked at.
+/// Returns an error if the process's vDSO cannot be read.
 pub(crate) fn offset_ns(pid: u32) -> io::Result<i64> {
     let vdso = Vdso::of(pid)?;
-    if !vdso.is_off() {
+    if !vdso.is_patched() {
         return Ok(0);
     }
     let number = |at: usize| {
-        let bytes = &vdso.bytes[vdso.room + at..vdso.room + at + 8];
+        let bytes = &vdso.bytes[vdso.free_space + at..vdso.free_space + at + 8];
         i64::from_le_bytes(bytes.try_into().expect("eight bytes"))
     };
     Ok(number(0) * SECOND_NS + number(8))
 }
 
-/// Sets the wall clock of a process right; false when it was. The process has to stand still.
+/// Restores the wall clock of a stopped process. Returns false if it was not skewed.
 ///
 /// # Errors
-/// As [`put_off`].
-pub(crate) fn set_right(pid: u32) -> io::Result<bool> {
+/// Fails in the same cases as [`skew`].
+pub(crate) fn restore(pid: u32) -> io::Result<bool> {
     let vdso = Vdso::of(pid)?;
-    if !vdso.is_off() {
+    if !vdso.is_patched() {
         return Ok(false);
     }
-    // Every process has the same code at first, and this one is as the kernel made it.
+    // All processes start with the same vDSO, and the harness's own copy is unpatched.
     let own = Vdso::of(std::process::id())?;
     for entry in vdso.entries {
         vdso.write(entry, &own.bytes[entry..entry + JUMP_BYTES])?;
@@ -185,11 +193,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_program_is_told_another_time_and_then_the_right_one() {
+    fn the_clock_of_another_process_is_skewed_and_restored() {
         if !IS_SUPPORTED {
             return;
         }
-        // Says the time in seconds for each line that it reads.
+        // The program prints the time in seconds for each line that it reads.
         let program = "import sys, time\nfor line in sys.stdin: print(time.time(), time.monotonic(), flush=True)";
         let mut child = Command::new("python3")
             .args(["-c", program])
@@ -202,19 +210,19 @@ mod tests {
         let mut off_by_s = || {
             writeln!(stdin, "now").expect("it reads");
             let line = lines.next().expect("it answers").expect("it is text");
-            let said: f64 = line.split(' ').next().and_then(|word| word.parse().ok()).expect("a time");
-            (said - SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs_f64()).round()
+            let reported: f64 = line.split(' ').next().and_then(|word| word.parse().ok()).expect("a time");
+            (reported - SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs_f64()).round()
         };
         assert_eq!(off_by_s(), 0.0);
-        // It waits for a line, so it stands still.
+        // The process is blocked on its input, so it is safe to patch.
         let pid = child.id();
         for seconds in [3_600, -90] {
-            put_off(pid, seconds * SECOND_NS + 250).expect("it can be put off");
+            skew(pid, seconds * SECOND_NS + 250).expect("it can be put off");
             assert_eq!(offset_ns(pid).expect("it can be looked at"), seconds * SECOND_NS + 250);
             assert_eq!(off_by_s(), seconds as f64);
         }
-        assert!(set_right(pid).expect("it can be set right"));
-        assert!(!set_right(pid).expect("it is right"));
+        assert!(restore(pid).expect("it can be set right"));
+        assert!(!restore(pid).expect("it is right"));
         assert_eq!((off_by_s(), offset_ns(pid).expect("it can be looked at")), (0.0, 0));
         child.kill().and_then(|()| child.wait()).expect("it ends");
     }

@@ -1,4 +1,5 @@
-//! What a person sees while a run goes on, on stderr: a live line on a terminal, a line per phase elsewhere.
+//! Shows the progress of a run on stderr: a live status line on a terminal, and otherwise one line
+//! per phase.
 
 use std::io::{IsTerminal, Write};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -8,10 +9,10 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::recorder::{Counts, Recorder};
 
-/// Between two refreshes of the live line.
+/// The interval between updates of the status line.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The display. Clones show on the same line.
+/// The progress display. Clones share one status line.
 #[derive(Clone, Debug)]
 pub struct Progress {
     shared: Arc<Mutex<State>>,
@@ -30,7 +31,7 @@ struct State {
 }
 
 impl Progress {
-    /// A display on stderr.
+    /// Creates a display on stderr.
     pub fn new() -> Progress {
         let bar = std::io::stderr().is_terminal().then(|| {
             let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
@@ -40,36 +41,36 @@ impl Progress {
         Progress { shared: Arc::default(), bar, is_silent: false }
     }
 
-    /// One that shows nothing.
+    /// Creates a display that shows nothing.
     pub fn silent() -> Progress {
         Progress { shared: Arc::default(), bar: None, is_silent: true }
     }
 
-    /// Another phase has begun; `lasts` when its length is known.
-    pub fn phase(&self, name: &str, lasts: Option<Duration>) {
+    /// Shows the start of a phase, with its duration if that is known.
+    pub fn phase(&self, name: &str, duration: Option<Duration>) {
         let mut state = self.lock();
         state.phase = name.to_owned();
-        state.ends = lasts.map(|lasts| Instant::now() + lasts);
+        state.ends = duration.map(|duration| Instant::now() + duration);
         drop(state);
-        match (&self.bar, lasts) {
+        match (&self.bar, duration) {
             (None, _) if self.is_silent => {}
-            (Some(_), _) => self.draw(None),
-            (None, Some(lasts)) => print_line(&format!("{name} ({:.0} s)", lasts.as_secs_f64())),
+            (Some(_), _) => self.render(None),
+            (None, Some(duration)) => print_line(&format!("{name} ({:.0} s)", duration.as_secs_f64())),
             (None, None) => print_line(name),
         }
     }
 
-    /// A fault is in force.
+    /// Adds an active fault to the status line.
     pub fn fault_begins(&self, id: &str, name: &str) {
         self.lock().faults.push((id.to_owned(), name.to_owned()));
     }
 
-    /// A fault was healed.
+    /// Removes a healed fault from the status line.
     pub fn fault_ends(&self, id: &str) {
-        self.lock().faults.retain(|(known, _)| known != id);
+        self.lock().faults.retain(|(active_id, _)| active_id != id);
     }
 
-    /// Keeps the live line fresh; never ends. Nothing to do when there is none.
+    /// Updates the status line periodically, if there is one. Never returns.
     pub async fn refresh(&self, recorder: &Recorder) -> std::convert::Infallible {
         if self.bar.is_none() {
             return std::future::pending().await;
@@ -77,18 +78,18 @@ impl Progress {
         let mut ticks = tokio::time::interval(REFRESH_INTERVAL);
         loop {
             ticks.tick().await;
-            self.draw(Some(recorder.counts()));
+            self.render(Some(recorder.counts()));
         }
     }
 
-    /// Removes the live line.
+    /// Removes the status line.
     pub fn clear(&self) {
         if let Some(bar) = &self.bar {
             bar.finish_and_clear();
         }
     }
 
-    fn draw(&self, counts: Option<Counts>) {
+    fn render(&self, counts: Option<Counts>) {
         let Some(bar) = &self.bar else { return };
         let line = self.lock().line(Instant::now(), counts);
         bar.set_message(line);
@@ -144,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_line_says_phase_time_faults_and_rates() {
+    fn the_status_line_shows_phase_time_faults_and_rates() {
         let now = Instant::now();
         let mut state = State {
             phase: "faults".to_owned(),

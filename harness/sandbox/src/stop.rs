@@ -1,4 +1,4 @@
-//! Why a run ends, and how everybody hears of it.
+//! The reasons for stopping a run, and the channel that announces them to its tasks.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{mpsc, watch};
@@ -6,41 +6,42 @@ use tokio::sync::{mpsc, watch};
 use crate::NodeDied;
 use crate::recorder::RecorderError;
 
-/// Why to stop.
+/// A reason to stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// The plan is done with.
+    /// The workload ended as planned.
     LoadEnded,
     /// Ctrl-C or SIGTERM.
     Interrupted,
-    /// A node's process ended by itself.
+    /// A node exited unexpectedly.
     NodeDied(NodeDied),
     /// The history can't be written.
     Recorder(RecorderError),
 }
 
-/// Tells everybody to stop; the first reason stays. The end of the load gives way to any other: the wait for convergence and the final
-/// reads are still to come.
+/// Announces a reason to stop. The first reason is kept, except that any other replaces
+/// [`Stop::LoadEnded`], because the wait for convergence and the final reads can still be cut
+/// short.
 pub fn stop_for(sender: &watch::Sender<Option<Stop>>, reason: Stop) {
-    sender.send_if_modified(|known| {
-        let first = matches!(known, None | Some(Stop::LoadEnded));
+    sender.send_if_modified(|current| {
+        let first = matches!(current, None | Some(Stop::LoadEnded));
         if first {
-            *known = Some(reason);
+            *current = Some(reason);
         }
         first
     });
 }
 
-/// Waits for a reason to stop before the plan is done with.
+/// Waits for any reason to stop other than the planned end of the workload.
 pub async fn until_ended_early(stop: &mut watch::Receiver<Option<Stop>>) {
     let early = |reason: &Option<Stop>| reason.as_ref().is_some_and(|reason| *reason != Stop::LoadEnded);
     if stop.wait_for(early).await.is_err() {
-        // The sender lives as long as the run; without it nobody can stop anything any more.
+        // The sender lives as long as the run, and without it the run can no longer be stopped.
         std::future::pending::<()>().await;
     }
 }
 
-/// Hears of reasons to stop that come from outside the plan.
+/// Watches for external reasons to stop: signals, unexpected exits and recorder failures.
 #[derive(Debug)]
 pub struct Watch {
     interrupt: Signal,
@@ -49,10 +50,11 @@ pub struct Watch {
 }
 
 impl Watch {
-    /// From now on, SIGINT and SIGTERM no longer end this process. `died` tells of nodes that end by themselves.
+    /// Installs handlers so that SIGINT and SIGTERM no longer terminate this process. `died`
+    /// reports unexpected exits of nodes.
     ///
     /// # Errors
-    /// The system lets nobody handle signals.
+    /// Returns an error if the signal handlers cannot be installed.
     pub fn new(died: mpsc::Receiver<NodeDied>) -> std::io::Result<Watch> {
         Ok(Watch { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())?, died })
     }
@@ -62,7 +64,7 @@ impl Watch {
         Watch { died, ..self }
     }
 
-    /// The first reason from outside; for ever none if there is none. `failed` tells of a recorder that stopped.
+    /// Waits for the first external reason to stop. `failed` completes if the recorder fails.
     pub async fn first_reason(&mut self, failed: impl Future<Output = RecorderError>) -> Stop {
         let death = async {
             match self.died.recv().await {
@@ -78,7 +80,7 @@ impl Watch {
         }
     }
 
-    /// A node that ended by itself and that nobody was told of yet.
+    /// Returns the next unexpected exit that has not been reported yet, without waiting.
     pub fn next_death(&mut self) -> Option<NodeDied> {
         self.died.try_recv().ok()
     }
@@ -91,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_reason_stays_and_the_planned_end_is_not_early() {
+    fn the_first_reason_is_kept_and_the_planned_end_is_not_early() {
         let (sender, receiver) = watch::channel(None);
         let ended_early =
             |mut receiver: watch::Receiver<Option<Stop>>| until_ended_early(&mut receiver).now_or_never().is_some();

@@ -1,14 +1,15 @@
-//! Partitions by the iptables programs, for kernels or people without nftables.
+//! A firewall that runs the iptables programs, for systems without nftables.
 //!
 //! ```text
 //! FORWARD, OUTPUT -> hearsay -> from-10.66.0.1 -> drop if the destination is blocked
 //!                            -> from-10.66.0.2 -> ...
 //! ```
 //!
-//! A chain for each source keeps a packet's way short: a linear list of 20,000 rules costs 74 us a packet. `iptables-restore` replaces the whole
-//! filter table in one transaction. That resets the counters, so they are read before every change and added up.
+//! One chain per source keeps lookups short, whereas a linear list of 20,000 rules costs 74 us per
+//! packet. `iptables-restore` replaces the entire filter table in one transaction. That resets the
+//! counters, so they are read and accumulated before every change.
 //!
-//! Weaker than nftables: packets dropped between that reading and the change are not counted.
+//! Unlike with nftables, packets that are dropped between that read and the change are not counted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -19,11 +20,12 @@ use std::process::{Command, Output, Stdio};
 
 use super::{AddressPair, Firewall, FirewallError};
 
-/// The programs, best first. The legacy ones are several times quicker, and those that translate to nftables can't change tens of
-/// thousands of rules at once in a user namespace: their send buffer is limited there.
+/// The programs in order of preference. The legacy ones are several times faster. Those that
+/// translate to nftables cannot change tens of thousands of rules at once in a user namespace,
+/// where their send buffer is limited.
 const PROGRAMS: [(&str, &str); 2] =
     [("iptables-legacy-restore", "iptables-legacy-save"), ("iptables-restore", "iptables-save")];
-/// Ordinary users often lack these in PATH.
+/// Directories that are often missing from an ordinary user's PATH.
 const MORE_DIRECTORIES: [&str; 3] = ["/usr/sbin", "/sbin", "/usr/local/sbin"];
 const CHAIN_PREFIX: &str = "from-";
 
@@ -31,19 +33,19 @@ const CHAIN_PREFIX: &str = "from-";
 pub struct Iptables {
     restore: PathBuf,
     save: PathBuf,
-    in_force: BTreeSet<AddressPair>,
+    active: BTreeSet<AddressPair>,
     counted_before: BTreeMap<AddressPair, u64>,
     pairs_max: usize,
 }
 
 impl Iptables {
-    /// Finds programs that work here and empties the filter table.
+    /// Finds working programs and empties the filter table.
     pub fn open(pairs_max: usize) -> Result<Iptables, FirewallError> {
         let mut failure = FirewallError::Missing("iptables-restore");
         for (restore, save) in PROGRAMS {
-            let (Some(restore), Some(save)) = (find(restore), find(save)) else { continue };
-            let (in_force, counted_before) = (BTreeSet::new(), BTreeMap::new());
-            let firewall = Iptables { restore, save, in_force, counted_before, pairs_max };
+            let (Some(restore), Some(save)) = (find_program(restore), find_program(save)) else { continue };
+            let (active, counted_before) = (BTreeSet::new(), BTreeMap::new());
+            let firewall = Iptables { restore, save, active, counted_before, pairs_max };
             match firewall.replace(&BTreeSet::new()).and_then(|()| firewall.read()) {
                 Ok(_) => return Ok(firewall),
                 Err(error) => failure = error,
@@ -52,9 +54,9 @@ impl Iptables {
         Err(failure)
     }
 
-    /// Whether there are programs, working or not.
+    /// Returns whether the programs are installed, without checking that they work.
     pub fn installed() -> bool {
-        PROGRAMS.iter().any(|(restore, save)| find(restore).is_some() && find(save).is_some())
+        PROGRAMS.iter().any(|(restore, save)| find_program(restore).is_some() && find_program(save).is_some())
     }
 
     fn replace(&self, blocked: &BTreeSet<AddressPair>) -> Result<(), FirewallError> {
@@ -95,13 +97,13 @@ impl Firewall for Iptables {
         if blocked.len() > self.pairs_max {
             return Err(FirewallError::TooMany { wanted: blocked.len(), most: self.pairs_max });
         }
-        if *blocked == self.in_force {
+        if *blocked == self.active {
             return Ok(());
         }
-        let counted = if self.in_force.is_empty() { self.counted_before.clone() } else { self.drops()? };
+        let counted = if self.active.is_empty() { self.counted_before.clone() } else { self.drops()? };
         self.replace(blocked)?;
         self.counted_before = counted;
-        self.in_force.clone_from(blocked);
+        self.active.clone_from(blocked);
         Ok(())
     }
 
@@ -118,7 +120,7 @@ impl Firewall for Iptables {
     }
 }
 
-fn find(program: &str) -> Option<PathBuf> {
+fn find_program(program: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&path)
         .chain(MORE_DIRECTORIES.map(PathBuf::from))
@@ -130,14 +132,14 @@ fn check(what: &'static str, output: Output) -> Result<Output, FirewallError> {
     match output.status.success() {
         true => Ok(output),
         false => {
-            let said = String::from_utf8_lossy(&output.stderr);
-            let reason = format!("{} ({})", said.trim(), output.status);
+            let stderr = String::from_utf8_lossy(&output.stderr);
+            let reason = format!("{} ({})", stderr.trim(), output.status);
             Err(FirewallError::Iptables { what, reason })
         }
     }
 }
 
-/// The whole filter table.
+/// Returns the complete filter table in the format of `iptables-restore`.
 fn table(blocked: &BTreeSet<AddressPair>) -> String {
     let sources: BTreeSet<Ipv4Addr> = blocked.iter().map(|&(source, _)| source).collect();
     let mut text = "*filter\n:INPUT ACCEPT\n:FORWARD ACCEPT\n:OUTPUT ACCEPT\n:hearsay -\n".to_string();
@@ -153,7 +155,8 @@ fn table(blocked: &BTreeSet<AddressPair>) -> String {
     text + &rules + "COMMIT\n"
 }
 
-/// `[packets:bytes] -A from-SOURCE -d DESTINATION/32 -j DROP`
+/// Parses the pair and packet count from a line of the form `[packets:bytes] -A from-SOURCE -d
+/// DESTINATION/32 -j DROP`.
 fn parse_rule(line: &str) -> Option<(AddressPair, u64)> {
     let (counters, rule) = line.strip_prefix('[')?.split_once("] -A ")?;
     let packets = counters.split_once(':')?.0.parse().ok()?;

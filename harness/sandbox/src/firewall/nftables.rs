@@ -1,4 +1,5 @@
-//! Partitions by nftables, spoken over netlink: nothing needs to be installed and no process is started.
+//! A firewall that configures nftables over netlink. It needs no installed programs and starts no
+//! processes.
 //!
 //! ```text
 //! table ip hearsay {
@@ -11,14 +12,18 @@
 //! }
 //! ```
 //!
-//! Sources: linux/netfilter/nf_tables.h, and `nft --debug=netlink` for the shape of the expressions.
+//! Sources: linux/netfilter/nf_tables.h, and `nft --debug=netlink` for the form of the expressions.
 //!
-//! A change is the difference to what is in force, in one batch: the kernel makes a batch visible by switching its generation, so a packet
-//! sees the old set or the new one. Counters are made by the packets that need them, in a set of their own: with a counter in
-//! each blocked element a change of 20,000 takes three times as long, and a pair would lose its count when it is unblocked. Counting and
-//! dropping are two rules, because a rule ends early when there is no memory for a new counter, and the packet must be dropped still.
+//! A change sends the difference from the active set as one batch. The kernel commits a batch by
+//! switching generations, so a packet sees either the old set or the new one.
 //!
-//! Invariant: `in_force` is what the kernel accepted last; a refused batch changes neither.
+//! Dropped packets create their counters on demand in a separate set. With a counter in each
+//! blocked element, changing 20,000 pairs takes three times as long, and unblocking a pair would
+//! lose its count. Counting and dropping are separate rules, because a rule ends early if there is
+//! no memory for a new counter, and the packet must still be dropped.
+//!
+//! Invariant: `active` equals the set that the kernel last accepted. A rejected batch changes
+//! neither.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -66,15 +71,17 @@ const EXPRESSION_NAME: u16 = 1;
 const EXPRESSION_DATA: u16 = 2;
 const COUNTER_PACKETS: u16 = 2;
 
-/// An element takes 20 bytes, and a list of them 65,535 at most.
+/// An element takes 20 bytes, and a list of elements is limited to 65,535 bytes.
 const ELEMENTS_PER_MESSAGE: usize = 3_000;
-/// Where one transaction does not fit into the socket, which may grow for root only: 180 kB fit into the smallest.
+/// The size of each part if a change does not fit into the socket buffer, which only root can
+/// enlarge. 9,000 elements take 180 kB, which fits into the smallest buffer.
 const ELEMENTS_PER_PART: usize = 9_000;
 const REGISTER: u32 = 1;
 const ADDRESSES_BYTES: u32 = 8;
-/// `NFT_SET_EVAL`: packets add elements.
-const SET_OF_PACKETS: u32 = 0x20;
-/// Pairs that may ever lose packets in one sandbox. Beyond it packets are still dropped, but not counted.
+/// `NFT_SET_EVAL`, which lets packets add elements to a set.
+const SET_FLAG_DYNAMIC: u32 = 0x20;
+/// The maximum number of pairs with drop counters in one sandbox. Packets of further pairs are
+/// still dropped, but not counted.
 const COUNTERS_MAX: usize = 1 << 20;
 const HOOK_FORWARD: u32 = 2;
 const HOOK_OUTPUT: u32 = 3;
@@ -82,23 +89,23 @@ const HOOK_OUTPUT: u32 = 3;
 /// The nftables firewall of one network namespace.
 pub struct Nftables {
     netlink: Netlink,
-    in_force: BTreeSet<AddressPair>,
+    active: BTreeSet<AddressPair>,
     pairs_max: usize,
 }
 
 impl Nftables {
-    /// Makes the table, with nothing blocked. An older table of this name is replaced.
+    /// Creates the table with no blocked pairs, replacing any existing table of that name.
     pub fn open(pairs_max: usize) -> Result<Nftables, FirewallError> {
         let mut netlink =
             Netlink::open(NETLINK_NETFILTER).map_err(refused("cannot open a netlink connection to the kernel"))?;
         let mut batch = Batch::default();
-        // Made, removed and made again: the way to remove a table that may not be there.
+        // Creating the table first lets the deletion succeed whether or not it existed.
         for message in [NEW_TABLE, DELETE_TABLE, NEW_TABLE] {
             object(&mut batch, message, CREATE, |m| m.text(1, TABLE));
         }
-        // Twice, as a change may hold the old and the new pairs.
+        // The capacity is doubled because a change may hold the old and the new pairs at once.
         object(&mut batch, NEW_SET, CREATE, |m| define_set(m, (BLOCKED, BLOCKED_ID), 0, pairs_max * 2));
-        object(&mut batch, NEW_SET, CREATE, |m| define_set(m, (DROPPED, DROPPED_ID), SET_OF_PACKETS, COUNTERS_MAX));
+        object(&mut batch, NEW_SET, CREATE, |m| define_set(m, (DROPPED, DROPPED_ID), SET_FLAG_DYNAMIC, COUNTERS_MAX));
         object(&mut batch, NEW_CHAIN, CREATE, |m| define_chain(m, CUT, None));
         object(&mut batch, NEW_RULE, CREATE | APPEND, |m| define_rule(m, CUT, &[&load_addresses, &count]));
         object(&mut batch, NEW_RULE, CREATE | APPEND, |m| define_rule(m, CUT, &[&drop_packet]));
@@ -109,34 +116,34 @@ impl Nftables {
         }
         transact(&mut netlink, batch)
             .map_err(refused("cannot create the table (try `modprobe nf_tables` or --firewall iptables)"))?;
-        Ok(Nftables { netlink, in_force: BTreeSet::new(), pairs_max })
+        Ok(Nftables { netlink, active: BTreeSet::new(), pairs_max })
     }
 
     /// Unblocks pairs and blocks others in one transaction.
-    fn change(&mut self, gone: &[AddressPair], new: &[AddressPair]) -> Result<(), NetlinkError> {
+    fn change(&mut self, removed: &[AddressPair], new: &[AddressPair]) -> Result<(), NetlinkError> {
         let mut batch = Batch::default();
-        for (message, flags, pairs) in [(DELETE_ELEMENTS, 0, gone), (NEW_ELEMENTS, CREATE, new)] {
+        for (message, flags, pairs) in [(DELETE_ELEMENTS, 0, removed), (NEW_ELEMENTS, CREATE, new)] {
             for pairs in pairs.chunks(ELEMENTS_PER_MESSAGE) {
                 object(&mut batch, message, flags, |m| list_elements(m, pairs));
             }
         }
         if batch.len() > 0 {
             transact(&mut self.netlink, batch)?;
-            for pair in gone {
-                self.in_force.remove(pair);
+            for pair in removed {
+                self.active.remove(pair);
             }
-            self.in_force.extend(new);
+            self.active.extend(new);
         }
         Ok(())
     }
 
     fn elements(&mut self, set: &str) -> Result<BTreeMap<AddressPair, u64>, NetlinkError> {
-        let ask = |m: &mut Writer<'_>| {
+        let request = |m: &mut Writer<'_>| {
             family(m, 0);
             m.text(LIST_TABLE, TABLE);
             m.text(LIST_SET, set);
         };
-        self.netlink.dump(GET_ELEMENTS, ask, |found: &mut BTreeMap<AddressPair, u64>, body| {
+        self.netlink.dump(GET_ELEMENTS, request, |found: &mut BTreeMap<AddressPair, u64>, body| {
             let list = body.get(FAMILY_BYTES..).and_then(|body| attribute(body, LIST_ELEMENTS)).unwrap_or(&[]);
             found.extend(attributes(list).filter_map(|(_, element)| parse_element(element)));
         })
@@ -152,14 +159,15 @@ impl Firewall for Nftables {
         if blocked.len() > self.pairs_max {
             return Err(FirewallError::TooMany { wanted: blocked.len(), most: self.pairs_max });
         }
-        let gone: Vec<AddressPair> = self.in_force.difference(blocked).copied().collect();
-        let new: Vec<AddressPair> = blocked.difference(&self.in_force).copied().collect();
-        let changed = match self.change(&gone, &new) {
-            // New pairs first: until the last part is done more is blocked than before and after, never less.
+        let removed: Vec<AddressPair> = self.active.difference(blocked).copied().collect();
+        let new: Vec<AddressPair> = blocked.difference(&self.active).copied().collect();
+        let changed = match self.change(&removed, &new) {
+            // Add the new pairs first, so that intermediate states block too much rather than too
+            // little.
             Err(error) if error.is_too_long() => new
                 .chunks(ELEMENTS_PER_PART)
                 .try_for_each(|new| self.change(&[], new))
-                .and_then(|()| gone.chunks(ELEMENTS_PER_PART).try_for_each(|gone| self.change(gone, &[]))),
+                .and_then(|()| removed.chunks(ELEMENTS_PER_PART).try_for_each(|removed| self.change(removed, &[]))),
             changed => changed,
         };
         changed.map_err(refused("cannot update the blocked address pairs"))
@@ -194,7 +202,8 @@ fn object(batch: &mut Batch, kind: u16, flags: u16, fill: impl FnOnce(&mut Write
 fn transact(netlink: &mut Netlink, mut batch: Batch) -> Result<(), NetlinkError> {
     let last = batch.len() - 1;
     batch.message(BATCH_END, 0, |m| family(m, SUBSYSTEM));
-    // The end itself is acknowledged by newer kernels only; an answer to the last change comes after the commit as well.
+    // Only newer kernels acknowledge the end of a batch. The acknowledgment of the last change also
+    // arrives after the commit.
     netlink.execute(batch, last)
 }
 
@@ -204,19 +213,20 @@ fn family(m: &mut Writer<'_>, resource: u16) {
 }
 
 fn define_set(m: &mut Writer<'_>, (name, id): (&str, u32), flags: u32, elements_max: usize) {
-    // nft's number of ipv4_addr is 7, a concatenation shifts by six bits; only for people who list the set.
+    // nft numbers ipv4_addr as 7 and shifts concatenations by six bits. The type matters only when
+    // a person lists the set.
     const PAIR_OF_ADDRESSES: u32 = 7 << 6 | 7;
     m.text(1, TABLE);
     m.text(2, name);
     m.be32(3, flags);
     m.be32(4, PAIR_OF_ADDRESSES);
     m.be32(5, ADDRESSES_BYTES);
-    // Its size beforehand gives the fixed hash table, without resizing.
+    // Declaring the size selects a fixed-size hash table, which never resizes.
     m.nested(9, |m| m.be32(1, u32::try_from(elements_max.max(1)).unwrap_or(u32::MAX)));
     m.be32(10, id);
 }
 
-/// A chain in one of netfilter's hooks, or one to jump to.
+/// Defines a chain that is attached to a netfilter hook or, without one, serves as a jump target.
 fn define_chain(m: &mut Writer<'_>, name: &str, hook: Option<u32>) {
     m.text(1, TABLE);
     m.text(3, name);
@@ -237,7 +247,7 @@ fn define_rule(m: &mut Writer<'_>, chain: &str, expressions: &[Expression<'_>]) 
     m.nested(4, |m| expressions.iter().for_each(|expression| m.nested(1, expression)));
 }
 
-/// `ip saddr . ip daddr`: they lie side by side in the header.
+/// Writes `ip saddr . ip daddr` as one load, because the addresses are adjacent in the header.
 fn load_addresses(m: &mut Writer<'_>) {
     const NETWORK_HEADER: u32 = 1;
     const ADDRESSES_OFFSET: u32 = 12;
@@ -249,7 +259,7 @@ fn load_addresses(m: &mut Writer<'_>) {
     });
 }
 
-/// `@blocked`
+/// Writes the lookup in `@blocked`.
 fn look_up(m: &mut Writer<'_>) {
     expression(m, "lookup", |m| {
         m.text(1, BLOCKED);
@@ -258,9 +268,10 @@ fn look_up(m: &mut Writer<'_>) {
     });
 }
 
-/// `add @dropped { ... counter }`
+/// Writes `add @dropped { ... counter }`.
 fn count(m: &mut Writer<'_>) {
-    // Adding what is there counts as well; updating is for sets with a time-out.
+    // Adding an existing element also increments its counter. The update operation is only needed
+    // for sets with a timeout.
     const ADD: u32 = 0;
     expression(m, "dynset", |m| {
         m.text(1, DROPPED);
@@ -310,7 +321,7 @@ fn list_elements(m: &mut Writer<'_>, pairs: &[AddressPair]) {
     });
 }
 
-/// The pair of an element and the packets it counted.
+/// Parses a set element into its pair and packet count.
 fn parse_element(element: &[u8]) -> Option<(AddressPair, u64)> {
     let key: [u8; 8] = attribute(attribute(element, ELEMENT_KEY)?, DATA_VALUE)?.try_into().ok()?;
     let [a, b, c, d, e, f, g, h] = key;
@@ -336,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_element_is_no_pair() {
+    fn a_truncated_element_is_rejected() {
         assert_eq!(parse_element(&[]), None);
         assert_eq!(parse_element(&[8, 0, 1, 0, 1, 2, 3, 4]), None);
     }

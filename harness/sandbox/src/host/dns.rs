@@ -22,7 +22,9 @@ pub(super) fn serve(address: Ipv4Addr, table: Vec<(String, Ipv4Addr)>) -> io::Re
         loop {
             match socket.recv_from(&mut query) {
                 // The resolver retries if the reply is lost.
-                Ok((length, sender)) => drop(reply(&query[..length], &table).map(|it| socket.send_to(&it, sender))),
+                Ok((length, sender)) => {
+                    drop(reply(&query[..length], &table).map(|bytes| socket.send_to(&bytes, sender)))
+                }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(_) => return,
             }

@@ -152,7 +152,8 @@ mod supported {
     }
 }
 
-/// The same interface for architectures that the `seccompy` crate does not support.
+/// A fallback with the same interface, for architectures that the `seccompy` crate does not
+/// support.
 #[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
 mod supported {
     #[derive(Clone, Copy)]

@@ -1,16 +1,24 @@
-//! Bad links on real processes: packets of bad pairs are routed into a TUN device ([`super::tun`], [`super::routes`]); a
-//! thread holds, loses and doubles them, and writes them back.
+//! Emulates degraded links between real processes.
+//!
+//! Packets of degraded pairs are routed into a TUN device ([`super::tun`], [`super::routes`]). A
+//! thread delays, drops or duplicates them and writes them back.
 //!
 //! ```text
-//! n1 -> router --bad pair--> TUN -> the emulator's queue -> TUN -> router -> n2
-//!              \--good pair-----------------------------------------------/
+//! n1 -> router --degraded pair--> TUN -> the emulator's queue -> TUN -> router -> n2
+//!              \--healthy pair---------------------------------------------/
 //! ```
 //!
-//! Both ways through the router pass its forward hook: what is held here still meets a partition that began meanwhile.
-//! Invariants: packets leave in the order of their times; the queue is bounded, and what does not fit is lost and counted;
-//! a thread that ended is an error of every later call, never a fault that silently went away.
+//! Both passes through the router traverse its forward hook, so a delayed packet is still dropped
+//! by a partition that began in the meantime.
 //!
-//! Draws are seeded by the plan; which packet meets which draw is up to the kernel's order of packets.
+//! Invariants:
+//! - Packets leave in the order of their delivery times.
+//! - The queue is bounded. Packets that do not fit are dropped and counted.
+//! - If the thread exits, later attempts to degrade or restore links fail, so that a fault never
+//!   ends unnoticed.
+//!
+//! The plan seeds the random streams, but the kernel's packet order decides which packet gets which
+//! sample.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -38,72 +46,72 @@ use hearsay_faults::{
     link::{Line, LinkConditions, Tally},
 };
 
-/// Packets held at once, over all links.
-const HELD_MAX: usize = 32_768;
-/// Largest packet of a link.
+/// The maximum number of queued packets, over all links.
+const QUEUED_MAX: usize = 32_768;
+/// The maximum size of a packet.
 const PACKET_BYTES_MAX: usize = 2_048;
-/// Packets taken in before those that are due leave.
+/// The maximum number of packets read before the due packets are sent.
 const READS_MAX: usize = 64;
-/// The thread looks at least this often whether it is to end.
-const LOOK: Duration = Duration::from_millis(20);
-/// And at most this often whether packets are due: what is due together leaves together.
-const LOOK_LEAST: Duration = Duration::from_micros(100);
-/// When packets leave that wait for a paused node.
-const UNTIL_IT_GOES_ON: u64 = u64::MAX;
+/// The maximum interval between checks for shutdown.
+const POLL_INTERVAL_MAX: Duration = Duration::from_millis(20);
+/// The minimum interval between checks for due packets, so that they are sent in batches.
+const POLL_INTERVAL_MIN: Duration = Duration::from_micros(100);
+/// The delivery time of packets that wait for a paused node.
+const UNTIL_RESUMED: u64 = u64::MAX;
 const IPV4_SOURCE: usize = 12;
 const IPV4_DESTINATION: usize = 16;
 const IPV4_HEADER_BYTES: usize = 20;
 
-/// Bad links that could not be made, or that did not last.
+/// An error in degrading links or keeping them degraded.
 #[derive(Debug, thiserror::Error)]
 pub enum LinkError {
-    /// The kernel refused routes.
+    /// The kernel rejected a change to the routes.
     #[error("cannot route packets through the link emulator: {0}")]
     Routes(String),
-    /// Probes can't be sent.
+    /// Probe packets could not be sent.
     #[error("cannot probe the links: {0}")]
     Probe(String),
-    /// The thread ended.
+    /// The emulator's thread has exited.
     #[error("the link emulator stopped, which ended the link faults early: {0}")]
     Ended(String),
 }
 
-/// Makes links bad, in the network namespace it was opened in.
+/// Degrades links in the network namespace where it was opened.
 pub struct Emulator {
     state: Arc<Mutex<State>>,
-    end: Arc<AtomicBool>,
+    shutdown: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
     routes: Routes,
     faults: BTreeMap<String, Vec<(Endpoint, Endpoint)>>,
 }
 
-/// What the thread works on.
+/// The state shared with the emulator's thread.
 struct State {
     began: Instant,
     lines: BTreeMap<AddressPair, (Arc<str>, Line<ChaCha12Rng>)>,
     tallies: BTreeMap<Arc<str>, Tally>,
-    held: BinaryHeap<Reverse<Held>>,
-    taken: u64,
-    /// Addresses of nodes that stand still.
+    held: BinaryHeap<Reverse<QueuedPacket>>,
+    packets_received: u64,
+    /// The addresses of paused nodes.
     paused: BTreeSet<Ipv4Addr>,
     failed: Option<String>,
 }
 
-/// A packet in the queue, ordered by its time, then by its arrival.
-struct Held {
+/// A queued packet, ordered by delivery time and then by arrival.
+struct QueuedPacket {
     out_ns: u64,
     number: u64,
     arrived_ns: u64,
-    /// Whose it is; `None`: its link is good again.
+    /// The fault that delays the packet, or `None` if its link has been restored.
     fault: Option<Arc<str>>,
     packet: Vec<u8>,
 }
 
 impl Emulator {
-    /// One with no bad links yet.
+    /// Starts an emulator with no degraded links.
     ///
     /// # Errors
-    /// Why this machine can't have one, with the mend.
+    /// Returns a message with a fix if this machine cannot run the emulator.
     pub fn open() -> Result<Emulator, String> {
         let tun = Tun::open()?;
         let routes = Routes::open(tun.index()).map_err(|error| format!("cannot set routes: {error}"))?;
@@ -112,15 +120,15 @@ impl Emulator {
             lines: BTreeMap::new(),
             tallies: BTreeMap::new(),
             held: BinaryHeap::new(),
-            taken: 0,
+            packets_received: 0,
             paused: BTreeSet::new(),
             failed: None,
         };
-        let (state, end) = (Arc::new(Mutex::new(state)), Arc::new(AtomicBool::new(false)));
+        let (state, shutdown) = (Arc::new(Mutex::new(state)), Arc::new(AtomicBool::new(false)));
         let thread = {
-            let (state, end) = (Arc::clone(&state), Arc::clone(&end));
+            let (state, shutdown) = (Arc::clone(&state), Arc::clone(&shutdown));
             let emulate = move || {
-                let ended = run(&tun, &state, &end);
+                let ended = run(&tun, &state, &shutdown);
                 let reason = ended.err().map_or_else(|| "it was shut down".to_owned(), |error| error.to_string());
                 lock(&state).failed = Some(reason);
             };
@@ -129,13 +137,13 @@ impl Emulator {
                 .spawn(emulate)
                 .map_err(|error| format!("cannot start the link emulator's thread: {error}"))?
         };
-        Ok(Emulator { state, end, thread: Some(thread), routes, faults: BTreeMap::new() })
+        Ok(Emulator { state, shutdown, thread: Some(thread), routes, faults: BTreeMap::new() })
     }
 
-    /// Makes these pairs bad. They were good before: plans are checked for that.
+    /// Degrades `pairs`. Plan validation guarantees that no other fault has degraded them.
     ///
     /// # Errors
-    /// The kernel refused, or the emulator has ended.
+    /// Returns an error if the kernel rejects the routes or the emulator has stopped.
     pub fn impair(
         &mut self,
         seed: u64,
@@ -152,26 +160,26 @@ impl Emulator {
             for &(from, to) in pairs {
                 let pair = (addresses::endpoint(from), addresses::endpoint(to));
                 let name = u64::from(u32::from(pair.0)) << 32 | u64::from(u32::from(pair.1));
-                let draws = stream(seed, "bad-link", name);
-                let former = state.lines.insert(pair, (Arc::clone(&shared), Line::new(conditions, draws)));
-                assert!(former.is_none(), "two faults degrade the link from {from} to {to}");
+                let rng = stream(seed, "bad-link", name);
+                let previous = state.lines.insert(pair, (Arc::clone(&shared), Line::new(conditions, rng)));
+                assert!(previous.is_none(), "two faults degrade the link from {from} to {to}");
             }
         }
         self.faults.insert(fault.to_owned(), pairs.to_vec());
         self.routes.divert(pairs).map_err(|error| LinkError::Routes(error.to_string()))
     }
 
-    /// Makes the pairs of a fault good again, and lets go what is still held. What it did.
+    /// Restores the links of a fault, releases its queued packets and returns its packet counts.
     ///
     /// # Errors
-    /// The kernel refused, or the emulator has ended meanwhile.
+    /// Returns an error if the kernel rejects the routes or the emulator has stopped.
     pub fn restore(&mut self, fault: &str) -> Result<Tally, LinkError> {
         self.check()?;
         let pairs = self.faults.remove(fault).expect("it was impaired before");
-        self.routes.straighten(&pairs).map_err(|error| LinkError::Routes(error.to_string()))?;
+        self.routes.restore(&pairs).map_err(|error| LinkError::Routes(error.to_string()))?;
         let mut state = lock(&self.state);
-        state.lines.retain(|_, (of, _)| &**of != fault);
-        // What is held leaves now, in its order: the thread finds it due.
+        state.lines.retain(|_, (owner, _)| &**owner != fault);
+        // Make the fault's packets due immediately. They keep their order of arrival.
         let held = std::mem::take(&mut state.held).into_iter().map(|Reverse(mut held)| {
             if held.fault.as_deref() == Some(fault) {
                 held.fault = None;
@@ -183,38 +191,38 @@ impl Emulator {
         Ok(state.tallies.remove(fault).expect("it was impaired before"))
     }
 
-    /// A node stands still: links that wait for paused nodes let nothing go to it.
+    /// Notes that a node is paused, so that links with `after_pause` hold its packets.
     pub fn pauses(&self, node: NodeId) {
         lock(&self.state).paused.insert(addresses::endpoint(Endpoint::Node(node)));
     }
 
-    /// A node goes on, or is there no more: what waited for it arrives soon.
+    /// Notes that a node has resumed or exited, and schedules the packets held for it.
     pub fn goes_on(&self, node: NodeId) {
         lock(&self.state).goes_on(addresses::endpoint(Endpoint::Node(node)));
     }
 
-    /// Whether the kernel leads exactly the bad pairs through the emulator.
+    /// Returns whether the kernel's routing rules match the degraded pairs.
     ///
     /// # Errors
-    /// The kernel can't be asked.
+    /// Returns an error if the rules cannot be read.
     pub fn is_as_wanted(&mut self) -> Result<bool, LinkError> {
         self.routes.is_as_wanted().map_err(|error| LinkError::Routes(error.to_string()))
     }
 
-    /// Packets that are to leave now, because their links are good again.
-    fn leaving(&self) -> usize {
+    /// Returns the number of queued packets whose links have been restored.
+    fn draining_count(&self) -> usize {
         lock(&self.state).held.iter().filter(|Reverse(held)| held.fault.is_none()).count()
     }
 
-    /// Bad pairs.
+    /// Returns the number of degraded pairs.
     pub fn pairs(&self) -> usize {
         self.faults.values().map(Vec::len).sum()
     }
 
-    /// Waits until nothing is held for links that are good again; false when it takes longer.
+    /// Waits until no packets of restored links are queued. Returns false on timeout.
     pub fn drained_within(&self, within: Duration) -> bool {
         let began = Instant::now();
-        while self.leaving() > 0 {
+        while self.draining_count() > 0 {
             if began.elapsed() > within {
                 return false;
             }
@@ -236,9 +244,9 @@ impl Emulator {
 
 impl Drop for Emulator {
     fn drop(&mut self) {
-        self.end.store(true, Ordering::Relaxed);
+        self.shutdown.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
-            // It looks for the end all the time; if it panicked, whoever called it last was told.
+            // The thread checks the flag regularly. Callers learn of a panic through `check`.
             let _ = thread.join();
         }
     }
@@ -248,11 +256,11 @@ fn fault_number(fault: &str) -> u64 {
     fault.bytes().fold(0, |number: u64, byte| number.wrapping_mul(257).wrapping_add(u64::from(byte)))
 }
 
-/// The thread: takes packets in, lets those go that are due.
-fn run(tun: &Tun, state: &Mutex<State>, end: &AtomicBool) -> io::Result<()> {
+/// The emulator's thread, which queues incoming packets and sends the due ones.
+fn run(tun: &Tun, state: &Mutex<State>, shutdown: &AtomicBool) -> io::Result<()> {
     let mut buffer = [0; PACKET_BYTES_MAX];
     let mut due = Vec::new();
-    while !end.load(Ordering::Relaxed) {
+    while !shutdown.load(Ordering::Relaxed) {
         let timeout = lock(state).until_next();
         let mut wanted = [PollFd::new(tun.as_fd(), PollFlags::POLLIN)];
         match ppoll(&mut wanted, Some(TimeSpec::from_duration(timeout)), None) {
@@ -263,12 +271,13 @@ fn run(tun: &Tun, state: &Mutex<State>, end: &AtomicBool) -> io::Result<()> {
             let Some(packet) = tun.read(&mut buffer)? else { break };
             lock(state).take(packet);
         }
-        // Nobody looks at what is held and counted while a packet is neither held nor counted as gone.
+        // Hold the lock, so that no caller sees a packet that is neither queued nor counted as
+        // sent.
         let mut state = lock(state);
         state.take_due(&mut due);
         for held in due.drain(..) {
             let sent = tun.write(&held.packet)?;
-            state.left(&held, sent);
+            state.record_sent(&held, sent);
         }
     }
     Ok(())
@@ -281,23 +290,22 @@ impl State {
 
     fn until_next(&self) -> Duration {
         match self.held.peek() {
-            Some(Reverse(next)) => {
-                Duration::from_nanos(next.out_ns.saturating_sub(self.now_ns())).clamp(LOOK_LEAST, LOOK)
-            }
-            None => LOOK,
+            Some(Reverse(next)) => Duration::from_nanos(next.out_ns.saturating_sub(self.now_ns()))
+                .clamp(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX),
+            None => POLL_INTERVAL_MAX,
         }
     }
 
-    /// A packet came in.
+    /// Applies the link's conditions to an incoming packet.
     fn take(&mut self, packet: &[u8]) {
         let Some(pair) = pair_of(packet) else { return };
         let now_ns = self.now_ns();
         let Some((fault, line)) = self.lines.get_mut(&pair) else {
-            // Its link has just become good.
+            // The link has just been restored.
             return self.hold(now_ns, now_ns, None, packet);
         };
         let tally = self.tallies.get_mut(fault).expect("every degraded link belongs to an active fault");
-        if self.held.len() >= HELD_MAX {
+        if self.held.len() >= QUEUED_MAX {
             tally.packets += 1;
             tally.overflowed += 1;
             return;
@@ -311,16 +319,22 @@ impl State {
     }
 
     fn hold(&mut self, arrived_ns: u64, out_ns: u64, fault: Option<Arc<str>>, packet: &[u8]) {
-        self.taken += 1;
-        self.held.push(Reverse(Held { out_ns, number: self.taken, arrived_ns, fault, packet: packet.to_vec() }));
+        self.packets_received += 1;
+        self.held.push(Reverse(QueuedPacket {
+            out_ns,
+            number: self.packets_received,
+            arrived_ns,
+            fault,
+            packet: packet.to_vec(),
+        }));
     }
 
-    fn take_due(&mut self, due: &mut Vec<Held>) {
+    fn take_due(&mut self, due: &mut Vec<QueuedPacket>) {
         let now_ns = self.now_ns();
         while self.held.peek().is_some_and(|Reverse(next)| next.out_ns <= now_ns) {
             let Some(Reverse(mut held)) = self.held.pop() else { break };
             if self.waits_for_paused(&held.packet) {
-                held.out_ns = UNTIL_IT_GOES_ON;
+                held.out_ns = UNTIL_RESUMED;
                 self.held.push(Reverse(held));
             } else {
                 due.push(held);
@@ -338,19 +352,20 @@ impl State {
             return;
         }
         let now_ns = self.now_ns();
-        let to_it = self.lines.iter_mut().filter(|((_, to), _)| *to == node);
-        let moves: BTreeMap<AddressPair, u64> = to_it.map(|(pair, (_, line))| (*pair, line.goes_on(now_ns))).collect();
+        let incoming = self.lines.iter_mut().filter(|((_, to), _)| *to == node);
+        let release_times: BTreeMap<AddressPair, u64> =
+            incoming.map(|(pair, (_, line))| (*pair, line.goes_on(now_ns))).collect();
         let held = std::mem::take(&mut self.held).into_iter().map(|Reverse(mut held)| {
-            if let Some(moves_ns) = pair_of(&held.packet).and_then(|pair| moves.get(&pair)) {
-                held.out_ns = if held.out_ns == UNTIL_IT_GOES_ON { *moves_ns } else { held.out_ns.max(*moves_ns) };
+            if let Some(release_ns) = pair_of(&held.packet).and_then(|pair| release_times.get(&pair)) {
+                held.out_ns = if held.out_ns == UNTIL_RESUMED { *release_ns } else { held.out_ns.max(*release_ns) };
             }
             Reverse(held)
         });
         self.held = held.collect();
     }
 
-    /// A packet left, or found no room.
-    fn left(&mut self, held: &Held, sent: bool) {
+    /// Counts a packet as sent, or as dropped if the kernel's queue was full.
+    fn record_sent(&mut self, held: &QueuedPacket, sent: bool) {
         let now_ns = self.now_ns();
         let Some(tally) = held.fault.as_ref().and_then(|fault| self.tallies.get_mut(fault)) else { return };
         if sent {
@@ -361,7 +376,7 @@ impl State {
     }
 }
 
-/// Who sent a packet to whom; `None`: it is no IPv4 packet.
+/// Returns a packet's source and destination, or `None` if it is not an IPv4 packet.
 fn pair_of(packet: &[u8]) -> Option<AddressPair> {
     if packet.len() < IPV4_HEADER_BYTES || packet[0] >> 4 != 4 {
         return None;
@@ -373,19 +388,19 @@ fn pair_of(packet: &[u8]) -> Option<AddressPair> {
     Some((address(IPV4_SOURCE)?, address(IPV4_DESTINATION)?))
 }
 
-impl PartialEq for Held {
-    fn eq(&self, other: &Held) -> bool {
+impl PartialEq for QueuedPacket {
+    fn eq(&self, other: &QueuedPacket) -> bool {
         self.number == other.number
     }
 }
-impl Eq for Held {}
-impl PartialOrd for Held {
-    fn partial_cmp(&self, other: &Held) -> Option<std::cmp::Ordering> {
+impl Eq for QueuedPacket {}
+impl PartialOrd for QueuedPacket {
+    fn partial_cmp(&self, other: &QueuedPacket) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
-impl Ord for Held {
-    fn cmp(&self, other: &Held) -> std::cmp::Ordering {
+impl Ord for QueuedPacket {
+    fn cmp(&self, other: &QueuedPacket) -> std::cmp::Ordering {
         (self.out_ns, self.number).cmp(&(other.out_ns, other.number))
     }
 }
@@ -399,7 +414,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_whole_ipv4_packets_have_a_pair() {
+    fn only_complete_ipv4_headers_have_a_pair() {
         let mut packet = vec![0x45; IPV4_HEADER_BYTES];
         packet[IPV4_SOURCE..].copy_from_slice(&[10, 66, 0, 1, 10, 65, 0, 1]);
         assert_eq!(pair_of(&packet), Some((Ipv4Addr::new(10, 66, 0, 1), Ipv4Addr::new(10, 65, 0, 1))));

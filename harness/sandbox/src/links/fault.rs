@@ -1,7 +1,8 @@
-//! The fault of bad links on real processes: made and healed by the emulator, with its evidence.
+//! Injects and heals the `links` fault on real processes, and collects its evidence.
 //!
-//! Bit: packets were held, lost or doubled as planned, with the delays that they really got. Healed: the kernel has none of
-//! the fault's rules any more, nothing is held, and probes take about as long as before the fault.
+//! The fault took effect if the measured delays, losses and duplicates match the plan. It is healed
+//! once the kernel has none of its rules, no packets are queued, and probes are about as fast as
+//! before the fault.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,17 +15,17 @@ use hearsay_faults::{Evidence, Pair};
 
 use super::{Emulator, LinkError, Probes};
 
-/// Longest wait for held packets to leave after the healing.
+/// The maximum time to wait for queued packets to leave after a heal.
 const DRAINED_WITHIN: Duration = Duration::from_secs(1);
-/// A probe over a good link takes so much longer than before at most: machines are busy.
+/// The extra latency that a probe may have after a heal, to allow for a busy machine.
 const PROBE_SLACK: Duration = Duration::from_millis(20);
 
-/// Makes and heals bad links.
+/// Degrades and restores the links of a sandbox.
 pub struct BadLinks {
     emulator: Emulator,
     probes: Probes,
     seed: u64,
-    in_force: BTreeMap<String, ActiveImpairment>,
+    active: BTreeMap<String, ActiveImpairment>,
 }
 
 struct ActiveImpairment {
@@ -34,19 +35,19 @@ struct ActiveImpairment {
 }
 
 impl BadLinks {
-    /// For the network of a sandbox, in the router's namespace. Draws come from the plan's seed.
+    /// Starts the emulator in the router's namespace. `seed` is the plan's seed.
     ///
     /// # Errors
-    /// Why this machine can't, with the mend.
+    /// Returns a message with a fix if this machine cannot run the emulator.
     pub fn open(network: Arc<Network>, seed: u64) -> Result<BadLinks, String> {
         let emulator = Emulator::open()?;
-        Ok(BadLinks { emulator, probes: Probes::new(network), seed, in_force: BTreeMap::new() })
+        Ok(BadLinks { emulator, probes: Probes::new(network), seed, active: BTreeMap::new() })
     }
 
-    /// Makes links bad. `blocked`: what partitions in force block, and probes can't pass.
+    /// Degrades `pairs`. `blocked` lists the partitioned pairs, which cannot be probed.
     ///
     /// # Errors
-    /// The harness could not do it.
+    /// Returns an error if the emulator or a probe fails.
     pub fn inject(
         &mut self,
         evidence: &mut Evidence,
@@ -58,7 +59,7 @@ impl BadLinks {
         let began = Instant::now();
         self.emulator.impair(self.seed, &evidence.fault, pairs, conditions)?;
         evidence.took(began.elapsed());
-        let as_wanted = self.emulator.is_as_wanted()?;
+        let routes_match = self.emulator.is_as_wanted()?;
         evidence.number("impaired_pairs", pairs.len() as u64);
         evidence.number("impaired_pairs_all", self.emulator.pairs() as u64);
         evidence.say(format!(
@@ -66,33 +67,33 @@ impl BadLinks {
              routes {}.",
             pairs.len(),
             self.emulator.pairs(),
-            if as_wanted { "match" } else { "do NOT match" },
+            if routes_match { "match" } else { "do NOT match" },
         ));
-        tell_probe(evidence, "before", before);
-        if !as_wanted {
+        record_probe(evidence, "before", before);
+        if !routes_match {
             evidence.bit = Some(false);
         }
-        self.in_force.insert(evidence.fault.clone(), ActiveImpairment { pairs: pairs.to_vec(), conditions, before });
+        self.active.insert(evidence.fault.clone(), ActiveImpairment { pairs: pairs.to_vec(), conditions, before });
         Ok(())
     }
 
-    /// Makes them good again.
+    /// Restores the links of the fault that `evidence` names.
     ///
     /// # Errors
-    /// The harness could not do it, or the links became good by themselves before.
+    /// Returns an error if a probe or the emulator fails, or the emulator stopped during the fault.
     pub fn heal(&mut self, evidence: &mut Evidence, blocked: &BTreeSet<Pair>) -> Result<(), LinkError> {
         let ActiveImpairment { pairs, conditions, before } =
-            self.in_force.remove(&evidence.fault).expect("only active faults are healed");
+            self.active.remove(&evidence.fault).expect("only active faults are healed");
         let began = Instant::now();
         let tally = self.emulator.restore(&evidence.fault)?;
         evidence.took(began.elapsed());
         let drained = self.emulator.drained_within(DRAINED_WITHIN);
-        let as_wanted = self.emulator.is_as_wanted()?;
+        let routes_match = self.emulator.is_as_wanted()?;
         tally.tell(evidence);
-        evidence.say(match (as_wanted, self.emulator.pairs()) {
+        evidence.say(match (routes_match, self.emulator.pairs()) {
             (true, 0) => "The kernel confirms that no link is routed through the emulator.".to_owned(),
-            (true, left) => format!(
-                "The kernel confirms that only the {left} links of other faults are routed through the emulator."
+            (true, remaining) => format!(
+                "The kernel confirms that only the {remaining} links of other faults are routed through the emulator."
             ),
             (false, _) => "The kernel's routes through the emulator do NOT match the active faults.".to_owned(),
         });
@@ -100,26 +101,26 @@ impl BadLinks {
             evidence.say(format!("The emulator still held packets after {} s.", DRAINED_WITHIN.as_secs()));
         }
         let after = self.probe(&pairs, blocked)?;
-        tell_probe(evidence, "after", after);
-        // Where partitions leave no way to probe, the kernel's word has to do.
-        let quick = match (before, after) {
+        record_probe(evidence, "after", after);
+        // If partitions block every pair, the kernel's routes are the only evidence.
+        let is_fast = match (before, after) {
             (_, None) => !pairs.iter().any(|pair| open(pair, blocked)),
             (before, Some(after)) => after <= before.unwrap_or_default() + PROBE_SLACK,
         };
-        if !quick {
+        if !is_fast {
             evidence.say("The links are still slower than before the fault.");
         }
         evidence.bit = Some(tally.shows(&conditions));
-        evidence.healed = Some(drained && as_wanted && quick);
+        evidence.healed = Some(drained && routes_match && is_fast);
         Ok(())
     }
 
-    /// A node stands still.
+    /// Notes that a node is paused.
     pub fn pauses(&self, node: NodeId) {
         self.emulator.pauses(node);
     }
 
-    /// A node goes on, or is there no more.
+    /// Notes that a node has resumed or exited.
     pub fn goes_on(&self, node: NodeId) {
         self.emulator.goes_on(node);
     }
@@ -134,7 +135,7 @@ fn open(pair: &Pair, blocked: &BTreeSet<Pair>) -> bool {
     !blocked.contains(pair)
 }
 
-fn tell_probe(evidence: &mut Evidence, when: &str, took: Option<Duration>) {
+fn record_probe(evidence: &mut Evidence, when: &str, took: Option<Duration>) {
     match took {
         Some(took) => {
             evidence.number(format!("probe_{when}_us"), u64::try_from(took.as_micros()).unwrap_or(u64::MAX));

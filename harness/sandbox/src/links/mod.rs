@@ -1,4 +1,5 @@
-//! Bad links on real processes: packets lead through an emulator that does with them what [`hearsay_faults::link`] says.
+//! Degrades links between real processes by routing packets through an emulator that applies the
+//! model in [`hearsay_faults::link`].
 
 mod emulator;
 mod fault;

@@ -1,7 +1,7 @@
-//! Probes: packets of the harness's own from one node's place to another's, to see how long the way takes.
+//! Measures one-way latency by sending UDP probes between the nodes' network namespaces.
 //!
-//! They go through the router as the nodes' packets do, but no node has a part in it: a crashed or paused one does not
-//! disturb them.
+//! Probes pass through the router like the nodes' packets. The harness sends and receives them, so
+//! they also work if a node is down or paused.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,12 +12,12 @@ use std::time::{Duration, Instant};
 use crate::Network;
 use hearsay_faults::Endpoint;
 
-/// Pairs that are probed of one fault, at most.
+/// The maximum number of pairs probed per fault.
 const PAIRS_MAX: usize = 4;
-/// Packets per pair.
+/// The number of probes per pair.
 const PACKETS: u64 = 5;
-/// A packet that takes longer is lost.
-const WITHIN: Duration = Duration::from_millis(100);
+/// A probe that takes longer than this counts as lost.
+const TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Sends probes.
 pub struct Probes {
@@ -27,15 +27,15 @@ pub struct Probes {
 }
 
 impl Probes {
-    /// None sent yet.
+    /// Creates a prober for `network`.
     pub fn new(network: Arc<Network>) -> Probes {
         Probes { network, sockets: BTreeMap::new(), sent: 0 }
     }
 
-    /// The median of the times that packets took over some of these pairs, one way; `None`: none arrived.
+    /// Returns the median one-way latency over a sample of `pairs`, or `None` if no probe arrived.
     ///
     /// # Errors
-    /// There is no such place, or the system refuses a socket.
+    /// Returns an error if an endpoint does not exist or a socket operation fails.
     pub fn one_way(&mut self, pairs: &[(Endpoint, Endpoint)]) -> io::Result<Option<Duration>> {
         let step = pairs.len().div_ceil(PAIRS_MAX).max(1);
         let mut times = Vec::new();
@@ -52,7 +52,7 @@ impl Probes {
         for end in [from, to] {
             if !self.sockets.contains_key(&end) {
                 let socket = self.network.socket_at(end, 0)?;
-                socket.set_read_timeout(Some(WITHIN))?;
+                socket.set_read_timeout(Some(TIMEOUT))?;
                 self.sockets.insert(end, socket);
             }
         }
@@ -63,10 +63,10 @@ impl Probes {
         let began = Instant::now();
         source.send_to(&packet, address)?;
         let mut buffer = [0; 16];
-        while began.elapsed() < WITHIN {
+        while began.elapsed() < TIMEOUT {
             match destination.recv(&mut buffer) {
                 Ok(bytes) if buffer[..bytes] == packet => return Ok(Some(began.elapsed())),
-                // An earlier one that came late.
+                // Ignore an earlier probe that arrived late.
                 Ok(_) => {}
                 Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut) => break,
                 Err(error) => return Err(error),

@@ -1,9 +1,12 @@
-//! The way of packets through the router: those of bad pairs go through the emulator, all others straight on.
+//! Policy routing that sends the packets of degraded pairs through the emulator.
 //!
-//! Every source of bad pairs has a routing table of its own, asked first for what comes in from it (`iif n1 lookup 1101`).
-//! It has a route into the TUN device for each destination that is bad from there; for all others the search goes on in
-//! the main table. What the emulator writes comes in from the TUN device, so it meets no such rule, and passes the
-//! forward hook again on its way out. Looking up costs a rule per bad source, and nothing per pair.
+//! Each source of a degraded pair has its own routing table, which a rule selects for its incoming
+//! packets (`iif n1 lookup 1101`). The table routes each degraded destination into the TUN device,
+//! and other destinations fall through to the main table.
+//!
+//! Packets from the emulator arrive on the TUN device, so they match no such rule and traverse the
+//! forward hook again on their way out. A lookup costs one rule per degraded source, regardless of
+//! the number of pairs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -27,11 +30,11 @@ const RULE_HEADER_BYTES: usize = 12;
 const RULE_INTERFACE: u16 = 3;
 const RULE_PRIORITY: u16 = 6;
 const RULE_TABLE: u16 = 15;
-/// Before the main table's 32766, behind the local table's 0.
+/// The rules come after the local table's (0) and before the main table's (32766).
 const PRIORITY: u32 = 1_000;
-/// Tables are numbered from here, by index of the source's interface.
+/// A table's number is this base plus the index of the source's interface.
 const TABLE_BASE: u32 = 1_000;
-/// Routes in one buffer.
+/// The maximum number of routes in a netlink batch.
 const BATCH_MAX: usize = 1_000;
 
 /// Brings an interface up.
@@ -42,7 +45,7 @@ pub(super) fn bring_up(index: u32) -> Result<(), NetlinkError> {
     Netlink::open(NETLINK_ROUTE)?.execute(batch, 0)
 }
 
-/// The routes of bad pairs, in the network namespace it was opened in.
+/// The routes of degraded pairs, in the network namespace where they were opened.
 pub(super) struct Routes {
     netlink: Netlink,
     device: u32,
@@ -50,14 +53,15 @@ pub(super) struct Routes {
 }
 
 impl Routes {
-    /// None yet; all will lead into this interface.
+    /// Creates an empty set of routes into the interface with index `device`.
     pub(super) fn open(device: u32) -> Result<Routes, NetlinkError> {
         Ok(Routes { netlink: Netlink::open(NETLINK_ROUTE)?, device, destinations: BTreeMap::new() })
     }
 
-    /// Leads these pairs through the emulator. They did not go there before.
+    /// Routes `pairs` through the emulator. They must not be diverted already.
     pub(super) fn divert(&mut self, pairs: &[(Endpoint, Endpoint)]) -> Result<(), NetlinkError> {
-        // Routes first: a rule whose table is empty would cost a look for nothing, the other way round costs nothing.
+        // Add routes before rules. A rule with an empty table wastes a lookup, whereas a table
+        // without a rule costs nothing.
         for pairs in pairs.chunks(BATCH_MAX) {
             let mut batch = Batch::default();
             for &(from, to) in pairs {
@@ -76,8 +80,8 @@ impl Routes {
         self.execute(batch)
     }
 
-    /// Leads these pairs straight on again.
-    pub(super) fn straighten(&mut self, pairs: &[(Endpoint, Endpoint)]) -> Result<(), NetlinkError> {
+    /// Restores the direct routes of `pairs`.
+    pub(super) fn restore(&mut self, pairs: &[(Endpoint, Endpoint)]) -> Result<(), NetlinkError> {
         let mut rules = Batch::default();
         for (from, to) in pairs {
             let destinations = self.destinations.entry(*from).or_default();
@@ -98,7 +102,7 @@ impl Routes {
         Ok(())
     }
 
-    /// Whether the kernel has exactly the rules that the diverted pairs need.
+    /// Returns whether the kernel has exactly the rules that the diverted pairs need.
     pub(super) fn is_as_wanted(&mut self) -> Result<bool, NetlinkError> {
         let seen = self.netlink.dump(
             GET_RULES,
@@ -139,7 +143,8 @@ fn table(from: Endpoint) -> u32 {
 
 fn rule(batch: &mut Batch, kind: u16, flags: u16, from: Endpoint) {
     batch.message(kind, flags, |m| {
-        // Family, lengths of addresses, type of service, table (too large for here), two reserved, action, flags.
+        // The fields are: family, two address lengths, type of service, table (too large for this
+        // field), two reserved bytes, action and flags.
         m.fixed(&[FAMILY_IPV4, 0, 0, 0, 0, 0, 0, ACTION_TO_TABLE, 0, 0, 0, 0]);
         m.text(RULE_INTERFACE, &addresses::interface(from));
         m.bytes(RULE_PRIORITY, &PRIORITY.to_ne_bytes());

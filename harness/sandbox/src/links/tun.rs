@@ -1,7 +1,8 @@
-//! The TUN device of the router: what is routed into it comes out here, and what is written here is routed on.
+//! The router's TUN device. Packets routed into it can be read here, and packets written here are
+//! routed onward.
 //!
-//! Left out: offloading. Without it the kernel cuts what a sender handed it in one piece into single packets, and completes
-//! their checksums, so that each packet has a fate of its own.
+//! Offloading is disabled. The kernel therefore segments large sends into single packets and
+//! completes their checksums, so that each packet can be treated separately.
 
 use std::io::{self, ErrorKind};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -17,22 +18,22 @@ use super::routes;
 const NODE: &str = "/dev/net/tun";
 /// Name of the interface in the router.
 const NAME: &str = "bad-links";
-/// Packets that wait for the emulator in the kernel at most.
+/// The maximum number of packets that the kernel queues for the emulator.
 const QUEUE_PACKETS: u32 = 4_096;
 
-/// An open TUN device; it disappears with this value.
+/// An open TUN device, which is removed when this value is dropped.
 pub(super) struct Tun {
     device: SyncDevice,
     index: u32,
 }
 
 impl Tun {
-    /// Makes one in this thread's network namespace, and brings it up.
+    /// Creates the device in this thread's network namespace and brings it up.
     ///
     /// # Errors
-    /// Why this machine gives none, with the mend.
+    /// Returns a message with a fix if this machine cannot provide the device.
     pub(super) fn open() -> Result<Tun, String> {
-        // The crate would make a missing node, and leave it on the host.
+        // `tun_rs` would create a missing device node and leave it on the host.
         if !Path::new(NODE).exists() {
             return Err(format!("{NODE} is missing (run `sudo modprobe tun`; in a container, pass `--device {NODE}`)"));
         }
@@ -52,12 +53,12 @@ impl Tun {
         Ok(Tun { device, index })
     }
 
-    /// Index of the interface.
+    /// Returns the index of the interface.
     pub(super) fn index(&self) -> u32 {
         self.index
     }
 
-    /// The next packet; `None`: there is none now.
+    /// Reads the next packet without blocking. Returns `None` if there is none.
     pub(super) fn read<'a>(&self, buffer: &'a mut [u8]) -> io::Result<Option<&'a [u8]>> {
         match self.device.recv(buffer) {
             Ok(bytes) => Ok(Some(&buffer[..bytes])),
@@ -66,7 +67,7 @@ impl Tun {
         }
     }
 
-    /// Sends a packet on its way; false when the kernel has no room for it.
+    /// Sends a packet. Returns false if the kernel's queue is full.
     pub(super) fn write(&self, packet: &[u8]) -> io::Result<bool> {
         match self.device.send(packet) {
             Ok(_) => Ok(true),

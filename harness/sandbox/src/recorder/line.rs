@@ -1,14 +1,14 @@
-//! What the recorder writes down.
+//! The events that the recorder writes.
 
 use hearsay_checkers::record::Record;
 use hearsay_checkers::{Event, EventType, export};
 
-/// An event of a client, as it becomes a line of the history.
+/// A client's event, which becomes one line of the history.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Line {
-    /// Of a client of our own nodes.
+    /// An event of a client of Hearsay's own nodes.
     Event(Event),
-    /// Of a client of any system: its value may be anything.
+    /// An event of a client of any system, with an arbitrary value.
     Record(Box<Record>),
 }
 
@@ -25,7 +25,7 @@ impl From<Record> for Line {
 }
 
 impl Line {
-    /// Type of the event.
+    /// Returns the type of the event.
     pub fn kind(&self) -> EventType {
         match self {
             Line::Event(event) => event.kind,
@@ -33,7 +33,7 @@ impl Line {
         }
     }
 
-    /// What it is about; of a transaction, what its first operation is about.
+    /// Returns the event's key. For a transaction, this is the key of its first operation.
     pub fn key(&self) -> &str {
         match self {
             Line::Event(event) => &event.key,
@@ -45,7 +45,7 @@ impl Line {
         }
     }
 
-    /// Whether a client has heard that its change was made.
+    /// Returns whether the event acknowledges a change.
     pub(super) fn acknowledges(&self) -> bool {
         let is_read = match self {
             Line::Event(event) => event.f.is_read(),

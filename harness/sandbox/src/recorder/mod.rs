@@ -1,16 +1,16 @@
-//! The recorder: every event of every client, in one order, on disk while it happens.
+//! Records the events of all clients in a single order and writes them to disk during the run.
 //!
-//! Stamping and ordering are one step under one lock: an event gets its time and its place together, so the order of
-//! the file is the order of the times. An invocation is recorded before its request is sent and a completion after its
-//! answer has come, so the recorded interval of an operation always covers the real one, and real-time order read from
-//! a history is never stronger than it was.
+//! An event gets its time and index under one lock, so file order equals time order. An invocation
+//! is recorded before its request is sent, and a completion after its response arrives. The
+//! recorded interval of an operation therefore contains the real one, and a history never implies a
+//! real-time order that did not exist.
 //!
 //! Invariants:
-//! - Clients never wait for the disk: they append to a bounded buffer that one writer thread empties at least every
-//!   [`FLUSH_INTERVAL`].
-//! - A full buffer or a failed write stops the recorder for good: later events are refused, nobody guesses. What was
-//!   written stays readable, the last line is whole.
-//! - A history that misses completions (crash, stop) is sound: an operation without completion is indeterminate.
+//! - Clients never wait for the disk. They append to a bounded buffer, which a writer thread
+//!   empties at least every [`FLUSH_INTERVAL`].
+//! - A full buffer or a failed write stops the recorder permanently, and later events are rejected.
+//!   The file stays readable and ends with a complete line.
+//! - A history with missing completions is still sound, because such operations are indeterminate.
 
 mod line;
 mod writer;
@@ -26,22 +26,22 @@ pub use line::Line;
 
 /// Events wait in memory for at most this long before they are handed to the kernel.
 pub const FLUSH_INTERVAL: Duration = Duration::from_millis(20);
-/// Events that wait for the writer at most. At a hundred thousand operations per second this is more than a second of
-/// a disk that does not answer.
+/// The maximum number of buffered events. At 100,000 operations per second, this covers a disk
+/// stall of more than a second.
 pub const BUFFERED_EVENTS_MAX: usize = 1 << 18;
 
-/// Why a history can't be recorded (any more).
+/// The reason why recording failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecorderError {
-    /// The file could not be made or written.
+    /// The file could not be created or written.
     #[error(
         "the history {path} could not be written: {reason}\n\
          help: free some disk space, or choose another directory with --store"
     )]
     Write {
-        /// The file.
+        /// The path of the history.
         path: PathBuf,
-        /// The system's words.
+        /// The operating system's error message.
         reason: String,
     },
     /// The disk did not keep up with the clients.
@@ -51,25 +51,25 @@ pub enum RecorderError {
          help: lower the campaign's rate, or choose another directory with --store"
     )]
     Overflow {
-        /// The file.
+        /// The path of the history.
         path: PathBuf,
     },
 }
 
-/// Operations that ended so far, for the progress display.
+/// The operation counts so far, for the progress display.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Started.
+    /// Operations that were invoked.
     pub invoked: u64,
-    /// Ended `ok`.
+    /// Operations that completed as `ok`.
     pub ok: u64,
-    /// Ended `fail`.
+    /// Operations that completed as `fail`.
     pub fail: u64,
-    /// Ended `info`.
+    /// Operations that completed as `info`.
     pub info: u64,
 }
 
-/// What the recorder had written when it was finished.
+/// The size of a finished history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Summary {
     /// Events in the file.
@@ -84,7 +84,7 @@ pub struct Recorder {
     shared: Arc<Shared>,
 }
 
-/// The one that ends the recording.
+/// The handle of the writer thread, which finishes the recording.
 #[derive(Debug)]
 pub struct RecorderWriter {
     shared: Arc<Shared>,
@@ -126,18 +126,18 @@ impl Shared {
 }
 
 impl Recorder {
-    /// Starts a history at `path` (which must not exist) with its writer thread. Times count from `start`.
+    /// Creates a history at `path` and starts its writer thread. Times are measured from `start`.
     ///
     /// # Errors
-    /// The file can't be made.
+    /// Returns an error if the file already exists or cannot be created.
     pub fn create(path: &Path, start: Instant) -> Result<(Recorder, RecorderWriter), RecorderError> {
         let open = |path: &Path| std::fs::OpenOptions::new().write(true).create_new(true).open(path);
         let file =
             open(path).map_err(|error| RecorderError::Write { path: path.to_owned(), reason: error.to_string() })?;
-        Ok(Recorder::over(file, path, start))
+        Ok(Recorder::with_file(file, path, start))
     }
 
-    fn over(file: std::fs::File, path: &Path, start: Instant) -> (Recorder, RecorderWriter) {
+    fn with_file(file: std::fs::File, path: &Path, start: Instant) -> (Recorder, RecorderWriter) {
         let shared = Arc::new(Shared {
             path: path.to_owned(),
             start,
@@ -153,21 +153,22 @@ impl Recorder {
         (Recorder { shared: Arc::clone(&shared) }, RecorderWriter { shared, thread })
     }
 
-    /// When the run started.
+    /// Returns the start time of the run.
     pub fn start(&self) -> Instant {
         self.shared.start
     }
 
-    /// Nanoseconds since the start of the run.
+    /// Returns the nanoseconds since the start of the run.
     pub fn now(&self) -> u64 {
         u64::try_from(self.shared.start.elapsed().as_nanos()).expect("a run lasts less than 584 years")
     }
 
-    /// Records an event: gives it its index and its time (whatever it holds there), and returns the time. Never waits
-    /// for the disk.
+    /// Records an event without waiting for the disk. Overwrites its index and time, and returns
+    /// the time.
     ///
     /// # Errors
-    /// The recorder has stopped, now or before: an invocation that gets this must not be sent.
+    /// Returns an error if the recorder has stopped. The caller must then not send an invocation's
+    /// request.
     pub fn record(&self, event: impl Into<Line>) -> Result<u64, RecorderError> {
         let mut event = event.into();
         let shared = &*self.shared;
@@ -206,19 +207,19 @@ impl Recorder {
         Ok(())
     }
 
-    /// Operations so far.
+    /// Returns the operation counts so far.
     pub fn counts(&self) -> Counts {
         let [invoked, ok, fail, info] = [EventType::Invoke, EventType::Ok, EventType::Fail, EventType::Info]
             .map(|kind| self.shared.counts[slot(kind)].load(Ordering::Relaxed));
         Counts { invoked, ok, fail, info }
     }
 
-    /// Writes and deletes acknowledged so far.
+    /// Returns the number of writes and deletes acknowledged so far.
     pub fn acknowledged_writes(&self) -> u64 {
         self.shared.acknowledged_writes.load(Ordering::Relaxed)
     }
 
-    /// Waits until the recorder has stopped with an error; for ever if it never does.
+    /// Waits until the recorder stops with an error, which may never happen.
     pub async fn failed(&self) -> RecorderError {
         let mut failed = self.shared.failed.subscribe();
         match failed.wait_for(Option::is_some).await {
@@ -238,10 +239,10 @@ fn slot(kind: EventType) -> usize {
 }
 
 impl RecorderWriter {
-    /// Writes what is still buffered and ends the recording. All clients must have stopped recording.
+    /// Writes the remaining events and ends the recording. All clients must have stopped recording.
     ///
     /// # Errors
-    /// The recorder had stopped, or stops now.
+    /// Returns an error if the recorder failed earlier or the final write fails.
     pub fn finish(self) -> Result<Summary, RecorderError> {
         self.shared.lock().finished = true;
         self.shared.wake.notify_one();

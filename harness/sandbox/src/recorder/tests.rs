@@ -1,4 +1,4 @@
-//! Order, readability after a crash, and the bounds of the recorder.
+//! Tests the recorder's ordering, its readability after a crash, and its bounds.
 
 use std::io::Read;
 use std::time::{Duration, Instant};
@@ -25,9 +25,9 @@ fn event(kind: EventType, process: u64) -> Event {
 fn lines_of(path: &Path) -> Vec<Event> {
     let mut text = String::new();
     std::fs::File::open(path).unwrap().read_to_string(&mut text).unwrap();
-    // A torn last line is allowed while the writer lives.
-    let whole = &text[..text.rfind('\n').map_or(0, |end| end + 1)];
-    whole.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    // The last line may be incomplete while the writer is running.
+    let complete = &text[..text.rfind('\n').map_or(0, |end| end + 1)];
+    complete.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn index_order_is_time_order_across_threads() {
 }
 
 #[test]
-fn what_was_recorded_is_on_disk_soon_without_finishing() {
+fn events_reach_the_file_before_the_recording_finishes() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("history.jsonl");
     let (recorder, writer) = Recorder::create(&path, Instant::now()).unwrap();
@@ -84,11 +84,11 @@ fn an_existing_history_is_not_overwritten() {
 }
 
 #[test]
-fn a_full_disk_stops_the_recorder_with_a_sentence() {
+fn a_full_disk_stops_the_recorder_with_an_error() {
     // Every write to this device fails as on a full disk.
     let path = Path::new("/dev/full");
     let full = std::fs::OpenOptions::new().write(true).open(path).unwrap();
-    let (recorder, writer) = Recorder::over(full, path, Instant::now());
+    let (recorder, writer) = Recorder::with_file(full, path, Instant::now());
     recorder.record(event(EventType::Invoke, 1)).unwrap();
     let deadline = Instant::now() + Duration::from_secs(10);
     let error = loop {
@@ -109,10 +109,10 @@ fn a_full_buffer_refuses_and_stops_instead_of_waiting() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("pipe");
     nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
-    // A pipe that nobody empties stands for a disk that does not answer.
+    // An unread pipe simulates a stalled disk.
     let pipe = std::fs::OpenOptions::new().read(true).write(true).open(&path).unwrap();
     let mut reader = pipe.try_clone().unwrap();
-    let (recorder, writer) = Recorder::over(pipe, &path, Instant::now());
+    let (recorder, writer) = Recorder::with_file(pipe, &path, Instant::now());
     let mut recorded = 0;
     let error = loop {
         match recorder.record(event(EventType::Invoke, recorded)) {
@@ -123,7 +123,7 @@ fn a_full_buffer_refuses_and_stops_instead_of_waiting() {
     };
     assert_eq!(error, RecorderError::Overflow { path: path.clone() });
     assert!(recorded >= BUFFERED_EVENTS_MAX as u64);
-    // Emptied at last, everything that was accepted comes out.
+    // Once the pipe is drained, every accepted event must appear.
     let draining = std::thread::spawn(move || {
         let mut seen = 0;
         let mut bytes = [0; 1 << 16];

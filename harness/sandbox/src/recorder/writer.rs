@@ -1,4 +1,4 @@
-//! The writer thread: takes what has gathered, writes it in one go, waits for the next lot.
+//! The recorder's writer thread, which writes the buffered events in batches.
 
 use std::fs::File;
 use std::io::Write;
@@ -6,24 +6,26 @@ use std::sync::atomic::Ordering;
 
 use super::{FLUSH_INTERVAL, RecorderError, Shared, Summary};
 
-/// Writes until finished or failed. A failed write is undone up to the last whole line.
+/// Writes events until the recording finishes or fails. After a failed write, the file is truncated
+/// to the end of the last complete batch.
 pub(super) fn write_events(shared: &Shared, mut file: File) -> Result<Summary, RecorderError> {
     let mut summary = Summary { events: 0, bytes: 0 };
-    let mut taken = Vec::new();
+    let mut batch = Vec::new();
     let mut lines = Vec::new();
     loop {
         let finished = {
             let mut buffer = shared.lock();
-            // Even when events wait already: few large writes cost less than many small ones.
+            // Wait even if events are buffered, because large writes are cheaper than many small
+            // ones.
             if !buffer.finished && buffer.failure.is_none() {
                 let waited = shared.wake.wait_timeout(buffer, FLUSH_INTERVAL);
                 buffer = waited.expect("nobody panics while holding the recorder's buffer").0;
             }
-            std::mem::swap(&mut buffer.events, &mut taken);
+            std::mem::swap(&mut buffer.events, &mut batch);
             buffer.finished || buffer.failure.is_some()
         };
         lines.clear();
-        for event in &taken {
+        for event in &batch {
             event.write(&mut lines);
         }
         if let Err(error) = file.write_all(&lines) {
@@ -35,11 +37,11 @@ pub(super) fn write_events(shared: &Shared, mut file: File) -> Result<Summary, R
             buffer.events = Vec::new();
             return Err(error);
         }
-        summary.events += taken.len() as u64;
+        summary.events += batch.len() as u64;
         summary.bytes += lines.len() as u64;
         shared.written.store(summary.events, Ordering::Release);
-        let idle = taken.is_empty();
-        taken.clear();
+        let idle = batch.is_empty();
+        batch.clear();
         if finished && idle {
             return match shared.lock().failure.clone() {
                 Some(error) => Err(error),

@@ -1,4 +1,5 @@
-//! Methods under the names that they had at commit `c1efd43`, for programs that were written then. The harness uses none of them.
+//! Deprecated methods that keep programs written for earlier releases compiling. The harness does
+//! not use them.
 
 use std::collections::BTreeMap;
 
@@ -11,53 +12,53 @@ use crate::observer::Observer;
 use crate::{Nodes, ProcessError};
 
 impl Nodes {
-    /// From now on every process of this node may end by itself.
+    /// Allows every process of this node to exit without being reported.
     ///
     /// # Errors
-    /// There is no such node.
+    /// Returns an error if the node does not exist.
     #[deprecated(note = "use `may_end`")]
     pub fn retire(&self, node: NodeId) -> Result<(), ProcessError> {
         self.may_end(node, true)
     }
 }
 
-async fn each<T>(nodes: impl IntoIterator<Item = NodeId>, ask: impl AsyncFn(NodeId) -> T) -> BTreeMap<NodeId, T> {
+async fn query_each<T>(nodes: impl IntoIterator<Item = NodeId>, ask: impl AsyncFn(NodeId) -> T) -> BTreeMap<NodeId, T> {
     let ask = &ask;
     join_all(nodes.into_iter().map(|node| async move { (node, ask(node).await) })).await.into_iter().collect()
 }
 
 impl Observer {
-    /// What each of these nodes says about itself, asked at once.
+    /// Requests the status of each node concurrently.
     #[deprecated(note = "use `status`")]
     pub async fn statuses(&self, nodes: impl IntoIterator<Item = NodeId>) -> Statuses {
-        each(nodes, async |node| self.status(node).await).await
+        query_each(nodes, async |node| self.status(node).await).await
     }
 
-    /// What the wall clocks of these nodes show, asked at once.
+    /// Measures the wall clock of each node concurrently.
     #[deprecated(note = "use `clock`")]
     pub async fn clocks(&self, nodes: impl IntoIterator<Item = NodeId>) -> Readings {
-        each(nodes, async |node| self.clock(node).await).await
+        query_each(nodes, async |node| self.clock(node).await).await
     }
 
-    /// What each of these nodes says of its ring, asked at once.
+    /// Requests each node's view of the ring concurrently.
     #[deprecated(note = "use `ask`")]
     pub async fn rings(&self, nodes: impl IntoIterator<Item = NodeId>) -> Rings {
-        each(nodes, async |node| self.ring(node, &ClientRequest::Ring).await).await
+        query_each(nodes, async |node| self.ring(node, &ClientRequest::Ring).await).await
     }
 
-    /// Tells a node to leave for good.
+    /// Asks a node to leave the cluster permanently.
     ///
     /// # Errors
-    /// It gave no answer, or does not leave, as a sentence.
+    /// Returns a message if the node does not respond or refuses.
     #[deprecated(note = "use `ask`")]
     pub async fn retire(&self, node: NodeId) -> Result<RingReport, String> {
         self.ring(node, &ClientRequest::Leave).await
     }
 
-    /// Has a node compare itself with all others.
+    /// Asks a node to run anti-entropy with all of its peers.
     ///
     /// # Errors
-    /// It gave no answer, as a sentence.
+    /// Returns a message if the node does not respond.
     #[deprecated(note = "use `ask`")]
     pub async fn repair(&self, node: NodeId) -> Result<ClientResponse, String> {
         self.ask(node, &ClientRequest::Repair).await
