@@ -1,4 +1,5 @@
-//! A client of a subject as the sandbox drives it: when it asks, and what is written down of it.
+//! The client of a third-party system. It schedules operations, sends them through a [`Session`]
+//! and converts the results to history records.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,14 +23,16 @@ pub struct SubjectClient {
     workload: Arc<WorkloadSpec>,
     session: Box<dyn Session>,
     open: Option<Record>,
-    /// Where and how it gives back the lock that it holds: by its next operation, whatever was planned.
+    /// The request that releases the lock this client holds. It replaces the next planned
+    /// operation.
     release: Option<(NodeId, Request)>,
-    /// The process of its watches. A write of unknown outcome ends no watch, and what is seen before and after it has to fit together.
+    /// The process number of this client's watches. It stays the same after an indeterminate write,
+    /// so that the checker compares the events seen before and after that write.
     watcher: Option<ProcessId>,
 }
 
 impl SubjectClient {
-    /// One with these connections.
+    /// Creates a client that sends its requests through `session`.
     pub(crate) fn new(
         slot: (u64, u64),
         overdue_skip_ms: u64,
@@ -47,7 +50,7 @@ impl SubjectClient {
         }
     }
 
-    /// Whose operation this is.
+    /// Returns the process number for an operation with function `f`.
     fn process(&mut self, f: &str) -> ProcessId {
         let next = self.schedule.process();
         if f != "final-watch" {
@@ -59,28 +62,30 @@ impl SubjectClient {
         })
     }
 
-    /// Ends the open operation.
+    /// Completes the open operation and returns its record.
     fn complete(&mut self, answer: Answer) -> Record {
         let mut record = self.open.take().expect("only an open operation completes");
-        let why = |reason: String| Some(Box::new(Datum::text(&reason)));
+        let error = |reason: String| Some(Box::new(Datum::text(&reason)));
         match answer {
-            // Whoever wants to release a lock holds it no more, whether the system has heard of it or not.
+            // A client that tries to release a lock no longer holds it, even if the system did not
+            // get the request.
             Answer::Unknown(reason) | Answer::Fail(reason) if record.f.as_ref() == "release" => {
-                (record.kind, record.error) = (EventType::Info, why(reason));
+                (record.kind, record.error) = (EventType::Info, error(reason));
                 self.schedule.retire_process();
             }
             Answer::Ok(value) => {
                 record.kind = EventType::Ok;
-                // What was written stands in the invocation; a system may answer anything to it.
-                let returns_it = matches!(record.f.as_ref(), "txn" | "echo" | "send" | "poll" | "read");
-                if record.value.is_nil() || returns_it {
+                // A write keeps the value from its invocation, because systems return arbitrary
+                // responses to writes.
+                let returns_value = matches!(record.f.as_ref(), "txn" | "echo" | "send" | "poll" | "read");
+                if record.value.is_nil() || returns_value {
                     record.value = datum(&value);
                 }
             }
-            Answer::Fail(reason) => (record.kind, record.error) = (EventType::Fail, why(reason)),
+            Answer::Fail(reason) => (record.kind, record.error) = (EventType::Fail, error(reason)),
             Answer::Unknown(reason) => {
                 self.watcher.take_if(|_| record.f.as_ref() == "final-watch");
-                (record.kind, record.error) = (EventType::Info, why(reason));
+                (record.kind, record.error) = (EventType::Info, error(reason));
                 self.schedule.retire_process();
             }
         }
@@ -101,7 +106,7 @@ impl hearsay_sandbox::Client for SubjectClient {
         let planned = (operation.node, Request::of(operation.action, &self.workload));
         let (node, request) = self.release.take().unwrap_or(planned);
         let process = Process::Client(self.process(request.f).0);
-        // Who holds a lock is the process.
+        // The process number identifies the holder of a lock, so the token is not recorded.
         let value = if request.data == "lock" { Datum::Nil } else { datum(&request.value) };
         let mut invocation = Record::new(EventType::Invoke, process, request.f, value);
         invocation.key = Some(request.key.as_str()).filter(|key| !key.is_empty()).map(Datum::text);

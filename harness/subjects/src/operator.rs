@@ -1,4 +1,5 @@
-//! What an operator asks of a running system, along the clients' path: whether a node serves, who leads, that a node leaves.
+//! Administers a running third-party system over the clients' network path: checks readiness, finds
+//! the leader and removes members.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -26,27 +27,27 @@ use crate::leader;
 use crate::node_command::command;
 use crate::{Answer, Endpoints, Request};
 
-/// Longest wait for a node that is asked whether it serves.
+/// The timeout of a readiness check.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// So much more where a program has to start first, which may bring a runtime of its own.
+/// The extra time allowed if a program must start first, possibly with its own runtime.
 const START_WITHIN: Duration = Duration::from_secs(5);
-/// Longest wait for a node that is asked whether it leads: a fault waits for it.
+/// The timeout for asking a node whether it is the leader. It is short because a fault is waiting.
 const LEADER_WITHIN: Duration = Duration::from_millis(200);
 /// The timeout of a subject's `leader` query, which may have to start a process.
 const LEADER_QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of bytes of a `leader` command's output that are read.
 const LEADER_OUTPUT_MAX: usize = 4_096;
-/// Longest time of a command by which a node leaves.
+/// The timeout of each command that removes a node from its cluster.
 const LEAVE_WITHIN: Duration = Duration::from_secs(60);
-/// Nobody writes it.
+/// The key that readiness checks read. No workload writes it.
 const PROBED_KEY: &str = "hearsay-probe";
 
-/// What the commands of nodes need to know.
+/// The values for the placeholders in a subject's commands.
 #[derive(Debug)]
 pub(crate) struct Places {
     pub(crate) subject: Subject,
     pub(crate) members: Vec<(NodeId, String)>,
-    /// Of each node the folders of its data and of its files.
+    /// Each node's data directory and directory of generated files.
     pub(crate) folders: BTreeMap<NodeId, (String, String)>,
 }
 
@@ -57,13 +58,13 @@ impl Places {
     }
 }
 
-/// The operator of a subject.
+/// Checks readiness, finds the leader and removes members for a third-party system.
 pub(crate) struct SubjectOperator {
     pub(crate) places: Arc<Places>,
     pub(crate) workload: Arc<WorkloadSpec>,
     pub(crate) endpoints: Endpoints,
     pub(crate) clients: Clients,
-    /// Gets the standard error of what runs where the clients are.
+    /// The file that receives the standard error of commands run in the clients' namespace.
     pub(crate) log: PathBuf,
 }
 
@@ -90,8 +91,8 @@ impl Operator for SubjectOperator {
     fn decommission(&self, node: NodeId) -> Option<BoxFuture<'_, Result<(), String>>> {
         let commands = &self.places.subject.leave;
         let all = async move {
-            for words in commands {
-                self.run(node, words, LEAVE_WITHIN, Stdio::null()).await?;
+            for arguments in commands {
+                self.run(node, arguments, LEAVE_WITHIN, Stdio::null()).await?;
             }
             Ok(())
         };
@@ -100,7 +101,7 @@ impl Operator for SubjectOperator {
 }
 
 impl SubjectOperator {
-    /// Whether all is so that the subject names under `ready`; an error is why not, as a sentence.
+    /// Runs the checks in the subject's `ready` key. The error describes the first one that failed.
     pub(crate) async fn is_ready(&self, node: NodeId) -> Result<(), String> {
         let (ready, place) = (&self.places.subject.ready, self.places.of(node));
         if let Some(address) = &ready.tcp {
@@ -109,23 +110,23 @@ impl SubjectOperator {
         if let Some(url) = &ready.http {
             within(ANSWER_WITHIN, self.get(node, &place.fill(url), ready.status)).await??;
         }
-        if let Some(words) = &ready.run {
-            self.run(node, words, START_WITHIN + ANSWER_WITHIN, Stdio::null()).await?;
+        if let Some(arguments) = &ready.run {
+            self.run(node, arguments, START_WITHIN + ANSWER_WITHIN, Stdio::null()).await?;
         }
         Ok(())
     }
 
-    /// Whether a node answers a client's read; an error is why not, as a sentence.
+    /// Checks that a node responds to a client's read. The error describes the failure.
     pub(crate) async fn reads(&self, node: NodeId) -> Result<(), String> {
-        let starts = self.places.subject.client.program().map_or(Duration::ZERO, |_| START_WITHIN);
+        let startup_time = self.places.subject.client.program().map_or(Duration::ZERO, |_| START_WITHIN);
         let (mut session, read) = ((self.clients)(), Request::probe(&self.workload, PROBED_KEY, None));
-        match within(starts + ANSWER_WITHIN, session.ask(node, &read)).await.unwrap_or_else(Answer::Unknown) {
+        match within(startup_time + ANSWER_WITHIN, session.ask(node, &read)).await.unwrap_or_else(Answer::Unknown) {
             Answer::Ok(_) => Ok(()),
             Answer::Fail(reason) | Answer::Unknown(reason) => Err(format!("a test read did not succeed: {reason}")),
         }
     }
 
-    /// What clients read under these keys through a node; `None`: it does not say.
+    /// Reads `keys` through a node. Returns `None` if any read fails.
     pub(crate) async fn held(&self, node: NodeId, keys: &BTreeSet<String>) -> Option<Vec<Value>> {
         let (mut session, mut values) = ((self.clients)(), Vec::new());
         for key in keys {
@@ -156,31 +157,31 @@ impl SubjectOperator {
         }
     }
 
-    async fn get(&self, node: NodeId, url: &str, wanted: Option<u16>) -> Result<(), String> {
+    async fn get(&self, node: NodeId, url: &str, expected_status: Option<u16>) -> Result<(), String> {
         let rest = url.trim_start_matches("http://");
         let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
         let mut http = Http::new(self.connect(node, host).await?, host.to_owned()).await?;
         let (status, body) = http.ask(&format!("/{path}"), None).await?;
-        if wanted.map_or(status.is_success(), |wanted| status == wanted) {
+        if expected_status.map_or(status.is_success(), |expected_status| status == expected_status) {
             return Ok(());
         }
-        let said: String = String::from_utf8_lossy(&body).chars().take(100).collect();
-        Err(format!("{url} returned {status}: {}", said.trim()))
+        let excerpt: String = String::from_utf8_lossy(&body).chars().take(100).collect();
+        Err(format!("{url} returned {status}: {}", excerpt.trim()))
     }
 
     async fn connect(&self, node: NodeId, address: &str) -> Result<tokio::net::TcpStream, String> {
-        // Only a URL may leave it out.
+        // Only a URL may omit the port.
         let port = address.rsplit_once(':').map_or(Ok(80), |(_, port)| port.parse());
         let port = port.map_err(|_| format!("`{address}` has no port"))?;
         self.endpoints.connect(node, port).await.map_err(|error| format!("cannot connect to {address}: {error}"))
     }
 
-    /// Runs a command about a node to its end.
-    async fn run(&self, node: NodeId, words: &[String], within: Duration, stdout: Stdio) -> Result<(), String> {
-        let failed = |error: std::io::Error| format!("cannot run `{}`: {error}", words[0]);
+    /// Runs a command for a node and waits until it exits or `within` has passed.
+    async fn run(&self, node: NodeId, arguments: &[String], within: Duration, stdout: Stdio) -> Result<(), String> {
+        let failed = |error: std::io::Error| format!("cannot run `{}`: {error}", arguments[0]);
         let (subject, place) = (&self.places.subject, self.places.of(node));
         let log = File::options().create(true).append(true).open(&self.log).map_err(failed)?;
-        let mut command = command(subject, &place.command(words));
+        let mut command = command(subject, &place.command(arguments));
         command.envs(subject.environment.iter().map(|(name, value)| (name, place.fill(value))));
         command.stdin(Stdio::null()).stdout(stdout).stderr(log).process_group(0);
         let mut process = Group::of(self.endpoints.spawn(command).map_err(failed)?);
@@ -188,11 +189,11 @@ impl SubjectOperator {
         while began.elapsed() < within {
             match process.try_wait().map_err(failed)? {
                 Some(status) if status.success() => return Ok(()),
-                Some(status) => return Err(format!("`{}` failed with {status}; see logs/clients.log", words[0])),
+                Some(status) => return Err(format!("`{}` failed with {status}; see logs/clients.log", arguments[0])),
                 None => tokio::time::sleep(Duration::from_millis(5)).await,
             }
         }
-        Err(format!("`{}` did not finish within {} s; see logs/clients.log", words[0], within.as_secs()))
+        Err(format!("`{}` did not finish within {} s; see logs/clients.log", arguments[0], within.as_secs()))
     }
 }
 

@@ -1,33 +1,41 @@
-//! What a client asks of any system, and what it hears, in the words of Jepsen's histories.
+//! The system-independent requests and responses of clients, named as in Jepsen's histories.
 
 use hearsay_checkers::export;
 use hearsay_checkers::record::Datum;
 use hearsay_workloads::{Action, DataType, Level, WorkloadSpec};
 use serde_json::{Value, json};
 
-/// One operation.
+/// A request for one operation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Request {
-    /// What is done: `read`, `write`, `delete`, `add`, `cas` (from one value to another), `txn` (a list of `["r", key, null]` and
-    /// `["append", key, value]`, answered with what was read), `transfer` (from an account to another, how much), `enqueue`, `dequeue`,
-    /// `drain` (everything that is in the queue), `acquire` and `release` (both with what only this holder has), `final-watch` (what was
-    /// written since this client's last one), `revision` (of the whole store).
+    /// The function, one of:
+    ///
+    /// - `read`, `write`, `delete`, `add`, `enqueue` or `dequeue`
+    /// - `cas`, with the expected and the new value
+    /// - `txn`, with a list of `["r", key, null]` and `["append", key, value]`; the response fills
+    ///   in the reads
+    /// - `transfer`, with the source account, the target account and the amount
+    /// - `drain`, which empties a queue and returns its elements
+    /// - `acquire` or `release`, with a token that is unique to the holder
+    /// - `final-watch`, which returns the writes since this client's previous watch
+    /// - `revision`, which returns the revision of the entire store
     pub f: &'static str,
-    /// What is kept there: `register`, `set`, `counter`, `list`, `bank`, `queue` or `lock`.
+    /// The data type: `register`, `set`, `counter`, `list`, `bank`, `queue` or `lock`.
     pub data: &'static str,
-    /// What it is done to; empty for a transaction.
+    /// The key, which is empty for a transaction.
     pub key: String,
-    /// What is written or added; null where there is nothing.
+    /// The argument, or null if there is none.
     pub value: Value,
-    /// How many replicas have to agree, for systems that let clients choose: below a quorum a read may be stale.
+    /// The consistency level, for systems that let clients choose one. A read below a quorum may be
+    /// stale.
     pub level: Level,
 }
 
 impl Request {
-    /// What a planned action of this workload asks for.
+    /// Converts a planned action of `workload` into a request.
     pub fn of(action: Action, workload: &WorkloadSpec) -> Request {
         let (read_level, write_level) = (workload.read_level(), workload.write_level());
-        let data = kept(workload);
+        let data = data_type_name(workload);
         let request = |f, key, value, level| Request { f, data, key, value, level };
         if let WorkloadSpec::Data(spec) = workload {
             let level = if matches!(action, Action::Read { .. }) { read_level } else { write_level };
@@ -47,9 +55,9 @@ impl Request {
         }
     }
 
-    /// A question for what is under a key, or with `number` a change to it, whatever the workload keeps there.
+    /// Returns a read of `key`, or with `number` a change to it, for the workload's data type.
     pub(crate) fn probe(workload: &WorkloadSpec, key: &str, number: Option<u64>) -> Request {
-        let data = kept(workload);
+        let data = data_type_name(workload);
         let (f, key, value) = match (data, number) {
             ("list", None) => ("txn", "", json!([["r", key, null]])),
             ("list", Some(number)) => ("txn", "", json!([["append", key, number]])),
@@ -65,14 +73,14 @@ impl Request {
         Request { f, data, key: key.to_owned(), value, level: Level::Quorum }
     }
 
-    /// Whether one node may answer by what it has itself, stale or not.
+    /// Returns whether a node may respond from its local, possibly stale data.
     pub fn is_local(&self) -> bool {
         matches!(self.level, Level::One | Level::Any)
     }
 }
 
-/// What a workload keeps.
-fn kept(workload: &WorkloadSpec) -> &'static str {
+/// Returns the name of a workload's data type.
+fn data_type_name(workload: &WorkloadSpec) -> &'static str {
     match workload {
         WorkloadSpec::Set(_) => "set",
         WorkloadSpec::Counter(_) => "counter",
@@ -87,24 +95,24 @@ fn kept(workload: &WorkloadSpec) -> &'static str {
     }
 }
 
-/// How it ended.
+/// The result of a request.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
-    /// It happened: what was read, or null.
+    /// The operation took effect. The value is the result of a read, or null.
     Ok(Value),
-    /// It certainly did not happen, and never will; why.
+    /// The operation definitely did not and will not take effect, for the given reason.
     Fail(String),
-    /// It may have happened, and may still; why nobody knows.
+    /// The operation may have taken effect or may still do so, for the given reason.
     Unknown(String),
 }
 
-/// A value of a history.
+/// Converts a JSON value to a history value.
 pub(crate) fn datum(value: &Value) -> Datum {
     match value {
         Value::Null => Datum::Nil,
         Value::Bool(flag) => Datum::Bool(*flag),
         Value::Number(number) => match number.as_i64() {
-            Some(whole) => Datum::Int(whole),
+            Some(integer) => Datum::Int(integer),
             None if number.is_u64() => Datum::Exact(number.to_string().into()),
             None => Datum::Float(number.as_f64().unwrap_or(f64::NAN)),
         },

@@ -1,32 +1,37 @@
-//! The wait for replicas that are behind, before the final reads of a system that promises no more than eventual consistency.
+//! Waits for the replicas of an eventually consistent system to converge before the final reads.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::Value;
 
-/// Looks at the nodes every `interval` until all have the same, but no longer than `within`. `look` brings what each node has under each
-/// key; `None`: it does not say.
-pub(crate) async fn until_equal(within: Duration, interval: Duration, look: impl AsyncFn() -> Vec<Option<Vec<Value>>>) {
+/// Polls the nodes every `interval` until they agree, for at most `within`. `read_all` returns each
+/// node's value for every key, or `None` for a node that did not respond.
+pub(crate) async fn until_equal(
+    within: Duration,
+    interval: Duration,
+    read_all: impl AsyncFn() -> Vec<Option<Vec<Value>>>,
+) {
     let equal = async {
         let mut before = None;
         loop {
-            let of_node = |values: Option<Vec<Value>>| Some(values?.iter().map(sorted).collect::<Vec<_>>());
-            let held: Option<BTreeSet<_>> = look().await.into_iter().map(of_node).collect();
-            let held = held.filter(|held| held.len() == 1);
-            // Twice, as something may still come that no node has yet.
-            if held.is_some() && held == before {
+            let normalize = |values: Option<Vec<Value>>| Some(values?.iter().map(sorted).collect::<Vec<_>>());
+            let states: Option<BTreeSet<_>> = read_all().await.into_iter().map(normalize).collect();
+            let states = states.filter(|states| states.len() == 1);
+            // Require the same result twice, because a write that no node has yet may still be in
+            // flight.
+            if states.is_some() && states == before {
                 return;
             }
-            before = held;
+            before = states;
             tokio::time::sleep(interval).await;
         }
     };
-    // What still differs then is for the checker to find.
+    // The checker reports any differences that remain after the timeout.
     let _ = tokio::time::timeout(within, equal).await;
 }
 
-/// The elements of a set come in any order.
+/// Returns a value's elements in sorted order, because systems return sets in any order.
 fn sorted(value: &Value) -> Vec<String> {
     let items = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
     let mut items: Vec<String> = items.iter().map(Value::to_string).collect();

@@ -1,12 +1,15 @@
-//! A client in any language: a program that takes a request on each line of its standard input, and answers on its standard output.
+//! Runs a client written in any language as a program that reads one JSON request per line on
+//! standard input and responds on standard output.
 //!
 //! ```text
-//! {"id": 7, "client": 2, "op": "write", "data": "register", "key": "k1", "value": 5, "level": "quorum", "node": "n1", "address": "10.77.0.1"}
-//! {"ok": null} | {"fail": "why it certainly did not happen"} | {"unknown": "why nobody knows"}
+//! {"id": 7, "client": 2, "op": "write", "data": "register", "key": "k1", "value": 5,
+//!  "level": "quorum", "node": "n1", "address": "10.77.0.1"}
+//! {"ok": null} | {"fail": "why it definitely failed"} | {"unknown": "why the result is unknown"}
 //! ```
 //!
-//! A process is started when it is needed. One that belongs to one client is killed when it does not answer in time. One that all clients
-//! share names the `id` in each answer, so a late one is dropped, and the process goes on.
+//! Processes start on demand. A process that serves one client is killed after a timeout. A process
+//! that all clients share includes the `id` in each response, so it keeps running and late
+//! responses are discarded.
 
 use std::fs::File;
 use std::io;
@@ -28,23 +31,24 @@ use super::{Clients, Session};
 use crate::node_command::command;
 use crate::{Answer, Endpoints, Request};
 
-/// How the program is started.
+/// The configuration of a client program.
 pub(super) struct Program {
+    /// The program and its arguments.
     pub(super) words: Vec<String>,
     pub(super) subject: Subject,
     pub(super) endpoints: Endpoints,
-    /// Gets the standard error of all its processes.
+    /// The file that receives the standard error of all of its processes.
     pub(super) log: PathBuf,
-    /// One process is all clients.
+    /// Whether one process serves all clients.
     pub(super) shared: bool,
 }
 
 impl Program {
-    /// Clients that speak through it.
+    /// Returns a factory of sessions that use this program.
     pub(super) fn clients(self) -> Clients {
-        let (program, of_all, opened) = (Arc::new(self), Arc::default(), AtomicU64::new(0));
+        let (program, shared_process, opened) = (Arc::new(self), Arc::default(), AtomicU64::new(0));
         Box::new(move || {
-            let process = if program.shared { Arc::clone(&of_all) } else { Arc::default() };
+            let process = if program.shared { Arc::clone(&shared_process) } else { Arc::default() };
             let number = opened.fetch_add(1, Ordering::Relaxed);
             Box::new(ProgramClient { program: Arc::clone(&program), process, number })
         })
@@ -78,8 +82,8 @@ impl ProgramClient {
         });
         let answer = match &mut *self.process.lock().await {
             Some(process) if !process.has_ended() => process.ask(line),
-            none => match self.program.start() {
-                Ok(process) => none.insert(process).ask(line),
+            slot => match self.program.start() {
+                Ok(process) => slot.insert(process).ask(line),
                 Err(error) => {
                     return Answer::Fail(format!("cannot start the client `{}`: {error}", self.program.words[0]));
                 }
