@@ -1,4 +1,5 @@
-//! The two worlds behind one trait, and plans and what was seen of them.
+//! Helpers that build plans, run them in the simulated or real environment, and inspect the
+//! results.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,17 +17,17 @@ use hearsay_core::NodeId;
 use hearsay_workloads::Action;
 use serde::Deserialize;
 
-/// Where a plan can be carried out.
-pub(crate) trait World {
-    /// Carries a plan out; everything it leaves is in `directory`. The faults that were reached.
-    fn carry_out(&self, plan: &Plan, directory: &RunDirectory) -> Vec<FaultReport>;
+/// An environment that can execute a plan.
+pub(crate) trait Environment {
+    /// Executes a plan, stores its results in `directory` and returns the reports of its faults.
+    fn run_plan(&self, plan: &Plan, directory: &RunDirectory) -> Vec<FaultReport>;
 }
 
-/// Virtual time.
+/// The deterministic simulator.
 pub(crate) struct Simulated;
 
-impl World for Simulated {
-    fn carry_out(&self, plan: &Plan, directory: &RunDirectory) -> Vec<FaultReport> {
+impl Environment for Simulated {
+    fn run_plan(&self, plan: &Plan, directory: &RunDirectory) -> Vec<FaultReport> {
         let simulated = simulate(plan, Settings::default());
         simulated.write(directory).expect("a run can be written");
         assert!(simulated.ran.problems.is_empty(), "{:?}", simulated.ran.problems);
@@ -34,13 +35,13 @@ impl World for Simulated {
     }
 }
 
-/// Processes in a sandbox.
+/// Real processes in a sandbox.
 pub(crate) struct Real<'a> {
     pub(crate) sandbox: &'a Sandbox,
 }
 
-impl World for Real<'_> {
-    fn carry_out(&self, plan: &Plan, directory: &RunDirectory) -> Vec<FaultReport> {
+impl Environment for Real<'_> {
+    fn run_plan(&self, plan: &Plan, directory: &RunDirectory) -> Vec<FaultReport> {
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
         let ran = runtime.block_on(execute(
             plan,
@@ -55,29 +56,29 @@ impl World for Real<'_> {
     }
 }
 
-/// What is the same for all operations of a plan, and how long it takes.
-pub(crate) struct Shape {
+/// The settings of a test plan.
+pub(crate) struct PlanOptions {
     pub(crate) read_level: &'static str,
     pub(crate) write_level: &'static str,
     pub(crate) client_timeout_ms: u64,
     pub(crate) heartbeat_interval_ms: u64,
     pub(crate) heartbeat_timeout_ms: u64,
-    /// 0: nothing repairs what a write did not bring.
+    /// 0 disables anti-entropy, so that missed writes are never repaired.
     pub(crate) merkle_interval_ms: u64,
     pub(crate) faults_ms: u64,
     pub(crate) clients: u32,
 }
 
-/// How long a coordinator works for a request.
+/// The coordinator's request timeout.
 pub(crate) const REQUEST_TIMEOUT_MS: u64 = 500;
-/// When faults may begin; operations before it make the connections.
+/// The earliest start of a fault. Operations before it establish the connections.
 pub(crate) const WARMUP_MS: u64 = 500;
-/// How late things may be on a busy machine.
+/// The delay that the tests tolerate on a busy machine.
 pub(crate) const LATE_MS: u64 = 1_000;
 
-impl Default for Shape {
-    fn default() -> Shape {
-        Shape {
+impl Default for PlanOptions {
+    fn default() -> PlanOptions {
+        PlanOptions {
             read_level: "one",
             write_level: "one",
             client_timeout_ms: 1_000,
@@ -90,10 +91,10 @@ impl Default for Shape {
     }
 }
 
-/// Three nodes that each hold every key.
-pub(crate) fn plan(shape: &Shape, faults: Vec<PlannedFault>, operations: Vec<PlannedOperation>) -> Plan {
-    let Shape { read_level, write_level, client_timeout_ms, heartbeat_interval_ms, .. } = shape;
-    let Shape { heartbeat_timeout_ms, merkle_interval_ms, faults_ms, clients, .. } = shape;
+/// Builds a plan for three nodes that each replicate every key.
+pub(crate) fn plan(options: &PlanOptions, faults: Vec<PlannedFault>, operations: Vec<PlannedOperation>) -> Plan {
+    let PlanOptions { read_level, write_level, client_timeout_ms, heartbeat_interval_ms, .. } = options;
+    let PlanOptions { heartbeat_timeout_ms, merkle_interval_ms, faults_ms, clients, .. } = options;
     let text = format!(
         "campaign: conformance\nabout: what both worlds must do\n\
          cluster: {{nodes: 3, replication: 3, read_repair: none, \
@@ -105,7 +106,7 @@ pub(crate) fn plan(shape: &Shape, faults: Vec<PlannedFault>, operations: Vec<Pla
          faults: {{between: 100ms, kinds: [{{pause: {{nodes: one, for: 100ms, at_least: 0}}}}]}}\n\
          expect: {{availability: any}}\n"
     );
-    let campaign = parse("conformance.yaml", &text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
+    let campaign = parse("conformance.yaml", &text).unwrap_or_else(|errors| panic!("{errors}"));
     let mut plan = make_plan(&campaign, 7);
     plan.faults = faults;
     plan.operations = operations;
@@ -123,7 +124,7 @@ pub(crate) fn fault(at_ms: u64, until_ms: u64, fault: Fault) -> PlannedFault {
     PlannedFault { id: "f1".to_owned(), at_ms, duration_ms: until_ms - at_ms, fault }
 }
 
-/// Blocks these directed pairs.
+/// Returns a partition that blocks these directed pairs.
 pub(crate) fn blocks(pairs: &[(u16, u16)]) -> Fault {
     let ends = |&(from, to): &(u16, u16)| (Endpoint::Node(n(from)), Endpoint::Node(n(to)));
     Fault::Partition { shape: PartitionShape::IsolateOne, blocked: pairs.iter().map(ends).collect() }
@@ -137,20 +138,20 @@ pub(crate) fn read(at_ms: u64, client: u32, node: u16, key: &str) -> PlannedOper
     PlannedOperation { at_ms, client, node: n(node), action: Action::Read { key: key.to_owned() } }
 }
 
-/// An operation as it was seen.
+/// An operation from the history.
 #[derive(Clone, Debug)]
-pub(crate) struct Seen {
-    pub(crate) begun: Event,
+pub(crate) struct Operation {
+    pub(crate) invocation: Event,
     pub(crate) ended: Event,
 }
 
-impl Seen {
+impl Operation {
     pub(crate) fn kind(&self) -> EventType {
         self.ended.kind
     }
 
     pub(crate) fn took_ms(&self) -> u64 {
-        (self.ended.time - self.begun.time) / 1_000_000
+        (self.ended.time - self.invocation.time) / 1_000_000
     }
 
     pub(crate) fn error(&self) -> &str {
@@ -158,7 +159,7 @@ impl Seen {
     }
 }
 
-/// What a node said about itself at some time.
+/// A line of `metrics.jsonl`.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Sample {
     /// Nanoseconds since the start of the load.
@@ -176,20 +177,20 @@ impl Sample {
     }
 }
 
-/// What is there after a plan was carried out.
+/// The results of executing a plan.
 #[derive(Debug)]
 pub(crate) struct Observed {
-    /// Of nodes that answered.
+    /// The samples of the nodes that responded.
     pub(crate) samples: Vec<Sample>,
     pub(crate) faults: Vec<FaultReport>,
-    pub(crate) operations: Vec<Seen>,
+    pub(crate) operations: Vec<Operation>,
     pub(crate) entries: Vec<FinalEntry>,
 }
 
-pub(crate) fn observe(world: &dyn World, plan: &Plan) -> Observed {
-    let folder = tempfile::tempdir().expect("a folder");
-    let directory = RunDirectory::create(folder.path(), &plan.campaign, "run", plan.seed).expect("a directory");
-    let faults = world.carry_out(plan, &directory);
+pub(crate) fn observe(environment: &dyn Environment, plan: &Plan) -> Observed {
+    let store = tempfile::tempdir().expect("a folder");
+    let directory = RunDirectory::create(store.path(), &plan.campaign, "run", plan.seed).expect("a directory");
+    let faults = environment.run_plan(plan, &directory);
     for fault in &faults {
         assert!(fault.bit && fault.healed, "{fault:?}");
     }
@@ -203,15 +204,15 @@ pub(crate) fn observe(world: &dyn World, plan: &Plan) -> Observed {
     Observed { samples, faults, operations: operations(&directory.history()), entries: state.entries }
 }
 
-/// Every operation with both of its events.
-fn operations(history: &Path) -> Vec<Seen> {
+/// Pairs the events of a history into operations.
+fn operations(history: &Path) -> Vec<Operation> {
     let text = std::fs::read_to_string(history).expect("the history");
     let events = text.lines().map(|line| serde_json::from_str::<Event>(line).expect("an event"));
     let mut open: Vec<Event> = Vec::new();
     let mut seen = Vec::new();
     for event in events {
-        match open.iter().position(|begun| begun.process == event.process) {
-            Some(position) => seen.push(Seen { begun: open.swap_remove(position), ended: event }),
+        match open.iter().position(|invocation| invocation.process == event.process) {
+            Some(position) => seen.push(Operation { invocation: open.swap_remove(position), ended: event }),
             None => open.push(event),
         }
     }
@@ -220,18 +221,18 @@ fn operations(history: &Path) -> Vec<Seen> {
 }
 
 impl Observed {
-    /// The planned operations on a key, in the order in which they began; not the readers' after the load.
-    pub(crate) fn on(&self, key: &str, load_ms: u64) -> Vec<&Seen> {
-        let mut found: Vec<&Seen> = self
+    /// Returns the planned operations on a key in order of invocation, without the final reads.
+    pub(crate) fn on(&self, key: &str, load_ms: u64) -> Vec<&Operation> {
+        let mut found: Vec<&Operation> = self
             .operations
             .iter()
-            .filter(|seen| seen.begun.key == key && seen.begun.time < load_ms * 1_000_000)
+            .filter(|seen| seen.invocation.key == key && seen.invocation.time < load_ms * 1_000_000)
             .collect();
-        found.sort_by_key(|seen| seen.begun.time);
+        found.sort_by_key(|seen| seen.invocation.time);
         found
     }
 
-    /// What each node that has the key holds.
+    /// Returns the final value of the key on each node that stores it.
     pub(crate) fn held(&self, key: &str) -> Vec<(String, Option<u64>)> {
         let of_key = self.entries.iter().filter(|entry| entry.key == key);
         let mut held: Vec<_> = of_key.map(|entry| (entry.node.clone(), entry.value)).collect();
@@ -240,7 +241,7 @@ impl Observed {
     }
 }
 
-/// All three nodes with this value.
+/// Returns the result of `held` for a value that all three nodes store.
 pub(crate) fn everywhere(value: u64) -> Vec<(String, Option<u64>)> {
     (1..=3).map(|node| (n(node).to_string(), Some(value))).collect()
 }

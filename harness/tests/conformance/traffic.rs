@@ -1,39 +1,50 @@
-//! What shares a link: lanes while one of them has more to send than the line takes, and datagrams beside streams.
+//! Cases for traffic that shares a link: prioritized lanes on a saturated link, and datagrams
+//! alongside streams.
 
 use hearsay::plan::{Distribution, Endpoint, Fault, LinkConditions, LinkScope, PlannedFault, PlannedOperation};
 use hearsay_checkers::EventType;
 
-use crate::support::{Observed, Sample, Shape, World, everywhere, fault, n, observe, plan, read, write};
+use crate::support::{Environment, Observed, PlanOptions, Sample, everywhere, fault, n, observe, plan, read, write};
 
 fn links(pairs: &[(u16, u16)], conditions: LinkConditions) -> Fault {
     let ends = |&(from, to): &(u16, u16)| (Endpoint::Node(n(from)), Endpoint::Node(n(to)));
     Fault::Links { scope: LinkScope::RandomPairs, impaired: pairs.iter().map(ends).collect(), conditions }
 }
 
-/// How long operations on these keys took, milliseconds, in order of length; every one of them succeeded.
+/// Returns the sorted latencies in milliseconds of the operations on keys with `prefix`, and
+/// asserts that all of them succeeded.
 fn latencies(observed: &Observed, prefix: &str, load_ms: u64) -> Vec<u64> {
-    let of_them = observed.operations.iter().filter(|seen| seen.begun.key.starts_with(prefix));
-    let mut took: Vec<u64> = of_them
-        .filter(|seen| seen.begun.time < load_ms * 1_000_000)
-        .map(|seen| {
-            assert_eq!(seen.kind(), EventType::Ok, "{} waits too long: {}", seen.begun.key, seen.error());
-            seen.took_ms()
+    let matching = observed.operations.iter().filter(|operation| operation.invocation.key.starts_with(prefix));
+    let mut took: Vec<u64> = matching
+        .filter(|operation| operation.invocation.time < load_ms * 1_000_000)
+        .map(|operation| {
+            assert_eq!(
+                operation.kind(),
+                EventType::Ok,
+                "{} waits too long: {}",
+                operation.invocation.key,
+                operation.error()
+            );
+            operation.took_ms()
         })
         .collect();
     took.sort_unstable();
     took
 }
 
-/// n3 lost its disk and fetches everything over lines of 2 Mbit/s, in frames of a quarter of a megabyte, each a second long.
-/// Writes that need its acknowledgement meanwhile take the time of an idle line, and of what is on the line already: one part of
-/// a frame, or the packets that wait at the line for a tenth of a second at most. Heartbeats come as they should.
+/// Bulk transfers must not delay requests or heartbeats.
 ///
-/// The writes take three quarters of the line from n1. A link that sends first what came first keeps them waiting, and so does one
-/// that gives each lane its turn: half of the line is not enough for them.
-pub(crate) fn lane_order(world: &dyn World) {
+/// n3 loses its disk and refetches all data over 2 Mbit/s links, in 250 kB frames that take a
+/// second each. Writes that need its acknowledgment may only wait for data that is already on the
+/// link: one part of a frame, or at most 100 ms of queued packets.
+///
+/// The writes use 75% of the link from n1. Both FIFO and round-robin scheduling would delay them,
+/// because half of the link is not enough.
+pub(crate) fn lane_order(environment: &dyn Environment) {
     const KEYS: u64 = 1_600;
     const CLIENTS: u64 = 8;
-    /// Of these writes a hundred and eighty begin in a second, a kilobyte each. As many clients: none of them waits for another.
+    /// The number of 1 kB writes, of which 180 start per second. Each has its own client, so that
+    /// none waits for another.
     const HEAVY: u64 = 360;
     const NARROW: LinkConditions = LinkConditions {
         latency_ms: 0,
@@ -47,19 +58,19 @@ pub(crate) fn lane_order(world: &dyn World) {
         stall_ms: 0,
         after_pause_ms: 0,
     };
-    /// On the line already, and a busy machine.
-    const IN_FRONT_MS: u64 = 300;
+    /// The allowance for data already on the link and for a busy machine.
+    const SLACK_MS: u64 = 300;
     const BUSY_MS: std::ops::Range<u64> = 5_200..7_200;
-    let shape = Shape {
+    let options = PlanOptions {
         write_level: "all",
         merkle_interval_ms: 200,
         faults_ms: 15_000,
         client_timeout_ms: 2_000,
         clients: u32::try_from(CLIENTS + HEAVY).expect("few clients"),
-        ..Shape::default()
+        ..PlanOptions::default()
     };
     let filling = (0..KEYS).map(|at| {
-        // A long key, as the bytes that are to be moved.
+        // The long key provides the bytes to transfer.
         let key = format!("{at:0>1000}");
         write(200 + at / CLIENTS * 15, (at % CLIENTS) as u32, (at % 2 + 1) as u16, &key, at + 1)
     });
@@ -75,37 +86,40 @@ pub(crate) fn lane_order(world: &dyn World) {
     operations.extend((13_500..14_500).step_by(100).map(|at_ms| probe("idle", at_ms)));
     let wipe = fault(4_300, 4_500, Fault::Wipe { node: n(3) });
     let narrow = PlannedFault { id: "f2".to_owned(), ..fault(4_000, 14_800, links(&[(1, 3), (2, 3)], NARROW)) };
-    let plan = plan(&shape, vec![narrow, wipe], operations);
-    let observed = observe(world, &plan);
+    let plan = plan(&options, vec![narrow, wipe], operations);
+    let observed = observe(environment, &plan);
     let load_ms = plan.phases.load_ms();
 
     let ms = |sample: &Sample| sample.time / 1_000_000;
-    let of_n3: Vec<&Sample> = observed.samples.iter().filter(|sample| sample.node == "n3").collect();
-    let behind: Vec<_> =
-        of_n3.iter().filter(|sample| ms(sample) >= BUSY_MS.start - 500 && (1..KEYS).contains(&sample.keys)).collect();
-    let until_ms = behind.last().map_or(0, |sample| ms(sample));
+    let n3_samples: Vec<&Sample> = observed.samples.iter().filter(|sample| sample.node == "n3").collect();
+    let catching_up: Vec<_> = n3_samples
+        .iter()
+        .filter(|sample| ms(sample) >= BUSY_MS.start - 500 && (1..KEYS).contains(&sample.keys))
+        .collect();
+    let until_ms = catching_up.last().map_or(0, |sample| ms(sample));
     let meanwhile = BUSY_MS.step_by(100).filter(|at_ms| *at_ms < until_ms).count();
     assert!(meanwhile >= 8, "n3 lacks keys until {until_ms} ms only: the line was not full for long enough");
-    if let (Some(first), Some(last)) = (behind.first(), behind.last()) {
-        let heard = last.count("heartbeats_received") - first.count("heartbeats_received");
-        let due = 2 * (ms(last) - ms(first)) / shape.heartbeat_interval_ms;
-        assert!(heard >= due / 2, "{heard} of about {due} heartbeats came while the line was full");
+    if let (Some(first), Some(last)) = (catching_up.first(), catching_up.last()) {
+        let received = last.count("heartbeats_received") - first.count("heartbeats_received");
+        let due = 2 * (ms(last) - ms(first)) / options.heartbeat_interval_ms;
+        assert!(received >= due / 2, "{received} of about {due} heartbeats came while the line was full");
     }
-    let of_load = observed.operations.iter().filter(|seen| seen.begun.time < load_ms * 1_000_000);
-    let came =
-        of_load.filter(|seen| seen.begun.key.starts_with("heavy") && seen.kind() == EventType::Ok).count() as u64;
-    assert!(came >= HEAVY * 9 / 10, "{came} of {HEAVY} writes came through beside bulk");
+    let planned = observed.operations.iter().filter(|operation| operation.invocation.time < load_ms * 1_000_000);
+    let succeeded = planned
+        .filter(|operation| operation.invocation.key.starts_with("heavy") && operation.kind() == EventType::Ok)
+        .count() as u64;
+    assert!(succeeded >= HEAVY * 9 / 10, "{succeeded} of {HEAVY} writes came through beside bulk");
     let (busy, idle) = (latencies(&observed, "busy", load_ms), latencies(&observed, "idle", load_ms));
-    let half = |took: &[u64]| took[took.len() / 2];
-    let (half_busy, half_idle) = (half(&busy), half(&idle));
+    let median = |took: &[u64]| took[took.len() / 2];
+    let (median_busy, median_idle) = (median(&busy), median(&idle));
     assert!(
-        half_busy <= half_idle + IN_FRONT_MS,
-        "{half_busy} ms beside bulk, {half_idle} ms without: {busy:?}, {idle:?}"
+        median_busy <= median_idle + SLACK_MS,
+        "{median_busy} ms beside bulk, {median_idle} ms without: {busy:?}, {idle:?}"
     );
 }
 
-/// Three packets in ten are lost between the nodes. Of the heartbeats as many are, for good; of the writes on the streams none.
-pub(crate) fn datagrams(world: &dyn World) {
+/// With 30% packet loss between nodes, about 30% of heartbeats are lost, but no writes on streams.
+pub(crate) fn datagrams(environment: &dyn Environment) {
     const LOST: LinkConditions = LinkConditions {
         latency_ms: 0,
         jitter_ms: 0,
@@ -119,12 +133,12 @@ pub(crate) fn datagrams(world: &dyn World) {
         after_pause_ms: 0,
     };
     const ALL: [(u16, u16); 6] = [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)];
-    let shape = Shape { heartbeat_interval_ms: 20, faults_ms: 7_000, ..Shape::default() };
+    let options = PlanOptions { heartbeat_interval_ms: 20, faults_ms: 7_000, ..PlanOptions::default() };
     let writes = (0..50).map(|step| write(1_200 + 60 * step, 1, 1, &format!("k{step}"), step + 1));
     let warm = [read(100, 0, 1, "warm"), read(100, 1, 2, "warm")];
     let operations = warm.into_iter().chain(writes).collect();
-    let plan = plan(&shape, vec![fault(1_000, 5_500, links(&ALL, LOST))], operations);
-    let observed = observe(world, &plan);
+    let plan = plan(&options, vec![fault(1_000, 5_500, links(&ALL, LOST))], operations);
+    let observed = observe(environment, &plan);
     let (mut sent, mut received) = (0, 0);
     for node in ["n1", "n2", "n3"] {
         let inside = |sample: &&Sample| sample.node == node && (1_100_000_000..5_500_000_000).contains(&sample.time);

@@ -1,4 +1,4 @@
-//! Faults on real processes in the real network: what the evidence says must be what the kernel does.
+//! Tests that the evidence of partitions matches the behavior of the real kernel.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -14,8 +14,8 @@ use crate::support::{Case, Context, Faults, Outcome, until};
 
 pub(crate) fn cases() -> Vec<Case> {
     vec![
-        ("a_partition_that_dropped_packets_bit", partition_bites),
-        ("a_partition_without_traffic_did_not_bite", partition_without_traffic),
+        ("a_partition_that_dropped_packets_took_effect", partition_takes_effect),
+        ("a_partition_without_traffic_did_not_take_effect", partition_without_traffic),
         ("overlapping_partitions_heal_one_by_one", overlapping_partitions),
     ]
 }
@@ -43,12 +43,12 @@ fn arrives(context: &Context, from: Endpoint, to: Endpoint) -> bool {
     target.recv(&mut [0; 8]).is_ok()
 }
 
-fn partition_bites(context: &Context) -> Outcome {
+fn partition_takes_effect(context: &Context) -> Outcome {
     let mut injector = injector();
     let fault = partition("f1", &[(node(1), node(2)), (node(2), node(1)), (node(1), node(3))]);
-    let made = injector.inject(&fault).expect("injecting");
-    assert_eq!((made.bit, made.healed), (None, None));
-    assert_eq!(made.numbers["blocked_pairs"], 3);
+    let injected = injector.inject(&fault).expect("injecting");
+    assert_eq!((injected.bit, injected.healed), (None, None));
+    assert_eq!(injected.numbers["blocked_pairs"], 3);
     for _ in 0..3 {
         send(context, node(1), node(2));
     }
@@ -86,7 +86,8 @@ fn overlapping_partitions(context: &Context) -> Outcome {
     assert!(!arrives(context, node(1), node(2)), "the second partition still blocks this");
     let healed = injector.heal(&second).expect("healing");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)));
-    // The packet of before its time is not counted: one of each, clients to n1 and n1 to n2.
+    // The packet from before the second fault is not counted. That leaves one from the clients to
+    // n1 and one from n1 to n2.
     assert_eq!(healed.numbers["packets_dropped"], 2, "{healed:?}");
     assert!(arrives(context, node(1), node(2)) && arrives(context, Endpoint::Clients, node(1)));
     Outcome::Passed

@@ -1,4 +1,4 @@
-//! One conformance test for every firewall.
+//! A conformance test that every firewall implementation must pass.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
@@ -36,9 +36,9 @@ fn conforms(context: &Context, kind: FirewallKind) -> Outcome {
     blocks_exactly(context, firewall.as_mut());
     leaks_nothing(context, firewall.as_mut());
     takes_the_largest_partitions(firewall.as_mut());
-    halves_a_crowd(kind);
+    halves_a_large_cluster(kind);
     refuses_too_many(kind);
-    // Whoever opens it after a harness that failed begins with nothing.
+    // Opening the firewall after a failed harness must clear its rules.
     let mut firewall = kind.open(16).expect("opening the firewall again");
     firewall.apply(&BTreeSet::from([pair(1, 2)])).expect("blocking");
     let mut firewall = kind.open(16).expect("opening the firewall a third time");
@@ -50,8 +50,8 @@ fn pair(from: u16, to: u16) -> AddressPair {
     (addresses::endpoint(node(from)), addresses::endpoint(node(to)))
 }
 
-/// Every directed pair of five ends is probed under every set: blocked ones are counted by the kernel and don't arrive, the
-/// others arrive.
+/// Probes every directed pair of five endpoints under several sets. Blocked packets must be counted
+/// and must not arrive, and all others must arrive.
 fn blocks_exactly(context: &Context, firewall: &mut dyn Firewall) {
     let ends = [node(1), node(2), node(3), node(200), Endpoint::Clients];
     let sockets = ends.map(|end| socket(context, end));
@@ -59,8 +59,9 @@ fn blocks_exactly(context: &Context, firewall: &mut dyn Firewall) {
         (0..5).flat_map(|a| (0..5).filter(move |b| a != *b).map(move |b| (a, b))).map(ends_of(&ends)).collect();
     let isolated: BTreeSet<AddressPair> =
         all.iter().filter(|(a, b)| [a, b].contains(&&addresses::endpoint(node(3)))).copied().collect();
-    let both_ways = BTreeSet::from([pair(1, 2), pair(2, 1), (addresses::CLIENTS, pair(1, 2).0)]);
-    let sets = [BTreeSet::from([pair(1, 2)]), both_ways, isolated, all, BTreeSet::from([pair(2, 1)]), BTreeSet::new()];
+    let bidirectional = BTreeSet::from([pair(1, 2), pair(2, 1), (addresses::CLIENTS, pair(1, 2).0)]);
+    let sets =
+        [BTreeSet::from([pair(1, 2)]), bidirectional, isolated, all, BTreeSet::from([pair(2, 1)]), BTreeSet::new()];
     for (round, blocked) in sets.into_iter().enumerate() {
         firewall.apply(&blocked).expect("applying");
         assert_eq!(firewall.blocked().expect("reading it back"), blocked, "round {round}");
@@ -110,7 +111,7 @@ fn is_drained(socket: &UdpSocket) -> bool {
     empty
 }
 
-/// A flood on a pair that stays blocked, while everything else changes: nothing comes through.
+/// Floods a pair that stays blocked while the other pairs change. No packet may get through.
 fn leaks_nothing(context: &Context, firewall: &mut dyn Firewall) {
     let sets = [
         BTreeSet::from([pair(1, 2), pair(2, 3), pair(3, 1)]),
@@ -139,7 +140,8 @@ fn leaks_nothing(context: &Context, firewall: &mut dyn Firewall) {
     assert_eq!(to.recv(&mut buffer).expect("a packet after the heal"), 3);
 }
 
-/// Sends as fast as possible while changes are made, until there were enough of both; how many of each.
+/// Sends packets as fast as possible while applying changes, until there are enough of both.
+/// Returns the numbers of changes and packets.
 fn under_flood(from: &UdpSocket, to: SocketAddr, mut change: impl FnMut(usize)) -> (usize, u64) {
     let (stop, sent) = (AtomicBool::new(false), AtomicU64::new(0));
     let changes = std::thread::scope(|scope| {
@@ -162,19 +164,19 @@ fn under_flood(from: &UdpSocket, to: SocketAddr, mut change: impl FnMut(usize)) 
 fn takes_the_largest_partitions(firewall: &mut dyn Firewall) {
     let ring = majorities_ring(0);
     assert!(ring.len() > 19_000);
-    for (what, set) in [("first ring", ring), ("another ring", majorities_ring(7)), ("heal", BTreeSet::new())] {
+    for (label, set) in [("first ring", ring), ("another ring", majorities_ring(7)), ("heal", BTreeSet::new())] {
         let began = Instant::now();
         firewall.apply(&set).expect("applying");
         let took = began.elapsed();
-        assert!(firewall.blocked().expect("reading it back") == set, "{what}: the kernel has another set");
-        println!("  {}: {what} of {} pairs in {:.1} ms", firewall.name(), set.len(), took.as_secs_f64() * 1e3);
-        // Generous: this is no measurement, but seconds would be a defect.
-        assert!(took < Duration::from_secs(5), "{what} took {took:?}");
+        assert!(firewall.blocked().expect("reading it back") == set, "{label}: the kernel has another set");
+        println!("  {}: {label} of {} pairs in {:.1} ms", firewall.name(), set.len(), took.as_secs_f64() * 1e3);
+        // The bound is generous, because this is not a benchmark.
+        assert!(took < Duration::from_secs(5), "{label} took {took:?}");
     }
 }
 
-/// More pairs at once than the socket of an ordinary user takes.
-fn halves_a_crowd(kind: FirewallKind) {
+/// Blocks more pairs at once than fit into an ordinary user's netlink socket buffer.
+fn halves_a_large_cluster(kind: FirewallKind) {
     let nodes: u16 = 250;
     let mut firewall = kind.open(pairs_max(usize::from(nodes))).expect("opening a large firewall");
     let halves = |halved: fn(u16) -> bool| -> BTreeSet<AddressPair> {
@@ -187,14 +189,18 @@ fn halves_a_crowd(kind: FirewallKind) {
     }
 }
 
-/// Every node sees the half of the ring that lies around it; the shift makes another one of the same size.
+/// Returns a partition in which each node reaches the half of the ring around it. A different
+/// `shift` gives another partition of the same size.
 pub(crate) fn majorities_ring(shift: u16) -> BTreeSet<AddressPair> {
-    let away = |a: u16, b: u16| (a + NODES - b) % NODES;
-    let seat = |number: u16| number * 3 % NODES + if number.is_multiple_of(2) { shift } else { 0 };
+    let distance = |a: u16, b: u16| (a + NODES - b) % NODES;
+    let position = |number: u16| number * 3 % NODES + if number.is_multiple_of(2) { shift } else { 0 };
     (1..=NODES)
         .flat_map(|a| (1..=NODES).map(move |b| (a, b)))
         .filter(|&(a, b)| {
-            a != b && away(seat(a) % NODES, seat(b) % NODES).min(away(seat(b) % NODES, seat(a) % NODES)) > NODES / 4
+            a != b
+                && distance(position(a) % NODES, position(b) % NODES)
+                    .min(distance(position(b) % NODES, position(a) % NODES))
+                    > NODES / 4
         })
         .map(|(a, b)| pair(a, b))
         .collect()
@@ -213,7 +219,7 @@ fn refuses_too_many(kind: FirewallKind) {
     assert_eq!(small.blocked().expect("reading it back"), others);
 }
 
-/// One packet for each change, none is missing, and the count outlives the block.
+/// Sends one packet per change. All must be counted, and the count must survive unblocking.
 fn counts_every_packet(context: &Context) -> Outcome {
     let mut firewall = FirewallKind::Nftables.open(64).expect("opening the firewall");
     let (from, to) = (socket(context, node(1)), socket(context, node(2)));

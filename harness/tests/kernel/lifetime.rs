@@ -1,4 +1,5 @@
-//! The life of a sandbox, from outside: exit codes, signals, and nothing left behind after any end.
+//! Tests a sandbox's lifetime from outside: exit codes, signals, and that nothing is left behind
+//! however it ends.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -31,16 +32,16 @@ pub(crate) fn cases() -> Vec<Case> {
         ("nothing_is_left_after_an_interrupt_at_any_moment", |_| nothing_left(Signal::SIGINT)),
         ("nothing_is_left_when_the_harness_dies", |_| harness_dies()),
         ("orphans_are_reaped_and_no_status_is_stolen", |_| orphans()),
-        ("the_doctor_finds_this_machine_fit", |_| doctor_is_content()),
+        ("the_doctor_finds_this_machine_fit", |_| doctor_finds_no_problem()),
         ("the_first_packets_of_a_new_network_arrive", |_| first_packets()),
         ("a_marker_set_by_hand_is_refused", |_| stray_marker()),
         ("a_sandbox_in_a_sandbox", |_| nested()),
     ]
 }
 
-/// What runs inside, for these cases.
-pub(crate) fn victim(sandbox: &Sandbox, words: &[String]) -> ExitCode {
-    match words.first().map(String::as_str) {
+/// The program that these cases run inside a sandbox.
+pub(crate) fn victim(sandbox: &Sandbox, arguments: &[String]) -> ExitCode {
+    match arguments.first().map(String::as_str) {
         Some("exit-3") => ExitCode::from(3),
         Some("up") => {
             let nodes: Vec<NodeId> = (1..=5).map(NodeId).collect();
@@ -58,14 +59,14 @@ pub(crate) fn victim(sandbox: &Sandbox, words: &[String]) -> ExitCode {
             let mut children = Vec::new();
             for &node in &nodes {
                 let mut command = Command::new("sh");
-                // The second one has forked twice, and ignores what asks it to end.
-                // One of its processes waits for a disk that holds its syncs.
+                // The second `sleep` has forked twice and ignores termination signals.
+                // `dd` waits for a disk that blocks its syncs.
                 let script = "dd if=/dev/zero of=/run/hearsay/disks/$0/file bs=4k count=1 conv=fsync 2> /dev/null & \
                               sleep 1000 & (trap '' TERM INT HUP; setsid sleep 1000 &) ; wait";
                 command.args(["-c", script, &node.to_string()]);
                 children.push(network.spawn_in_node(node, command).expect("a process in a node"));
             }
-            say("up");
+            print_line("up");
             wait_for_signal(&[]);
             drop((children, disks));
             ExitCode::SUCCESS
@@ -74,14 +75,14 @@ pub(crate) fn victim(sandbox: &Sandbox, words: &[String]) -> ExitCode {
             let both = [Signal::SIGTERM, Signal::SIGINT];
             let set: SigSet = both.into_iter().collect();
             set.thread_block().expect("blocking");
-            say("ready");
+            print_line("ready");
             let signal = set.wait().expect("a signal");
-            say(&format!("got {signal}"));
+            print_line(&format!("got {signal}"));
             wait_for_signal(&both);
             ExitCode::SUCCESS
         }
         Some("first-packets") => {
-            // The pair made last has the least time to become active.
+            // The veth pair that is created last has the least time to become active.
             let network = Network::create(sandbox, &[NodeId(1)]).expect("the network");
             let to = network.socket_at(Endpoint::Node(NodeId(1)), 0).expect("a socket");
             let from = UdpSocket::bind((network.harness_address(), 0)).expect("a socket");
@@ -103,7 +104,7 @@ pub(crate) fn victim(sandbox: &Sandbox, words: &[String]) -> ExitCode {
     }
 }
 
-/// Waits for ever: signals other than the blocked ones end the process.
+/// Waits indefinitely. Any signal that is not blocked terminates the process.
 fn wait_for_signal(blocked: &[Signal]) {
     let mut never: SigSet = blocked.iter().copied().collect();
     never.add(Signal::SIGUSR2);
@@ -112,7 +113,7 @@ fn wait_for_signal(blocked: &[Signal]) {
     let _ = only.wait();
 }
 
-fn say(text: &str) {
+fn print_line(text: &str) {
     println!("{text}");
     std::io::stdout().flush().expect("standard output");
 }
@@ -141,12 +142,12 @@ struct Victim {
 }
 
 impl Victim {
-    fn start(what: &str, number: u64) -> Victim {
+    fn start(scenario: &str, number: u64) -> Victim {
         stop_passing_on_ignored_sigint();
-        let tag = format!("{}-{what}-{number}", std::process::id());
+        let tag = format!("{}-{scenario}-{number}", std::process::id());
         let temporary = scratch_directory(&tag);
         let mut supervisor = Command::new("/proc/self/exe")
-            .args(["mode:victim", what])
+            .args(["mode:victim", scenario])
             .env(TAG, &tag)
             .env("TMPDIR", &temporary)
             .stdout(Stdio::piped())
@@ -174,7 +175,7 @@ impl Victim {
         .code()
     }
 
-    /// Processes of this victim, wherever they are: the tag is in their environment.
+    /// Finds this victim's processes by the tag in their environment.
     fn processes(&self) -> Vec<u32> {
         let wanted = format!("{TAG}={}", self.tag).into_bytes();
         let tagged = |pid: &u32| {
@@ -184,14 +185,14 @@ impl Victim {
         pids().into_iter().filter(tagged).collect()
     }
 
-    /// Namespaces of this victim, and every process in one of them. Not their numbers alone: the kernel gives the number of an ended
-    /// namespace to the next one, and that may be another sandbox on this machine.
+    /// Returns this victim's namespaces and the processes in them. Namespace numbers alone are not
+    /// enough, because the kernel reuses them, possibly for another sandbox on this machine.
     fn holders(&self) -> Holders {
         let own = namespaces_of(std::process::id());
         let names: BTreeSet<String> =
             self.processes().into_iter().flat_map(namespaces_of).filter(|name| !own.contains(name)).collect();
         let inside = |pid: &u32| !namespaces_of(*pid).is_disjoint(&names);
-        let processes = pids().into_iter().filter(inside).map(|pid| (pid, started(pid))).collect();
+        let processes = pids().into_iter().filter(inside).map(|pid| (pid, start_time(pid))).collect();
         Holders { names, processes }
     }
 
@@ -202,7 +203,7 @@ impl Victim {
         });
         until("the end of every namespace", || {
             let left = |&&(pid, start): &&(u32, Option<u64>)| {
-                start == started(pid) && !namespaces_of(pid).is_disjoint(&before.names)
+                start == start_time(pid) && !namespaces_of(pid).is_disjoint(&before.names)
             };
             match before.processes.iter().find(left) {
                 None => Ok(()),
@@ -221,7 +222,7 @@ impl Victim {
 #[derive(Debug)]
 struct Holders {
     names: BTreeSet<String>,
-    /// With their start times, as their numbers are used again, too.
+    /// Each pid comes with its start time, because pids are also reused.
     processes: Vec<(u32, Option<u64>)>,
 }
 
@@ -238,13 +239,13 @@ fn pids() -> Vec<u32> {
     entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect()
 }
 
-/// When a process started, in ticks since boot.
-fn started(pid: u32) -> Option<u64> {
+/// Returns the start time of a process, in ticks since boot.
+fn start_time(pid: u32) -> Option<u64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     stat.rsplit_once(')')?.1.split_whitespace().nth(19)?.parse().ok()
 }
 
-/// None for one that has ended and waits for the host's init to notice: only its number is left of it.
+/// Returns the namespaces of a process. A zombie has none.
 fn namespaces_of(pid: u32) -> BTreeSet<String> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     if stat.rsplit_once(')').is_none_or(|(_, rest)| rest.trim_start().starts_with('Z')) {
@@ -267,7 +268,7 @@ fn signals() -> Outcome {
         let mut victim = Victim::start("count-signals", sent as u64);
         assert_eq!(victim.line(), "ready");
         let began = std::time::Instant::now();
-        // `timeout` sends it to the process and to its group: one order all the same.
+        // `timeout` signals both the process and its group, which must count as one request.
         victim.signal(sent);
         victim.signal(sent);
         assert_eq!(victim.line(), got);
@@ -277,7 +278,7 @@ fn signals() -> Outcome {
             victim.supervisor.try_wait().expect("its status").is_none(),
             "the first signal is for the harness to decide on"
         );
-        // A person who insists does so some time later.
+        // A user who wants to force the exit repeats the signal some time later.
         until("the end by force", || {
             victim.signal(sent);
             match victim.supervisor.try_wait().expect("its status") {
@@ -292,7 +293,7 @@ fn signals() -> Outcome {
     Outcome::Passed
 }
 
-/// The moments are spread over the time that it takes to come up, and beyond.
+/// Sends `signal` at various times during and after startup, and checks that nothing is left.
 fn nothing_left(signal: Signal) -> Outcome {
     let mut up = 0;
     for number in 0..KILLS {
@@ -321,7 +322,7 @@ fn harness_dies() -> Outcome {
     let mut victim = Victim::start("up", 1000);
     assert_eq!(victim.line(), "up");
     let before = victim.holders();
-    // By pid: supervisor, init, harness.
+    // In pid order, the processes are the supervisor, init and the harness.
     let mut processes = victim.processes();
     processes.sort_unstable();
     kill(Pid::from_raw(processes[2] as i32), Signal::SIGKILL).expect("killing the harness");
@@ -348,7 +349,7 @@ fn orphans_inside() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn doctor_is_content() -> Outcome {
+fn doctor_finds_no_problem() -> Outcome {
     let checks = doctor::examine(Needs { nodes: 5, firewall: FirewallKind::Nftables, disks: DiskKind::Auto });
     let hindering: Vec<&Check> = checks.iter().filter(|check| check.hinders()).collect();
     assert!(hindering.is_empty(), "{hindering:#?}");
@@ -380,9 +381,9 @@ fn stray_marker() -> Outcome {
             .env(hearsay::sandbox::enter::MARKER, marker)
             .output()
             .expect("running with a stray marker");
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(101), "{marker}: {said}");
-        assert!(said.contains("unset HEARSAY_SANDBOX"), "{marker}: {said}");
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert_eq!(output.status.code(), Some(101), "{marker}: {stderr}");
+        assert!(stderr.contains("unset HEARSAY_SANDBOX"), "{marker}: {stderr}");
     }
     Outcome::Passed
 }

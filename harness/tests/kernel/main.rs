@@ -1,10 +1,12 @@
-//! What the sandbox, the network, the firewalls and the process faults do to a real kernel.
+//! Tests the sandbox, the network, the firewalls and the faults against a real kernel.
 //!
-//! A binary without libtest: it must enter a sandbox before it has any thread. It runs its cases as the user who starts it and, when
-//! that is root, once more as an ordinary user in a user namespace. A case that needs a missing tool reports that it is
-//! skipped, or fails if the environment variable `CI` is set.
+//! This binary does not use libtest, because it must enter a sandbox before it starts any thread.
+//! It runs its cases as the current user and, for root, also as an ordinary user in a user
+//! namespace. A case whose tool is missing is skipped, or fails if the environment variable `CI` is
+//! set.
 //!
-//! `cargo test -p hearsay --test kernel [-- FILTER]`; with `-- mode:measure 200` it prints times for 200 nodes instead.
+//! `cargo test -p hearsay --test kernel [-- FILTER]` runs the tests. With `-- mode:measure 200`, it
+//! prints timings for 200 nodes instead.
 
 mod disk_client;
 mod disks;
@@ -23,35 +25,35 @@ use std::sync::Arc;
 
 use hearsay::sandbox::{Network, Sandbox};
 use hearsay_core::NodeId;
-use sandboxed::{enter, fail, resume, words};
+use sandboxed::{arguments, enter, fail, resume};
 use support::{AsOrdinaryUser, Context, passes, run_cases};
 
 const NODES: u16 = 200;
 
 fn main() -> ExitCode {
-    // The doctor's probe and the steps of entering end in here.
+    // The doctor's probe and each step of entering a sandbox execute this binary again.
     resume(outside, inside)
 }
 
 fn outside() -> ExitCode {
-    let words = words();
-    if let Some(("disk-client", rest)) = words.split_first().map(|(word, rest)| (word.as_str(), rest)) {
+    let arguments = arguments();
+    if let Some(("disk-client", rest)) = arguments.split_first().map(|(word, rest)| (word.as_str(), rest)) {
         return disk_client::run(rest);
     }
-    if words.first().is_some_and(|word| word.starts_with("mode:")) {
+    if arguments.first().is_some_and(|word| word.starts_with("mode:")) {
         return enter(inside);
     }
     let is_root = nix::unistd::Uid::effective().is_root();
-    let ordinary = is_root.then(|| AsOrdinaryUser::start(&words));
-    let who = if is_root { "root" } else { "an ordinary user" };
-    // All parts mostly wait.
+    let ordinary = is_root.then(|| AsOrdinaryUser::start(&arguments));
+    let user = if is_root { "root" } else { "an ordinary user" };
+    // The parts are mostly idle, so they run in parallel.
     let parts = ["mode:firewalls", "mode:faults"].map(|mode| {
         let mut part = Command::new("/proc/self/exe");
-        part.arg(mode).args(&words).stdout(Stdio::piped()).spawn().expect("starting the test program")
+        part.arg(mode).args(&arguments).stdout(Stdio::piped()).spawn().expect("starting the test program")
     });
-    println!("\nkernel tests as {who}, outside of a sandbox");
-    let mut good = run_cases(&lifetime::cases(), &words, &Context { network: None, sandbox: None });
-    println!("\nkernel tests as {who}, inside of a sandbox");
+    println!("\nkernel tests as {user}, outside of a sandbox");
+    let mut good = run_cases(&lifetime::cases(), &arguments, &Context { network: None, sandbox: None });
+    println!("\nkernel tests as {user}, inside of a sandbox");
     for part in parts {
         good &= passes(part);
     }
@@ -60,8 +62,8 @@ fn outside() -> ExitCode {
 }
 
 fn inside(sandbox: &Sandbox) -> ExitCode {
-    let words = words();
-    let (mode, rest) = words.split_first().map_or(("", &[][..]), |(mode, rest)| (mode.as_str(), rest));
+    let arguments = arguments();
+    let (mode, rest) = arguments.split_first().map_or(("", &[][..]), |(mode, rest)| (mode.as_str(), rest));
     match mode {
         "mode:firewalls" | "mode:faults" => {
             let nodes: Vec<NodeId> = (1..=NODES).map(NodeId).collect();

@@ -1,5 +1,8 @@
-//! Times, for people: `cargo test --release -p hearsay --test kernel -- mode:measure 200`; with `mode:measure disks` those of a
-//! 4 KiB write and its fdatasync on a served disk, in memory and in the working directory.
+//! Benchmarks for manual use.
+//!
+//! `cargo test --release -p hearsay --test kernel -- mode:measure 200` times the network and the
+//! firewalls for 200 nodes. `mode:measure disks` times a 4 KiB write and its fdatasync on an
+//! emulated disk, in memory and in the working directory.
 
 use std::collections::BTreeSet;
 use std::process::{Command, ExitCode};
@@ -14,11 +17,11 @@ use hearsay_core::NodeId;
 
 const REPEATS: u16 = 9;
 
-pub(crate) fn measure(sandbox: &Sandbox, words: &[String]) -> ExitCode {
-    if words.first().is_some_and(|word| word == "disks") {
+pub(crate) fn measure(sandbox: &Sandbox, arguments: &[String]) -> ExitCode {
+    if arguments.first().is_some_and(|word| word == "disks") {
         return measure_disks(sandbox);
     }
-    let count: u16 = words.first().and_then(|word| word.parse().ok()).unwrap_or(5);
+    let count: u16 = arguments.first().and_then(|word| word.parse().ok()).unwrap_or(5);
     let nodes: Vec<NodeId> = (1..=count).map(NodeId).collect();
     let began = Instant::now();
     let _network = Network::create(sandbox, &nodes).expect("the network");
@@ -44,9 +47,10 @@ pub(crate) fn measure(sandbox: &Sandbox, words: &[String]) -> ExitCode {
             times.push((step, began.elapsed()));
         }
         for step in ["block", "change", "heal"] {
-            let mut of_step: Vec<_> = times.iter().filter(|(name, _)| *name == step).map(|(_, time)| *time).collect();
-            of_step.sort();
-            let (median, worst) = (of_step[of_step.len() / 2], of_step[of_step.len() - 1]);
+            let mut step_times: Vec<_> =
+                times.iter().filter(|(name, _)| *name == step).map(|(_, time)| *time).collect();
+            step_times.sort();
+            let (median, worst) = (step_times[step_times.len() / 2], step_times[step_times.len() - 1]);
             println!("  {} {step}: median {median:?}, worst {worst:?}", firewall.name());
         }
     }
@@ -59,17 +63,17 @@ fn measure_disks(sandbox: &Sandbox) -> ExitCode {
     let here = tempfile::tempdir_in(".").expect("a directory that can be written");
     let disk = Disk::serve(sandbox, "measure").expect("a disk");
     for turn in 1..=3 {
-        for (what, directory) in [("served", disk.path()), ("memory", &memory), ("this directory", here.path())] {
+        for (label, directory) in [("served", disk.path()), ("memory", &memory), ("this directory", here.path())] {
             let mut command = Command::new("/proc/self/exe");
             command.arg("disk-client").arg("measure").arg(directory).env_remove(hearsay::sandbox::enter::MARKER);
             let output = command.output().expect("a client");
-            println!("turn {turn}, {what}: {}", String::from_utf8_lossy(&output.stdout).trim());
+            println!("turn {turn}, {label}: {}", String::from_utf8_lossy(&output.stdout).trim());
         }
     }
     ExitCode::SUCCESS
 }
 
-/// A half of the nodes against the rest, both ways.
+/// Returns the pairs that separate half of the nodes from the rest in both directions.
 fn halves(count: u16, turn: u16) -> BTreeSet<AddressPair> {
     let side = |number: u16| (number + turn) % count < count / 2;
     let all = (1..=count).flat_map(|a| (1..=count).map(move |b| (a, b)));

@@ -1,4 +1,4 @@
-//! The star network.
+//! Tests connectivity in the sandbox's star network.
 
 use std::collections::BTreeSet;
 use std::net::UdpSocket;
@@ -9,11 +9,11 @@ use hearsay::sandbox::addresses;
 use hearsay_core::NodeId;
 
 use crate::NODES;
-use crate::support::{Case, Context, Outcome, PATIENCE};
+use crate::support::{Case, Context, Outcome, TIMEOUT};
 
 pub(crate) fn cases() -> Vec<Case> {
     vec![
-        ("everybody_reaches_everybody_under_their_own_address", everybody_reaches_everybody),
+        ("all_endpoints_reach_each_other_from_their_own_addresses", all_endpoints_reach_each_other),
         ("the_harness_reaches_every_node_and_is_reached", the_harness_reaches_every_node),
         ("processes_start_in_their_nodes_namespace", processes_start_in_their_namespace),
         ("an_unknown_node_is_an_error", unknown_node),
@@ -26,7 +26,7 @@ pub(crate) fn node(number: u16) -> Endpoint {
 
 pub(crate) fn socket(context: &Context, end: Endpoint) -> UdpSocket {
     let socket = context.network().socket_at(end, 0).expect("a socket in the namespace");
-    socket.set_read_timeout(Some(PATIENCE)).expect("a read timeout");
+    socket.set_read_timeout(Some(TIMEOUT)).expect("a read timeout");
     socket
 }
 
@@ -38,7 +38,7 @@ fn reaches(from: &UdpSocket, to: &UdpSocket, text: &str) {
     assert_eq!(sender, from.local_addr().expect("an address"), "{text}: the sender's address");
 }
 
-fn everybody_reaches_everybody(context: &Context) -> Outcome {
+fn all_endpoints_reach_each_other(context: &Context) -> Outcome {
     let ends = [Endpoint::Clients, node(1), node(2), node(100), node(NODES)];
     let sockets = ends.map(|end| socket(context, end));
     for (from, a) in ends.iter().zip(&sockets) {
@@ -57,8 +57,8 @@ fn everybody_reaches_everybody(context: &Context) -> Outcome {
 
 fn the_harness_reaches_every_node(context: &Context) -> Outcome {
     let harness = UdpSocket::bind((context.network().harness_address(), 0)).expect("the harness's address");
-    harness.set_read_timeout(Some(PATIENCE)).expect("a read timeout");
-    // Unbound, so the route decides about the source address.
+    harness.set_read_timeout(Some(TIMEOUT)).expect("a read timeout");
+    // The socket has no fixed address, so the route determines its source address.
     let anywhere = UdpSocket::bind("0.0.0.0:0").expect("a socket");
     for number in 1..=NODES {
         let there = socket(context, node(number));
@@ -82,7 +82,7 @@ fn processes_start_in_their_namespace(context: &Context) -> Outcome {
         let output = child.wait_with_output().expect("its output");
         assert!(seen.insert(String::from_utf8_lossy(&output.stdout).trim().to_string()), "n{number} shares: {seen:?}");
     }
-    // The thread that starts processes changes namespaces, and nobody else.
+    // Only the thread that starts processes may change its namespace.
     assert_eq!(std::fs::read_link("/proc/thread-self/ns/net").expect("own namespace"), own);
     Outcome::Passed
 }

@@ -1,4 +1,4 @@
-//! A very small test runner, and waiting with a deadline.
+//! A minimal test runner and shared helpers for the kernel tests.
 
 use std::os::unix::process::CommandExt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -11,7 +11,7 @@ use hearsay::faults::{Evidence, HarnessError, Injector};
 use hearsay::plan::PlannedFault;
 use hearsay::sandbox::{Machine, Network, Sandbox};
 
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 const NOBODY: u32 = 65_534;
 
 pub(crate) struct Context<'a> {
@@ -29,7 +29,7 @@ impl Context<'_> {
     }
 }
 
-/// Makes and heals faults on this machine, one after the other.
+/// Injects and heals faults on this machine synchronously.
 pub(crate) struct Faults {
     machine: Machine,
     injector: Injector,
@@ -70,11 +70,12 @@ impl Outcome {
 
 pub(crate) type Case = (&'static str, fn(&Context<'_>) -> Outcome);
 
-/// Runs the cases whose name holds one of the words; true when none failed.
-pub(crate) fn run_cases(cases: &[Case], words: &[String], context: &Context<'_>) -> bool {
+/// Runs the cases whose name contains one of `filters`, or all if there are none. Returns whether
+/// none failed.
+pub(crate) fn run_cases(cases: &[Case], filters: &[String], context: &Context<'_>) -> bool {
     let (mut passed, mut failed, mut skipped) = (0, 0, 0);
     for (name, case) in cases {
-        if !words.is_empty() && !words.iter().any(|word| name.contains(word.as_str())) {
+        if !filters.is_empty() && !filters.iter().any(|word| name.contains(word.as_str())) {
             continue;
         }
         let began = Instant::now();
@@ -85,9 +86,9 @@ pub(crate) fn run_cases(cases: &[Case], words: &[String], context: &Context<'_>)
                 passed += 1;
                 println!("test {name} ... ok ({took} ms)");
             }
-            Ok(Outcome::Skipped(why)) => {
+            Ok(Outcome::Skipped(reason)) => {
                 skipped += 1;
-                println!("test {name} ... SKIPPED: {why}");
+                println!("test {name} ... SKIPPED: {reason}");
             }
             Err(_) => {
                 failed += 1;
@@ -100,21 +101,22 @@ pub(crate) fn run_cases(cases: &[Case], words: &[String], context: &Context<'_>)
     failed == 0
 }
 
-/// Waits for the end of another process of these tests, and prints its results.
+/// Waits for another test process, prints its output and returns whether it passed.
 pub(crate) fn passes(process: Child) -> bool {
     let ended = process.wait_with_output().expect("the results of the other process");
     print!("{}", String::from_utf8_lossy(&ended.stdout));
     ended.status.success()
 }
 
-/// All of it again as nobody, at the same time. The program is copied where nobody may read it.
+/// A concurrent run of the tests as the user `nobody`, from a copy of the program that this user
+/// can read.
 pub(crate) struct AsOrdinaryUser {
     process: Child,
     directory: PathBuf,
 }
 
 impl AsOrdinaryUser {
-    pub(crate) fn start(words: &[String]) -> AsOrdinaryUser {
+    pub(crate) fn start(filters: &[String]) -> AsOrdinaryUser {
         let directory = scratch_directory("kernel-test");
         let program = directory.join("kernel");
         std::fs::copy("/proc/self/exe", &program).expect("copying the test program");
@@ -123,11 +125,11 @@ impl AsOrdinaryUser {
             std::fs::set_permissions(path, mode).expect("letting everybody read the test program");
         }
         let mut command = Command::new(&program);
-        command.args(words).uid(NOBODY).gid(NOBODY).current_dir("/").stdout(Stdio::piped());
+        command.args(filters).uid(NOBODY).gid(NOBODY).current_dir("/").stdout(Stdio::piped());
         AsOrdinaryUser { process: command.spawn().expect("starting the test program as an ordinary user"), directory }
     }
 
-    /// Waits for its end, and prints its results.
+    /// Waits for the run, prints its output and returns whether it passed.
     pub(crate) fn passes(self) -> bool {
         let good = passes(self.process);
         std::fs::remove_dir_all(&self.directory).expect("removing the copy");
@@ -141,14 +143,14 @@ pub(crate) fn scratch_directory(name: &str) -> PathBuf {
     directory
 }
 
-/// Asks again and again until the answer is `Ok`; panics with the last `Err` when it takes too long.
-pub(crate) fn until<T>(what: &str, mut attempt: impl FnMut() -> Result<T, String>) -> T {
+/// Repeats `attempt` until it succeeds. Panics with the last error on timeout.
+pub(crate) fn until<T>(description: &str, mut attempt: impl FnMut() -> Result<T, String>) -> T {
     let began = Instant::now();
     loop {
         match attempt() {
             Ok(value) => return value,
-            Err(missing) if began.elapsed() > PATIENCE => {
-                panic!("{what}: not within {} s: {missing}", PATIENCE.as_secs())
+            Err(missing) if began.elapsed() > TIMEOUT => {
+                panic!("{description}: not within {} s: {missing}", TIMEOUT.as_secs())
             }
             Err(_) => std::thread::sleep(Duration::from_millis(2)), // poll
         }

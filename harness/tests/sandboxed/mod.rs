@@ -1,11 +1,13 @@
-//! What test binaries without libtest have in common: they must enter a sandbox before they have any thread.
+//! Shared startup code for test binaries that must enter a sandbox before they start any thread,
+//! and therefore cannot use libtest.
 
 use std::fmt::Display;
 use std::process::ExitCode;
 
 use hearsay::sandbox::{self, Role, Sandbox};
 
-/// Goes on where this process is: in a sandbox, on the way into one, or outside.
+/// Calls `inside` or `outside` depending on where this process runs, or continues entering a
+/// sandbox.
 pub(crate) fn resume(outside: fn() -> ExitCode, inside: fn(&Sandbox) -> ExitCode) -> ExitCode {
     match sandbox::resume() {
         Ok(Some(sandbox)) => inside(&sandbox),
@@ -15,7 +17,7 @@ pub(crate) fn resume(outside: fn() -> ExitCode, inside: fn(&Sandbox) -> ExitCode
     }
 }
 
-/// Enters a sandbox.
+/// Enters a sandbox and calls `inside` there.
 pub(crate) fn enter(inside: fn(&Sandbox) -> ExitCode) -> ExitCode {
     match sandbox::enter() {
         Ok(Role::Inside(sandbox)) => inside(&sandbox),
@@ -24,13 +26,13 @@ pub(crate) fn enter(inside: fn(&Sandbox) -> ExitCode) -> ExitCode {
     }
 }
 
-/// Says why the tests as a whole failed.
-pub(crate) fn fail(why: &dyn Display) -> ExitCode {
-    eprintln!("tests in sandboxes: {why}");
+/// Reports a failure of the test binary itself.
+pub(crate) fn fail(reason: &dyn Display) -> ExitCode {
+    eprintln!("tests in sandboxes: {reason}");
     ExitCode::from(101)
 }
 
-/// The arguments that are no flags: those are for libtest; cargo passes them to every test binary.
-pub(crate) fn words() -> Vec<String> {
+/// Returns the arguments without the libtest flags that cargo passes to every test binary.
+pub(crate) fn arguments() -> Vec<String> {
     std::env::args().skip(1).filter(|argument| !argument.starts_with("--")).collect()
 }
