@@ -105,7 +105,7 @@ fn to_collection_operations(
 
 #[cfg(test)]
 mod tests {
-    use std::to_collection_operations::BTreeSet;
+    use std::collections::BTreeSet;
 
     use super::*;
     use crate::{KeyChoice, Level, Mix};

@@ -1,5 +1,5 @@
-//! What a run in the sandbox is about: nodes, and clients that speak to them. Our own cluster is one ([`crate::cluster`]), and so is
-//! anybody else's.
+//! The traits that abstract the system under test, with its nodes and clients. Hearsay's own
+//! cluster ([`crate::cluster`]) and third-party systems implement them.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,33 +14,34 @@ use crate::firewall::Firewall;
 use crate::recorder::Line;
 use crate::{Machine, Network, Nodes};
 
-/// A started system.
+/// A system under test whose nodes have been started.
 pub trait System {
-    /// How it is spoken to.
+    /// The type of the system's clients.
     type Client: Client;
 
-    /// The network it is in.
+    /// Returns the network that connects the nodes.
     fn network(&self) -> &Arc<Network>;
 
-    /// Its processes.
+    /// Returns the nodes' processes.
     fn nodes(&self) -> &Nodes;
 
-    /// What can be done to it.
+    /// Returns the fault primitives for this system.
     fn machine(&self, firewall: Box<dyn Firewall>) -> Machine;
 
-    /// How long its nodes may take until all of them serve.
+    /// Returns the maximum time to wait for all nodes to become ready.
     fn ready_within(&self) -> Duration;
 
-    /// Waits, when the load is over, until nothing is under way any more that clients could read later, or for as long as the plan
-    /// allows. The final reads follow. Unless a system says otherwise its clients may read at once.
+    /// Waits before the final reads until no writes are still propagating, for at most as long as
+    /// the plan allows. By default it returns immediately.
     fn settle(&self) -> impl Future<Output = ()> {
         std::future::ready(())
     }
 
-    /// Why the nodes' disks are plain directories, where they were to be more.
+    /// Returns the reason why the nodes use plain directories, if emulated disks were wanted.
     fn plain_disks(&self) -> Option<&str>;
 
-    /// A client with its place among all clients (of how many), and what it is to do by time.
+    /// Creates a client. `slot` is its index and the number of slots, and `operations` must be
+    /// sorted by time.
     fn client(
         &self,
         slot: (u64, u64),
@@ -49,17 +50,19 @@ pub trait System {
     ) -> Self::Client;
 }
 
-/// What can be asked of a system whose nodes say nothing of themselves that we understand. Errors are sentences.
+/// Administrative operations on a third-party system, which has no status API that Hearsay
+/// understands. Errors are messages for the user.
 pub trait Operator: Send + Sync {
-    /// Whether a node serves its clients, along their path.
+    /// Checks that a node serves requests over the clients' network path.
     fn serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>>;
 
-    /// Who leads; `None`: nobody, or nobody says so.
+    /// Returns the leader, or `None` if no node reports one.
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
         Box::pin(std::future::ready(None))
     }
 
-    /// What takes a running node out of the cluster; `None`: the system has nothing for that.
+    /// Returns a future that removes a running node from the cluster, or `None` if the system does
+    /// not support that.
     fn decommission(&self, _node: NodeId) -> Option<BoxFuture<'_, Result<(), String>>> {
         None
     }
@@ -67,22 +70,23 @@ pub trait Operator: Send + Sync {
 
 /// A sequential client.
 pub trait Client: Send + 'static {
-    /// What it asks.
+    /// The request of one operation.
     type Call: Send;
 
-    /// What to do at `now`, nanoseconds since the start of the run: a call comes with its invocation, to be recorded first.
+    /// Returns the next step at `now`, in nanoseconds since the start of the run. A call comes with
+    /// its invocation, which must be recorded first.
     fn next(&mut self, now: u64) -> Next<(Line, Self::Call)>;
 
-    /// Takes the call back that it was about to make. Only before anything of it was recorded or sent.
+    /// Cancels the call that `next` returned. This is valid only before it is recorded or sent.
     fn withdraw(&mut self);
 
-    /// Makes the call and waits no longer than `timeout`; its completion, to be recorded.
+    /// Makes the call, waits for at most `timeout` and returns the completion to record.
     fn call(&mut self, call: Self::Call, timeout: Duration) -> impl Future<Output = Line> + Send;
 
-    /// Operations that were not started because they were overdue.
+    /// Returns the number of operations that were skipped because they were overdue.
     fn skipped(&self) -> u64;
 
-    /// Operations that are still to come.
+    /// Returns the number of operations that have not started yet.
     fn remaining(&self) -> usize;
 
     /// Returns whether this client, as a final reader, decides for itself which operations to

@@ -120,8 +120,9 @@ fn print_line(text: &str) {
 
 /// Makes child processes start with the default action for SIGINT.
 ///
-/// A shell starts background jobs with SIGINT ignored, and children inherit that across `exec`. A handler is not
-/// inherited, so if this process ignores SIGINT, it installs a handler that does nothing instead.
+/// A shell starts background jobs with SIGINT ignored, and children inherit that across `exec`. A
+/// handler is not inherited, so if this process ignores SIGINT, it installs a handler that does
+/// nothing instead.
 fn stop_passing_on_ignored_sigint() {
     let status = fs::read_to_string("/proc/self/status").expect("the process status can be read");
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).expect("the status has SigIgn");
