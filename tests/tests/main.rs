@@ -17,9 +17,11 @@ mod maelstrom;
 mod manual;
 mod model_program;
 mod nightly;
+mod node_hosts;
 mod released;
 mod report_page;
 mod simulate;
+mod subject_verdicts;
 mod subjects;
 mod wording;
 

@@ -38,8 +38,6 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 const LOOK_INTERVAL_PER_NODE: Duration = Duration::from_millis(5);
 /// Between two samples of the nodes' counters.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
-/// Lines of a dead node's log in the report.
-const LOG_LINES_SHOWN: usize = 20;
 
 /// A started system in a sandbox.
 struct Processes<'a, S> {
@@ -91,8 +89,10 @@ async fn carry_out<S: System>(
     outcome: &mut RunOutcome,
 ) -> anyhow::Result<()> {
     let firewall = firewall.open(pairs_max(all_nodes(plan).len())).context("cannot use the firewall")?;
+    // The handlers come first, so that Ctrl-C while the nodes start still produces a report.
+    let watch = Watch::new(mpsc::channel(1).1).context("cannot install signal handlers")?;
     let (system, died) = start()?;
-    let mut watch = Watch::new(died).context("cannot install signal handlers")?;
+    let mut watch = watch.with_deaths(died);
     let has_bad_links = plan.faults.iter().any(|planned| planned.fault.is_background());
     let mut machine = system
         .machine(firewall)
@@ -143,6 +143,7 @@ async fn carry_out<S: System>(
     while let Some(died) = watch.next_death() {
         note_death(outcome, &died);
     }
+    crate::host::report::record_problems(system.nodes(), outcome);
     let writer = processes.recording.get().and_then(|(_, writer)| writer.borrow_mut().take());
     let written = writer.map_or(Ok(()), |writer| writer.finish().map(drop));
     stopped?;
@@ -211,8 +212,7 @@ impl<S: System> Environment for Processes<'_, S> {
     }
 
     async fn final_reads(&self) -> Done<()> {
-        self.system.settle().await;
-        load::final_reads(&Load::of(self.plan), self.plan, self.system, self.recorder()).await.map_err(of)
+        crate::final_reads::run(self.plan, self.directory, self.system, self.recorder()).await.map_err(of)
     }
 
     fn keep_fault_line(&self, line: &FaultLine<'_>) -> Done<()> {
@@ -267,10 +267,7 @@ fn note_plain_disks(outcome: &mut RunOutcome, plan: &Plan, system: &impl System)
 }
 
 fn note_death(outcome: &mut RunOutcome, died: &NodeDied) {
-    let lines: Vec<&str> = died.log_tail.lines().collect();
-    let end = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n");
-    let message = format!("{} exited unexpectedly ({}); the end of its log:\n{end}", died.node, died.status);
-    outcome.problem(ProblemKind::NodeDied, message);
+    outcome.problem(ProblemKind::NodeDied, died.to_string());
 }
 
 fn note_end(outcome: &mut RunOutcome, reason: Option<&Stop>) {

@@ -139,6 +139,14 @@ pub enum ProblemKind {
     Harness,
     /// The harness was ended before it could judge.
     DidNotEnd,
+    /// Every operation of one kind failed or was indeterminate.
+    OperationNeverSucceeded,
+    /// A Maelstrom node printed an invalid message, or did not reply as its protocol requires.
+    ProtocolError,
+    /// A sidecar process of a node exited with an error.
+    SidecarFailed,
+    /// The harness could not execute a node's `sync` or `syncfs` calls, which may explain a failure.
+    SyncNotHonored,
 }
 
 impl ProblemKind {
@@ -148,6 +156,10 @@ impl ProblemKind {
             ProblemKind::FaultDidNotBite
             | ProblemKind::HealNotProven
             | ProblemKind::DidNotEnd
+            | ProblemKind::OperationNeverSucceeded
+            | ProblemKind::SidecarFailed
+            | ProblemKind::SyncNotHonored
+            | ProblemKind::ProtocolError
             | ProblemKind::MarksNotHit => Outcome::Unknown,
             ProblemKind::NodeDied => Outcome::Violation,
             ProblemKind::NothingRan => Outcome::NothingRan,
