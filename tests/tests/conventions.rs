@@ -17,7 +17,9 @@ pub(crate) fn files(directory: &Path, ending: &str) -> Vec<PathBuf> {
             let path = entry.path();
             let name = entry.file_name().to_string_lossy().into_owned();
             if path.is_dir() {
-                if !["target", "store", ".git"].contains(&name.as_str()) {
+                // Under `src`, a directory named `store` is a module.
+                let is_source = directory.strip_prefix(top()).is_ok_and(|path| path.iter().any(|part| part == "src"));
+                if is_source || !["target", "store", ".git"].contains(&name.as_str()) {
                     directories.push(path);
                 }
             } else if name.ends_with(ending) {
