@@ -29,9 +29,10 @@ pub mod ring;
 mod storage;
 
 pub use api::client::{
-    ClientError, ClientErrorKind, ClientRequest, ClientResponse, Delivered, KnownMember, Level, LocalEntry, NodeOption,
-    ReadOptions, Row, SiblingRow, WriteOptions,
+    ClientRequest, ClientResponse, Delivered, KnownMember, Level, LocalEntry, NodeOption, ReadOptions, Row, SiblingRow,
+    WriteOptions,
 };
+pub use api::error::{ClientError, ClientErrorKind};
 pub use api::io::{Event, Input, Lane, Link, Output, RequestId, Send};
 pub use api::overlay::{OverlayBroadcast, OverlayPeer, OverlayReport};
 pub use api::status::{MemberReport, PeerStatus, RepairReport, RingReport, StatusReport};

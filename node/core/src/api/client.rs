@@ -10,11 +10,11 @@ use core::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use super::error::{ClientError, ClientErrorKind};
 use super::overlay::OverlayReport;
 use super::peer::dissemination::MessageId;
 use super::status::{RepairReport, RingReport, StatusReport};
 use crate::common::counters::Counters;
-use crate::common::coverage::CoverageProbe;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, Value, WallTime};
 use crate::storage::metadata::members::Member;
@@ -416,56 +416,10 @@ pub enum ClientResponse {
     },
 }
 
-/// Whether a failed write may still take effect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ClientErrorKind {
-    /// The request was malformed or can never be met (a level above the replication). It did not happen.
-    Refused,
-    /// Too few replicas were reachable; nothing was sent to any. It did not happen.
-    Unavailable,
-    /// A bounded queue is full; nothing was sent to any replica. It did not happen.
-    Overloaded,
-    /// The time ran out. It may have happened, and may still.
-    Timeout,
-}
-
-impl ClientErrorKind {
-    /// Whether the request certainly never takes effect.
-    pub fn is_definite(self) -> bool {
-        self != ClientErrorKind::Timeout
-    }
-}
-
-/// Why a request failed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClientError {
-    /// The kind, for programs.
-    pub kind: ClientErrorKind,
-    /// A sentence, for people: what, where, the mend.
-    pub message: String,
-}
-
 impl Counters {
-    /// Counts a request that fails, and makes its error.
-    pub(crate) fn error(&mut self, kind: ClientErrorKind, message: impl Into<String>) -> ClientError {
-        *match kind {
-            ClientErrorKind::Refused => &mut self.requests_refused,
-            ClientErrorKind::Unavailable => &mut self.requests_unavailable,
-            ClientErrorKind::Overloaded => &mut self.requests_overloaded,
-            ClientErrorKind::Timeout => &mut self.requests_timed_out,
-        } += 1;
-        ClientError { kind, message: message.into() }
-    }
-
     /// The answer to a request that can never be carried out.
     pub(crate) fn refusal(&mut self, message: impl Into<String>) -> ClientResponse {
         ClientResponse::Failed(self.error(ClientErrorKind::Refused, message))
-    }
-
-    /// The error of such a request, in a rare branch.
-    pub(crate) fn refuse(&mut self, probe: CoverageProbe, message: String) -> ClientError {
-        self.mark(probe);
-        self.error(ClientErrorKind::Refused, message)
     }
 }
 

@@ -12,8 +12,8 @@
 
 use alloc::vec::Vec;
 
+use super::context::Context;
 use crate::common::types::{Key, NodeId};
-use crate::replica::Replica;
 use crate::ring::topology::Phase;
 
 /// Nodes looked at for each fallback before it is left out: bounds the walk when most of the cluster is out of reach.
@@ -21,26 +21,24 @@ const WALK_PER_REPLICA: usize = 8;
 
 /// A node in place of a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Fallback {
-    pub(crate) node: NodeId,
+pub(super) struct Fallback {
+    pub(super) node: NodeId,
     /// The replica whose place it takes.
-    pub(crate) owner: NodeId,
+    pub(super) owner: NodeId,
 }
 
-impl Replica {
-    /// Fallbacks for the replicas of a key that are held for dead, in the order of these; fewer if there are no more nodes.
-    /// None unless quorums are sloppy.
-    pub(crate) fn fallbacks(&self, key: &Key, replicas: &[NodeId]) -> Vec<Fallback> {
-        if !self.config.sloppy {
-            return Vec::new();
-        }
-        let dead = replicas.iter().copied().filter(|node| !self.is_usable(*node));
-        let behind = self.ring.walk(key).skip(replicas.len()).take(WALK_PER_REPLICA * replicas.len());
-        // Who will own the key is sent the write anyway, and can't acknowledge both with one word.
-        let pending = self.pending_for(key);
-        let mut free: Vec<NodeId> = behind.filter(|node| self.is_usable(*node) && !pending.contains(node)).collect();
-        // Who leaves would have to give away at once what it takes.
-        free.sort_by_key(|node| self.topology.phase(*node) == Some(Phase::Leaving));
-        dead.zip(free).map(|(owner, node)| Fallback { node, owner }).collect()
+/// Fallbacks for the replicas of a key that are held for dead, in the order of these; fewer if there are no more nodes.
+/// None unless quorums are sloppy.
+pub(super) fn fallbacks(cx: &Context<'_>, key: &Key, replicas: &[NodeId]) -> Vec<Fallback> {
+    if !cx.node.config.sloppy {
+        return Vec::new();
     }
+    let dead = replicas.iter().copied().filter(|node| !cx.is_usable(*node));
+    let behind = cx.membership.ring().walk(key).skip(replicas.len()).take(WALK_PER_REPLICA * replicas.len());
+    // Who will own the key is sent the write anyway, and can't acknowledge both with one word.
+    let pending = cx.membership.pending_for(key);
+    let mut free: Vec<NodeId> = behind.filter(|node| cx.is_usable(*node) && !pending.contains(node)).collect();
+    // Who leaves would have to give away at once what it takes.
+    free.sort_by_key(|node| cx.membership.topology().phase(*node) == Some(Phase::Leaving));
+    dead.zip(free).map(|(owner, node)| Fallback { node, owner }).collect()
 }

@@ -1,15 +1,16 @@
 //! Coordination: any node takes a client's request and carries it to the replicas of the key.
 //!
-//! | file | what |
+//! | Module | Purpose |
 //! |---|---|
-//! | `admission` | the checks before anything is sent |
-//! | `read` | one full read, R - 1 digest reads |
-//! | `digest_reads` | what the answers of a read say: the merge listener |
-//! | `read_repair` | what differs is sent to those that lack it |
-//! | `speculative_retry`, `latency` | a further replica is asked when the first are slow |
-//! | `write` | to all replicas, and W acknowledgements |
-//! | `fallback` | sloppy quorums: who takes the place of a dead replica |
-//! | `scan`, `scan_pages`, `scan_repair` | a quorum read of every key in a range |
+//! | `dispatch` | The entry points, which select the conflict policy |
+//! | `context` | The lower layers that coordination borrows |
+//! | `admission` | The checks before anything is sent |
+//! | `read` | Digest reads, read repair and speculative retry |
+//! | `write` | Quorum writes, forwarding and proxy actors |
+//! | `scan` | Quorum reads of key ranges |
+//! | `fallback` | The choice of fallback replicas for sloppy quorums |
+//! | `serving` | The replica's side of reads, writes and scans |
+//! | `policy` | The differences between `lww` and `dcc` |
 //!
 //! All of it is written over [`Policy`], and so the same for versions and for siblings.
 //!
@@ -20,13 +21,18 @@
 //! - At most `requests_max` requests are in work, each with one deadline.
 
 mod admission;
+mod context;
+mod dispatch;
 mod fallback;
-pub(crate) mod policy;
+mod policy;
 mod read;
 mod scan;
 mod serving;
-pub(crate) mod write;
+mod write;
 
+pub(crate) use self::context::Context;
+pub(crate) use self::policy::ClientWrite;
+pub(crate) use self::serving::local_scan;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -38,7 +44,11 @@ use self::policy::Policy;
 use self::read::digests::ReadWork;
 use self::read::latency::Latencies;
 use self::scan::ScanWork;
-use crate::api::client::{ClientError, ClientErrorKind, ClientResponse};
+use self::write::forwarding::answer_forwarded;
+use self::write::proxy_actors::ProxyActors;
+use self::write::{Unacknowledged, WriteWork};
+use crate::api::client::ClientResponse;
+use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::io::RequestId;
 use crate::api::peer::OperationId;
 use crate::common::coverage::CoverageProbe;
@@ -46,19 +56,18 @@ use crate::common::hash::first_number;
 use crate::common::types::{Key, NodeId, NodeMap, Time, WallTime};
 use crate::context::timers::Timer;
 use crate::planted;
-use crate::replica::Replica;
 use crate::storage::joinable::{Register, Siblings};
 
-pub(crate) use admission::{Admitted, Conditions};
-pub(crate) use admission::{AdmittedWrite, Needed};
-pub(crate) use write::{Unacknowledged, WriteWork};
+/// The size limit of a scan page under `lww`.
+#[cfg(test)]
+pub(crate) const LWW_PAGE_BYTES: usize = Register::PAGE_BYTES;
 
 /// A request is in work, or nothing of it was sent or applied.
-pub(crate) type Begun = Result<(), ClientError>;
+type Begun = Result<(), ClientError>;
 
 /// Who waits for an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Requester {
+enum Requester {
     Client(RequestId),
     /// A coordinator that is no replica of the key, with its own name for the operation.
     Peer(NodeId, OperationId),
@@ -68,17 +77,17 @@ pub(crate) enum Requester {
 
 /// One request in work.
 #[derive(Debug)]
-pub(crate) struct Operation<P: Policy> {
-    pub(crate) requester: Requester,
-    pub(crate) key: Key,
+struct Operation<P: Policy> {
+    requester: Requester,
+    key: Key,
     deadline: Time,
     /// When it looks for further replicas; reads and scans only.
     patience: Option<Time>,
-    pub(crate) work: Work<P>,
+    work: Work<P>,
 }
 
 #[derive(Debug)]
-pub(crate) enum Work<P: Policy> {
+enum Work<P: Policy> {
     Read(ReadWork<P>),
     Write(WriteWork<P>),
     /// A replica carries the write out.
@@ -88,8 +97,8 @@ pub(crate) enum Work<P: Policy> {
 
 /// The requests of one policy in work.
 #[derive(Debug)]
-pub(crate) struct Requests<P: Policy> {
-    pub(crate) operations: BTreeMap<OperationId, Operation<P>>,
+struct Requests<P: Policy> {
+    operations: BTreeMap<OperationId, Operation<P>>,
     /// Writes that were answered, and miss acknowledgements still: for hints.
     unacknowledged: BTreeMap<OperationId, Unacknowledged<P>>,
     /// High half of every operation id, drawn from the incarnation: a restarted node never takes an answer to its former
@@ -116,7 +125,7 @@ impl<P: Policy> Requests<P> {
     }
 
     /// What a request asks for, if it is in work still.
-    pub(crate) fn work(&self, id: OperationId) -> Option<&Work<P>> {
+    fn work(&self, id: OperationId) -> Option<&Work<P>> {
         self.operations.get(&id).map(|operation| &operation.work)
     }
 }
@@ -124,17 +133,18 @@ impl<P: Policy> Requests<P> {
 /// The requests in work at one node, and what is needed to begin another.
 #[derive(Debug)]
 pub(crate) struct Coordinator {
-    pub(crate) registers: Requests<Register>,
-    pub(crate) siblings: Requests<Siblings>,
+    registers: Requests<Register>,
+    siblings: Requests<Siblings>,
+    proxy_actors: ProxyActors,
     latencies: Latencies,
     last_stamp: WallTime,
     /// Records and bytes that read repairs have sent to each replica, to this node included.
-    pub(crate) repaired: NodeMap<(u64, u64)>,
+    repaired: NodeMap<(u64, u64)>,
     /// The stream that orders the replicas of a read.
     read_order: Box<ChaCha8Rng>,
     /// How far its clock is behind the node's: a planted bug.
     #[cfg(feature = "planted-bugs")]
-    pub(crate) clock_behind_ns: u64,
+    clock_behind_ns: u64,
 }
 
 impl Coordinator {
@@ -142,6 +152,7 @@ impl Coordinator {
         Coordinator {
             registers: Requests::new("", incarnation),
             siblings: Requests::new("hearsay dcc", incarnation),
+            proxy_actors: ProxyActors::default(),
             latencies: Latencies::default(),
             last_stamp: WallTime(0),
             repaired: NodeMap::new(),
@@ -166,8 +177,19 @@ impl Coordinator {
         self.registers.operations.len() + self.siblings.operations.len()
     }
 
+    /// Returns the records and bytes that read repair has sent to each replica.
+    pub(crate) fn repair_traffic(&self) -> &NodeMap<(u64, u64)> {
+        &self.repaired
+    }
+
+    /// Makes the coordinator's clock lag behind the node's clock. Only a planted bug does this.
+    #[cfg(feature = "planted-bugs")]
+    pub(crate) fn set_clock_lag(&mut self, lag_ns: u64) {
+        self.clock_behind_ns = lag_ns;
+    }
+
     /// Names a piece of work that no client asked for.
-    pub(crate) fn next_operation(&mut self) -> OperationId {
+    fn next_operation(&mut self) -> OperationId {
         self.registers.next_operation()
     }
 
@@ -188,7 +210,7 @@ impl Coordinator {
     }
 
     /// A stamp newer than all this coordinator gave, even when the wall clock stands still or jumps back.
-    pub(crate) fn next_stamp(&mut self, wall: WallTime) -> WallTime {
+    fn next_stamp(&mut self, wall: WallTime) -> WallTime {
         #[cfg(feature = "planted-bugs")]
         let wall = WallTime(wall.0.saturating_sub(self.clock_behind_ns));
         self.last_stamp = WallTime(wall.0.max(self.last_stamp.0.saturating_add(1)));
@@ -196,82 +218,88 @@ impl Coordinator {
     }
 }
 
-impl Replica {
+impl Coordinator {
     /// Puts a request in work and sets its timers.
-    pub(crate) fn put_in_work<P: Policy>(&mut self, requester: Requester, key: Key, work: Work<P>) -> OperationId {
-        let id = P::requests_mut(&mut self.coordinator).next_operation();
-        let deadline = self.now.time.plus_ms(self.config.request_timeout_ms);
-        self.timers.set(deadline, Timer::RequestTimeout(id));
+    fn put_in_work<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        requester: Requester,
+        key: Key,
+        work: Work<P>,
+    ) -> OperationId {
+        let id = P::requests_mut(self).next_operation();
+        let deadline = cx.node.now.time.plus_ms(cx.node.config.request_timeout_ms);
+        cx.node.timers.set(deadline, Timer::RequestTimeout(id));
         let patience = match work {
-            Work::Read(_) => Some(self.now.time.plus_ms(self.speculative_delay_ms())),
-            Work::Scan(_) => Some(self.now.time.plus_ms(self.config.repair_patience_ms)),
+            Work::Read(_) => Some(cx.node.now.time.plus_ms(self.speculative_delay_ms(cx))),
+            Work::Scan(_) => Some(cx.node.now.time.plus_ms(cx.node.config.repair_patience_ms)),
             Work::Write(_) | Work::Forwarded(_) => None,
         };
         if let Some(at) = patience {
-            self.timers.set(at, Timer::Retry(id));
+            cx.node.timers.set(at, Timer::Retry(id));
         }
         let operation = Operation { requester, key, deadline, patience, work };
-        P::requests_mut(&mut self.coordinator).operations.insert(id, operation);
+        P::requests_mut(self).operations.insert(id, operation);
         id
     }
 
-    fn take_out_of_work<P: Policy>(&mut self, id: OperationId) -> Option<Operation<P>> {
-        let operation = P::requests_mut(&mut self.coordinator).operations.remove(&id)?;
-        self.timers.clear(operation.deadline, Timer::RequestTimeout(id));
+    fn take_out_of_work<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) -> Option<Operation<P>> {
+        let operation = P::requests_mut(self).operations.remove(&id)?;
+        cx.node.timers.clear(operation.deadline, Timer::RequestTimeout(id));
         if let Some(at) = operation.patience {
-            self.timers.clear(at, Timer::Retry(id));
+            cx.node.timers.clear(at, Timer::Retry(id));
         }
         Some(operation)
     }
 
     /// Answers whoever waits and forgets the request.
-    pub(crate) fn finish<P: Policy>(&mut self, id: OperationId, response: ClientResponse) {
-        let operation = self.take_out_of_work::<P>(id).expect("only requests in flight are finished");
-        self.answer(operation.requester, operation.key, response);
+    fn finish<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, response: ClientResponse) {
+        let operation = self.take_out_of_work::<P>(cx, id).expect("only requests in flight are finished");
+        self.answer(cx, operation.requester, operation.key, response);
     }
 
     /// Answers whoever waits for something about a key.
-    pub(crate) fn answer(&mut self, requester: Requester, key: Key, response: ClientResponse) {
+    fn answer(&mut self, cx: &mut Context<'_>, requester: Requester, key: Key, response: ClientResponse) {
         match requester {
-            Requester::Client(request_id) => self.output.reply.push((request_id, response)),
-            Requester::Peer(node, operation) => self.answer_forwarded(node, operation, response),
-            Requester::Scan(scan) => self.on_scan_read::<Siblings>(scan, key, response),
+            Requester::Client(request_id) => cx.node.output.reply.push((request_id, response)),
+            Requester::Peer(node, operation) => answer_forwarded(cx, node, operation, response),
+            Requester::Scan(scan) => self.on_scan_read::<Siblings>(cx, scan, key, response),
         }
     }
 
     /// The members changed: every request in work begins again, with other replicas. Its time begins again, too.
-    pub(crate) fn begin_requests_again<P: Policy>(&mut self) {
+    fn begin_requests_again<P: Policy>(&mut self, cx: &mut Context<'_>) {
         // What was forwarded is not forwarded again: whoever has it may carry it out.
         let is_here = |operation: &Operation<P>| !matches!(operation.work, Work::Forwarded(_));
-        let operations = P::requests(&self.coordinator).operations.iter();
+        let operations = P::requests(self).operations.iter();
         let ids: Vec<OperationId> = operations.filter(|(_, operation)| is_here(operation)).map(|(id, _)| *id).collect();
         for id in ids {
-            let Some(Operation { requester, key, work, .. }) = self.take_out_of_work::<P>(id) else { continue };
-            self.counters.ring_requests_again += 1;
-            self.counters.mark(CoverageProbe::RequestAgain);
+            let Some(Operation { requester, key, work, .. }) = self.take_out_of_work::<P>(cx, id) else { continue };
+            cx.node.counters.ring_requests_again += 1;
+            cx.node.counters.mark(CoverageProbe::RequestAgain);
             match work {
                 // Reads for a scan end with it.
                 _ if matches!(requester, Requester::Scan(_)) => {}
-                Work::Read(read) => self.read_for_client::<P>(requester, key, read.options()),
-                Work::Write(write) => self.write_in_new_view(requester, key, write),
+                Work::Read(read) => self.read_for_client::<P>(cx, requester, key, read.options()),
+                Work::Write(write) => self.write_in_new_view(cx, requester, key, write),
                 Work::Scan(_) | Work::Forwarded(_) => {
                     let message = "the members changed during the scan: scan again".into();
                     let error = ClientError { kind: ClientErrorKind::Unavailable, message };
-                    self.answer(requester, key, ClientResponse::Failed(error));
+                    self.answer(cx, requester, key, ClientResponse::Failed(error));
                 }
             }
         }
     }
 
     /// The time of a request ran out.
-    pub(crate) fn on_request_timeout<P: Policy>(&mut self, id: OperationId) {
-        if planted!(self.planted, RetryRestamped) {
-            self.write_again(id);
+    fn on_request_timeout<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        if planted!(cx.node.planted, RetryRestamped) {
+            self.write_again(cx, id);
         }
-        if self.hint_timed_out::<P>(id) {
+        if self.hint_timed_out::<P>(cx, id) {
             return;
         }
-        let Some(work) = P::requests(&self.coordinator).work(id) else { return };
+        let Some(work) = P::requests(self).work(id) else { return };
         let (mark, message) = match work {
             Work::Write(write) => (CoverageProbe::WriteTimedOut, write.timeout_message()),
             Work::Forwarded(to) => {
@@ -282,24 +310,25 @@ impl Replica {
             Work::Read(read) => (CoverageProbe::ReadTimedOut, read.timeout_message()),
             Work::Scan(scan) => (CoverageProbe::ReadTimedOut, scan.timeout_message()),
         };
-        let is_failure = planted!(self.planted, TimeoutReportedAsFailed) && matches!(work, Work::Write(_));
+        let is_failure = planted!(cx.node.planted, TimeoutReportedAsFailed) && matches!(work, Work::Write(_));
         let kind = if is_failure { ClientErrorKind::Unavailable } else { ClientErrorKind::Timeout };
-        self.counters.mark(mark);
-        self.counters.requests_timed_out += 1;
-        let message = format!("{message} within {} ms", self.config.request_timeout_ms);
-        self.finish::<P>(id, ClientResponse::Failed(ClientError { kind, message }));
+        cx.node.counters.mark(mark);
+        cx.node.counters.requests_timed_out += 1;
+        let message = format!("{message} within {} ms", cx.node.config.request_timeout_ms);
+        self.finish::<P>(cx, id, ClientResponse::Failed(ClientError { kind, message }));
     }
 
     /// An acknowledgement of a write or of a repair, or of what this node kept and another one keeps now.
-    pub(crate) fn on_write_ack<P: Policy>(&mut self, from: NodeId, id: OperationId) {
-        if self.on_transferred(from, id) {
-            return;
+    fn on_write_ack<P: Policy>(&mut self, cx: &mut Context<'_>, from: NodeId, id: OperationId) {
+        if let Some(owner) = cx.handoff.on_transfer_ack(cx.node, from, id) {
+            // The writes that this node made for the owner are no longer stored here.
+            return self.proxy_actors.end(owner);
         }
-        match P::requests(&self.coordinator).work(id) {
-            None => self.on_late_acknowledgement::<P>(from, id),
-            Some(Work::Write(_)) => self.on_write_acknowledged::<P>(from, id),
-            Some(Work::Read(_)) => self.on_repair_acknowledged::<P>(from, id),
-            Some(Work::Forwarded(_) | Work::Scan(_)) => self.counters.note_unexpected(CoverageProbe::AckUnexpected),
+        match P::requests(self).work(id) {
+            None => self.on_late_acknowledgement::<P>(cx, from, id),
+            Some(Work::Write(_)) => self.on_write_acknowledged::<P>(cx, from, id),
+            Some(Work::Read(_)) => self.on_repair_acknowledged::<P>(cx, from, id),
+            Some(Work::Forwarded(_) | Work::Scan(_)) => cx.node.counters.note_unexpected(CoverageProbe::AckUnexpected),
         }
     }
 }

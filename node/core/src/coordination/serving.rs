@@ -3,17 +3,18 @@
 
 use alloc::vec::Vec;
 
-use super::policy::{Data, Policy};
+use super::context::Context;
+use super::policy::{Data, Policy, send_data};
 use crate::api::client::{ClientResponse, LocalEntry};
-use crate::api::io::Lane;
 use crate::api::peer::{OperationId, ReadAnswer, ScanAnswer};
 use crate::common::coverage::CoverageProbe;
+use crate::common::hash::first_bytes;
 use crate::common::key_range::KeyRange;
 use crate::common::paging::first_page;
-use crate::common::types::{Key, NodeId, is_valid};
+use crate::common::types::{Key, NodeId, Value, Version, WallTime, is_valid};
 use crate::planted;
-use crate::replica::Replica;
 use crate::ring::Token;
+use crate::storage::causal::CausalStore;
 use crate::storage::hints::queue::{Kind, Put};
 use crate::storage::table::Record;
 
@@ -21,153 +22,183 @@ use crate::storage::table::Record;
 const LOCAL_SCAN_BYTES: usize = 512 * 1024;
 
 /// Most rows of a page, and most entries that a replica is asked for at a time.
-pub(crate) const ROWS_MAX: u32 = 1_000;
+pub(super) const ROWS_MAX: u32 = 1_000;
 
-impl Replica {
-    /// A coordinator wants an update to be joined, or to be kept for `owner`.
-    pub(crate) fn serve_write<P: Policy>(
-        &mut self,
-        from: NodeId,
-        id: OperationId,
-        owner: Option<NodeId>,
-        key: Key,
-        update: P::Update,
-    ) {
-        let is_safe = if let Some(owner) = owner {
-            if !self.may_take_place_of(owner, &key) || !P::is_possible_update(&update, self, &key) {
-                return self.counters.note_invalid();
-            }
-            // No acknowledgement from a full queue: the coordinator goes on without it.
-            self.keep(owner, &key, update.into(), Kind::Fallback) == Put::Kept
+/// A coordinator wants an update to be joined, or to be kept for `owner`.
+pub(super) fn serve_write<P: Policy>(
+    cx: &mut Context<'_>,
+    from: NodeId,
+    id: OperationId,
+    owner: Option<NodeId>,
+    key: Key,
+    update: P::Update,
+    in_flight: usize,
+) {
+    let is_safe = if let Some(owner) = owner {
+        if !may_take_place_of(cx, owner, &key) || !P::is_possible_update(&update, cx, &key) {
+            return cx.node.counters.note_invalid();
+        }
+        // No acknowledgement from a full queue: the coordinator goes on without it.
+        cx.store_hint(owner, &key, update.into(), Kind::Fallback) == Put::Kept
+    } else {
+        let is_owned = cx.storage.lww().table.owns(&key);
+        if is_out_of_place(cx, &key, is_owned) {
+            return;
+        }
+        let is_dropped = planted!(cx.node.planted, DroppedButAcknowledged) && in_flight >= 4;
+        if !is_dropped && !P::apply(cx, key.clone(), update) {
+            return cx.node.counters.note_invalid();
+        }
+        // Acknowledged also when it was not newer: what is stored instead is durable before this output is released.
+        acknowledges(cx, &key)
+    };
+    if is_safe {
+        send_data::<P>(cx, from, id, Data::WriteAck);
+    }
+}
+
+/// A coordinator wants to know what is stored here, or what is kept for `owner`.
+pub(super) fn serve_read<P: Policy>(
+    cx: &mut Context<'_>,
+    from: NodeId,
+    id: OperationId,
+    owner: Option<NodeId>,
+    key: &Key,
+    digest_only: bool,
+) {
+    let answer = if let Some(owner) = owner {
+        if !may_take_place_of(cx, owner, key) {
+            return cx.node.counters.note_invalid();
+        }
+        cx.node.counters.stand_in_reads += 1;
+        let kept = P::kept(cx, key);
+        if digest_only { ReadAnswer::Digest(kept.digest(key, cx.node.planted)) } else { ReadAnswer::Full(kept) }
+    } else {
+        let token = Token::of_key(key);
+        let is_served = serves(cx, token);
+        if is_out_of_place(cx, key, is_served) {
+            return;
+        }
+        if !cx.membership.answers(key) {
+            cx.node.counters.replica_reads_refused += 1;
+            cx.node.counters.mark(CoverageProbe::ReadRefused);
+            ReadAnswer::CatchingUp
+        } else if digest_only {
+            cx.node.counters.replica_digest_reads += 1;
+            ReadAnswer::Digest(P::stored_digest(cx, token, key))
         } else {
-            let is_owned = self.store.table.owns(&key);
-            if self.is_out_of_place(&key, is_owned) {
-                return;
+            cx.node.counters.replica_reads += 1;
+            ReadAnswer::Full(P::stored(cx, token, key))
+        }
+    };
+    send_data::<P>(cx, from, id, Data::ReadReply(answer));
+}
+
+/// A peer hands over what it kept for this node, or repairs it after a scan.
+pub(super) fn serve_merge<P: Policy>(
+    cx: &mut Context<'_>,
+    from: NodeId,
+    id: OperationId,
+    entries: Vec<(Key, P::Update)>,
+) {
+    let (mut foreign, mut is_safe) = (Vec::new(), true);
+    for (place, (key, update)) in entries.into_iter().enumerate() {
+        let is_owned = cx.storage.lww().table.owns(&key);
+        if !is_out_of_place(cx, &key, is_owned) {
+            // Repairs of scans count like acknowledged writes. There are none where pages don't tell all.
+            is_safe &= !P::PAGES_TELL_ALL || acknowledges(cx, &key);
+            if P::apply(cx, key, update) {
+                continue;
             }
-            let is_dropped = planted!(self.planted, DroppedButAcknowledged) && self.coordinator.in_work() >= 4;
-            if !is_dropped && !P::apply(self, key.clone(), update) {
-                return self.counters.note_invalid();
-            }
-            // Acknowledged also when it was not newer: what is stored instead is durable before this output is released.
-            self.acknowledges(&key)
-        };
-        if is_safe {
-            self.send_data::<P>(from, id, Data::WriteAck);
+            cx.node.counters.note_invalid();
         }
+        foreign.push(u32::try_from(place).expect("a frame holds fewer entries"));
     }
+    if is_safe {
+        send_data::<P>(cx, from, id, Data::MergeAck(foreign));
+    }
+}
 
-    /// A coordinator wants to know what is stored here, or what is kept for `owner`.
-    pub(crate) fn serve_read<P: Policy>(
-        &mut self,
-        from: NodeId,
-        id: OperationId,
-        owner: Option<NodeId>,
-        key: &Key,
-        digest_only: bool,
-    ) {
-        let answer = if let Some(owner) = owner {
-            if !self.may_take_place_of(owner, key) {
-                return self.counters.note_invalid();
-            }
-            self.counters.stand_in_reads += 1;
-            let kept = P::kept(self, key);
-            if digest_only { ReadAnswer::Digest(kept.digest(key, self.planted)) } else { ReadAnswer::Full(kept) }
-        } else {
-            let token = Token::of_key(key);
-            let is_served = self.serves(token);
-            if self.is_out_of_place(key, is_served) {
-                return;
-            }
-            if !self.answers(key) {
-                self.counters.replica_reads_refused += 1;
-                self.counters.mark(CoverageProbe::ReadRefused);
-                ReadAnswer::CatchingUp
-            } else if digest_only {
-                self.counters.replica_digest_reads += 1;
-                ReadAnswer::Digest(P::stored_digest(self, token, key))
-            } else {
-                self.counters.replica_reads += 1;
-                ReadAnswer::Full(P::stored(self, token, key))
-            }
-        };
-        self.send_data::<P>(from, id, Data::ReadReply(answer));
+/// A coordinator wants a page of a scan.
+pub(super) fn serve_scan<P: Policy>(cx: &mut Context<'_>, from: NodeId, id: OperationId, range: &KeyRange, limit: u32) {
+    if !range.is_valid() || limit == 0 {
+        return cx.node.counters.note_invalid();
     }
+    let answer = page::<P>(cx, range, limit);
+    send_data::<P>(cx, from, id, Data::ScanReply(range.from.clone(), answer));
+}
 
-    /// A peer hands over what it kept for this node, or repairs it after a scan.
-    pub(crate) fn serve_merge<P: Policy>(&mut self, from: NodeId, id: OperationId, entries: Vec<(Key, P::Update)>) {
-        let (mut foreign, mut is_safe) = (Vec::new(), true);
-        for (place, (key, update)) in entries.into_iter().enumerate() {
-            let is_owned = self.store.table.owns(&key);
-            if !self.is_out_of_place(&key, is_owned) {
-                // Repairs of scans count like acknowledged writes. There are none where pages don't tell all.
-                is_safe &= !P::PAGES_TELL_ALL || self.acknowledges(&key);
-                if P::apply(self, key, update) {
-                    continue;
-                }
-                self.counters.note_invalid();
-            }
-            foreign.push(u32::try_from(place).expect("a frame holds fewer entries"));
-        }
-        if is_safe {
-            self.send_data::<P>(from, id, Data::MergeAck(foreign));
-        }
+/// What this node stores in a range.
+pub(super) fn page<P: Policy>(cx: &mut Context<'_>, range: &KeyRange, limit: u32) -> ScanAnswer<P::Record> {
+    if !cx.membership.is_ready() {
+        cx.node.counters.replica_reads_refused += 1;
+        cx.node.counters.mark(CoverageProbe::ReadRefused);
+        return ScanAnswer::CatchingUp;
     }
+    cx.node.counters.replica_scans += 1;
+    // What is held for others, or for later, is no answer.
+    let is_own =
+        |key: &Key| !cx.membership.topology().is_changing() || cx.membership.ring().is_replica(cx.node.identity, key);
+    let own = P::entries(cx, range).filter(|(key, _)| is_own(key)).map(|(key, record)| (key.clone(), record));
+    let bounds = (limit.min(ROWS_MAX) as usize, P::PAGE_BYTES);
+    let (entries, more) = first_page(own, bounds, |(key, record)| key.0.len() + record.payload_bytes() + 16);
+    ScanAnswer::Page { entries, more }
+}
 
-    /// A coordinator wants a page of a scan.
-    pub(crate) fn serve_scan<P: Policy>(&mut self, from: NodeId, id: OperationId, range: &KeyRange, limit: u32) {
-        if !range.is_valid() || limit == 0 {
-            return self.counters.note_invalid();
-        }
-        let answer = self.page::<P>(range, limit);
-        self.send_data::<P>(from, id, Data::ScanReply(range.from.clone(), answer));
+/// What this node stores behind a key, for a client that looks at this node alone.
+pub(crate) fn local_scan(cx: &mut Context<'_>, after: Option<&Key>, limit: usize) -> ClientResponse {
+    let bytes = |entry: &LocalEntry| entry.key.0.len() + entry.value.as_ref().map_or(0, |value| value.0.len()) + 16;
+    let (entries, more) = if cx.storage.is_dcc() {
+        first_page(causal_entries(cx.storage.causal(), after), (limit, LOCAL_SCAN_BYTES), bytes)
+    } else {
+        first_page(cx.storage.lww().table.scan(after).map(lww_entry), (limit, LOCAL_SCAN_BYTES), bytes)
+    };
+    if more && entries.len() < limit {
+        cx.node.counters.mark(CoverageProbe::ScanCut);
     }
+    ClientResponse::Entries { entries, more }
+}
 
-    /// What this node stores in a range.
-    pub(crate) fn page<P: Policy>(&mut self, range: &KeyRange, limit: u32) -> ScanAnswer<P::Record> {
-        if !self.is_ready() {
-            self.counters.replica_reads_refused += 1;
-            self.counters.mark(CoverageProbe::ReadRefused);
-            return ScanAnswer::CatchingUp;
-        }
-        self.counters.replica_scans += 1;
-        // What is held for others, or for later, is no answer.
-        let is_own = |key: &Key| !self.topology.is_changing() || self.ring.is_replica(self.identity, key);
-        let own = P::entries(self, range).filter(|(key, _)| is_own(key)).map(|(key, record)| (key.clone(), record));
-        let bounds = (limit.min(ROWS_MAX) as usize, P::PAGE_BYTES);
-        let (entries, more) = first_page(own, bounds, |(key, record)| key.0.len() + record.payload_bytes() + 16);
-        ScanAnswer::Page { entries, more }
+/// Whether a coordinator's message has nothing to look for here: the key is none, or another's. It is counted then.
+fn is_out_of_place(cx: &mut Context<'_>, key: &Key, is_owned: bool) -> bool {
+    if !is_valid(key, None) {
+        cx.node.counters.note_invalid();
+    } else if !is_owned {
+        cx.node.counters.note_not_owned();
     }
+    !is_valid(key, None) || !is_owned
+}
 
-    /// What this node stores behind a key, for a client that looks at this node alone.
-    pub(crate) fn local_scan(&mut self, after: Option<&Key>, limit: usize) -> ClientResponse {
-        let bytes = |entry: &LocalEntry| entry.key.0.len() + entry.value.as_ref().map_or(0, |value| value.0.len()) + 16;
-        let (entries, more) = match &self.siblings {
-            Some(siblings) => first_page(siblings.scan(after), (limit, LOCAL_SCAN_BYTES), bytes),
-            None => first_page(self.store.scan(after), (limit, LOCAL_SCAN_BYTES), bytes),
-        };
-        if more && entries.len() < limit {
-            self.counters.mark(CoverageProbe::ScanCut);
-        }
-        ClientResponse::Entries { entries, more }
-    }
+/// Whether this node can keep something for `owner` under this key.
+fn may_take_place_of(cx: &Context<'_>, owner: NodeId, key: &Key) -> bool {
+    is_valid(key, None) && cx.membership.topology().held().is_replica(owner, key) && owner != cx.node.identity
+}
 
-    /// Sends a message of the data plane on its lane.
-    pub(crate) fn send_data<P: Policy>(&mut self, to: NodeId, id: OperationId, message: Data<P>) {
-        self.send(to, Lane::Data, P::message(id, message));
-    }
+/// Whether it is an owner of the token, so that coordinators may ask it.
+pub(super) fn serves(cx: &Context<'_>, token: Token) -> bool {
+    let is_replica = || cx.membership.ring().replicas_at(token).contains(&cx.node.identity);
+    cx.storage.lww().table.range_of(token).is_some() && (!cx.membership.topology().is_changing() || is_replica())
+}
 
-    /// Whether a coordinator's message has nothing to look for here: the key is none, or another's. It is counted then.
-    fn is_out_of_place(&mut self, key: &Key, is_owned: bool) -> bool {
-        if !is_valid(key, None) {
-            self.counters.note_invalid();
-        } else if !is_owned {
-            self.counters.note_not_owned();
-        }
-        !is_valid(key, None) || !is_owned
+/// Whether a write of the key that was taken is to be acknowledged.
+fn acknowledges(cx: &mut Context<'_>, key: &Key) -> bool {
+    if cx.membership.is_sure_of(key) || planted!(cx.node.planted, UnsureAcknowledges) {
+        return true;
     }
+    cx.node.counters.ring_writes_unsure += 1;
+    cx.node.counters.mark(CoverageProbe::WriteUnsure);
+    false
+}
 
-    /// Whether this node can keep something for `owner` under this key.
-    fn may_take_place_of(&self, owner: NodeId, key: &Key) -> bool {
-        is_valid(key, None) && self.topology.held().is_replica(owner, key) && owner != self.identity
-    }
+fn lww_entry((key, version): (&Key, &Version)) -> LocalEntry {
+    LocalEntry { key: key.clone(), stamp: version.stamp, value: version.value.clone() }
+}
+
+/// Entries in key order behind `after`; see [`LocalEntry`].
+fn causal_entries(store: &CausalStore, after: Option<&Key>) -> impl Iterator<Item = LocalEntry> {
+    store.table_ref().scan(after).map(|(key, container)| {
+        let values: Vec<&[u8]> = container.values().iter().map(|(_, value)| value.0.as_slice()).collect();
+        let stamp = WallTime(u64::from_be_bytes(first_bytes(&store.table_ref().digest(key))));
+        LocalEntry { key: key.clone(), stamp, value: Some(Value(values.join(&b'\n'))) }
+    })
 }

@@ -13,6 +13,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::dissemination::{Dissemination, DisseminationInput, Effects, Peers};
+use super::{Context, Gossip};
 use crate::api::client::{ClientResponse, Delivered};
 use crate::api::io::{Lane, Link};
 use crate::api::overlay::{BROADCASTS_MAX, OverlayBroadcast, OverlayPeer, OverlayReport};
@@ -20,8 +21,8 @@ use crate::api::peer::PeerMessage;
 use crate::api::peer::dissemination::Payload;
 use crate::common::types::{NodeId, Now, Time, Value};
 use crate::config::ClusterConfig;
+use crate::context::NodeContext;
 use crate::planted::Planted;
-use crate::replica::Replica;
 use crate::storage::metadata::map::{Name, Record};
 
 /// Most broadcasts in the inbox.
@@ -38,7 +39,7 @@ const METADATA: u8 = 1;
 
 /// The layer and the inbox.
 #[derive(Debug)]
-pub(crate) struct BroadcastHost {
+pub(super) struct BroadcastHost {
     layer: Dissemination,
     inbox: VecDeque<Delivered>,
     bytes: usize,
@@ -52,7 +53,7 @@ pub(crate) struct BroadcastHost {
 
 impl BroadcastHost {
     /// The layer at the start of a node, if the configuration has one, and what it wants done first.
-    pub(crate) fn start(
+    pub(super) fn start(
         config: &ClusterConfig,
         planted: Planted,
         identity: NodeId,
@@ -74,7 +75,7 @@ impl BroadcastHost {
         Some((Box::new(BroadcastHost { layer, inbox, bytes: 0, count: 0, announced, malformed: 0 }), effects))
     }
 
-    pub(crate) fn layer(&self) -> &Dissemination {
+    pub(super) fn layer(&self) -> &Dissemination {
         &self.layer
     }
 
@@ -134,46 +135,54 @@ fn tagged(tag: u8, content: &[u8]) -> Payload {
 const SWITCHED_OFF: &str =
     "this cluster has no dissemination: add `dissemination: {protocol: plumtree}` to its settings";
 
-impl Replica {
+impl Gossip {
     /// Something for the layer; ignored and counted without one.
-    pub(crate) fn on_dissemination(&mut self, input: DisseminationInput) {
+    pub(crate) fn on_dissemination(&mut self, cx: &mut Context<'_>, input: DisseminationInput) {
         let Some(mut host) = self.broadcast.take() else {
-            self.counters.messages_invalid += u64::from(matches!(input, DisseminationInput::Peer { .. }));
+            cx.node.counters.messages_invalid += u64::from(matches!(input, DisseminationInput::Peer { .. }));
             return;
         };
-        let effects = host.layer.handle(self.now.time, input);
-        self.carry_out_dissemination(&mut host, effects);
+        let effects = host.layer.handle(cx.node.now.time, input);
+        self.carry_out_dissemination(cx, &mut host, effects);
         let announced = core::mem::take(&mut host.announced);
-        self.counters.messages_invalid += core::mem::take(&mut host.malformed);
+        cx.node.counters.messages_invalid += core::mem::take(&mut host.malformed);
         self.broadcast = Some(host);
         for records in announced {
-            self.on_announced(records);
+            self.on_announced(cx, records);
         }
     }
 
     /// Broadcasts records of the metadata: at most a payload's length.
-    pub(crate) fn announce(&mut self, records: &[(Name, Record)]) {
-        self.on_dissemination(DisseminationInput::Publish(tagged(
-            METADATA,
-            &postcard::to_allocvec(records).expect("what this crate makes always serializes"),
-        )));
+    pub(super) fn announce(&mut self, cx: &mut Context<'_>, records: &[(Name, Record)]) {
+        self.on_dissemination(
+            cx,
+            DisseminationInput::Publish(tagged(
+                METADATA,
+                &postcard::to_allocvec(records).expect("what this crate makes always serializes"),
+            )),
+        );
     }
 
     /// Sends and delivers. Peers that are no members, named by some other node, can't be reached, and the layer hears so.
-    pub(crate) fn carry_out_dissemination(&mut self, host: &mut BroadcastHost, mut effects: Effects) {
+    pub(super) fn carry_out_dissemination(
+        &mut self,
+        cx: &mut Context<'_>,
+        host: &mut BroadcastHost,
+        mut effects: Effects,
+    ) {
         let mut unknown: Vec<NodeId> = Vec::new();
         loop {
             host.deliver(&mut effects);
             for (to, message) in effects.send {
-                if self.ring.is_member(to) {
-                    self.send(to, Lane::Control, PeerMessage::Dissemination(message));
+                if cx.membership.ring().is_member(to) {
+                    cx.membership.send(cx.node, to, Lane::Control, PeerMessage::Dissemination(message));
                 } else {
-                    self.counters.messages_invalid += 1;
+                    cx.node.counters.messages_invalid += 1;
                     unknown.push(to);
                 }
             }
             let Some(peer) = unknown.pop() else { return };
-            effects = host.layer.handle(self.now.time, DisseminationInput::Link { peer, state: Link::Down });
+            effects = host.layer.handle(cx.node.now.time, DisseminationInput::Link { peer, state: Link::Down });
         }
     }
 
@@ -181,46 +190,46 @@ impl Replica {
         self.broadcast.as_ref().and_then(|host| host.layer.next_deadline())
     }
 
-    pub(crate) fn publish(&mut self, payload: Value) -> ClientResponse {
-        let Some(host) = &self.broadcast else { return self.counters.refusal(SWITCHED_OFF) };
+    pub(crate) fn publish(&mut self, cx: &mut Context<'_>, payload: Value) -> ClientResponse {
+        let Some(host) = &self.broadcast else { return cx.node.counters.refusal(SWITCHED_OFF) };
         if payload.0.len() > Payload::LENGTH_MAX {
             let (length, most) = (payload.0.len(), Payload::LENGTH_MAX);
-            return self.counters.refusal(format!("the payload has {length} bytes, the limit is {most}: split it"));
+            return cx.node.counters.refusal(format!("the payload has {length} bytes, the limit is {most}: split it"));
         }
         let id = host.layer.next_id();
-        self.on_dissemination(DisseminationInput::Publish(tagged(APPLICATION, &payload.0)));
+        self.on_dissemination(cx, DisseminationInput::Publish(tagged(APPLICATION, &payload.0)));
         ClientResponse::Published { id }
     }
 
-    pub(crate) fn deliveries(&mut self, after: u64, limit: u32) -> ClientResponse {
+    pub(crate) fn deliveries(&mut self, cx: &mut Context<'_>, after: u64, limit: u32) -> ClientResponse {
         match &self.broadcast {
-            None => self.counters.refusal(SWITCHED_OFF),
-            Some(_) if limit == 0 => self.counters.refusal("the limit is 0: ask for at least one broadcast"),
+            None => cx.node.counters.refusal(SWITCHED_OFF),
+            Some(_) if limit == 0 => cx.node.counters.refusal("the limit is 0: ask for at least one broadcast"),
             Some(host) => host.fetch(after, limit as usize),
         }
     }
 
     /// Its neighbours, and how the newest broadcasts came.
-    pub(crate) fn overlay(&mut self) -> ClientResponse {
-        match self.overlay_report(BROADCASTS_MAX) {
+    pub(crate) fn overlay(&mut self, cx: &mut Context<'_>) -> ClientResponse {
+        match self.overlay_report(cx.node, BROADCASTS_MAX) {
             Some(report) => ClientResponse::Overlay(report),
-            None => self.counters.refusal(SWITCHED_OFF),
+            None => cx.node.counters.refusal(SWITCHED_OFF),
         }
     }
 
     /// The same with so many broadcasts at most; `None`: there is no dissemination.
-    pub(crate) fn overlay_report(&self, broadcasts_max: usize) -> Option<OverlayReport> {
+    pub(crate) fn overlay_report(&self, node: &NodeContext, broadcasts_max: usize) -> Option<OverlayReport> {
         let layer = &self.broadcast.as_ref()?.layer;
         let eager = layer.links().map_or(&[][..], |(eager, _)| eager);
         let active = layer.peers().iter().map(|peer| OverlayPeer { peer, eager: eager.contains(&peer) }).collect();
         let broadcasts = layer.log().ids().rev().take(broadcasts_max).filter_map(|id| {
             let held = layer.log().held(id)?;
-            let age_us = self.now.time.0.saturating_sub(held.at.0) / 1_000;
+            let age_us = node.now.time.0.saturating_sub(held.at.0) / 1_000;
             Some(OverlayBroadcast { id, from: held.from, hops: held.round, age_us })
         });
         Some(OverlayReport {
-            node: self.identity,
-            incarnation: self.incarnation,
+            node: node.identity,
+            incarnation: node.incarnation,
             is_full: matches!(layer.peers(), Peers::All { .. }),
             active,
             passive: layer.passive_view().to_vec(),

@@ -7,13 +7,14 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use super::merkle_exchange::SessionReport;
-use crate::api::client::{ClientErrorKind, ClientResponse};
+use super::{Context, Repair};
+use crate::api::client::ClientResponse;
+use crate::api::error::ClientErrorKind;
 use crate::api::io::RequestId;
 use crate::api::status::RepairReport;
 use crate::common::types::{NodeId, Time};
 use crate::context::timers::Timer;
 use crate::membership::failure_detector::Liveness;
-use crate::replica::Replica;
 
 /// Repairs on demand at one node at once.
 const REPAIRS_MAX: usize = 8;
@@ -22,7 +23,7 @@ pub(crate) const REPAIR_TIMEOUT_MS: u64 = 600_000;
 
 /// A repair in work.
 #[derive(Debug)]
-pub(crate) struct Repair {
+pub(super) struct RepairRequest {
     request_id: RequestId,
     deadline: Time,
     waiting: BTreeSet<NodeId>,
@@ -30,9 +31,9 @@ pub(crate) struct Repair {
     done: Vec<RepairReport>,
 }
 
-impl Repair {
+impl RepairRequest {
     /// Whom it waits for.
-    pub(crate) fn waiting_for(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub(super) fn waiting_for(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.waiting.iter().copied()
     }
 
@@ -44,29 +45,32 @@ impl Repair {
     }
 }
 
-impl Replica {
-    /// A client wants everything to be compared with every neighbour.
-    pub(crate) fn begin_repair(&mut self, request_id: RequestId) {
-        if self.repairs.len() >= REPAIRS_MAX {
-            let message =
-                alloc::format!("{} has {REPAIRS_MAX} repairs in progress\nhelp: wait for one to finish", self.identity);
-            let error = self.counters.error(ClientErrorKind::Overloaded, message);
-            return self.output.reply.push((request_id, ClientResponse::Failed(error)));
+impl Repair {
+    /// Registers a client's repair request and returns the neighbors to compare with. Returns `None`
+    /// if the request was refused.
+    pub(crate) fn begin_repair(&mut self, cx: &mut Context<'_>, request_id: RequestId) -> Option<Vec<NodeId>> {
+        if self.requests.len() >= REPAIRS_MAX {
+            let message = alloc::format!(
+                "{} has {REPAIRS_MAX} repairs in progress\nhelp: wait for one to finish",
+                cx.node.identity
+            );
+            let error = cx.node.counters.error(ClientErrorKind::Overloaded, message);
+            cx.node.reply(request_id, ClientResponse::Failed(error));
+            return None;
         }
-        let alive = |node: &NodeId| self.detector.liveness(*node, self.now.time) == Liveness::Alive;
+        let alive = |node: &NodeId| cx.membership.liveness(*node, cx.node.now.time) == Liveness::Alive;
         let (waiting, left_out): (Vec<NodeId>, Vec<NodeId>) =
-            self.ring.neighbours(self.identity).into_iter().partition(alive);
-        let deadline = self.now.time.plus_ms(REPAIR_TIMEOUT_MS);
-        self.timers.set(deadline, Timer::Repair);
+            cx.membership.ring().neighbours(cx.node.identity).into_iter().partition(alive);
+        let deadline = cx.node.now.time.plus_ms(REPAIR_TIMEOUT_MS);
+        cx.node.timers.set(deadline, Timer::Repair);
         let (peers, waiting) = (waiting.clone(), waiting.into_iter().collect());
-        self.repairs.push(Repair { request_id, deadline, waiting, left_out, done: Vec::new() });
-        peers.into_iter().for_each(|peer| self.request_comparison(peer));
-        self.answer_repairs();
+        self.requests.push(RepairRequest { request_id, deadline, waiting, left_out, done: Vec::new() });
+        Some(peers)
     }
 
     /// A session that began after a request has finished.
-    pub(crate) fn note_repaired(&mut self, report: &SessionReport) {
-        for repair in &mut self.repairs {
+    pub(super) fn note_repaired(&mut self, cx: &mut Context<'_>, report: &SessionReport) {
+        for repair in &mut self.requests {
             if repair.waiting.remove(&report.peer) {
                 repair.done.push(RepairReport {
                     peer: report.peer,
@@ -79,21 +83,21 @@ impl Replica {
                 });
             }
         }
-        self.answer_repairs();
+        self.answer_repairs(cx);
     }
 
     /// Answers the repairs that are done, and those whose time is over.
-    pub(crate) fn answer_repairs(&mut self) {
-        let now = self.now.time;
-        let (over, going): (Vec<Repair>, Vec<Repair>) = core::mem::take(&mut self.repairs)
+    pub(crate) fn answer_repairs(&mut self, cx: &mut Context<'_>) {
+        let now = cx.node.now.time;
+        let (over, going): (Vec<RepairRequest>, Vec<RepairRequest>) = core::mem::take(&mut self.requests)
             .into_iter()
             .partition(|repair| repair.waiting.is_empty() || repair.deadline <= now);
-        self.repairs = going;
+        self.requests = going;
         for repair in over {
-            if self.repairs.iter().all(|other| other.deadline != repair.deadline) {
-                self.timers.clear(repair.deadline, Timer::Repair);
+            if self.requests.iter().all(|other| other.deadline != repair.deadline) {
+                cx.node.timers.clear(repair.deadline, Timer::Repair);
             }
-            self.output.reply.push((repair.request_id, repair.response()));
+            cx.node.output.reply.push((repair.request_id, repair.response()));
         }
     }
 }

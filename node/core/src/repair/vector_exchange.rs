@@ -1,62 +1,109 @@
 //! When exchanges run, and what follows from them: one neighbour after the other, a Merkle session where a log can't help.
 
+use super::{Context, Repair};
 use crate::api::io::Lane;
 use crate::api::peer::causal::CausalMessage;
+use crate::api::peer::{PeerMessage, RingMessage};
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::NodeId;
 use crate::context::timers::Timer;
 use crate::membership::failure_detector::Liveness;
-use crate::replica::Replica;
-use crate::replica::siblings::SiblingState;
-use crate::storage::causal::{ExchangeMessage, ExchangeOutcome};
+use crate::storage::causal::{ExchangeMessage, ExchangeOutcome, Exchanges};
 
-impl Replica {
-    /// The exchange timer went off.
-    pub(crate) fn on_exchange_timer(&mut self) {
-        self.timers.set(self.now.time.plus_ms(self.config.exchange_interval_ms), Timer::Exchange);
-        let now = self.now.time;
-        let mut neighbours = self.topology.held().neighbours(self.identity);
-        neighbours.retain(|node| self.detector.liveness(*node, now) == Liveness::Alive);
-        let (SiblingState { store, exchanges, exchanged_last, .. }, _) = self.sibling_state();
-        exchanges.expire(now);
-        // Round robin: the neighbours behind the last one, then the others.
-        let is_free = |node: &&NodeId| !exchanges.is_running(**node) && !exchanges.awaits_comparison(**node);
-        let mut free = neighbours.iter().filter(is_free);
-        if let Some(&peer) = free.clone().find(|node| *node > exchanged_last).or(free.next()) {
-            // What a whole round has not brought, no further one will.
-            if peer <= *exchanged_last && store.is_behind() {
-                exchanges.to_ask = neighbours;
-            }
-            *exchanged_last = peer;
-            self.start_exchange(peer);
+/// The version-vector exchanges of a node under `dcc`.
+#[derive(Debug)]
+pub(super) struct VectorExchange {
+    pub(super) exchanges: Exchanges,
+    /// The neighbor that the round-robin schedule chose last.
+    last_peer: NodeId,
+}
+
+impl VectorExchange {
+    pub(super) fn new(incarnation: u64) -> VectorExchange {
+        VectorExchange { exchanges: Exchanges::new(incarnation), last_peer: NodeId(0) }
+    }
+
+    /// Starts an exchange with `peer`, unless one is running.
+    pub(super) fn start(&mut self, cx: &mut Context<'_>, peer: NodeId) {
+        if let Some(request) = self.exchanges.start(cx.node.now.time, peer, cx.storage.causal()) {
+            send(cx, peer, request);
         }
-        let (SiblingState { store, .. }, durable) = self.sibling_state();
+    }
+}
+
+impl Repair {
+    /// Starts an exchange with the next neighbor, and runs one step of garbage collection.
+    pub(crate) fn on_exchange_timer(&mut self, cx: &mut Context<'_>) {
+        cx.node.set_timer(cx.node.config.exchange_interval_ms, Timer::Exchange);
+        let now = cx.node.now.time;
+        let mut neighbors = cx.membership.topology().held().neighbours(cx.node.identity);
+        neighbors.retain(|node| cx.membership.liveness(*node, now) == Liveness::Alive);
+        let vector = self.vector.as_mut().expect("only called under the policy dcc");
+        let VectorExchange { exchanges, last_peer } = &mut **vector;
+        exchanges.expire(now);
+        // Round robin: first the neighbors after the last peer, then the others.
+        let is_free = |node: &&NodeId| !exchanges.is_running(**node) && !exchanges.awaits_comparison(**node);
+        let mut free = neighbors.iter().filter(is_free);
+        if let Some(&peer) = free.clone().find(|node| *node > last_peer).or(free.next()) {
+            // If a complete round did not bring the missing dots, another round will not either.
+            if peer <= *last_peer && cx.storage.causal_mut().is_behind() {
+                exchanges.to_ask = neighbors;
+            }
+            *last_peer = peer;
+            vector.start(cx, peer);
+        }
+        let (store, durable) = (cx.storage.causal_mut(), &mut cx.node.output.durable);
         store.strip_step(durable);
         store.prune_step(durable);
     }
 
-    pub(crate) fn start_exchange(&mut self, peer: NodeId) {
-        let now = self.now.time;
-        let (SiblingState { store, exchanges, .. }, _) = self.sibling_state();
-        if let Some(request) = exchanges.start(now, peer, store) {
-            self.send_causal(peer, Lane::Bulk, CausalMessage::Exchange(request));
+    /// Handles an exchange message. Returns whether a Merkle session with the sender is needed,
+    /// because the dot log cannot repair the difference.
+    pub(crate) fn on_exchange_message(&mut self, cx: &mut Context<'_>, from: NodeId, message: ExchangeMessage) -> bool {
+        let exchanges = &mut self.vector.as_mut().expect("only called under the policy dcc").exchanges;
+        let (store, durable) = (cx.storage.causal_mut(), &mut cx.node.output.durable);
+        let Some(reaction) = exchanges.on_message(cx.node.now.time, from, message, store, durable) else {
+            cx.node.counters.messages_invalid += 1;
+            cx.node.counters.mark(CoverageProbe::ExchangeIgnored);
+            return false;
+        };
+        if let Some(message) = reaction.send {
+            send(cx, from, message);
+        }
+        let needs_comparison = reaction.outcome == Some(ExchangeOutcome::Compare);
+        if needs_comparison {
+            cx.node.counters.mark(CoverageProbe::ExchangeCompares);
+        }
+        needs_comparison
+    }
+
+    /// Asks the members that may hold hints from an earlier view whether they still do.
+    pub(crate) fn query_hint_holders(&self, cx: &mut Context<'_>) {
+        if self.vector.is_none() {
+            return;
+        }
+        let view = cx.membership.topology().view();
+        for holder in cx.storage.causal().keepers() {
+            // A member that is down is asked when it returns.
+            if cx.membership.liveness(holder, cx.node.now.time) != Liveness::Dead {
+                let query = PeerMessage::Ring(RingMessage::AnythingKept { view });
+                cx.membership.send(cx.node, holder, Lane::Control, query);
+            }
         }
     }
 
-    pub(crate) fn on_exchange(&mut self, from: NodeId, message: ExchangeMessage) {
-        let now = self.now.time;
-        let (SiblingState { store, exchanges, .. }, durable) = self.sibling_state();
-        let Some(reaction) = exchanges.on_message(now, from, message, store, durable) else {
-            self.counters.messages_invalid += 1;
-            self.counters.mark(CoverageProbe::ExchangeIgnored);
-            return;
-        };
-        if let Some(message) = reaction.send {
-            self.send_causal(from, Lane::Bulk, CausalMessage::Exchange(message));
+    /// Records that `from` holds no hints for this node from an earlier view.
+    pub(crate) fn on_no_hints(&mut self, cx: &mut Context<'_>, from: NodeId) {
+        let Some(vector) = &mut self.vector else { return };
+        let store = cx.storage.causal_mut();
+        if store.keepers() == [from] {
+            // A running comparison may have started before all hints were delivered.
+            vector.exchanges.on_ring();
         }
-        if reaction.outcome == Some(ExchangeOutcome::Compare) {
-            self.counters.mark(CoverageProbe::ExchangeCompares);
-            self.request_comparison(from);
-        }
+        store.on_nothing_kept(from, &mut cx.node.output.durable);
     }
+}
+
+fn send(cx: &mut Context<'_>, to: NodeId, message: ExchangeMessage) {
+    cx.membership.send(cx.node, to, Lane::Bulk, PeerMessage::Causal(CausalMessage::Exchange(message)));
 }

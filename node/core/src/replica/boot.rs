@@ -1,38 +1,32 @@
 //! How a node starts: from nothing, with what it had stored, or into a cluster that runs already.
 
-use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
 use alloc::format;
-use alloc::vec::Vec;
 
 use rand::Rng;
 
 use super::cluster::Cluster;
-use super::siblings::SiblingState;
-use super::{Joining, Replica, SWEEP_INTERVAL_MS};
+use super::routing::SWEEP_INTERVAL_MS;
+use super::{Joining, Replica};
 use crate::api::io::{Event, Output};
-use crate::common::counters::Counters;
 use crate::common::coverage::CoverageProbe;
 use crate::common::rng::sub_stream;
 use crate::common::types::{NodeId, Now};
-use crate::config::{ClusterConfig, ConfigError, Conflict, Detection, no_member};
-use crate::context::timers::{Timer, Timers};
+use crate::config::{ClusterConfig, ConfigError, Conflict, no_member};
+use crate::context::NodeContext;
+use crate::context::timers::Timer;
 use crate::coordination::Coordinator;
-use crate::gossip::broadcast::BroadcastHost;
-use crate::gossip::metadata::service::MetadataHost;
-use crate::membership::failure_detector::FailureDetector;
-use crate::membership::{MembershipChange, fingerprint_of};
+use crate::gossip::Gossip;
+use crate::membership::Membership;
+use crate::membership::view_change::fingerprint_of;
 use crate::planted;
 use crate::planted::Planted;
+use crate::repair::Repair;
 use crate::repair::handoff::HintedHandoff;
-use crate::repair::merkle_exchange::AntiEntropy;
 use crate::ring::topology::{MemberMap, Phase, RingMember, Topology, View, merge_members};
 use crate::storage::batch::RecoveredState;
-use crate::storage::causal::{CausalConfig, CausalStore};
+use crate::storage::causal::CausalConfig;
 use crate::storage::hints::queue::HintQueues;
-use crate::storage::lww::Store;
-use crate::storage::table::Table;
-use crate::storage::{disk_format, recovery};
+use crate::storage::{Storage, disk_format, recovery};
 
 impl Replica {
     /// A node at its start. `incarnation` is drawn by the driver and unique among the starts of this node; `seed` feeds
@@ -98,10 +92,9 @@ impl Replica {
         seed: [u8; 32],
         now: Now,
     ) -> Result<(Replica, Output), ConfigError> {
-        let config = cluster.config.clone();
+        let config = &cluster.config;
         let mut content = recovery::decode(recovered, config.conflict)?;
         let topology = boot_topology(cluster, joining, identity, content.ring.as_ref())?;
-        let (ring, fingerprint) = (topology.natural().clone(), fingerprint_of(&cluster.fingerprint, topology.view()));
         let is_founding = topology.view() == View::INITIAL;
         if planted!(planted, RestartForgetsTombstones) {
             content.data.retain(|(_, version)| version.value.is_some());
@@ -111,154 +104,99 @@ impl Replica {
                 "the store belongs to {owner}, but this node is {identity}\nhelp: use the data directory of {identity}"
             )));
         }
-        let neighbours = topology.held().neighbours(identity);
-        let table = Table::new(&topology.held().owned_token_ranges(identity), config.merkle_depth).with(planted);
+        let fingerprint = fingerprint_of(&cluster.fingerprint, topology.view());
+        let caught_up = content.caught_up == Some(fingerprint) || planted!(planted, EmptyNodeAnswers);
+        let (output, timers, counters) = Default::default();
+        let mut node =
+            NodeContext { config: config.clone(), identity, planted, now, output, timers, incarnation, counters };
+
+        let coordinator = Coordinator::new(incarnation, sub_stream(&seed, "reads"));
         #[cfg(feature = "planted-bugs")]
-        let newest_stamp = content.data.iter().map(|(_, version)| version.stamp.0).max();
-        let mut store = Store::new(table, config.tombstone_grace_ms);
-        let mut counters = Counters::default();
-        if !content.data.is_empty() {
-            counters.mark(CoverageProbe::BootWithData);
-        }
-        let mut forgotten = Vec::new();
-        for (key, version) in content.data {
-            if !topology.held().is_replica(identity, &key) {
-                counters.recovered_not_owned += 1;
-                if !is_founding {
-                    forgotten.push(key);
-                }
-            } else {
-                store.table.merge(key, version);
+        let coordinator = {
+            let mut coordinator = coordinator;
+            if planted!(planted, RestartReusesStamps) {
+                let newest_stamp = content.data.iter().map(|(_, version)| version.stamp.0).max();
+                coordinator.set_clock_lag(now.wall.0.saturating_sub(newest_stamp.unwrap_or(now.wall.0)));
             }
+            coordinator
+        };
+        let mut storage = Storage::open(config, &topology, identity, planted, content.data, &mut node.counters);
+        if config.conflict == Conflict::Dcc {
+            if !content.causal.containers.is_empty() {
+                node.counters.mark(CoverageProbe::BootWithData);
+            }
+            let causal =
+                CausalConfig { merkle_depth: config.merkle_depth, log_max: config.dot_log_max as usize, planted };
+            storage.open_causal(causal, &topology, identity, incarnation, content.causal, &mut node.output.durable);
         }
         let mut hints =
             HintQueues::new(config.hints_bytes_max, config.hint_window_ms, config.tombstone_grace_ms, planted);
         for (owner, key, held) in content.hints {
             hints.recover(owner, key, held);
         }
-        let (interval_ms, timeout_ms) = config.heartbeats_ms();
-        let mut detector = if config.is_full_mesh(topology.members().len()) {
-            let others = topology.present().filter(|member| *member != identity);
-            FailureDetector::of_all(others, &neighbours, interval_ms, timeout_ms, now.time)
-        } else {
-            FailureDetector::of_neighbours(&neighbours, interval_ms, timeout_ms, now.time)
-        };
-        if config.detection == Detection::Phi {
-            detector = detector.with_phi(config.phi_threshold);
-        }
-        if is_founding && content.identity.is_none() && !config.is_full_mesh(topology.members().len()) {
-            detector.await_those_above(identity);
-        }
-        detector.planted = planted;
-        let caught_up = content.caught_up == Some(fingerprint) || planted!(planted, EmptyNodeAnswers);
-        let sync = AntiEntropy::new(
-            topology.held(),
-            identity,
-            config.merkle_interval_ms,
-            incarnation,
-            sub_stream(&seed, "sync"),
-            now.time,
-        )
-        .with_limits(config.merkle_fan_out, config.merkle_bytes_per_s);
-        let mut output = Output::default();
-        let siblings = (config.conflict == Conflict::Dcc).then(|| {
-            let causal =
-                CausalConfig { merkle_depth: config.merkle_depth, log_max: config.dot_log_max as usize, planted };
-            if !content.causal.containers.is_empty() {
-                counters.mark(CoverageProbe::BootWithData);
-            }
-            let (ring, content) = (topology.held().clone(), content.causal);
-            let spoken_for = content.spoken_for.clone();
-            let mut store = CausalStore::open(identity, incarnation, ring, causal, content, &mut output.durable);
-            if !is_founding {
-                store = store.in_changed_ring(SiblingState::members(&topology, identity), spoken_for);
-            }
-            Box::new(SiblingState::new(store, incarnation))
-        });
-        let mut replica = Replica {
-            siblings,
-            repairs: Vec::new(),
-            coordinator: Coordinator::new(incarnation, sub_stream(&seed, "reads")),
-            membership: MembershipChange::of_boot(&topology, identity, !is_founding && !caught_up, forgotten),
-            topology,
-            catching_up_from: if caught_up || !is_founding {
-                BTreeSet::new()
-            } else {
-                neighbours.iter().copied().collect()
-            },
-            identity,
-            planted,
-            incarnation,
-            ring,
-            ring_fingerprint: fingerprint,
-            initial_fingerprint: cluster.fingerprint,
-            store,
-            detector,
-            sync,
-            handoff: HintedHandoff::new(hints),
-            broadcast: None,
-            metadata: None,
-            timers: Timers::default(),
-            counters,
-            now,
-            output: output.into(),
-            config,
-        };
-        #[cfg(feature = "planted-bugs")]
-        if planted!(planted, RestartReusesStamps) {
-            replica.coordinator.clock_behind_ns = now.wall.0.saturating_sub(newest_stamp.unwrap_or(now.wall.0));
-        }
+
         if content.identity.is_some() && content.caught_up.is_none() {
-            replica.counters.mark(CoverageProbe::BootWhileCatchingUp);
+            node.counters.mark(CoverageProbe::BootWhileCatchingUp);
         }
         if content.identity.is_none() {
-            replica.output.durable.puts.push(disk_format::identity_entry(identity));
+            node.output.durable.puts.push(disk_format::identity_entry(identity));
         }
         if content.ring.is_none() && !is_founding {
-            replica.output.durable.puts.push(disk_format::ring_entry(replica.topology.members()));
+            node.output.durable.puts.push(disk_format::ring_entry(topology.members()));
         }
         if content.caught_up.is_some() && !caught_up && is_founding {
-            replica.counters.mark(CoverageProbe::BootWithOtherRing);
+            node.counters.mark(CoverageProbe::BootWithOtherRing);
             let sentence = "members, vnodes or replication changed since this node caught up: it compares itself anew";
-            replica.output.events.push(Event::Warning(sentence.into()));
+            node.output.events.push(Event::Warning(sentence.into()));
         }
+
+        let mut replica = Replica {
+            gossip: Gossip::default(),
+            repair: Repair::new(&node, &topology, &seed),
+            membership: Membership::new(&node, topology, cluster.fingerprint, content.identity.is_none(), caught_up),
+            handoff: HintedHandoff::new(hints),
+            node,
+            storage,
+            coordinator,
+        };
         if !caught_up {
-            replica.output.events.push(Event::CatchingUp);
-            if replica.is_ready() {
-                // No other node shares a range.
-                replica.note_caught_up();
-            }
-            replica.begin_catching_up();
+            replica.start_catching_up();
         }
         if !is_founding {
-            replica.tell_addresses();
-            replica.begin_comparisons();
+            replica.membership.tell_addresses(&mut replica.node);
+            replica.request_pending_comparisons();
         }
-        // What it gave away in this view, the disk does not say.
-        replica.handoff.has_transferred = replica.is_leaving();
-        replica.begin_handoff(false);
-        let host = BroadcastHost::start(&replica.config, planted, identity, incarnation, &seed, now);
-        if let Some((mut host, effects)) = host {
-            replica.carry_out_dissemination(&mut host, effects);
-            replica.broadcast = Some(host);
-        }
-        let host = MetadataHost::start(cluster, planted, &replica.topology, identity, content.metadata, &seed, now);
-        if let Some((host, effects)) = host {
-            replica.start_metadata(host, effects);
-        }
-        // The first heartbeats go out at once, so that the driver makes the links; later ones at a phase of their own, so that
-        // nodes started together do not speak together.
-        replica.send_heartbeats();
-        let phase_ms = sub_stream(&seed, "heartbeat phase").next_u64() % interval_ms;
-        replica.timers.set(now.time.plus_ms(1 + phase_ms), Timer::Heartbeat);
-        replica.timers.set(now.time.plus_ms(SWEEP_INTERVAL_MS), Timer::Sweep);
-        if replica.siblings.is_some() && replica.config.exchange_interval_ms > 0 {
-            let phase_ms = sub_stream(&seed, "exchange phase").next_u64() % replica.config.exchange_interval_ms;
-            replica.timers.set(now.time.plus_ms(1 + phase_ms), Timer::Exchange);
-        }
-        replica.seal_output();
-        let output = core::mem::take(&mut replica.output);
+        replica.handoff.start(&mut replica.node, &replica.membership, &mut replica.storage);
+        replica.with_gossip(|gossip, cx| gossip.start(cx, &cluster.metadata, content.metadata, &seed));
+        replica.start_timers(config.heartbeats_ms().0, &seed);
+        replica.membership.seal_output(&mut replica.node);
+        let output = core::mem::take(&mut replica.node.output);
         Ok((replica, *output))
+    }
+
+    fn start_catching_up(&mut self) {
+        self.node.output.events.push(Event::CatchingUp);
+        if self.membership.is_ready() {
+            // No other node shares a range.
+            self.membership.note_caught_up(&mut self.node);
+        }
+        for peer in self.membership.catching_up_from().clone() {
+            self.drive_repair(|repair, cx| repair.request_session(cx, peer));
+        }
+    }
+
+    fn start_timers(&mut self, heartbeat_interval_ms: u64, seed: &[u8; 32]) {
+        // The first heartbeats go out at once, so that the driver opens the links. Later heartbeats
+        // have a random phase, so that nodes that start together do not send together.
+        self.send_heartbeats();
+        let phase_ms = sub_stream(seed, "heartbeat phase").next_u64() % heartbeat_interval_ms;
+        self.node.set_timer(1 + phase_ms, Timer::Heartbeat);
+        self.node.set_timer(SWEEP_INTERVAL_MS, Timer::Sweep);
+        let exchange_interval_ms = self.node.config.exchange_interval_ms;
+        if self.storage.is_dcc() && exchange_interval_ms > 0 {
+            let phase_ms = sub_stream(seed, "exchange phase").next_u64() % exchange_interval_ms;
+            self.node.set_timer(1 + phase_ms, Timer::Exchange);
+        }
     }
 }
 

@@ -16,13 +16,13 @@ use crate::storage::metadata::members::Member;
 /// A cluster. Clones share what is in it.
 #[derive(Clone, Debug)]
 pub struct Cluster {
-    pub(crate) config: Arc<ClusterConfig>,
-    pub(crate) ring: Arc<Ring>,
+    pub(super) config: Arc<ClusterConfig>,
+    pub(super) ring: Arc<Ring>,
     /// Of the members of the configuration.
-    pub(crate) topology: Topology,
-    pub(crate) fingerprint: [u8; 32],
+    pub(super) topology: Topology,
+    pub(super) fingerprint: [u8; 32],
     /// What its metadata say before anything is heard; empty where there are none.
-    pub(crate) metadata: MetadataMap,
+    pub(super) metadata: MetadataMap,
 }
 
 impl Cluster {
@@ -52,7 +52,7 @@ impl Cluster {
 }
 
 /// Names the ring that a configuration makes: what decides which node replicates which key.
-pub(crate) fn ring_fingerprint(config: &ClusterConfig) -> [u8; 32] {
+pub(super) fn ring_fingerprint(config: &ClusterConfig) -> [u8; 32] {
     let mut members: Vec<NodeId> = config.members.clone();
     members.sort_unstable();
     let mut hasher = blake3::Hasher::new();

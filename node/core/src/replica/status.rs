@@ -11,12 +11,13 @@ use crate::api::status::StatusReport;
 use crate::common::coverage::CoverageCounts;
 use crate::common::types::Now;
 use crate::ring::RangeId;
+use crate::storage::causal::CausalStore;
 
 impl Replica {
     /// Which rare branches this process has taken, and how often.
     pub fn marks(&self) -> CoverageCounts {
-        let mut marks = self.counters.marks.clone();
-        marks.add(&self.sync.counters().marks);
+        let mut marks = self.node.counters.marks.clone();
+        marks.add(&self.repair.counters().marks);
         marks
     }
 
@@ -27,18 +28,18 @@ impl Replica {
     /// against the others.
     pub fn stored_counters(&self) -> Vec<(String, u64)> {
         let weight = |range: RangeId| {
-            let replicas = self.ring.range_replicas(range).unwrap_or_default();
-            match replicas.iter().position(|replica| *replica == self.identity) {
+            let replicas = self.membership.ring().range_replicas(range).unwrap_or_default();
+            match replicas.iter().position(|replica| *replica == self.node.identity) {
                 None => 0,
                 Some(place) if place + 1 == replicas.len() => 0_u8.wrapping_sub(place as u8),
                 Some(_) => 1,
             }
         };
         let mut counters = Vec::new();
-        let bytes = match &self.siblings {
-            None => self.store.table.weighted_digests(weight),
-            Some(siblings) => {
-                let table = siblings.store.table_ref();
+        let bytes = match self.causal_store() {
+            None => self.storage.lww().table.weighted_digests(weight),
+            Some(store) => {
+                let table = store.table_ref();
                 let siblings = table.count(|container| container.values().len() > 1);
                 counters.push(("causal_keys_with_siblings".into(), siblings as u64));
                 table.weighted_digests(weight)
@@ -51,65 +52,68 @@ impl Replica {
     }
 
     /// The node as it is now. The digest of the state is taken from the data itself, so it costs a pass over all of it.
-    pub(crate) fn status(&mut self) -> StatusReport {
-        let of_siblings = self.siblings.as_mut().map(|siblings| siblings.store.table().merkle_roots());
-        let merkle_roots = of_siblings.unwrap_or_else(|| self.store.table.merkle_roots());
-        StatusReport { merkle_roots, ..self.sampled_status(self.now) }
+    pub(super) fn status(&mut self) -> StatusReport {
+        let merkle_roots = if self.storage.is_dcc() {
+            self.storage.causal_mut().table().merkle_roots()
+        } else {
+            self.storage.lww_mut().table.merkle_roots()
+        };
+        StatusReport { merkle_roots, ..self.sampled_status(self.node.now) }
     }
 
     /// The status without the roots of the Merkle trees, which are hashed only when somebody asks for them.
     pub fn sampled_status(&mut self, now: Now) -> StatusReport {
-        self.now = now;
-        let named = self.counters.named().into_iter().chain(self.sync.counters().named());
+        self.node.now = now;
+        let named = self.node.counters.named().into_iter().chain(self.repair.counters().named());
         let mut counters: BTreeMap<String, u64> = named.map(|(name, count)| (name.into(), count)).collect();
         counters.extend(self.marks().hits().map(|(mark, count)| (format!("mark_{}", mark.name()), count)));
         counters.insert("requests_in_work".into(), self.coordinator.in_work() as u64);
-        let (keys, state_digest) = match &self.siblings {
-            None => (self.store.table.len(), self.store.table.state_digest()),
-            Some(siblings) => {
-                counters.extend(siblings.store.counters().by_name().map(|(name, count)| (name.into(), count)));
-                counters.insert("causal_dots_logged".into(), siblings.store.log().len() as u64);
-                counters.insert("causal_bare_containers".into(), siblings.store.bare_len() as u64);
-                counters.insert("causal_clock_words".into(), siblings.store.clock().words() as u64);
-                counters.extend(siblings.store.keepers().iter().map(|member| (format!("causal_awaits_{member}"), 1)));
-                (siblings.store.table_ref().len(), siblings.store.table_ref().state_digest())
+        let (keys, state_digest) = match self.causal_store() {
+            None => (self.storage.lww().table.len(), self.storage.lww().table.state_digest()),
+            Some(store) => {
+                counters.extend(store.counters().by_name().map(|(name, count)| (name.into(), count)));
+                counters.insert("causal_dots_logged".into(), store.log().len() as u64);
+                counters.insert("causal_bare_containers".into(), store.bare_len() as u64);
+                counters.insert("causal_clock_words".into(), store.clock().words() as u64);
+                counters.extend(store.keepers().iter().map(|member| (format!("causal_awaits_{member}"), 1)));
+                (store.table_ref().len(), store.table_ref().state_digest())
             }
         };
-        if let Some(host) = &self.broadcast {
-            let layer = host.layer();
+        if let Some(layer) = self.gossip.dissemination() {
             counters.extend(layer.counters().named().map(|(name, count)| (format!("dissemination_{name}"), count)));
             counters.insert("dissemination_neighbours".into(), layer.peers().len() as u64);
             counters.insert("dissemination_passive".into(), layer.passive_view().len() as u64);
             counters.insert("dissemination_entries".into(), layer.state_size() as u64);
             counters.insert("dissemination_flaws".into(), u64::from(layer.flaw().is_some()));
         }
-        if let Some(host) = &self.metadata {
-            let plane = host.plane();
+        if let Some(plane) = self.gossip.metadata_plane() {
             counters.extend(plane.counters().by_name().map(|(name, count)| (format!("metadata_{name}"), count)));
             counters.insert("metadata_members".into(), plane.map().members().count() as u64);
             counters.insert("metadata_options".into(), plane.map().options_len() as u64);
             counters.insert("metadata_root".into(), plane.map().root());
         }
         let (mut records, mut bytes) = (0, 0);
-        for (owner, queued, queued_bytes) in self.handoff.queues.pending() {
+        for (owner, queued, queued_bytes) in self.handoff.queues().pending() {
             counters.insert(format!("hints_pending_{owner}"), queued);
             records += queued;
             bytes += queued_bytes;
         }
-        counters.extend(self.awaited_members().map(|member| (format!("ring_awaits_{member}"), 1)));
-        for (replica, (records, bytes)) in &self.coordinator.repaired {
+        counters.extend(self.membership.awaited_members().map(|member| (format!("ring_awaits_{member}"), 1)));
+        for (replica, (records, bytes)) in self.coordinator.repair_traffic() {
             counters.insert(format!("read_repairs_to_{replica}"), *records);
             counters.insert(format!("read_repair_bytes_to_{replica}"), *bytes);
         }
         counters.extend([("hints_pending".into(), records), ("hints_pending_bytes".into(), bytes)]);
-        let overlay = self.overlay_report(1).filter(|report| !report.is_full).map(Box::new);
+        let overlay = self.gossip.overlay_report(&self.node, 1).filter(|report| !report.is_full).map(Box::new);
         StatusReport { keys: keys as u64, state_digest, counters, overlay, ..self.brief_status() }
     }
 
     /// The status without what is stored and counted, and without the overlay: those fields are empty.
     pub fn brief_status(&self) -> StatusReport {
-        let (node, incarnation, wall, ready) = (self.identity, self.incarnation, self.now.wall, self.is_ready());
-        let (catching_up_from, peers) = (self.catching_up_from.iter().copied().collect(), self.detector.statuses());
+        let (node, incarnation, wall, ready) =
+            (self.node.identity, self.node.incarnation, self.node.now.wall, self.membership.is_ready());
+        let (catching_up_from, peers) =
+            (self.membership.catching_up_from().iter().copied().collect(), self.membership.peer_statuses());
         let (keys, state_digest, merkle_roots, counters, overlay) = Default::default();
         StatusReport {
             node,
@@ -124,5 +128,10 @@ impl Replica {
             counters,
             overlay,
         }
+    }
+
+    /// Returns the `dcc` store, or `None` under `lww`.
+    pub(super) fn causal_store(&self) -> Option<&CausalStore> {
+        self.storage.is_dcc().then(|| self.storage.causal())
     }
 }

@@ -1,130 +1,119 @@
-//! Requests under `dcc` while the ring changes.
+//! Takes all layers through a change of the members, in the required order.
 //!
-//! As under last-write-wins: who serves a key counts, who will serve it is sent its writes, too, and every request in work
-//! begins again with the replicas of the new view. A write keeps its dot: it is the same write, and who has it already notices.
-//!
-//! Only who is sure of a range, and whose clock speaks for it, makes dots there: another does not know what it would overwrite, and
-//! may have made dots for the key before it lost it. It forwards, as who is no replica does.
-//!
-//! Left out: a write that was forwarded when the members changed is not forwarded again: whoever has it may carry it out.
-
-use alloc::format;
-use alloc::vec::Vec;
+//! [`crate::membership::view_change`] decides when the view changes and lists the invariants.
 
 use super::Replica;
-use super::siblings::SiblingState;
-use crate::api::client::{ClientError, ClientErrorKind};
-use crate::api::io::Lane;
-use crate::api::peer::{PeerMessage, RingMessage};
-use crate::common::coverage::CoverageProbe;
-use crate::common::types::{Key, NodeId};
-use crate::coordination::{Unacknowledged, Work};
-use crate::membership::failure_detector::Liveness;
-use crate::ring::Token;
-use crate::ring::topology::{Phase, Topology, View};
-use crate::storage::causal::Members;
-use crate::storage::hints::content::Content;
-use crate::storage::joinable::Siblings;
-
-impl SiblingState {
-    /// What the store of `identity` has to know of the members.
-    pub(crate) fn members(topology: &Topology, identity: NodeId) -> Members {
-        let ever = topology.members().keys().copied().collect();
-        Members { ever, keepers: topology.keepers(identity), view: topology.view() }
-    }
-}
+use crate::api::client::ClientResponse;
+use crate::api::error::ClientError;
+use crate::api::peer::RingMessage;
+use crate::api::status::RingReport;
+use crate::common::types::NodeId;
+use crate::coordination::Coordinator;
+use crate::membership::view_change::MergedMembers;
+use crate::ring::topology::MemberMap;
 
 impl Replica {
-    /// Whether this node may coordinate writes of the key itself.
-    pub(crate) fn makes_dots(&self, key: &Key) -> bool {
-        self.ring.is_replica(self.identity, key) && self.is_sure_of(key) && self.sibling_store().speaks_for(key)
+    /// Switches every layer to the view of `members`.
+    fn switch_view(&mut self, members: MemberMap) {
+        let change = self.membership.begin_view_change(&mut self.node, members);
+        let topology = self.membership.topology();
+        self.storage.on_view_change(&change.former, topology, self.node.identity, &mut self.node.output.durable);
+        self.repair.on_view_change(&self.node, topology);
+        self.with_coordinator(Coordinator::on_view_change);
+        self.membership.finish_view_change(&mut self.node, change);
+        self.request_pending_comparisons();
+        self.handoff.on_view_change(&mut self.node, &self.membership, &mut self.storage);
+        self.with_coordinator(Coordinator::restart_requests);
     }
 
-    /// Whom to forward a write to: somebody near, and rather one that has served the key for long. `None`: only this node is left.
-    pub(crate) fn best_coordinator(&self, key: &Key, usable: Vec<NodeId>) -> Option<NodeId> {
-        let token = Token::of_key(key);
-        let others = usable.into_iter().filter(|node| *node != self.identity);
-        others.min_by_key(|node| {
-            (self.detector.liveness(*node, self.now.time), !self.topology.has_served(*node, token), *node)
-        })
+    /// Applies a change that originates at this node, and sends it to the peers.
+    fn change_members(&mut self, members: MemberMap) {
+        self.switch_view(members);
+        self.membership.tell_all(&mut self.node);
     }
 
-    /// The answer where nobody is found who may coordinate a write.
-    pub(crate) fn nobody_makes_dots(&mut self) -> ClientError {
-        self.counters.mark(CoverageProbe::WriteUnavailable);
-        let message = format!("{} has not made sure of the range of this key yet: try again later", self.identity);
-        self.counters.error(ClientErrorKind::Unavailable, message)
-    }
-
-    /// The members are others: so is what the store holds, and what its clock speaks for.
-    pub(crate) fn move_causal_store(&mut self, former: &Topology) {
-        let Some(siblings) = &mut self.siblings else { return };
-        let members = SiblingState::members(&self.topology, self.identity);
-        let is_out = self.topology.phase(self.identity) == Some(Phase::Left);
-        if let Some(missed) = self.topology.missed_since(former, self.identity) {
-            siblings.store.move_to(missed.into(), members.clone(), is_out, &mut self.output.durable);
+    /// Applies the change that a client asked for, unless it was refused, and returns the response.
+    pub(super) fn apply_requested_change(&mut self, planned: Result<MemberMap, ClientError>) -> ClientResponse {
+        match planned {
+            Err(error) => return ClientResponse::Failed(error),
+            Ok(members) if members != *self.membership.topology().members() => self.change_members(members),
+            Ok(_) => {}
         }
-        siblings.store.move_to(self.topology.held().clone(), members, is_out, &mut self.output.durable);
-        siblings.exchanges.on_ring();
-        siblings.proxy_actors.end_all();
-        self.keep_unfinished_writes();
+        ClientResponse::Ring(self.ring_report())
     }
 
-    /// Keeps what was written in a former view and may reach nobody who holds its key now but by this node's sending it again.
-    fn keep_unfinished_writes(&mut self) {
-        let missed = self.take_unacknowledged::<Siblings>();
-        let is_held = |key: &Key| self.sibling_store().owns(key);
-        let written = self.coordinator.siblings.operations.values().filter_map(|operation| match &operation.work {
-            Work::Write(write) if !is_held(&operation.key) => Some((&operation.key, &write.update)),
-            _ => None,
-        });
-        let mut updates: Vec<(Vec<NodeId>, Key, Content)> = Vec::new();
-        for (key, update) in written {
-            let holders = self.topology.held().replicas(key);
-            updates.push((holders.to_vec(), key.clone(), Content::Parcel(update.clone())));
-        }
-        for Unacknowledged { key, update, waiting, .. } in missed {
-            let owners = waiting.values().copied().filter(|owner| *owner != self.identity).collect();
-            updates.push((owners, key, Content::Parcel(update)));
-        }
-        self.handoff.queues.insist(updates, self.now.wall, &mut self.output.durable);
+    pub(super) fn ring_report(&self) -> RingReport {
+        let hint_owners = self.handoff.queues().pending().map(|(owner, ..)| owner);
+        self.membership.ring_report(hint_owners)
     }
 
-    /// Asks those members that have not said yet that they keep nothing for this node from before this view.
-    pub(crate) fn ask_keepers(&mut self) {
-        let keepers = self.siblings.as_ref().map_or_else(Vec::new, |siblings| siblings.store.keepers());
-        let view = self.topology.view();
-        for keeper in keepers {
-            // Who is dead is asked when it is back.
-            if self.detector.liveness(keeper, self.now.time) != Liveness::Dead {
-                self.send(keeper, Lane::Control, PeerMessage::Ring(RingMessage::AnythingKept { view }));
+    /// Reports this node's progress in a ring change, and takes the steps of its join or leave that
+    /// are due.
+    pub(super) fn advance_ring_change(&mut self) {
+        if !self.membership.topology().is_changing() {
+            return;
+        }
+        self.membership.report_settled(&mut self.node);
+        // At most two steps can be due at once, because each step resets the condition of the next.
+        for _ in 0..2 {
+            let has_hints = self.handoff.queues().pending().next().is_some();
+            let Some(members) = self.membership.plan_next_step(&self.node, has_hints) else { return };
+            self.change_members(members);
+        }
+    }
+
+    /// Requests a Merkle session with every peer that membership or a client is waiting for.
+    pub(super) fn request_pending_comparisons(&mut self) {
+        let mut peers = self.membership.pending_comparisons();
+        peers.extend(self.repair.requested_peers());
+        peers.into_iter().for_each(|peer| self.request_comparison(peer));
+    }
+
+    pub(super) fn request_comparison(&mut self, peer: NodeId) {
+        self.drive_repair(|repair, cx| repair.request_fresh_session(cx, peer));
+    }
+
+    pub(super) fn on_ring_message(&mut self, from: NodeId, message: RingMessage) {
+        let current = self.membership.topology().view();
+        match message {
+            RingMessage::Members(members) => self.on_peer_members(from, &members),
+            RingMessage::Seen { view, settled } if view == current => self.on_peer_in_view(from, settled),
+            RingMessage::AnythingKept { view } if view == current => {
+                self.handoff.on_hint_query(&mut self.node, &mut self.membership, from, view);
+            }
+            RingMessage::NothingKept { view } if view == current => {
+                self.with_repair(|repair, cx| repair.on_no_hints(cx, from))
+            }
+            RingMessage::Seen { .. } | RingMessage::AnythingKept { .. } | RingMessage::NothingKept { .. } => {
+                self.membership.tell(&mut self.node, from);
             }
         }
+        self.advance_ring_change();
     }
 
-    /// A member wants to know whether something is kept for it.
-    pub(crate) fn on_anything_kept(&mut self, from: NodeId, view: View) {
-        if !self.handoff.queues.has_former(from) && !self.handoff.has_transferred {
-            self.send(from, Lane::Control, PeerMessage::Ring(RingMessage::NothingKept { view }));
+    fn on_peer_members(&mut self, from: NodeId, theirs: &MemberMap) {
+        match self.membership.merge_peer_members(&mut self.node, theirs) {
+            MergedMembers::Invalid => return,
+            MergedMembers::SameView => {}
+            MergedMembers::NewView(members) => self.switch_view(members),
+        }
+        if self.membership.has_view_of(theirs) {
+            self.on_peer_in_view(from, self.membership.is_peer_settled(from));
+            self.membership.send_seen(&mut self.node, from);
+        } else {
+            self.membership.tell(&mut self.node, from);
         }
     }
 
-    /// A member keeps nothing for this node from before this view.
-    pub(crate) fn on_nothing_kept(&mut self, from: NodeId) {
-        let Some(siblings) = &mut self.siblings else { return };
-        if siblings.store.keepers() == [from] {
-            // What is being compared may have begun before all was handed over.
-            siblings.exchanges.on_ring();
+    fn on_peer_in_view(&mut self, peer: NodeId, settled: bool) {
+        if !self.membership.record_in_view(peer, settled) {
+            return;
         }
-        siblings.store.on_nothing_kept(from, &mut self.output.durable);
-    }
-
-    /// A peer is in this view now: it is compared with.
-    pub(crate) fn on_causal_seen(&mut self, peer: NodeId) {
-        let Some(siblings) = &mut self.siblings else { return };
-        siblings.exchanges.abandon(peer);
-        if self.topology.held().neighbours(self.identity).contains(&peer) {
-            self.start_exchange(peer);
+        // The peer ignored the messages that it received before it reached this view.
+        self.with_coordinator(|coordinator, cx| coordinator.on_peer_in_view(cx, peer));
+        self.with_repair(|repair, cx| repair.on_peer_in_view(cx, peer));
+        if self.membership.pending_comparisons().contains(&peer) {
+            self.request_comparison(peer);
         }
     }
 }

@@ -13,7 +13,6 @@ use alloc::vec::Vec;
 use super::batch::WriteBatch;
 use super::disk_format;
 use super::table::{Table, keeps};
-use crate::api::client::LocalEntry;
 use crate::common::counters::Counters;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, Version, WallTime};
@@ -115,16 +114,6 @@ impl Store {
             counters.tombstones_removed += 1;
             counters.mark(CoverageProbe::TombstoneCollected);
         }
-    }
-
-    /// Entries in key order behind `after`.
-    pub(crate) fn scan(&self, after: Option<&Key>) -> impl Iterator<Item = LocalEntry> {
-        let entry = |(key, version): (&Key, &Version)| LocalEntry {
-            key: key.clone(),
-            stamp: version.stamp,
-            value: version.value.clone(),
-        };
-        self.table.scan(after).map(entry)
     }
 }
 
@@ -234,10 +223,11 @@ mod tests {
         let mut seen = Vec::new();
         let mut after: Option<Key> = None;
         loop {
-            let (entries, more) = crate::common::paging::first_page(store.scan(after.as_ref()), (5, usize::MAX), |_| 0);
+            let (entries, more) =
+                crate::common::paging::first_page(store.table.scan(after.as_ref()), (5, usize::MAX), |_| 0);
             assert!(entries.len() <= 5);
-            seen.extend(entries.iter().map(|entry| entry.stamp.0));
-            after = entries.last().map(|entry| entry.key.clone());
+            seen.extend(entries.iter().map(|(_, version)| version.stamp.0));
+            after = entries.last().map(|(key, _)| (*key).clone());
             if !more {
                 break;
             }

@@ -17,3 +17,171 @@ pub mod merkle;
 pub(crate) mod metadata;
 pub(crate) mod recovery;
 pub mod table;
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+use self::batch::WriteBatch;
+use self::causal::{CausalConfig, CausalContent, CausalStore, Members, Update};
+use self::lww::Store;
+use self::table::Table;
+use crate::common::counters::Counters;
+use crate::common::coverage::CoverageProbe;
+use crate::common::types::{Key, NodeId, Version};
+use crate::config::ClusterConfig;
+use crate::planted::Planted;
+use crate::ring::topology::{Phase, Topology, View};
+
+/// The maximum number of keys that one sweep deletes from the disk after their range has moved.
+const DROP_KEYS: usize = 512;
+
+/// The keys and values of one node, under either conflict policy.
+#[derive(Debug)]
+#[repr(C)] // Every peer message reads `causal`, so it comes first.
+pub(crate) struct Storage {
+    /// The store under `dcc`, or `None` under `lww`.
+    causal: Option<Box<CausalStore>>,
+    /// The store under `lww`. It stays empty under `dcc`.
+    lww: Store,
+    /// Keys that this node no longer holds, and that are still on the disk.
+    unowned: VecDeque<Key>,
+}
+
+impl Storage {
+    /// Builds the `lww` store from the versions on the disk, and skips keys that belong to other nodes.
+    pub(crate) fn open(
+        config: &ClusterConfig,
+        topology: &Topology,
+        identity: NodeId,
+        planted: Planted,
+        versions: Vec<(Key, Version)>,
+        counters: &mut Counters,
+    ) -> Storage {
+        let table = Table::new(&topology.held().owned_token_ranges(identity), config.merkle_depth).with(planted);
+        let mut lww = Store::new(table, config.tombstone_grace_ms);
+        if !versions.is_empty() {
+            counters.mark(CoverageProbe::BootWithData);
+        }
+        let mut unowned = VecDeque::new();
+        for (key, version) in versions {
+            if topology.held().is_replica(identity, &key) {
+                lww.table.merge(key, version);
+            } else {
+                counters.recovered_not_owned += 1;
+                if topology.view() != View::INITIAL {
+                    unowned.push_back(key);
+                }
+            }
+        }
+        Storage { causal: None, lww, unowned }
+    }
+
+    /// Builds the `dcc` store from the contents of the disk, and so selects that policy.
+    pub(crate) fn open_causal(
+        &mut self,
+        config: CausalConfig,
+        topology: &Topology,
+        identity: NodeId,
+        incarnation: u64,
+        content: CausalContent,
+        durable: &mut WriteBatch,
+    ) {
+        let spoken_for = content.spoken_for.clone();
+        let mut store = CausalStore::open(identity, incarnation, topology.held().clone(), config, content, durable);
+        if topology.view() != View::INITIAL {
+            store = store.in_changed_ring(causal_members(topology, identity), spoken_for);
+        }
+        self.causal = Some(Box::new(store));
+    }
+
+    /// Returns whether the cluster uses the conflict policy `dcc`.
+    pub(crate) fn is_dcc(&self) -> bool {
+        self.causal.is_some()
+    }
+
+    pub(crate) fn lww(&self) -> &Store {
+        &self.lww
+    }
+
+    pub(crate) fn lww_mut(&mut self) -> &mut Store {
+        &mut self.lww
+    }
+
+    /// Returns the `dcc` store. Panics under `lww`.
+    pub(crate) fn causal(&self) -> &CausalStore {
+        self.causal.as_ref().expect("only called under the policy dcc")
+    }
+
+    /// Returns the `dcc` store. Panics under `lww`.
+    pub(crate) fn causal_mut(&mut self) -> &mut CausalStore {
+        self.causal.as_mut().expect("only called under the policy dcc")
+    }
+
+    /// Merges an update into the `dcc` store and counts it.
+    ///
+    /// Returns whether the update changed the store, or `None` if the update is invalid.
+    pub(crate) fn merge_update(
+        &mut self,
+        update: Update,
+        durable: &mut WriteBatch,
+        counters: &mut Counters,
+    ) -> Option<bool> {
+        let changed = self.causal_mut().apply(update, durable)?;
+        counters.writes_applied += u64::from(changed);
+        counters.writes_stale += u64::from(!changed);
+        Some(changed)
+    }
+
+    /// Switches to the ranges that this node holds in `topology`, and forgets all other keys.
+    pub(crate) fn on_view_change(
+        &mut self,
+        former: &Topology,
+        topology: &Topology,
+        identity: NodeId,
+        durable: &mut WriteBatch,
+    ) {
+        let has_left = topology.phase(identity) == Some(Phase::Left);
+        let unowned = self.lww.table.hold(&topology.held().owned_token_ranges(identity));
+        if !has_left {
+            // A node that has left keeps its disk as it is, because no node reads that data again.
+            self.unowned.extend(unowned);
+        }
+        #[cfg(feature = "planted-bugs")]
+        self.drop_too_early(topology, identity, durable);
+        let Some(store) = &mut self.causal else { return };
+        let members = causal_members(topology, identity);
+        if let Some(missed) = topology.missed_since(former, identity) {
+            store.move_to(missed.into(), members.clone(), has_left, durable);
+        }
+        store.move_to(topology.held().clone(), members, has_left, durable);
+    }
+
+    /// Drops the keys that this node should hold until their new owners have them. This is a planted bug.
+    #[cfg(feature = "planted-bugs")]
+    fn drop_too_early(&mut self, topology: &Topology, identity: NodeId, durable: &mut WriteBatch) {
+        if crate::planted!(self.lww.table.planted(), DropsTooEarly) && topology.is_changing() {
+            let pending = |key: &Key| topology.pending(crate::ring::Token::of_key(key)).contains(&identity);
+            let unowned = |key: &&Key| !topology.natural().is_replica(identity, key) && !pending(key);
+            let keys: Vec<Key> = self.lww.table.scan(None).map(|(key, _)| key).filter(unowned).cloned().collect();
+            for key in keys {
+                self.lww.lose(&key, durable);
+            }
+        }
+    }
+
+    /// Deletes from the disk a bounded number of keys that this node no longer holds.
+    pub(crate) fn drop_unowned(&mut self, durable: &mut WriteBatch, counters: &mut Counters) {
+        let count = self.unowned.len().min(DROP_KEYS);
+        for key in self.unowned.drain(..count) {
+            self.lww.drop_forgotten(&key, durable);
+            counters.ring_keys_dropped += 1;
+        }
+    }
+}
+
+/// Returns the facts about the members that the `dcc` store of `identity` depends on.
+fn causal_members(topology: &Topology, identity: NodeId) -> Members {
+    let ever = topology.members().keys().copied().collect();
+    Members { ever, keepers: topology.keepers(identity), view: topology.view() }
+}

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::{OperationId, ReadAnswer, ScanAnswer, SyncMessage};
-use crate::api::client::ClientError;
+use crate::api::error::ClientError;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, Value};
 use crate::storage::causal::{Container, ExchangeMessage, Update, VersionVector};

@@ -1,11 +1,22 @@
 //! The policy `dcc`: concurrent writes stay side by side, and a write with a causal context replaces what its client has seen.
 //!
-//! Only a replica of the key can make a dot for a write; who is none forwards (see [`crate::replica::siblings`]).
+//! Only a replica of the key can make a dot for a write; who is none forwards (see [`crate::coordination::write::forwarding`]).
 //!
 //! What a replica missed is handed over together with what its keeper knows of the key by then, so it is never older than its keeper: a
 //! value that was removed meanwhile is not even sent. Invariant: a hint says nothing that its owner could not have heard by a write. Left to
 //! the Merkle sessions, as with writes that are late: an owner whose log-less comparison (a lost disk, a full dot log) made it account for a
 //! removal and not for what was removed.
+//!
+//! ```text
+//! client write -> a replica of the key makes the dot, joins, sends the container to the other replicas, counts acknowledgements
+//!                 (a coordinator that is no replica forwards to one)
+//! client read  -> one full read, R - 1 digests; on a mismatch full reads, join, repair as configured
+//! client scan  -> pages of as few nodes as give R answers about every key; keys on which they differ are read
+//! in between   -> exchanges of bitmap version vectors with the neighbours in turn, Merkle sessions where those can't help
+//! ```
+//!
+//! Invariants: those of the coordinator (definite means never applied; each replica counts once; bounded work), and those of the
+//! causal store. Dots are made by replicas of the key only, but for writes at level `any` that find none (`proxy_actors`).
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -19,10 +30,11 @@ use crate::common::coverage::CoverageProbe;
 use crate::common::hash::Digest;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, Value, WallTime};
-use crate::coordination::{AdmittedWrite, Begun, Coordinator, Requests};
+use crate::coordination::admission::AdmittedWrite;
+use crate::coordination::context::Context;
+use crate::coordination::{Begun, Coordinator, Requests};
 use crate::planted;
 use crate::planted::Planted;
-use crate::replica::Replica;
 use crate::ring::Token;
 use crate::storage::causal::{CausalContext, Container, VersionVector};
 use crate::storage::hints::content::{Content, Parcel};
@@ -39,19 +51,25 @@ impl Policy for Siblings {
     const PAGES_TELL_ALL: bool = false;
     const PAGE_BYTES: usize = 256 << 10;
 
-    fn write(node: &mut Replica, write: AdmittedWrite, value: Option<Value>, context: &[u8]) -> Begun {
+    fn write(
+        coordinator: &mut Coordinator,
+        cx: &mut Context<'_>,
+        write: AdmittedWrite,
+        value: Option<Value>,
+        context: &[u8],
+    ) -> Begun {
         let seen = match CausalContext::decode(context, &write.key) {
             // A plain delete removes what its coordinator knows; any other write without a context has seen nothing.
             Ok(_) if context.is_empty() && value.is_none() => None,
             Ok(context) => Some(context.vector),
-            Err(error) => return Err(node.counters.refuse(CoverageProbe::ContextRefused, format!("{error}"))),
+            Err(error) => return Err(cx.node.counters.refuse(CoverageProbe::ContextRefused, format!("{error}"))),
         };
         if write.reach.usable.is_empty() {
-            node.write_by_proxy(write, value, seen)
-        } else if node.makes_dots(&write.key) {
-            node.write_here(write, value, seen)
+            coordinator.write_by_proxy(cx, write, value, seen)
+        } else if cx.makes_dots(&write.key) {
+            coordinator.write_here(cx, write, value, seen)
         } else {
-            node.forward_write(write, value, seen)
+            coordinator.forward_write(cx, write, value, seen)
         }
     }
 
@@ -72,37 +90,37 @@ impl Policy for Siblings {
         ClientResponse::SiblingRows { rows: rows.into_iter().filter_map(row).collect(), next }
     }
 
-    fn entries<'a>(node: &'a Replica, range: &'a KeyRange) -> impl Iterator<Item = (&'a Key, Container)> {
-        let store = node.sibling_store();
+    fn entries<'a>(cx: &'a Context<'_>, range: &'a KeyRange) -> impl Iterator<Item = (&'a Key, Container)> {
+        let store = cx.storage.causal();
         store.table_ref().scan_range(range).map(|(key, _)| (key, store.get(key)))
     }
 
-    fn stored(node: &Replica, _: Token, key: &Key) -> Siblings {
-        node.sibling_store().get(key)
+    fn stored(cx: &Context<'_>, _: Token, key: &Key) -> Siblings {
+        cx.storage.causal().get(key)
     }
 
-    fn stored_digest(node: &Replica, token: Token, key: &Key) -> Digest {
-        node.sibling_store().table_ref().digest_at(token, key)
+    fn stored_digest(cx: &Context<'_>, token: Token, key: &Key) -> Digest {
+        cx.storage.causal().table_ref().digest_at(token, key)
     }
 
-    fn kept(node: &Replica, key: &Key) -> Siblings {
-        node.handoff.queues.joined(key).map(|parcel| parcel.container).unwrap_or_default()
+    fn kept(cx: &Context<'_>, key: &Key) -> Siblings {
+        cx.handoff.queues().joined(key).map(|parcel| parcel.container).unwrap_or_default()
     }
 
-    fn is_possible(&self, node: &Replica, key: &Key) -> bool {
-        self.is_whole(node.sibling_store().authors(key)) && self.is_storable()
+    fn is_possible(&self, cx: &Context<'_>, key: &Key) -> bool {
+        self.is_whole(cx.storage.causal().authors(key)) && self.is_storable()
     }
 
-    fn is_possible_update(Parcel { container, dots }: &Parcel, node: &Replica, key: &Key) -> bool {
-        container.is_possible(node, key) && dots.iter().all(|dot| dot.counter > 0 && container.accounts_for(*dot))
+    fn is_possible_update(Parcel { container, dots }: &Parcel, cx: &Context<'_>, key: &Key) -> bool {
+        container.is_possible(cx, key) && dots.iter().all(|dot| dot.counter > 0 && container.accounts_for(*dot))
     }
 
     fn into_update(self) -> Parcel {
         Parcel { container: self, dots: [].into() }
     }
 
-    fn apply(node: &mut Replica, key: Key, update: Parcel) -> bool {
-        node.apply_causal(update.into_update(key)).is_some()
+    fn apply(cx: &mut Context<'_>, key: Key, update: Parcel) -> bool {
+        cx.merge_update(update.into_update(key)).is_some()
     }
 
     fn hint(update: &Parcel, planted: Planted) -> Option<Content> {
@@ -110,12 +128,12 @@ impl Policy for Siblings {
         Some(Content::Parcel(hint))
     }
 
-    fn kept_updates(node: &Replica, entries: &[(Key, Content)]) -> Vec<(Key, Parcel)> {
-        let store = node.sibling_store();
+    fn kept_updates(cx: &Context<'_>, entries: &[(Key, Content)]) -> Vec<(Key, Parcel)> {
+        let store = cx.storage.causal();
         let mut bytes: usize = entries.iter().map(|(key, content)| key.0.len() + content.payload_bytes()).sum();
         let update = |(key, content): &(Key, Content)| {
             let mut parcel = content.parcel()?.clone();
-            if store.owns(key) && !planted!(node.planted, HintWithoutContext) {
+            if store.owns(key) && !planted!(cx.node.planted, HintWithoutContext) {
                 let known = store.get(key);
                 bytes += known.size();
                 if bytes <= MERGE_BYTES {

@@ -10,10 +10,11 @@ use crate::common::coverage::CoverageProbe;
 use crate::common::hash::Digest;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, Value, Version, is_valid};
-use crate::coordination::{AdmittedWrite, Begun, Coordinator, Requests};
+use crate::coordination::admission::AdmittedWrite;
+use crate::coordination::context::Context;
+use crate::coordination::{Begun, Coordinator, Requests};
 use crate::planted;
 use crate::planted::Planted;
-use crate::replica::Replica;
 use crate::ring::Token;
 use crate::storage::hints::content::Content;
 use crate::storage::joinable::Register;
@@ -24,19 +25,25 @@ impl Policy for Register {
     const PAGES_TELL_ALL: bool = true;
     const PAGE_BYTES: usize = 512 << 10;
 
-    fn write(node: &mut Replica, write: AdmittedWrite, value: Option<Value>, _: &[u8]) -> Begun {
-        let mut wall = node.now.wall;
-        if planted!(node.planted, TieBrokenByArrival) {
+    fn write(
+        coordinator: &mut Coordinator,
+        cx: &mut Context<'_>,
+        write: AdmittedWrite,
+        value: Option<Value>,
+        _: &[u8],
+    ) -> Begun {
+        let mut wall = cx.node.now.wall;
+        if planted!(cx.node.planted, TieBrokenByArrival) {
             wall.0 -= wall.0 % 1_000_000;
         }
-        let mut stamp = node.coordinator.next_stamp(wall);
-        if planted!(node.planted, DeleteKeepsStamp) && value.is_none() {
-            stamp = node.store.table.get(&write.key).map_or(stamp, |stored| stored.stamp);
+        let mut stamp = coordinator.next_stamp(wall);
+        if planted!(cx.node.planted, DeleteKeepsStamp) && value.is_none() {
+            stamp = cx.storage.lww().table.get(&write.key).map_or(stamp, |stored| stored.stamp);
         }
-        if stamp > node.now.wall {
-            node.counters.mark(CoverageProbe::StampRaised);
+        if stamp > cx.node.now.wall {
+            cx.node.counters.mark(CoverageProbe::StampRaised);
         }
-        node.spread::<Register>(write, Version { stamp, value }, false)
+        coordinator.spread::<Register>(cx, write, Version { stamp, value }, false)
     }
 
     fn written(update: &Version) -> ClientResponse {
@@ -56,27 +63,27 @@ impl Policy for Register {
         ClientResponse::Rows { rows: rows.into_iter().filter_map(row).collect(), next }
     }
 
-    fn entries<'a>(node: &'a Replica, range: &'a KeyRange) -> impl Iterator<Item = (&'a Key, Version)> {
-        node.store.table.scan_range(range).map(|(key, version)| (key, version.clone()))
+    fn entries<'a>(cx: &'a Context<'_>, range: &'a KeyRange) -> impl Iterator<Item = (&'a Key, Version)> {
+        cx.storage.lww().table.scan_range(range).map(|(key, version)| (key, version.clone()))
     }
 
-    fn stored(node: &Replica, token: Token, key: &Key) -> Register {
-        node.store.table.get_at(token, key).cloned()
+    fn stored(cx: &Context<'_>, token: Token, key: &Key) -> Register {
+        cx.storage.lww().table.get_at(token, key).cloned()
     }
 
-    fn stored_digest(node: &Replica, token: Token, key: &Key) -> Digest {
-        node.store.table.digest_at(token, key)
+    fn stored_digest(cx: &Context<'_>, token: Token, key: &Key) -> Digest {
+        cx.storage.lww().table.digest_at(token, key)
     }
 
-    fn kept(node: &Replica, key: &Key) -> Register {
-        node.handoff.queues.newest(key, node.now.wall).cloned()
+    fn kept(cx: &Context<'_>, key: &Key) -> Register {
+        cx.handoff.queues().newest(key, cx.node.now.wall).cloned()
     }
 
-    fn is_possible(&self, _: &Replica, key: &Key) -> bool {
+    fn is_possible(&self, _: &Context<'_>, key: &Key) -> bool {
         is_valid(key, self.as_ref())
     }
 
-    fn is_possible_update(update: &Version, _: &Replica, key: &Key) -> bool {
+    fn is_possible_update(update: &Version, _: &Context<'_>, key: &Key) -> bool {
         is_valid(key, Some(update))
     }
 
@@ -84,10 +91,10 @@ impl Policy for Register {
         self.expect("whoever lacks something lacks a version")
     }
 
-    fn apply(node: &mut Replica, key: Key, update: Version) -> bool {
+    fn apply(cx: &mut Context<'_>, key: Key, update: Version) -> bool {
         let is_possible = is_valid(&key, Some(&update));
         if is_possible {
-            node.apply(key, update);
+            cx.merge_version(key, update);
         }
         is_possible
     }
@@ -97,7 +104,7 @@ impl Policy for Register {
         (!is_left_out).then(|| Content::Version(update.clone()))
     }
 
-    fn kept_updates(_: &Replica, entries: &[(Key, Content)]) -> Vec<(Key, Version)> {
+    fn kept_updates(_: &Context<'_>, entries: &[(Key, Content)]) -> Vec<(Key, Version)> {
         entries.iter().filter_map(|(key, content)| Some((key.clone(), content.version()?.clone()))).collect()
     }
 

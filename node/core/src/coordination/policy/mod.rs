@@ -10,14 +10,16 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt::Debug;
 
-use super::{AdmittedWrite, Begun, Coordinator, Requests};
+use super::context::Context;
+use super::{Begun, Coordinator, Requests};
 use crate::api::client::{ClientResponse, WriteOptions};
+use crate::api::io::Lane;
 use crate::api::peer::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
 use crate::common::hash::Digest;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, Value};
+use crate::coordination::admission::AdmittedWrite;
 use crate::planted::Planted;
-use crate::replica::Replica;
 use crate::ring::Token;
 use crate::storage::hints::content::Content;
 use crate::storage::joinable::Joinable;
@@ -25,8 +27,8 @@ use crate::storage::table::Record;
 
 /// Evaluates an expression in which a name stands for the policy of this replica's cluster.
 macro_rules! by_policy {
-    ($node:expr, $policy:ident => $expression:expr) => {
-        if $node.siblings.is_some() {
+    ($cx:expr, $policy:ident => $expression:expr) => {
+        if $cx.storage.is_dcc() {
             type $policy = crate::storage::joinable::Siblings;
             $expression
         } else {
@@ -35,7 +37,7 @@ macro_rules! by_policy {
         }
     };
 }
-pub(crate) use by_policy;
+pub(super) use by_policy;
 
 /// A client's write; without a value a delete.
 #[derive(Clone, Debug)]
@@ -48,7 +50,7 @@ pub(crate) struct ClientWrite {
 }
 
 /// What coordinators and replicas say to each other, each question before its answer.
-pub(crate) enum Data<P: Policy> {
+pub(super) enum Data<P: Policy> {
     /// Asks a replica, or whoever keeps data for this owner; `true`: for the digest alone.
     Read(Option<NodeId>, Key, bool),
     ReadReply(ReadAnswer<P>),
@@ -65,7 +67,7 @@ pub(crate) enum Data<P: Policy> {
 }
 
 /// A conflict policy, named by what a replica knows of a key.
-pub(crate) trait Policy: Joinable + From<Self::Record> {
+pub(super) trait Policy: Joinable + From<Self::Record> {
     /// What a page of a scan has under a key.
     type Record: Record;
     /// What a replica is sent of a key, to be joined with what it knows.
@@ -75,11 +77,17 @@ pub(crate) trait Policy: Joinable + From<Self::Record> {
     /// Bytes of a page, beyond which it is cut. The last entry comes on top.
     const PAGE_BYTES: usize;
 
-    /// Makes a value of a write that was admitted, and spreads it ([`Replica::spread`]).
+    /// Makes a value of a write that was admitted, and spreads it ([`Coordinator::spread`]).
     ///
     /// # Errors
     /// Nothing was applied or sent.
-    fn write(node: &mut Replica, write: AdmittedWrite, value: Option<Value>, context: &[u8]) -> Begun;
+    fn write(
+        coordinator: &mut Coordinator,
+        cx: &mut Context<'_>,
+        write: AdmittedWrite,
+        value: Option<Value>,
+        context: &[u8],
+    ) -> Begun;
     /// What a client hears of its write.
     fn written(update: &Self::Update) -> ClientResponse;
     /// What a client hears of its read.
@@ -89,25 +97,25 @@ pub(crate) trait Policy: Joinable + From<Self::Record> {
     fn rows(rows: BTreeMap<Key, ClientResponse>, next: Option<KeyBound>) -> ClientResponse;
 
     /// What this node stores in a range, in key order.
-    fn entries<'a>(node: &'a Replica, range: &'a KeyRange) -> impl Iterator<Item = (&'a Key, Self::Record)>;
+    fn entries<'a>(cx: &'a Context<'_>, range: &'a KeyRange) -> impl Iterator<Item = (&'a Key, Self::Record)>;
     /// What this node stores, as one of the key's replicas.
-    fn stored(node: &Replica, token: Token, key: &Key) -> Self;
+    fn stored(cx: &Context<'_>, token: Token, key: &Key) -> Self;
     /// [`Joinable::digest`] of that.
-    fn stored_digest(node: &Replica, token: Token, key: &Key) -> Digest;
+    fn stored_digest(cx: &Context<'_>, token: Token, key: &Key) -> Digest;
     /// What this node keeps in place of the key's replicas.
-    fn kept(node: &Replica, key: &Key) -> Self;
+    fn kept(cx: &Context<'_>, key: &Key) -> Self;
     /// Whether a replica that works as this one does may know this.
-    fn is_possible(&self, node: &Replica, key: &Key) -> bool;
+    fn is_possible(&self, cx: &Context<'_>, key: &Key) -> bool;
     /// The same of an update.
-    fn is_possible_update(update: &Self::Update, node: &Replica, key: &Key) -> bool;
+    fn is_possible_update(update: &Self::Update, cx: &Context<'_>, key: &Key) -> bool;
     /// What brings a replica up to this.
     fn into_update(self) -> Self::Update;
     /// Joins an update into the store of this node, which holds the key; false: it can't be one.
-    fn apply(node: &mut Replica, key: Key, update: Self::Update) -> bool;
+    fn apply(cx: &mut Context<'_>, key: Key, update: Self::Update) -> bool;
     /// What a coordinator keeps of an update for a replica that missed it. `None`: nothing (a planted bug).
     fn hint(update: &Self::Update, planted: Planted) -> Option<Content>;
     /// What was kept for an owner, as it is handed over.
-    fn kept_updates(node: &Replica, entries: &[(Key, Content)]) -> Vec<(Key, Self::Update)>;
+    fn kept_updates(cx: &Context<'_>, entries: &[(Key, Content)]) -> Vec<(Key, Self::Update)>;
 
     /// A message of an operation as it is on the wire, where each policy has its own.
     fn message(operation: OperationId, message: Data<Self>) -> PeerMessage;
@@ -116,4 +124,9 @@ pub(crate) trait Policy: Joinable + From<Self::Record> {
     fn requests(coordinator: &Coordinator) -> &Requests<Self>;
     /// The same to change them.
     fn requests_mut(coordinator: &mut Coordinator) -> &mut Requests<Self>;
+}
+
+/// Sends a message of the data plane on its lane.
+pub(super) fn send_data<P: Policy>(cx: &mut Context<'_>, to: NodeId, id: OperationId, message: Data<P>) {
+    cx.send(to, Lane::Data, P::message(id, message));
 }

@@ -39,7 +39,7 @@ pub(in crate::coordination) struct Repair<V> {
 
 /// A read in work.
 #[derive(Debug)]
-pub(crate) struct ReadWork<V> {
+pub(in crate::coordination) struct ReadWork<V> {
     pub(in crate::coordination) needed: usize,
     /// Of these, replicas of the key itself.
     pub(in crate::coordination) primaries: usize,

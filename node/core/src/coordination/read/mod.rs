@@ -22,8 +22,8 @@
 //!
 //! Source: *Database Internals*, chapter 12, "Read repair" and "Digest reads".
 
-pub(crate) mod digests;
-pub(crate) mod latency;
+pub(super) mod digests;
+pub(super) mod latency;
 mod repair;
 mod speculative_retry;
 
@@ -32,64 +32,80 @@ use alloc::vec::Vec;
 use rand::seq::SliceRandom;
 
 use self::digests::{Answer, ReadWork, Step};
-use super::policy::{Data, Policy};
-use super::{Admitted, Begun, Conditions, Operation, Requester, Work};
+use super::admission::unavailable;
+use super::context::Context;
+use super::fallback::fallbacks;
+use super::policy::{Data, Policy, send_data};
+use super::{Begun, Coordinator, Operation, Requester, Work};
 use crate::api::client::{ClientResponse, ReadOptions};
 use crate::api::peer::{OperationId, ReadAnswer};
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, NodeMap, Time};
+use crate::coordination::admission::{Admitted, Conditions};
 use crate::membership::failure_detector::Liveness;
 use crate::planted;
-use crate::replica::Replica;
 
-impl Replica {
+impl Coordinator {
     /// A client wants what is stored under `key`.
-    pub(crate) fn coordinate_read<P: Policy>(&mut self, requester: Requester, key: Key, options: ReadOptions) {
-        self.counters.reads_coordinated += 1;
-        self.read_for_client::<P>(requester, key, options);
+    pub(super) fn coordinate_read<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        requester: Requester,
+        key: Key,
+        options: ReadOptions,
+    ) {
+        cx.node.counters.reads_coordinated += 1;
+        self.read_for_client::<P>(cx, requester, key, options);
     }
 
     /// The same, or the same read again with other replicas.
-    pub(super) fn read_for_client<P: Policy>(&mut self, requester: Requester, key: Key, options: ReadOptions) {
+    pub(super) fn read_for_client<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        requester: Requester,
+        key: Key,
+        options: ReadOptions,
+    ) {
         let ReadOptions { level, primaries } = options;
         let conditions = Conditions { level, primaries, durable: None, is_write: false };
         let begun = self
-            .admit(&key, conditions)
-            .and_then(|admitted| self.begin_read::<P>(requester, key.clone(), options, admitted));
+            .admit(cx, &key, conditions)
+            .and_then(|admitted| self.begin_read::<P>(cx, requester, key.clone(), options, admitted));
         if let Err(error) = begun {
-            self.answer(requester, key, ClientResponse::Failed(error));
+            self.answer(cx, requester, key, ClientResponse::Failed(error));
         }
     }
 
     /// Begins a read that was admitted.
-    pub(crate) fn begin_read<P: Policy>(
+    pub(super) fn begin_read<P: Policy>(
         &mut self,
+        cx: &mut Context<'_>,
         requester: Requester,
         key: Key,
         options: ReadOptions,
         admitted: Admitted,
     ) -> Begun {
         let Admitted { token, replicas, needed, mut primaries } = admitted;
-        if planted!(self.planted, ReadPrimariesIgnored) {
+        if planted!(cx.node.planted, ReadPrimariesIgnored) {
             primaries = 0;
         }
-        let own = replicas.contains(&self.identity) && self.answers(&key);
-        if !own && replicas.contains(&self.identity) {
-            self.counters.mark(CoverageProbe::OwnCopyLeftOut);
+        let own = replicas.contains(&cx.node.identity) && cx.membership.answers(&key);
+        if !own && replicas.contains(&cx.node.identity) {
+            cx.node.counters.mark(CoverageProbe::OwnCopyLeftOut);
         }
         let fallbacks =
-            if planted!(self.planted, StandInNotRead) { Vec::new() } else { self.fallbacks(&key, &replicas) };
-        let mut uncontacted: Vec<NodeId> = replicas.into_iter().filter(|node| *node != self.identity).collect();
+            if planted!(cx.node.planted, StandInNotRead) { Vec::new() } else { fallbacks(cx, &key, &replicas) };
+        let mut uncontacted: Vec<NodeId> = replicas.into_iter().filter(|node| *node != cx.node.identity).collect();
         // A new order for each read, so that load and staleness spread.
-        uncontacted.shuffle(&mut self.coordinator.read_order);
-        let usable = usize::from(own) + uncontacted.iter().filter(|node| self.is_usable(**node)).count();
+        uncontacted.shuffle(&mut self.read_order);
+        let usable = usize::from(own) + uncontacted.iter().filter(|node| cx.is_usable(**node)).count();
         if usable < primaries {
-            self.counters.mark(CoverageProbe::ReadUnavailable);
-            return Err(self.unavailable(options.primaries.unwrap_or(options.level), "primary ", primaries, usable));
+            cx.node.counters.mark(CoverageProbe::ReadUnavailable);
+            return Err(unavailable(cx, options.primaries.unwrap_or(options.level), "primary ", primaries, usable));
         }
         if usable + fallbacks.len() < needed {
-            self.counters.mark(CoverageProbe::ReadUnavailable);
-            return Err(self.unavailable(options.level, "", needed, usable + fallbacks.len()));
+            cx.node.counters.mark(CoverageProbe::ReadUnavailable);
+            return Err(unavailable(cx, options.level, "", needed, usable + fallbacks.len()));
         }
         uncontacted.extend(fallbacks.iter().map(|fallback| fallback.node));
         let mut work = ReadWork::<P> {
@@ -101,106 +117,117 @@ impl Replica {
             answers: NodeMap::new(),
             merging: false,
             repair: None,
-            planted: self.planted,
+            planted: cx.node.planted,
         };
         if own {
-            self.counters.replica_reads += 1;
-            work.answers.insert(self.identity, Answer::Given(ReadAnswer::Full(P::stored(self, token, &key))));
+            cx.node.counters.replica_reads += 1;
+            work.answers.insert(cx.node.identity, Answer::Given(ReadAnswer::Full(P::stored(cx, token, &key))));
         }
         let mut asks = Vec::new();
         while work.answers.len() < needed {
-            let node = self.next_replica(&work).expect("enough usable replicas were counted above");
-            let digest_only = self.config.digest_reads && !work.answers.is_empty();
+            let node = next_replica(cx, &work).expect("enough usable replicas were counted above");
+            let digest_only = cx.node.config.digest_reads && !work.answers.is_empty();
             work.uncontacted.retain(|other| *other != node);
             work.answers.insert(node, if digest_only { Answer::DigestAsked } else { Answer::FullAsked });
             asks.push((node, digest_only));
         }
-        let id = self.put_in_work(requester, key, Work::Read(work));
+        let id = self.put_in_work(cx, requester, key, Work::Read(work));
         for (node, digest_only) in asks {
-            self.ask_replica::<P>(id, node, digest_only);
+            self.ask_replica::<P>(cx, id, node, digest_only);
         }
-        self.advance_read::<P>(id);
+        self.advance_read::<P>(cx, id);
         Ok(())
     }
 
-    /// The best replica not contacted yet: alive before assumed, never dead; fallback replicas last.
-    pub(super) fn next_replica<P: Policy>(&self, read: &ReadWork<P>) -> Option<NodeId> {
-        let liveness = |node: NodeId| match node == self.identity {
-            true => Liveness::Alive, // as a fallback replica
-            false => self.detector.liveness(node, self.now.time),
-        };
-        let usable = read.uncontacted.iter().copied().filter(|node| liveness(*node) != Liveness::Dead);
-        usable.min_by_key(|node| (read.fallbacks.contains_key(node), liveness(*node)))
-    }
-
     /// Asks a node that is part of a read; what this node keeps for another is noted at once.
-    pub(super) fn ask_replica<P: Policy>(&mut self, id: OperationId, node: NodeId, digest_only: bool) {
-        let Some((key, read)) = self.coordinator.read_in_work::<P>(id) else { return };
+    pub(super) fn ask_replica<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: OperationId,
+        node: NodeId,
+        digest_only: bool,
+    ) {
+        let Some((key, read)) = self.read_in_work::<P>(id) else { return };
         let (key, owner) = (key.clone(), read.owner(node));
-        if node == self.identity {
-            self.counters.stand_in_reads += 1;
-            let kept = P::kept(self, &key);
-            let (_, read) = self.coordinator.read_in_work::<P>(id).expect("looked up above");
+        if node == cx.node.identity {
+            cx.node.counters.stand_in_reads += 1;
+            let kept = P::kept(cx, &key);
+            let (_, read) = self.read_in_work::<P>(id).expect("looked up above");
             read.answers.insert(node, Answer::Given(ReadAnswer::Full(kept)));
             return;
         }
-        self.send_data::<P>(node, id, Data::Read(Some(owner).filter(|owner| *owner != node), key, digest_only));
+        send_data::<P>(cx, node, id, Data::Read(Some(owner).filter(|owner| *owner != node), key, digest_only));
     }
 
     /// A replica answered a read.
-    pub(crate) fn on_read_reply<P: Policy>(&mut self, from: NodeId, id: OperationId, answer: ReadAnswer<P>) {
+    pub(super) fn on_read_reply<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: NodeId,
+        id: OperationId,
+        answer: ReadAnswer<P>,
+    ) {
         let catching_up = answer == ReadAnswer::CatchingUp;
-        let Some(Operation { key, work: Work::Read(_), .. }) = P::requests(&self.coordinator).operations.get(&id)
-        else {
-            return self.counters.note_late(CoverageProbe::ReplyLate);
+        let Some(Operation { key, work: Work::Read(_), .. }) = P::requests(self).operations.get(&id) else {
+            return cx.node.counters.note_late(CoverageProbe::ReplyLate);
         };
-        if matches!(&answer, ReadAnswer::Full(value) if !value.is_possible(self, key)) {
-            return self.counters.note_invalid();
+        if matches!(&answer, ReadAnswer::Full(value) if !value.is_possible(cx, key)) {
+            return cx.node.counters.note_invalid();
         }
-        let (_, read) = self.coordinator.read_in_work::<P>(id).expect("looked up above");
+        let (_, read) = self.read_in_work::<P>(id).expect("looked up above");
         if read.repair.is_some() {
-            self.counters.note_late(CoverageProbe::ReplyDuringRepair);
+            cx.node.counters.note_late(CoverageProbe::ReplyDuringRepair);
         } else if !read.note(from, answer) {
-            self.counters.note_unexpected(CoverageProbe::ReplyUnexpected);
+            cx.node.counters.note_unexpected(CoverageProbe::ReplyUnexpected);
         } else if catching_up {
-            self.counters.mark(CoverageProbe::ReplicaNotReady);
-            self.retry_read::<P>(id);
+            cx.node.counters.mark(CoverageProbe::ReplicaNotReady);
+            self.retry_read::<P>(cx, id);
         } else {
-            self.advance_read::<P>(id);
+            self.advance_read::<P>(cx, id);
         }
     }
 
     /// Does what the answers so far allow.
-    pub(super) fn advance_read<P: Policy>(&mut self, id: OperationId) {
-        let Some((key, read)) = self.coordinator.read_in_work::<P>(id) else { return };
+    pub(super) fn advance_read<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let Some((key, read)) = self.read_in_work::<P>(id) else { return };
         let merging_before = read.merging;
         let step = read.step(key);
         let merging = read.merging;
         if merging && !merging_before {
-            self.counters.digest_mismatches += 1;
-            self.counters.mark(CoverageProbe::DigestMismatch);
+            cx.node.counters.digest_mismatches += 1;
+            cx.node.counters.mark(CoverageProbe::DigestMismatch);
         }
         match step {
             Step::Wait => {}
             Step::AskFull(nodes) => {
                 if !merging {
-                    self.counters.mark(CoverageProbe::VersionElsewhere);
+                    cx.node.counters.mark(CoverageProbe::VersionElsewhere);
                 }
-                nodes.into_iter().for_each(|node| self.ask_replica::<P>(id, node, false));
+                nodes.into_iter().for_each(|node| self.ask_replica::<P>(cx, id, node, false));
             }
-            Step::Agreed(value) => self.answer_read(id, value),
-            Step::Merged(difference) => self.repair_read(id, difference),
+            Step::Agreed(value) => self.answer_read(cx, id, value),
+            Step::Merged(difference) => self.repair_read(cx, id, difference),
         }
     }
 
-    pub(super) fn answer_read<P: Policy>(&mut self, id: OperationId, value: P) {
-        let operation = P::requests_mut(&mut self.coordinator).operations.get(&id).expect("only for reads in flight");
+    pub(super) fn answer_read<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, value: P) {
+        let operation = P::requests_mut(self).operations.get(&id).expect("only for reads in flight");
         let response = value.response(&operation.key);
-        let is_timed = self.config.speculative_percentile.is_some();
+        let is_timed = cx.node.config.speculative_percentile.is_some();
         if matches!(&operation.work, Work::Read(read) if is_timed && read.repair.is_none() && read.answers.len() > 1) {
-            let begun = Time(operation.deadline.0.saturating_sub(self.config.request_timeout_ms * 1_000_000));
-            self.coordinator.latencies.note(begun, self.now.time);
+            let begun = Time(operation.deadline.0.saturating_sub(cx.node.config.request_timeout_ms * 1_000_000));
+            self.latencies.note(begun, cx.node.now.time);
         }
-        self.finish::<P>(id, response);
+        self.finish::<P>(cx, id, response);
     }
+}
+
+/// The best replica not contacted yet: alive before assumed, never dead; fallback replicas last.
+pub(super) fn next_replica<P: Policy>(cx: &Context<'_>, read: &ReadWork<P>) -> Option<NodeId> {
+    let liveness = |node: NodeId| match node == cx.node.identity {
+        true => Liveness::Alive, // as a fallback replica
+        false => cx.membership.liveness(node, cx.node.now.time),
+    };
+    let usable = read.uncontacted.iter().copied().filter(|node| liveness(*node) != Liveness::Dead);
+    usable.min_by_key(|node| (read.fallbacks.contains_key(node), liveness(*node)))
 }

@@ -13,121 +13,144 @@ use crate::api::peer::OperationId;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::NodeId;
 use crate::config::ReadRepair;
+use crate::coordination::Coordinator;
+use crate::coordination::context::Context;
 use crate::coordination::policy::Policy;
+use crate::coordination::write::send_update;
 use crate::planted;
-use crate::replica::Replica;
 use crate::storage::hints::queue::{Kind, Put};
 
-impl Replica {
+impl Coordinator {
     /// The answers differed and their join is known: repairs as configured.
-    pub(in crate::coordination) fn repair_read<P: Policy>(&mut self, id: OperationId, mut difference: Difference<P>) {
-        let is_gone = difference.joined.is_gone(self.now.wall, self.store.grace_ns);
+    pub(in crate::coordination) fn repair_read<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: OperationId,
+        mut difference: Difference<P>,
+    ) {
+        let is_gone = difference.joined.is_gone(cx.node.now.wall, cx.storage.lww().grace_ns);
         if is_gone {
-            self.counters.mark(CoverageProbe::ExpiredNotSpread);
+            cx.node.counters.mark(CoverageProbe::ExpiredNotSpread);
         }
-        let lacking = difference.lacking(is_gone && !planted!(self.planted, ExpiredTombstoneSpread));
+        let lacking = difference.lacking(is_gone && !planted!(cx.node.planted, ExpiredTombstoneSpread));
         let Difference { joined, holders, .. } = difference;
         if lacking.is_empty() {
-            self.counters.mark(CoverageProbe::MismatchGone);
-            return self.answer_read(id, joined);
+            cx.node.counters.mark(CoverageProbe::MismatchGone);
+            return self.answer_read(cx, id, joined);
         }
-        let read_repair = match self.config.read_repair {
-            ReadRepair::Blocking if planted!(self.planted, RepairAfterAnswer) => ReadRepair::Async,
+        let read_repair = match cx.node.config.read_repair {
+            ReadRepair::Blocking if planted!(cx.node.planted, RepairAfterAnswer) => ReadRepair::Async,
             configured => configured,
         };
         match read_repair {
             ReadRepair::None => {
-                self.counters.mark(CoverageProbe::RepairLeftOut);
-                self.answer_read(id, joined);
+                cx.node.counters.mark(CoverageProbe::RepairLeftOut);
+                self.answer_read(cx, id, joined);
             }
             ReadRepair::Async => {
-                self.counters.mark(CoverageProbe::RepairAsync);
+                cx.node.counters.mark(CoverageProbe::RepairAsync);
                 for node in lacking {
-                    self.send_repair(id, node, &joined);
+                    self.send_repair(cx, id, node, &joined);
                 }
                 // Nobody waits for these: what is sent after the answer or before it leaves at the same moment.
-                self.answer_read(id, joined);
+                self.answer_read(cx, id, joined);
             }
             ReadRepair::Blocking => {
                 let mut repair = Repair { joined, holders, sent: BTreeSet::new() };
-                self.repair_replicas(id, &mut repair, lacking);
-                let (_, read) = self.coordinator.read_in_work::<P>(id).expect("the caller looked the read up");
+                self.repair_replicas(cx, id, &mut repair, lacking);
+                let (_, read) = self.read_in_work::<P>(id).expect("the caller looked the read up");
                 if repair.holders.len() >= read.needed {
-                    self.counters.mark(CoverageProbe::RepairNeedsNoWait);
-                    return self.answer_read(id, repair.joined);
+                    cx.node.counters.mark(CoverageProbe::RepairNeedsNoWait);
+                    return self.answer_read(cx, id, repair.joined);
                 }
                 read.repair = Some(repair);
-                self.counters.read_repairs_blocking += 1;
-                self.counters.mark(CoverageProbe::RepairWaits);
+                cx.node.counters.read_repairs_blocking += 1;
+                cx.node.counters.mark(CoverageProbe::RepairWaits);
                 // The time for repairs begins now, not with the read.
-                self.restart_retry_timer::<P>(id);
+                self.restart_retry_timer::<P>(cx, id);
             }
         }
     }
 
-    fn repair_replicas<P: Policy>(&mut self, id: OperationId, repair: &mut Repair<P>, nodes: Vec<NodeId>) {
+    fn repair_replicas<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: OperationId,
+        repair: &mut Repair<P>,
+        nodes: Vec<NodeId>,
+    ) {
         for node in nodes {
             repair.sent.insert(node);
-            if self.send_repair(id, node, &repair.joined) {
+            if self.send_repair(cx, id, node, &repair.joined) {
                 repair.holders.insert(node);
             }
         }
     }
 
     /// Answers a read once enough replicas hold the join.
-    fn answer_repaired<P: Policy>(&mut self, id: OperationId) {
-        let (_, read) = self.coordinator.read_in_work::<P>(id).expect("only for reads in flight");
+    fn answer_repaired<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let (_, read) = self.read_in_work::<P>(id).expect("only for reads in flight");
         let enough = read.repair.as_ref().filter(|repair| repair.holders.len() >= read.needed);
         if let Some(joined) = enough.map(|repair| repair.joined.clone()) {
-            self.answer_read(id, joined);
+            self.answer_read(cx, id, joined);
         }
     }
 
     /// Sends the join to a replica that lacks some of it. Whether it holds it already, being this node itself.
-    fn send_repair<P: Policy>(&mut self, id: OperationId, node: NodeId, joined: &P) -> bool {
-        let (key, read) = self.coordinator.read_in_work::<P>(id).expect("only for reads in flight");
+    fn send_repair<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, node: NodeId, joined: &P) -> bool {
+        let (key, read) = self.read_in_work::<P>(id).expect("only for reads in flight");
         let (key, owner) = (key.clone(), read.owner(node));
         let bytes = (key.0.len() + joined.size()) as u64;
-        self.counters.read_repairs_sent += 1;
-        self.counters.read_repair_bytes += bytes;
-        let (records, sum) = self.coordinator.repaired.entry(node).or_default();
+        cx.node.counters.read_repairs_sent += 1;
+        cx.node.counters.read_repair_bytes += bytes;
+        let (records, sum) = self.repaired.entry(node).or_default();
         *records += 1;
         *sum += bytes;
         let update = joined.clone().into_update();
-        if node != self.identity {
-            self.send_update::<P>(id, node, owner, key, update);
+        if node != cx.node.identity {
+            send_update::<P>(cx, id, node, owner, key, update);
             return false;
         }
-        self.counters.mark(CoverageProbe::RepairedOwnCopy);
+        cx.node.counters.mark(CoverageProbe::RepairedOwnCopy);
         if owner != node {
-            return self.keep(owner, &key, update.into(), Kind::Fallback) == Put::Kept;
+            return cx.store_hint(owner, &key, update.into(), Kind::Fallback) == Put::Kept;
         }
-        P::apply(self, key.clone(), update);
-        self.is_sure_of(&key)
+        P::apply(cx, key.clone(), update);
+        cx.membership.is_sure_of(&key)
     }
 
-    pub(in crate::coordination) fn on_repair_acknowledged<P: Policy>(&mut self, from: NodeId, id: OperationId) {
-        let repair = self.coordinator.read_in_work::<P>(id).and_then(|(_, read)| read.repair.as_mut());
+    pub(in crate::coordination) fn on_repair_acknowledged<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: NodeId,
+        id: OperationId,
+    ) {
+        let repair = self.read_in_work::<P>(id).and_then(|(_, read)| read.repair.as_mut());
         if !repair.is_some_and(|repair| repair.sent.contains(&from) && repair.holders.insert(from)) {
-            return self.counters.note_unexpected(CoverageProbe::AckUnexpected);
+            return cx.node.counters.note_unexpected(CoverageProbe::AckUnexpected);
         }
-        self.answer_repaired::<P>(id);
+        self.answer_repaired::<P>(cx, id);
     }
 
     /// Sends the join to every reachable replica that was not sent it and is not known to hold it.
-    pub(in crate::coordination) fn repair_further_replicas<P: Policy>(&mut self, id: OperationId) {
-        let Some((key, read)) = self.coordinator.read_in_work::<P>(id) else { return };
+    pub(in crate::coordination) fn repair_further_replicas<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: OperationId,
+    ) {
+        let Some((key, read)) = self.read_in_work::<P>(id) else { return };
         let Some(mut repair) = read.repair.take() else { return };
         let known = |node: &NodeId| repair.holders.contains(node) || repair.sent.contains(node);
-        let unknown: Vec<NodeId> = self.ring.replicas(key).iter().copied().filter(|node| !known(node)).collect();
-        let further: Vec<NodeId> = unknown.into_iter().filter(|node| self.is_usable(*node)).collect();
+        let unknown: Vec<NodeId> =
+            cx.membership.ring().replicas(key).iter().copied().filter(|node| !known(node)).collect();
+        let further: Vec<NodeId> = unknown.into_iter().filter(|node| cx.is_usable(*node)).collect();
         for _ in &further {
-            self.counters.read_repairs_widened += 1;
-            self.counters.mark(CoverageProbe::RepairWidened);
+            cx.node.counters.read_repairs_widened += 1;
+            cx.node.counters.mark(CoverageProbe::RepairWidened);
         }
-        self.repair_replicas(id, &mut repair, further);
-        let (_, read) = self.coordinator.read_in_work::<P>(id).expect("looked up above");
+        self.repair_replicas(cx, id, &mut repair, further);
+        let (_, read) = self.read_in_work::<P>(id).expect("looked up above");
         read.repair = Some(repair);
-        self.answer_repaired::<P>(id);
+        self.answer_repaired::<P>(cx, id);
     }
 }

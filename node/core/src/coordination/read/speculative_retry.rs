@@ -8,91 +8,93 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use super::digests::Answer;
-use crate::api::client::{ClientErrorKind, ClientResponse};
+use super::next_replica;
+use crate::api::client::ClientResponse;
+use crate::api::error::ClientErrorKind;
 use crate::api::peer::OperationId;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::NodeId;
 use crate::context::timers::Timer;
-use crate::coordination::Work;
+use crate::coordination::context::Context;
 use crate::coordination::policy::Policy;
+use crate::coordination::{Coordinator, Work};
 use crate::planted;
-use crate::replica::Replica;
 
-impl Replica {
+impl Coordinator {
     /// How long a read waits for a replica before it asks a further one.
-    pub(crate) fn speculative_delay_ms(&self) -> u64 {
-        let delay_ms = self.config.speculative_delay_ms.unwrap_or(self.config.repair_patience_ms);
-        let percentile = self.config.speculative_percentile;
-        percentile.and_then(|percentile| self.coordinator.latencies.percentile_ms(percentile)).map_or(delay_ms, |ms| {
+    pub(in crate::coordination) fn speculative_delay_ms(&self, cx: &Context<'_>) -> u64 {
+        let delay_ms = cx.node.config.speculative_delay_ms.unwrap_or(cx.node.config.repair_patience_ms);
+        let percentile = cx.node.config.speculative_percentile;
+        percentile.and_then(|percentile| self.latencies.percentile_ms(percentile)).map_or(delay_ms, |ms| {
             // Never at once: the quickest reads take less than the clock of the timers can tell.
             ms.clamp(1, delay_ms)
         })
     }
 
     /// The replicas asked so far took too long.
-    pub(crate) fn on_retry<P: Policy>(&mut self, id: OperationId) {
-        let Some(operation) = P::requests_mut(&mut self.coordinator).operations.get(&id) else { return };
+    pub(in crate::coordination) fn on_retry<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let Some(operation) = P::requests_mut(self).operations.get(&id) else { return };
         match &operation.work {
             Work::Read(read) => match read.first_full() {
-                Some(value) if planted!(self.planted, DowngradedRead) => {
+                Some(value) if planted!(cx.node.planted, DowngradedRead) => {
                     let value = value.clone();
-                    return self.answer_read(id, value);
+                    return self.answer_read(cx, id, value);
                 }
-                _ if read.repair.is_some() => self.repair_further_replicas::<P>(id),
-                _ => self.retry_read::<P>(id),
+                _ if read.repair.is_some() => self.repair_further_replicas::<P>(cx, id),
+                _ => self.retry_read::<P>(cx, id),
             },
-            Work::Scan(_) => self.on_scan_retry::<P>(id),
+            Work::Scan(_) => self.on_scan_retry::<P>(cx, id),
             Work::Write(_) | Work::Forwarded(_) => {}
         }
-        if P::requests_mut(&mut self.coordinator).operations.contains_key(&id) {
-            self.restart_retry_timer::<P>(id);
+        if P::requests_mut(self).operations.contains_key(&id) {
+            self.restart_retry_timer::<P>(cx, id);
         }
     }
 
-    pub(in crate::coordination) fn restart_retry_timer<P: Policy>(&mut self, id: OperationId) {
-        let operation = P::requests(&self.coordinator).operations.get(&id).expect("only for requests in flight");
+    pub(in crate::coordination) fn restart_retry_timer<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let operation = P::requests(self).operations.get(&id).expect("only for requests in flight");
         // Another replica soon; those that were asked already only after the whole time, or they would be asked without end.
         let ms = match &operation.work {
-            Work::Read(read) if read.repair.is_none() && self.next_replica(read).is_some() => {
-                self.speculative_delay_ms()
+            Work::Read(read) if read.repair.is_none() && next_replica(cx, read).is_some() => {
+                self.speculative_delay_ms(cx)
             }
-            _ => self.config.repair_patience_ms,
+            _ => cx.node.config.repair_patience_ms,
         };
-        let at = self.now.time.plus_ms(ms);
-        let operation = P::requests_mut(&mut self.coordinator).operations.get_mut(&id).expect("looked up above");
+        let at = cx.node.now.time.plus_ms(ms);
+        let operation = P::requests_mut(self).operations.get_mut(&id).expect("looked up above");
         if let Some(former) = operation.patience.replace(at) {
-            self.timers.clear(former, Timer::Retry(id));
+            cx.node.timers.clear(former, Timer::Retry(id));
         }
-        self.timers.set(at, Timer::Retry(id));
+        cx.node.timers.set(at, Timer::Retry(id));
     }
 
     /// Asks one further replica for the value, or the silent ones again when there is none; gives up when there can't be
     /// enough answers.
-    pub(in crate::coordination) fn retry_read<P: Policy>(&mut self, id: OperationId) {
-        let requests = P::requests(&self.coordinator);
+    pub(in crate::coordination) fn retry_read<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let requests = P::requests(self);
         let Some(Work::Read(read)) = requests.operations.get(&id).map(|operation| &operation.work) else { return };
-        let next = self.next_replica(read);
-        let silent = || read.silent().into_iter().filter(|node| self.is_usable(*node)).collect();
+        let next = next_replica(cx, read);
+        let silent = || read.silent().into_iter().filter(|node| cx.is_usable(*node)).collect();
         let asks: Vec<NodeId> = next.map_or_else(silent, |node| alloc::vec![node]);
-        let (_, read) = self.coordinator.read_in_work::<P>(id).expect("looked up above");
+        let (_, read) = self.read_in_work::<P>(id).expect("looked up above");
         read.uncontacted.retain(|node| Some(*node) != next);
         read.answers.extend(asks.iter().map(|node| (*node, Answer::FullAsked)));
         read.retried = true;
         let (needed, hopeful) = (read.needed, read.hopeful());
-        self.counters.speculative_reads += asks.len() as u64;
+        cx.node.counters.speculative_reads += asks.len() as u64;
         if !asks.is_empty() {
             let is_further = next.is_some();
-            self.counters.mark(if is_further { CoverageProbe::ReadWidened } else { CoverageProbe::ReadAskedAgain });
+            cx.node.counters.mark(if is_further { CoverageProbe::ReadWidened } else { CoverageProbe::ReadAskedAgain });
         }
-        asks.into_iter().for_each(|node| self.ask_replica::<P>(id, node, false));
+        asks.into_iter().for_each(|node| self.ask_replica::<P>(cx, id, node, false));
         if hopeful < needed {
-            self.counters.mark(CoverageProbe::ReadGivenUp);
+            cx.node.counters.mark(CoverageProbe::ReadGivenUp);
             let message = format!(
                 "{needed} replicas are needed, but only {hopeful} have caught up after losing their state: wait until the others have"
             );
-            let error = self.counters.error(ClientErrorKind::Unavailable, message);
-            return self.finish::<P>(id, ClientResponse::Failed(error));
+            let error = cx.node.counters.error(ClientErrorKind::Unavailable, message);
+            return self.finish::<P>(cx, id, ClientResponse::Failed(error));
         }
-        self.advance_read::<P>(id);
+        self.advance_read::<P>(cx, id);
     }
 }

@@ -19,8 +19,8 @@
 //!
 //! Left out: fallback replicas are not scanned; repairs of a scan are sent again to the silent, not to further replicas.
 
-pub(crate) mod pages;
-pub(crate) mod repair;
+pub(super) mod pages;
+pub(super) mod repair;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -31,15 +31,18 @@ use rand::seq::SliceRandom;
 
 use self::pages::ScanPages;
 use self::repair::{Lacking, ScanRepair};
-use super::policy::{Data, Policy};
-use super::serving::ROWS_MAX;
-use super::{Admitted, Begun, Requester, Work};
-use crate::api::client::{ClientError, ClientErrorKind, ClientResponse, Level, ReadOptions};
+use super::admission::{check_level, unavailable};
+use super::context::Context;
+use super::policy::{Data, Policy, send_data};
+use super::serving::{ROWS_MAX, page};
+use super::{Begun, Coordinator, Requester, Work};
+use crate::api::client::{ClientResponse, Level, ReadOptions};
+use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::peer::{OperationId, ScanAnswer};
 use crate::common::coverage::CoverageProbe;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId};
-use crate::replica::Replica;
+use crate::coordination::admission::Admitted;
 
 /// Answers that a page is made of, for each node; a page that would take more is cut.
 const ROUNDS_MAX: usize = 32;
@@ -50,7 +53,7 @@ const MEMBERS_MAX: usize = 256;
 
 /// A scan in work.
 #[derive(Debug)]
-pub(crate) struct ScanWork<P: Policy> {
+pub(super) struct ScanWork<P: Policy> {
     pub(super) pages: ScanPages<P>,
     level: Level,
     limit: usize,
@@ -86,22 +89,36 @@ impl<P: Policy> ScanWork<P> {
     }
 }
 
-impl Replica {
+impl Coordinator {
     /// A client wants the rows of a range.
-    pub(crate) fn coordinate_scan<P: Policy>(&mut self, client: Requester, range: KeyRange, limit: u32, level: Level) {
-        self.counters.scans_coordinated += 1;
-        if let Err(error) = self.begin_scan::<P>(client, range, limit, level) {
-            self.answer(client, Key(Vec::new()), ClientResponse::Failed(error));
+    pub(super) fn coordinate_scan<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        client: Requester,
+        range: KeyRange,
+        limit: u32,
+        level: Level,
+    ) {
+        cx.node.counters.scans_coordinated += 1;
+        if let Err(error) = self.begin_scan::<P>(cx, client, range, limit, level) {
+            self.answer(cx, client, Key(Vec::new()), ClientResponse::Failed(error));
         }
     }
 
-    fn begin_scan<P: Policy>(&mut self, requester: Requester, range: KeyRange, limit: u32, level: Level) -> Begun {
-        let needed = self.admit_scan(&range, limit, level)?;
-        let (lists, candidates) = (self.preference_lists(), self.scan_candidates());
-        let mut pages = ScanPages::<P>::new(range, needed, lists, self.planted);
+    fn begin_scan<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        requester: Requester,
+        range: KeyRange,
+        limit: u32,
+        level: Level,
+    ) -> Begun {
+        let needed = self.admit_scan(cx, &range, limit, level)?;
+        let (lists, candidates) = (preference_lists(cx), self.scan_candidates(cx));
+        let mut pages = ScanPages::<P>::new(range, needed, lists, cx.node.planted);
         let Some(chosen) = pages.choose(&candidates) else {
-            self.counters.mark(CoverageProbe::ReadUnavailable);
-            return Err(self.unavailable(level, "of all ", needed, needed.saturating_sub(1)));
+            cx.node.counters.mark(CoverageProbe::ReadUnavailable);
+            return Err(unavailable(cx, level, "of all ", needed, needed.saturating_sub(1)));
         };
         let asks: Vec<(NodeId, KeyRange)> = chosen.into_iter().map(|node| (node, pages.contact(node))).collect();
         let work = ScanWork {
@@ -118,14 +135,20 @@ impl Replica {
             repair: None,
         };
         // A scan is about no single key.
-        let id = self.put_in_work(requester, Key(Vec::new()), Work::Scan(work));
-        self.ask_for_pages::<P>(id, asks);
+        let id = self.put_in_work(cx, requester, Key(Vec::new()), Work::Scan(work));
+        self.ask_for_pages::<P>(cx, id, asks);
         Ok(())
     }
 
     /// The checks before a scan; how many replicas of each key it needs.
-    fn admit_scan(&mut self, range: &KeyRange, limit: u32, level: Level) -> Result<usize, ClientError> {
-        let members = self.ring.members().count();
+    fn admit_scan(
+        &mut self,
+        cx: &mut Context<'_>,
+        range: &KeyRange,
+        limit: u32,
+        level: Level,
+    ) -> Result<usize, ClientError> {
+        let members = cx.membership.ring().members().count();
         let refusal = if limit == 0 {
             Some("the limit of the scan is 0: ask for at least one row".into())
         } else if !range.is_valid() {
@@ -136,93 +159,91 @@ impl Replica {
             None
         };
         if let Some(sentence) = refusal {
-            return Err(self.counters.error(ClientErrorKind::Refused, sentence));
+            return Err(cx.node.counters.error(ClientErrorKind::Refused, sentence));
         }
-        let needed = self.check_level(level, false, "")?;
-        self.check_in_work()?;
+        let needed = check_level(cx, level, false, "")?;
+        self.check_in_work(cx)?;
         Ok(needed)
     }
 
-    /// The distinct preference lists of the ring.
-    fn preference_lists(&self) -> BTreeSet<Vec<NodeId>> {
-        let ring = &self.ring;
-        ring.ranges().filter_map(|range| ring.range_replicas(range.id())).map(<[NodeId]>::to_vec).collect()
-    }
-
     /// Who can be scanned, best first.
-    fn scan_candidates(&mut self) -> Vec<NodeId> {
-        let mut candidates = self.others_in_reach();
-        candidates.shuffle(&mut self.coordinator.read_order);
-        candidates.sort_by_key(|node| self.detector.liveness(*node, self.now.time));
-        if self.is_ready() {
+    fn scan_candidates(&mut self, cx: &mut Context<'_>) -> Vec<NodeId> {
+        let mut candidates = others_in_reach(cx);
+        candidates.shuffle(&mut self.read_order);
+        candidates.sort_by_key(|node| cx.membership.liveness(*node, cx.node.now.time));
+        if cx.membership.is_ready() {
             // Its own answers cost nothing.
-            candidates.insert(0, self.identity);
+            candidates.insert(0, cx.node.identity);
         }
         candidates
     }
 
-    fn others_in_reach(&self) -> Vec<NodeId> {
-        self.ring.members().filter(|node| *node != self.identity && self.is_usable(*node)).collect()
-    }
-
     /// Asks each node for a page; what this node stores itself is noted at once.
-    fn ask_for_pages<P: Policy>(&mut self, id: OperationId, asks: Vec<(NodeId, KeyRange)>) {
+    fn ask_for_pages<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, asks: Vec<(NodeId, KeyRange)>) {
         let mut own = None;
         for (node, range) in asks {
-            if node == self.identity {
-                own = Some((range.from.clone(), self.page::<P>(&range, ROWS_MAX)));
+            if node == cx.node.identity {
+                own = Some((range.from.clone(), page::<P>(cx, &range, ROWS_MAX)));
             } else {
-                self.send_data::<P>(node, id, Data::Scan(range, ROWS_MAX));
+                send_data::<P>(cx, node, id, Data::Scan(range, ROWS_MAX));
             }
         }
         if let Some((from, answer)) = own {
-            self.note_page::<P>(self.identity, id, &from, answer.into_values());
+            self.note_page::<P>(cx, cx.node.identity, id, &from, answer.into_values());
         }
     }
 
     /// A replica gave a page.
-    pub(crate) fn on_scan_reply<P: Policy>(
+    pub(super) fn on_scan_reply<P: Policy>(
         &mut self,
+        cx: &mut Context<'_>,
         node: NodeId,
         id: OperationId,
         from: &KeyBound,
         answer: ScanAnswer<P::Record>,
     ) {
-        if self.coordinator.scan_in_work::<P>(id).is_none_or(|scan| scan.repair.is_some()) {
-            return self.counters.note_late(CoverageProbe::ReplyLate);
+        if self.scan_in_work::<P>(id).is_none_or(|scan| scan.repair.is_some()) {
+            return cx.node.counters.note_late(CoverageProbe::ReplyLate);
         }
         let answer = answer.into_values::<P>();
         if let ScanAnswer::Page { entries, .. } = &answer
-            && !entries.iter().all(|(key, value)| value.is_possible(self, key))
+            && !entries.iter().all(|(key, value)| value.is_possible(cx, key))
         {
-            return self.counters.note_invalid();
+            return cx.node.counters.note_invalid();
         }
-        self.note_page(node, id, from, answer);
+        self.note_page(cx, node, id, from, answer);
     }
 
-    fn note_page<P: Policy>(&mut self, node: NodeId, id: OperationId, from: &KeyBound, answer: ScanAnswer<P>) {
+    fn note_page<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: NodeId,
+        id: OperationId,
+        from: &KeyBound,
+        answer: ScanAnswer<P>,
+    ) {
         let catching_up = answer == ScanAnswer::CatchingUp;
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
         if !scan.pages.note(node, from, answer) {
-            self.counters.note_unexpected(CoverageProbe::ReplyUnexpected);
+            cx.node.counters.note_unexpected(CoverageProbe::ReplyUnexpected);
         } else if catching_up {
-            self.counters.mark(CoverageProbe::ReplicaNotReady);
-            self.ask_further_nodes::<P>(id);
+            cx.node.counters.mark(CoverageProbe::ReplicaNotReady);
+            self.ask_further_nodes::<P>(cx, id);
         } else {
             scan.rounds += 1;
-            self.advance_scan::<P>(id);
+            self.advance_scan::<P>(cx, id);
         }
     }
 
     /// Decides what the pages so far allow, once all keys are read that they could not decide before.
-    fn advance_scan<P: Policy>(&mut self, id: OperationId) {
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
+    fn advance_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
         if !scan.reading.is_empty() || !scan.unread.is_empty() {
             return;
         }
         let (limit, mut rows, mut bytes) = (scan.limit, scan.rows.len(), scan.bytes);
         let decided = scan.pages.decide(
-            |key| self.ring.replicas(key).to_vec(),
+            |key| cx.membership.ring().replicas(key).to_vec(),
             |key, difference| {
                 rows += usize::from(!difference.joined.is_absent());
                 bytes += entry_bytes(key, &difference.joined);
@@ -231,7 +252,7 @@ impl Replica {
         );
         scan.bytes = bytes;
         for (key, mut difference) in decided {
-            let nodes = difference.lacking(difference.joined.is_gone(self.now.wall, self.store.grace_ns));
+            let nodes = difference.lacking(difference.joined.is_gone(cx.node.now.wall, cx.storage.lww().grace_ns));
             if !nodes.is_empty() && !P::PAGES_TELL_ALL {
                 scan.unread.push(key);
                 continue;
@@ -240,37 +261,37 @@ impl Replica {
             if !joined.is_absent() {
                 scan.rows.insert(key.clone(), joined.clone().response(&key));
             } else if joined != P::default() {
-                self.counters.scan_tombstones += 1;
+                cx.node.counters.scan_tombstones += 1;
             }
             if !nodes.is_empty() {
                 scan.lacking.insert(key, Lacking { joined, holders, nodes });
             }
         }
-        if scan.unread.is_empty() { self.end_or_ask_again::<P>(id) } else { self.read_undecided::<P>(id) }
+        if scan.unread.is_empty() { self.end_or_ask_again::<P>(cx, id) } else { self.read_undecided::<P>(cx, id) }
     }
 
     /// Nothing more follows from the pages so far: the end, or further pages.
-    fn end_or_ask_again<P: Policy>(&mut self, id: OperationId) {
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
+    fn end_or_ask_again<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
         let is_long = scan.rounds >= ROUNDS_MAX * scan.pages.contacted();
         if scan.is_full() || is_long || scan.pages.next().is_none() {
-            return self.repair_scan::<P>(id);
+            return self.repair_scan::<P>(cx, id);
         }
         let asks = scan.pages.ask_again();
-        self.counters.scan_pages_again += asks.len() as u64;
-        self.ask_for_pages::<P>(id, asks);
+        cx.node.counters.scan_pages_again += asks.len() as u64;
+        self.ask_for_pages::<P>(cx, id, asks);
     }
 
-    pub(super) fn answer_scan<P: Policy>(&mut self, id: OperationId) {
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
+    pub(super) fn answer_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
         let response = P::rows(core::mem::take(&mut scan.rows), scan.pages.next());
-        self.finish::<P>(id, response);
+        self.finish::<P>(cx, id, response);
     }
 
     /// Reads the keys that pages could not decide, a bounded number at once.
-    fn read_undecided<P: Policy>(&mut self, id: OperationId) {
+    fn read_undecided<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         loop {
-            let Some(scan) = self.coordinator.scan_in_work::<P>(id) else { return };
+            let Some(scan) = self.scan_in_work::<P>(id) else { return };
             if scan.reading.len() >= READS_MAX {
                 return;
             }
@@ -278,29 +299,36 @@ impl Replica {
             scan.reading.insert(key.clone());
             scan.is_starting = true;
             let (level, needed) = (scan.level, scan.pages.needed());
-            self.counters.scan_reads += 1;
-            let token = self.ring.token(&key);
-            let admitted = Admitted { token, replicas: self.ring.replicas_at(token).to_vec(), needed, primaries: 0 };
+            cx.node.counters.scan_reads += 1;
+            let token = cx.membership.ring().token(&key);
+            let admitted =
+                Admitted { token, replicas: cx.membership.ring().replicas_at(token).to_vec(), needed, primaries: 0 };
             let options = ReadOptions { level, primaries: None };
-            if let Err(error) = self.begin_read::<P>(Requester::Scan(id), key, options, admitted) {
-                return self.finish::<P>(id, ClientResponse::Failed(error));
+            if let Err(error) = self.begin_read::<P>(cx, Requester::Scan(id), key, options, admitted) {
+                return self.finish::<P>(cx, id, ClientResponse::Failed(error));
             }
-            if let Some(scan) = self.coordinator.scan_in_work::<P>(id) {
+            if let Some(scan) = self.scan_in_work::<P>(id) {
                 scan.is_starting = false;
             }
         }
         // All may have been answered at once.
-        if self.coordinator.scan_in_work::<P>(id).is_some_and(|scan| scan.reading.is_empty()) {
-            self.go_on_after_reads::<P>(id);
+        if self.scan_in_work::<P>(id).is_some_and(|scan| scan.reading.is_empty()) {
+            self.go_on_after_reads::<P>(cx, id);
         }
     }
 
     /// The read of a key that pages could not decide is over.
-    pub(super) fn on_scan_read<P: Policy>(&mut self, id: OperationId, key: Key, response: ClientResponse) {
-        let Some(scan) = self.coordinator.scan_in_work::<P>(id) else { return };
+    pub(super) fn on_scan_read<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: OperationId,
+        key: Key,
+        response: ClientResponse,
+    ) {
+        let Some(scan) = self.scan_in_work::<P>(id) else { return };
         scan.reading.remove(&key);
         match response {
-            ClientResponse::Failed(_) => return self.finish::<P>(id, response),
+            ClientResponse::Failed(_) => return self.finish::<P>(cx, id, response),
             // All of it was removed.
             ClientResponse::Siblings { values, .. } if values.is_empty() => {}
             row => drop(scan.rows.insert(key, row)),
@@ -309,36 +337,46 @@ impl Replica {
             return;
         }
         if scan.unread.is_empty() && scan.reading.is_empty() {
-            self.go_on_after_reads::<P>(id);
+            self.go_on_after_reads::<P>(cx, id);
         } else {
-            self.read_undecided::<P>(id);
+            self.read_undecided::<P>(cx, id);
         }
     }
 
     /// Pages may have come meanwhile, and rows may have come to nothing.
-    fn go_on_after_reads<P: Policy>(&mut self, id: OperationId) {
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
-        if scan.is_full() { self.end_or_ask_again::<P>(id) } else { self.advance_scan::<P>(id) }
+    fn go_on_after_reads<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
+        if scan.is_full() { self.end_or_ask_again::<P>(cx, id) } else { self.advance_scan::<P>(cx, id) }
     }
 
     /// The nodes asked so far took too long.
-    pub(super) fn on_scan_retry<P: Policy>(&mut self, id: OperationId) {
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
-        if scan.repair.is_some() { self.repair_silent::<P>(id) } else { self.ask_further_nodes::<P>(id) }
+    pub(super) fn on_scan_retry<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
+        if scan.repair.is_some() { self.repair_silent::<P>(cx, id) } else { self.ask_further_nodes::<P>(cx, id) }
     }
 
     /// Asks all further nodes that can be reached.
-    fn ask_further_nodes<P: Policy>(&mut self, id: OperationId) {
-        let in_reach = self.others_in_reach();
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
+    fn ask_further_nodes<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let in_reach = others_in_reach(cx);
+        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
         let further: Vec<NodeId> = in_reach.into_iter().filter(|node| !scan.pages.is_contacted(*node)).collect();
         let asks: Vec<(NodeId, KeyRange)> = further.into_iter().map(|node| (node, scan.pages.contact(node))).collect();
-        self.counters.speculative_reads += asks.len() as u64;
+        cx.node.counters.speculative_reads += asks.len() as u64;
         if !asks.is_empty() {
-            self.counters.mark(CoverageProbe::ReadWidened);
+            cx.node.counters.mark(CoverageProbe::ReadWidened);
         }
-        self.ask_for_pages::<P>(id, asks);
+        self.ask_for_pages::<P>(cx, id, asks);
     }
+}
+
+/// The distinct preference lists of the ring.
+fn preference_lists(cx: &Context<'_>) -> BTreeSet<Vec<NodeId>> {
+    let ring = cx.membership.ring();
+    ring.ranges().filter_map(|range| ring.range_replicas(range.id())).map(<[NodeId]>::to_vec).collect()
+}
+
+fn others_in_reach(cx: &Context<'_>) -> Vec<NodeId> {
+    cx.membership.ring().members().filter(|node| *node != cx.node.identity && cx.is_usable(*node)).collect()
 }
 
 /// What an entry adds to a page, in bytes.

@@ -20,7 +20,7 @@ use crate::storage::joinable::Joinable;
 
 /// Up to where a node's answers reach.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Covered {
+pub(in crate::coordination) enum Covered {
     /// Up to this place, without it.
     Below(KeyBound),
     /// To the end of the range.
@@ -50,7 +50,7 @@ struct Pages<V> {
 
 /// The pages of one scan.
 #[derive(Debug)]
-pub(crate) struct ScanPages<V> {
+pub(in crate::coordination) struct ScanPages<V> {
     range: KeyRange,
     needed: usize,
     /// The distinct preference lists of the ring.
@@ -62,13 +62,18 @@ pub(crate) struct ScanPages<V> {
 }
 
 impl<V: Joinable> ScanPages<V> {
-    pub(crate) fn new(range: KeyRange, needed: usize, lists: BTreeSet<Vec<NodeId>>, planted: Planted) -> ScanPages<V> {
+    pub(in crate::coordination) fn new(
+        range: KeyRange,
+        needed: usize,
+        lists: BTreeSet<Vec<NodeId>>,
+        planted: Planted,
+    ) -> ScanPages<V> {
         let decided = Covered::Below(range.from.clone());
         ScanPages { range, needed, lists, nodes: NodeMap::new(), decided, planted }
     }
 
     /// Which of `candidates`, best first, it takes for R answers about every key; `None`: they are not enough.
-    pub(crate) fn choose(&self, candidates: &[NodeId]) -> Option<Vec<NodeId>> {
+    pub(in crate::coordination) fn choose(&self, candidates: &[NodeId]) -> Option<Vec<NodeId>> {
         let mut chosen: Vec<NodeId> = Vec::new();
         for list in &self.lists {
             let had = list.iter().filter(|node| chosen.contains(node)).count();
@@ -82,12 +87,12 @@ impl<V: Joinable> ScanPages<V> {
         Some(chosen)
     }
 
-    pub(crate) fn is_contacted(&self, node: NodeId) -> bool {
+    pub(in crate::coordination) fn is_contacted(&self, node: NodeId) -> bool {
         self.nodes.contains_key(&node)
     }
 
     /// A node becomes part of the scan; the range to ask it for.
-    pub(crate) fn contact(&mut self, node: NodeId) -> KeyRange {
+    pub(in crate::coordination) fn contact(&mut self, node: NodeId) -> KeyRange {
         let from = match &self.decided {
             Covered::Below(bound) => bound.clone(),
             Covered::All => self.range.from.clone(),
@@ -103,7 +108,7 @@ impl<V: Joinable> ScanPages<V> {
     }
 
     /// Notes an answer; false when it answers no question under way, or is none.
-    pub(crate) fn note(&mut self, node: NodeId, from: &KeyBound, answer: ScanAnswer<V>) -> bool {
+    pub(in crate::coordination) fn note(&mut self, node: NodeId, from: &KeyBound, answer: ScanAnswer<V>) -> bool {
         let range = &self.range;
         let Some(pages) = self.nodes.get_mut(&node).filter(|pages| pages.asked.as_ref() == Some(from)) else {
             return false;
@@ -141,7 +146,7 @@ impl<V: Joinable> ScanPages<V> {
 
     /// Decides up to the frontier, the keys in order, by what each replica that is covered beyond a key answered about it; stops behind
     /// the key for which `enough` says so.
-    pub(crate) fn decide(
+    pub(in crate::coordination) fn decide(
         &mut self,
         replicas: impl Fn(&Key) -> Vec<NodeId>,
         mut enough: impl FnMut(&Key, &Difference<V>) -> bool,
@@ -175,7 +180,7 @@ impl<V: Joinable> ScanPages<V> {
     }
 
     /// Where the next page of the client begins; `None`: all is decided.
-    pub(crate) fn next(&self) -> Option<KeyBound> {
+    pub(in crate::coordination) fn next(&self) -> Option<KeyBound> {
         match &self.decided {
             Covered::Below(bound) => Some(bound.clone()),
             Covered::All => None,
@@ -183,7 +188,7 @@ impl<V: Joinable> ScanPages<V> {
     }
 
     /// Whom to ask again, and for which range: those that reached their limit and hold up the others.
-    pub(crate) fn ask_again(&mut self) -> Vec<(NodeId, KeyRange)> {
+    pub(in crate::coordination) fn ask_again(&mut self) -> Vec<(NodeId, KeyRange)> {
         let mut asks = Vec::new();
         for (node, pages) in &mut self.nodes {
             let Covered::Below(bound) = &pages.covered else { continue };
@@ -201,16 +206,16 @@ impl<V: Joinable> ScanPages<V> {
         asks
     }
 
-    pub(crate) fn needed(&self) -> usize {
+    pub(in crate::coordination) fn needed(&self) -> usize {
         self.needed
     }
 
     /// Nodes whose answers are there and count.
-    pub(crate) fn answered(&self) -> usize {
+    pub(in crate::coordination) fn answered(&self) -> usize {
         self.nodes.values().filter(|pages| pages.asked.is_none() && !pages.catching_up).count()
     }
 
-    pub(crate) fn contacted(&self) -> usize {
+    pub(in crate::coordination) fn contacted(&self) -> usize {
         self.nodes.len()
     }
 }

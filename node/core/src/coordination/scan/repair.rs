@@ -10,8 +10,9 @@ use crate::api::peer::OperationId;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, NodeMap};
 use crate::config::ReadRepair;
-use crate::coordination::policy::{Data, Policy};
-use crate::replica::Replica;
+use crate::coordination::Coordinator;
+use crate::coordination::context::Context;
+use crate::coordination::policy::{Data, Policy, send_data};
 
 /// A key on which replicas differ.
 #[derive(Debug)]
@@ -42,23 +43,23 @@ impl<P: Policy> ScanRepair<P> {
     }
 }
 
-impl Replica {
+impl Coordinator {
     /// The page is done: repairs as configured.
-    pub(in crate::coordination) fn repair_scan<P: Policy>(&mut self, id: OperationId) {
-        let scan = self.coordinator.scan_in_work::<P>(id).expect("only for scans in flight");
+    pub(in crate::coordination) fn repair_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
         let (lacking, needed) = (core::mem::take(&mut scan.lacking), scan.pages.needed());
-        if lacking.is_empty() || self.config.read_repair == ReadRepair::None {
-            return self.answer_scan::<P>(id);
+        if lacking.is_empty() || cx.node.config.read_repair == ReadRepair::None {
+            return self.answer_scan::<P>(cx, id);
         }
         let mut repair = ScanRepair::<P> { needed, sent: NodeMap::new(), missing: BTreeMap::new() };
         for (key, Lacking { joined, mut holders, nodes }) in lacking {
             let bytes = entry_bytes(&key, &joined) as u64;
             let update = joined.into_update();
             for node in nodes {
-                self.counters.scan_repairs_sent += 1;
-                self.counters.read_repair_bytes += bytes;
-                if node == self.identity {
-                    P::apply(self, key.clone(), update.clone());
+                cx.node.counters.scan_repairs_sent += 1;
+                cx.node.counters.read_repair_bytes += bytes;
+                if node == cx.node.identity {
+                    P::apply(cx, key.clone(), update.clone());
                     holders += 1;
                 } else {
                     repair.sent.entry(node).or_default().push((key.clone(), update.clone()));
@@ -69,36 +70,42 @@ impl Replica {
             }
         }
         for (node, entries) in &repair.sent {
-            self.send_data::<P>(*node, id, Data::Merge(entries.clone()));
+            send_data::<P>(cx, *node, id, Data::Merge(entries.clone()));
         }
-        if repair.missing.is_empty() || self.config.read_repair == ReadRepair::Async {
-            return self.answer_scan::<P>(id);
+        if repair.missing.is_empty() || cx.node.config.read_repair == ReadRepair::Async {
+            return self.answer_scan::<P>(cx, id);
         }
-        self.counters.read_repairs_blocking += 1;
-        self.coordinator.scan_in_work::<P>(id).expect("looked up above").repair = Some(repair);
+        cx.node.counters.read_repairs_blocking += 1;
+        self.scan_in_work::<P>(id).expect("looked up above").repair = Some(repair);
     }
 
     /// Sends the repairs again that were not acknowledged.
-    pub(in crate::coordination) fn repair_silent<P: Policy>(&mut self, id: OperationId) {
-        let repair = self.coordinator.scan_in_work::<P>(id).and_then(|scan| scan.repair.as_ref());
+    pub(in crate::coordination) fn repair_silent<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let repair = self.scan_in_work::<P>(id).and_then(|scan| scan.repair.as_ref());
         for (node, entries) in repair.map(|repair| repair.sent.clone()).unwrap_or_default() {
-            if self.is_usable(node) {
-                self.send_data::<P>(node, id, Data::Merge(entries));
+            if cx.is_usable(node) {
+                send_data::<P>(cx, node, id, Data::Merge(entries));
             }
         }
     }
 
     /// A peer has merged what it was sent at once: a batch of what was kept for it, or the repairs of a scan.
-    pub(crate) fn on_merge_ack<P: Policy>(&mut self, from: NodeId, id: OperationId, foreign: &[u32]) {
-        if self.on_handed_over(from, id, foreign) {
-            return;
+    pub(in crate::coordination) fn on_merge_ack<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: NodeId,
+        id: OperationId,
+        foreign: &[u32],
+    ) {
+        if cx.handoff.on_acknowledged(cx.node, from, id, foreign) {
+            return self.proxy_actors.end(from);
         }
-        let Some(scan) = self.coordinator.scan_in_work::<P>(id) else {
-            return self.counters.note_late(CoverageProbe::AckLate);
+        let Some(scan) = self.scan_in_work::<P>(id) else {
+            return cx.node.counters.note_late(CoverageProbe::AckLate);
         };
         let repaired = scan.repair.as_mut().and_then(|repair| Some((repair.sent.remove(&from)?, repair)));
         let Some((entries, repair)) = repaired else {
-            return self.counters.note_unexpected(CoverageProbe::AckUnexpected);
+            return cx.node.counters.note_unexpected(CoverageProbe::AckUnexpected);
         };
         for (key, _) in entries {
             if let Some(missing) = repair.missing.get_mut(&key) {
@@ -109,7 +116,7 @@ impl Replica {
             }
         }
         if repair.missing.is_empty() {
-            self.answer_scan::<P>(id);
+            self.answer_scan::<P>(cx, id);
         }
     }
 }

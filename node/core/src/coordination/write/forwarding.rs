@@ -2,53 +2,78 @@
 //! one, and answers its client with what became of it.
 //!
 //! Left out: sending a forwarded write again elsewhere. It may have been carried out, and a second dot would make a sibling of it.
+//!
+//! As under last-write-wins: who serves a key counts, who will serve it is sent its writes, too, and every request in work
+//! begins again with the replicas of the new view. A write keeps its dot: it is the same write, and who has it already notices.
+//!
+//! Only who is sure of a range, and whose clock speaks for it, makes dots there: another does not know what it would overwrite, and
+//! may have made dots for the key before it lost it. It forwards, as who is no replica does.
+//!
+//! Left out: a write that was forwarded when the members changed is not forwarded again: whoever has it may carry it out.
 
 use alloc::format;
+use alloc::vec::Vec;
 
-use crate::api::client::{ClientError, ClientResponse, Level, WriteOptions};
+use super::{check_reach, reach};
+use crate::api::client::{ClientResponse, Level, WriteOptions};
+use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::io::Lane;
 use crate::api::peer::OperationId;
 use crate::api::peer::causal::CausalMessage;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, Value, WallTime, is_valid};
-use crate::coordination::{AdmittedWrite, Begun, Needed, Requester, Work};
-use crate::replica::Replica;
+use crate::coordination::admission::{AdmittedWrite, Needed};
+use crate::coordination::context::Context;
+use crate::coordination::serving::serves;
+use crate::coordination::{Begun, Coordinator, Requester, Work};
 use crate::ring::Token;
 use crate::storage::causal::VersionVector;
 use crate::storage::hints::content::Parcel;
 use crate::storage::joinable::Siblings;
 
 /// What the client of a write has seen; `None`: all that the node has which makes the dot.
-pub(crate) type Seen = Option<VersionVector>;
+pub(in crate::coordination) type Seen = Option<VersionVector>;
 
-impl Replica {
+impl Coordinator {
     /// Coordinates a write of a key of which this node is a replica. Whatever is refused here was not applied.
-    pub(crate) fn write_here(&mut self, write: AdmittedWrite, value: Option<Value>, seen: Seen) -> Begun {
-        let seen = seen.unwrap_or_else(|| self.sibling_store().get(&write.key).vector().clone());
-        if let Err(error) = self.sibling_store().check_write(&write.key, &seen, value.as_ref()) {
-            return Err(self.counters.refuse(CoverageProbe::SiblingsRefused, format!("{error}")));
+    pub(in crate::coordination) fn write_here(
+        &mut self,
+        cx: &mut Context<'_>,
+        write: AdmittedWrite,
+        value: Option<Value>,
+        seen: Seen,
+    ) -> Begun {
+        let seen = seen.unwrap_or_else(|| cx.storage.causal().get(&write.key).vector().clone());
+        if let Err(error) = cx.storage.causal().check_write(&write.key, &seen, value.as_ref()) {
+            return Err(cx.node.counters.refuse(CoverageProbe::SiblingsRefused, format!("{error}")));
         }
-        let (siblings, durable) = self.sibling_state();
-        let update = siblings.store.write(&write.key, value, &seen, durable);
-        self.counters.writes_applied += 1;
-        self.spread::<Siblings>(write, Parcel::from(update), true)
+        let update = cx.storage.causal_mut().write(&write.key, value, &seen, &mut cx.node.output.durable);
+        cx.node.counters.writes_applied += 1;
+        self.spread::<Siblings>(cx, write, Parcel::from(update), true)
     }
 
     /// Has a replica of the key carry the write out.
-    pub(crate) fn forward_write(&mut self, write: AdmittedWrite, value: Option<Value>, seen: Seen) -> Begun {
+    pub(in crate::coordination) fn forward_write(
+        &mut self,
+        cx: &mut Context<'_>,
+        write: AdmittedWrite,
+        value: Option<Value>,
+        seen: Seen,
+    ) -> Begun {
         let AdmittedWrite { requester, key, needed, reach } = write;
-        self.counters.mark(CoverageProbe::WriteFromOutside);
-        let Some(to) = self.best_coordinator(&key, reach.usable) else { return Err(self.nobody_makes_dots()) };
-        let operation = self.put_in_work::<Siblings>(requester, key.clone(), Work::Forwarded(to));
+        cx.node.counters.mark(CoverageProbe::WriteFromOutside);
+        let Some(to) = best_coordinator(cx, &key, reach.usable) else { return Err(nobody_makes_dots(cx)) };
+        let operation = self.put_in_work::<Siblings>(cx, requester, key.clone(), Work::Forwarded(to));
         let count = |count| u8::try_from(count).expect("no more than the replicas of a key");
         let (needed, primaries) = (count(needed.all), count(needed.primaries));
-        self.send_causal(to, Lane::Data, CausalMessage::Forward { operation, key, value, seen, needed, primaries });
+        cx.send_causal(to, Lane::Data, CausalMessage::Forward { operation, key, value, seen, needed, primaries });
         Ok(())
     }
 
     /// A coordinator that is no replica of the key wants a write to be coordinated here.
-    pub(crate) fn on_forward(
+    pub(in crate::coordination) fn on_forward(
         &mut self,
+        cx: &mut Context<'_>,
         from: NodeId,
         operation: OperationId,
         key: Key,
@@ -57,47 +82,80 @@ impl Replica {
         needed: Needed,
     ) {
         let fits = value.as_ref().is_none_or(|value| value.0.len() <= Value::LENGTH_MAX);
-        let can_be_met = needed.all > 0 && needed.all.max(needed.primaries) <= self.ring.copies();
+        let can_be_met = needed.all > 0 && needed.all.max(needed.primaries) <= cx.membership.ring().copies();
         if !is_valid(&key, None) || !fits || !can_be_met {
-            return self.counters.note_invalid();
+            return cx.node.counters.note_invalid();
         }
-        if !self.serves(Token::of_key(&key)) {
-            return self.counters.note_not_owned();
+        if !serves(cx, Token::of_key(&key)) {
+            return cx.node.counters.note_not_owned();
         }
-        let write = AdmittedWrite { requester: Requester::Peer(from, operation), reach: self.reach(&key), key, needed };
-        if let Err(error) = self.begin_forwarded(write, value, seen) {
-            self.answer_forwarded(from, operation, ClientResponse::Failed(error));
+        let write = AdmittedWrite { requester: Requester::Peer(from, operation), reach: reach(cx, &key), key, needed };
+        if let Err(error) = self.begin_forwarded(cx, write, value, seen) {
+            answer_forwarded(cx, from, operation, ClientResponse::Failed(error));
         }
     }
 
-    fn begin_forwarded(&mut self, write: AdmittedWrite, value: Option<Value>, seen: Seen) -> Begun {
-        if !self.makes_dots(&write.key) {
-            return Err(self.nobody_makes_dots());
+    fn begin_forwarded(
+        &mut self,
+        cx: &mut Context<'_>,
+        write: AdmittedWrite,
+        value: Option<Value>,
+        seen: Seen,
+    ) -> Begun {
+        if !cx.makes_dots(&write.key) {
+            return Err(nobody_makes_dots(cx));
         }
-        self.check_in_work()?;
+        self.check_in_work(cx)?;
         let (level, primaries) = (Level::of(write.needed.all), Some(Level::of(write.needed.primaries)));
-        self.check_reach(&write.reach, WriteOptions { level, primaries, durable: None }, write.needed)?;
-        self.write_here(write, value, seen)
-    }
-
-    /// Tells whoever forwarded a write what became of it.
-    pub(crate) fn answer_forwarded(&mut self, to: NodeId, operation: OperationId, response: ClientResponse) {
-        let error = match response {
-            ClientResponse::Failed(error) => Some(error),
-            _ => None,
-        };
-        self.send_causal(to, Lane::Data, CausalMessage::Forwarded { operation, error });
+        check_reach(cx, &write.reach, WriteOptions { level, primaries, durable: None }, write.needed)?;
+        self.write_here(cx, write, value, seen)
     }
 
     /// A forwarded write is decided.
-    pub(crate) fn on_forwarded(&mut self, from: NodeId, id: OperationId, error: Option<ClientError>) {
-        match self.coordinator.siblings.work(id) {
+    pub(in crate::coordination) fn on_forwarded(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: NodeId,
+        id: OperationId,
+        error: Option<ClientError>,
+    ) {
+        match self.siblings.work(id) {
             Some(Work::Forwarded(to)) if *to == from => {
                 let written = ClientResponse::Written { stamp: WallTime(0) };
-                self.finish::<Siblings>(id, error.map_or(written, ClientResponse::Failed));
+                self.finish::<Siblings>(cx, id, error.map_or(written, ClientResponse::Failed));
             }
-            Some(_) => self.counters.note_unexpected(CoverageProbe::AckUnexpected),
-            None => self.counters.note_late(CoverageProbe::AckLate),
+            Some(_) => cx.node.counters.note_unexpected(CoverageProbe::AckUnexpected),
+            None => cx.node.counters.note_late(CoverageProbe::AckLate),
         }
     }
+}
+
+/// Tells whoever forwarded a write what became of it.
+pub(in crate::coordination) fn answer_forwarded(
+    cx: &mut Context<'_>,
+    to: NodeId,
+    operation: OperationId,
+    response: ClientResponse,
+) {
+    let error = match response {
+        ClientResponse::Failed(error) => Some(error),
+        _ => None,
+    };
+    cx.send_causal(to, Lane::Data, CausalMessage::Forwarded { operation, error });
+}
+
+/// Whom to forward a write to: somebody near, and rather one that has served the key for long. `None`: only this node is left.
+fn best_coordinator(cx: &Context<'_>, key: &Key, usable: Vec<NodeId>) -> Option<NodeId> {
+    let token = Token::of_key(key);
+    let others = usable.into_iter().filter(|node| *node != cx.node.identity);
+    others.min_by_key(|node| {
+        (cx.membership.liveness(*node, cx.node.now.time), !cx.membership.topology().has_served(*node, token), *node)
+    })
+}
+
+/// The answer where nobody is found who may coordinate a write.
+fn nobody_makes_dots(cx: &mut Context<'_>) -> ClientError {
+    cx.node.counters.mark(CoverageProbe::WriteUnavailable);
+    let message = format!("{} has not made sure of the range of this key yet: try again later", cx.node.identity);
+    cx.node.counters.error(ClientErrorKind::Unavailable, message)
 }

@@ -13,49 +13,54 @@
 //!
 //! Left out: sending again; hints, anti-entropy and read repair bring the silent up to date.
 
-mod forwarding;
-pub(crate) mod proxy_actors;
+pub(super) mod forwarding;
+pub(super) mod proxy_actors;
 
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::admission::{AdmittedWrite, Needed, Reach};
-use super::policy::{ClientWrite, Data, Policy};
-use super::{Begun, Conditions, Operation, Requester, Work};
-use crate::api::client::{ClientError, ClientErrorKind, ClientResponse, Level, WriteOptions};
+use super::admission::{AdmittedWrite, Needed, Reach, unavailable};
+use super::context::Context;
+use super::fallback::fallbacks;
+use super::policy::{ClientWrite, Data, Policy, send_data};
+use super::{Begun, Coordinator, Operation, Requester, Work};
+use crate::api::client::{ClientResponse, Level, WriteOptions};
+use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::peer::OperationId;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, NodeMap, Time, Value, Version};
 use crate::config::Hints;
 use crate::context::timers::Timer;
+use crate::coordination::admission::Conditions;
 use crate::planted;
-use crate::replica::Replica;
+use crate::storage::hints::content::Content;
 use crate::storage::hints::queue::{Kind, Put};
+use crate::storage::joinable::Siblings;
 
 /// Writes that were answered and miss acknowledgements, as a multiple of `requests_max`; beyond it they are hinted at once.
 const UNACKNOWLEDGED_PER_REQUEST: usize = 4;
 
 /// A write in work.
 #[derive(Debug)]
-pub(crate) struct WriteWork<P: Policy> {
+pub(super) struct WriteWork<P: Policy> {
     needed: Needed,
     /// Who was sent it, and for which replica.
     asked: NodeMap<NodeId>,
     acknowledged: BTreeSet<NodeId>,
     /// Will own the key, and were sent it, too.
     pending: Vec<NodeId>,
-    pub(crate) update: P::Update,
+    pub(super) update: P::Update,
 }
 
 /// A write that was answered, and the replicas that have not acknowledged it.
 #[derive(Debug)]
-pub(crate) struct Unacknowledged<P: Policy> {
-    pub(crate) key: Key,
-    pub(crate) update: P::Update,
+pub(super) struct Unacknowledged<P: Policy> {
+    pub(super) key: Key,
+    pub(super) update: P::Update,
     /// Who was sent it, and for which replica.
-    pub(crate) waiting: NodeMap<NodeId>,
+    pub(super) waiting: NodeMap<NodeId>,
     deadline: Time,
 }
 
@@ -111,61 +116,41 @@ fn owners(waiting: &NodeMap<NodeId>) -> BTreeSet<NodeId> {
     waiting.values().copied().collect()
 }
 
-impl Replica {
+impl Coordinator {
     /// A client's write.
-    pub(crate) fn coordinate_write<P: Policy>(&mut self, requester: Requester, write: ClientWrite) {
-        self.counters.writes_coordinated += 1;
+    pub(super) fn coordinate_write<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        requester: Requester,
+        write: ClientWrite,
+    ) {
+        cx.node.counters.writes_coordinated += 1;
         let key = write.key.clone();
-        if let Err(error) = self.begin_write::<P>(requester, write) {
-            self.answer(requester, key, ClientResponse::Failed(error));
+        if let Err(error) = self.begin_write::<P>(cx, requester, write) {
+            self.answer(cx, requester, key, ClientResponse::Failed(error));
         }
     }
 
-    fn begin_write<P: Policy>(&mut self, requester: Requester, write: ClientWrite) -> Begun {
+    fn begin_write<P: Policy>(&mut self, cx: &mut Context<'_>, requester: Requester, write: ClientWrite) -> Begun {
         let length = write.value.as_ref().map_or(0, |value| value.0.len());
         if length > Value::LENGTH_MAX {
             let message = format!("the value has {length} bytes: choose one of at most {} bytes", Value::LENGTH_MAX);
-            return Err(self.counters.refuse(CoverageProbe::SizeRefused, message));
+            return Err(cx.node.counters.refuse(CoverageProbe::SizeRefused, message));
         }
         let WriteOptions { level, primaries, durable } = write.options;
-        let admitted = self.admit(&write.key, Conditions { level, primaries, durable, is_write: true })?;
+        let admitted = self.admit(cx, &write.key, Conditions { level, primaries, durable, is_write: true })?;
         let any = level == Level::Any && primaries.is_none() && durable.is_none();
         let mut needed = Needed { all: admitted.needed, primaries: admitted.primaries, any };
-        let reach = self.reach_among(&write.key, &admitted.replicas);
-        if planted!(self.planted, StandInCountsAsPrimary) {
+        let reach = reach_among(cx, &write.key, &admitted.replicas);
+        if planted!(cx.node.planted, StandInCountsAsPrimary) {
             needed.primaries = 0;
         }
-        let are_hints_counted = planted!(self.planted, HintCounts) && self.config.hints != Hints::None;
-        if are_hints_counted || planted!(self.planted, DeadReplicaCounts) {
+        let are_hints_counted = planted!(cx.node.planted, HintCounts) && cx.node.config.hints != Hints::None;
+        if are_hints_counted || planted!(cx.node.planted, DeadReplicaCounts) {
             needed.all = needed.all.saturating_sub(reach.unserved().len()).max(1);
         }
-        self.check_reach(&reach, write.options, needed)?;
-        P::write(self, AdmittedWrite { requester, key: write.key, needed, reach }, write.value, &write.context)
-    }
-
-    /// Who can be reached for a write.
-    pub(crate) fn reach(&self, key: &Key) -> Reach {
-        self.reach_among(key, self.ring.replicas(key))
-    }
-
-    fn reach_among(&self, key: &Key, replicas: &[NodeId]) -> Reach {
-        let (usable, dead) = replicas.iter().partition(|node| self.is_usable(**node));
-        Reach { usable, dead, fallbacks: self.fallbacks(key, replicas) }
-    }
-
-    /// Whether enough nodes can be reached for a write.
-    pub(crate) fn check_reach(&mut self, reach: &Reach, options: WriteOptions, needed: Needed) -> Begun {
-        let hints_do = needed.any && self.config.hints == Hints::Coordinator;
-        let error = if reach.usable.len() < needed.primaries {
-            let level = options.primaries.unwrap_or(options.level);
-            self.unavailable(level, "primary ", needed.primaries, reach.usable.len())
-        } else if reach.count() < needed.all && !hints_do {
-            self.unavailable(options.level, "", needed.all, reach.count())
-        } else {
-            return Ok(());
-        };
-        self.counters.mark(CoverageProbe::WriteUnavailable);
-        Err(error)
+        check_reach(cx, &reach, write.options, needed)?;
+        P::write(self, cx, AdmittedWrite { requester, key: write.key, needed, reach }, write.value, &write.context)
     }
 
     /// Sends an update to the replicas, or to their fallbacks, and waits for acknowledgements. `is_stored`: not to this node's own store,
@@ -173,211 +158,268 @@ impl Replica {
     ///
     /// # Errors
     /// Nobody can be reached, and there was no room for a hint: nothing was stored or sent.
-    pub(crate) fn spread<P: Policy>(&mut self, write: AdmittedWrite, update: P::Update, is_stored: bool) -> Begun {
+    pub(super) fn spread<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        write: AdmittedWrite,
+        update: P::Update,
+        is_stored: bool,
+    ) -> Begun {
         let AdmittedWrite { requester, key, needed, reach } = write;
         // Hints lie in the same output as everything else of the write: durable before its answer.
-        let hinted = self.hint::<P>(reach.unserved(), &key, &update);
-        let is_hinted = hinted > 0 || planted!(self.planted, AnyWithoutHint);
+        let hinted = hint::<P>(cx, reach.unserved(), &key, &update);
+        let is_hinted = hinted > 0 || planted!(cx.node.planted, AnyWithoutHint);
         if reach.count() == 0 && !is_hinted {
-            self.counters.mark(CoverageProbe::WriteUnavailable);
+            cx.node.counters.mark(CoverageProbe::WriteUnavailable);
             let level = if needed.any { Level::Any } else { Level::of(needed.all) };
-            return Err(self.unavailable(level, "", needed.all, 0));
+            return Err(unavailable(cx, level, "", needed.all, 0));
         }
         // From here on nothing but `Written` or `Timeout` may be answered.
         if !reach.dead.is_empty() {
-            self.counters.mark(CoverageProbe::WriteSkipsDead);
+            cx.node.counters.mark(CoverageProbe::WriteSkipsDead);
         }
-        let is_replica = reach.usable.contains(&self.identity);
+        let is_replica = reach.usable.contains(&cx.node.identity);
         if !is_replica {
-            self.counters.mark(CoverageProbe::WriteFromOutside);
+            cx.node.counters.mark(CoverageProbe::WriteFromOutside);
         }
         let (asked, acknowledged) = (reach.asked(), BTreeSet::new());
-        let mut pending = self.pending_for(&key);
-        if planted!(self.planted, PendingNotWritten) {
+        let mut pending = cx.membership.pending_for(&key);
+        if planted!(cx.node.planted, PendingNotWritten) {
             pending.clear();
         }
-        self.counters.ring_pending_writes += pending.len() as u64;
+        cx.node.counters.ring_pending_writes += pending.len() as u64;
         let (to, also_to) = (asked.clone(), pending.clone());
         let mut work = WriteWork::<P> { needed, asked, acknowledged, pending, update: update.clone() };
-        if planted!(self.planted, PendingCounts) {
+        if planted!(cx.node.planted, PendingCounts) {
             work.asked.extend(work.pending.drain(..).map(|node| (node, node)));
         }
-        if planted!(self.planted, ReplicaCountedTwice) && is_replica {
+        if planted!(cx.node.planted, ReplicaCountedTwice) && is_replica {
             work.acknowledged.insert(NodeId(0));
         }
-        let id = self.put_in_work(requester, key.clone(), Work::Write(work));
-        let mut is_own_copy_safe = is_replica && self.is_sure_of(&key);
+        let id = self.put_in_work(cx, requester, key.clone(), Work::Write(work));
+        let mut is_own_copy_safe = is_replica && cx.membership.is_sure_of(&key);
         for (node, owner) in to {
-            if node != self.identity {
-                self.send_update::<P>(id, node, owner, key.clone(), update.clone());
+            if node != cx.node.identity {
+                send_update::<P>(cx, id, node, owner, key.clone(), update.clone());
             } else if owner != node {
-                is_own_copy_safe = self.keep(owner, &key, update.clone().into(), Kind::Fallback) == Put::Kept;
+                is_own_copy_safe = cx.store_hint(owner, &key, update.clone().into(), Kind::Fallback) == Put::Kept;
             }
         }
         for node in also_to {
-            if node != self.identity {
-                self.send_update::<P>(id, node, node, key.clone(), update.clone());
+            if node != cx.node.identity {
+                send_update::<P>(cx, id, node, node, key.clone(), update.clone());
             } else {
-                P::apply(self, key.clone(), update.clone());
+                P::apply(cx, key.clone(), update.clone());
             }
         }
         if is_replica && !is_stored {
-            P::apply(self, key, update);
+            P::apply(cx, key, update);
         }
         if is_own_copy_safe {
-            self.on_write_ack::<P>(self.identity, id);
+            self.on_write_ack::<P>(cx, cx.node.identity, id);
         }
-        if needed.any && is_hinted && P::requests(&self.coordinator).work(id).is_some() {
-            self.counters.writes_hinted_only += 1;
-            self.answer_write::<P>(id);
+        if needed.any && is_hinted && P::requests(self).work(id).is_some() {
+            cx.node.counters.writes_hinted_only += 1;
+            self.answer_write::<P>(cx, id);
         }
         Ok(())
     }
 
-    /// Sends an update to a replica, or to the node that takes it in its place.
-    pub(super) fn send_update<P: Policy>(
-        &mut self,
-        id: OperationId,
-        to: NodeId,
-        owner: NodeId,
-        key: Key,
-        update: P::Update,
-    ) {
-        self.send_data::<P>(to, id, Data::Write(Some(owner).filter(|owner| *owner != to), key, update));
-    }
-
     /// The members changed: the same value goes to other replicas. Some of the former ones may have it, so no refusal is definite.
-    pub(super) fn write_in_new_view<P: Policy>(&mut self, requester: Requester, key: Key, write: WriteWork<P>) {
-        let again = AdmittedWrite { requester, key: key.clone(), needed: write.needed, reach: self.reach(&key) };
-        if let Err(ClientError { message, .. }) = self.spread::<P>(again, write.update, false) {
+    pub(super) fn write_in_new_view<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        requester: Requester,
+        key: Key,
+        write: WriteWork<P>,
+    ) {
+        let again = AdmittedWrite { requester, key: key.clone(), needed: write.needed, reach: reach(cx, &key) };
+        if let Err(ClientError { message, .. }) = self.spread::<P>(cx, again, write.update, false) {
             let message =
                 format!("the members changed meanwhile (the write may still take effect), and then: {message}");
-            let error = self.counters.error(ClientErrorKind::Timeout, message);
-            self.answer(requester, key, ClientResponse::Failed(error));
+            let error = cx.node.counters.error(ClientErrorKind::Timeout, message);
+            self.answer(cx, requester, key, ClientResponse::Failed(error));
         }
     }
 
     /// A peer did not know the members that writes were sent to it with, and does now: it is sent again what it has not
     /// acknowledged. (Reads ask again by themselves.)
-    pub(crate) fn send_writes_again<P: Policy>(&mut self, peer: NodeId) {
+    pub(super) fn send_writes_again<P: Policy>(&mut self, cx: &mut Context<'_>, peer: NodeId) {
         let waiting = |(id, operation): (&OperationId, &Operation<P>)| match &operation.work {
             Work::Write(write) => {
                 write.unacknowledged(peer).map(|owner| (*id, owner, operation.key.clone(), write.update.clone()))
             }
             _ => None,
         };
-        let operations = P::requests(&self.coordinator).operations.iter();
+        let operations = P::requests(self).operations.iter();
         for (id, owner, key, update) in operations.filter_map(waiting).collect::<Vec<_>>() {
-            self.send_update::<P>(id, peer, owner, key, update);
+            send_update::<P>(cx, id, peer, owner, key, update);
         }
-    }
-
-    /// Hints as configured for replicas that did not take a write; how many are kept.
-    pub(super) fn hint<P: Policy>(
-        &mut self,
-        owners: impl IntoIterator<Item = NodeId>,
-        key: &Key,
-        update: &P::Update,
-    ) -> usize {
-        if self.config.hints == Hints::None {
-            return 0;
-        }
-        let planted = self.planted;
-        let others = owners.into_iter().filter(|owner| *owner != self.identity).collect::<Vec<_>>();
-        let mut is_kept = |owner: &NodeId| {
-            P::hint(update, planted).is_some_and(|hint| self.keep(*owner, key, hint, Kind::Hint) == Put::Kept)
-        };
-        others.iter().filter(|owner| is_kept(owner)).count()
     }
 
     /// Answers a write. Those that have not acknowledged it yet are waited for still, where hints are kept.
-    fn answer_write<P: Policy>(&mut self, id: OperationId) {
-        let most = UNACKNOWLEDGED_PER_REQUEST * self.config.requests_max as usize;
-        let requests = P::requests_mut(&mut self.coordinator);
+    fn answer_write<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let most = UNACKNOWLEDGED_PER_REQUEST * cx.node.config.requests_max as usize;
+        let requests = P::requests_mut(self);
         let Some(Operation { key, deadline, work: Work::Write(write), .. }) = requests.operations.get(&id) else {
             unreachable!("only writes in flight are answered")
         };
         let written = P::written(&write.update);
-        let waiting = (self.config.hints != Hints::None).then(|| write.waiting());
+        let waiting = (cx.node.config.hints != Hints::None).then(|| write.waiting());
         if let Some(waiting) = waiting.filter(|waiting| !waiting.is_empty()) {
             let (key, update, deadline) = (key.clone(), write.update.clone(), *deadline);
             if requests.unacknowledged.len() < most {
                 requests.unacknowledged.insert(id, Unacknowledged { key, update, waiting, deadline });
-                self.timers.set(deadline, Timer::Unacknowledged(id));
+                cx.node.timers.set(deadline, Timer::Unacknowledged(id));
             } else {
-                self.hint::<P>(owners(&waiting), &key, &update);
+                hint::<P>(cx, owners(&waiting), &key, &update);
             }
         }
-        self.finish::<P>(id, written);
+        self.finish::<P>(cx, id, written);
     }
 
     /// An acknowledgement for a write that was answered, or for nothing that is known.
-    pub(super) fn on_late_acknowledgement<P: Policy>(&mut self, from: NodeId, id: OperationId) {
-        let requests = P::requests_mut(&mut self.coordinator);
+    pub(super) fn on_late_acknowledgement<P: Policy>(&mut self, cx: &mut Context<'_>, from: NodeId, id: OperationId) {
+        let requests = P::requests_mut(self);
         let Some(missed) = requests.unacknowledged.get_mut(&id) else {
-            return self.counters.note_late(CoverageProbe::AckLate);
+            return cx.node.counters.note_late(CoverageProbe::AckLate);
         };
         if missed.waiting.remove(&from).is_none() {
-            self.counters.note_late(CoverageProbe::AckLate);
+            cx.node.counters.note_late(CoverageProbe::AckLate);
         }
         if missed.waiting.is_empty() {
-            self.timers.clear(missed.deadline, Timer::Unacknowledged(id));
+            cx.node.timers.clear(missed.deadline, Timer::Unacknowledged(id));
             requests.unacknowledged.remove(&id);
         }
     }
 
     /// The time of a write that was answered is over: hints for those that have not acknowledged it.
-    pub(crate) fn on_unacknowledged<P: Policy>(&mut self, id: OperationId) {
-        let Some(missed) = P::requests_mut(&mut self.coordinator).unacknowledged.remove(&id) else { return };
-        if !planted!(self.planted, LateNotHinted) {
-            self.hint::<P>(owners(&missed.waiting), &missed.key, &missed.update);
+    pub(super) fn on_unacknowledged<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let Some(missed) = P::requests_mut(self).unacknowledged.remove(&id) else { return };
+        if !planted!(cx.node.planted, LateNotHinted) {
+            hint::<P>(cx, owners(&missed.waiting), &missed.key, &missed.update);
         }
     }
 
     /// Takes out the writes that were answered and miss acknowledgements still.
-    pub(crate) fn take_unacknowledged<P: Policy>(&mut self) -> Vec<Unacknowledged<P>> {
-        let missed = core::mem::take(&mut P::requests_mut(&mut self.coordinator).unacknowledged);
-        missed.iter().for_each(|(id, missed)| self.timers.clear(missed.deadline, Timer::Unacknowledged(*id)));
+    pub(super) fn take_unacknowledged<P: Policy>(&mut self, cx: &mut Context<'_>) -> Vec<Unacknowledged<P>> {
+        let missed = core::mem::take(&mut P::requests_mut(self).unacknowledged);
+        missed.iter().for_each(|(id, missed)| cx.node.timers.clear(missed.deadline, Timer::Unacknowledged(*id)));
         missed.into_values().collect()
     }
 
     /// The time of a write that was not answered is over: hints, too. Whether level `any` was reached by them.
-    pub(super) fn hint_timed_out<P: Policy>(&mut self, id: OperationId) -> bool {
-        let operation = P::requests(&self.coordinator).operations.get(&id);
+    pub(super) fn hint_timed_out<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) -> bool {
+        let operation = P::requests(self).operations.get(&id);
         let Some(Operation { key, work: Work::Write(write), .. }) = operation else { return false };
         let (key, update, needed) = (key.clone(), write.update.clone(), write.needed);
-        let hinted = self.hint::<P>(owners(&write.waiting()), &key, &update);
-        let is_reached = needed.any && (hinted > 0 || planted!(self.planted, AnyWithoutHint));
+        let hinted = hint::<P>(cx, owners(&write.waiting()), &key, &update);
+        let is_reached = needed.any && (hinted > 0 || planted!(cx.node.planted, AnyWithoutHint));
         if is_reached {
-            self.counters.writes_hinted_only += 1;
-            self.finish::<P>(id, P::written(&update));
+            cx.node.counters.writes_hinted_only += 1;
+            self.finish::<P>(cx, id, P::written(&update));
         }
         is_reached
     }
 
     /// Sends a write that timed out again, if it is still what is stored here: a planted bug.
-    pub(super) fn write_again(&mut self, id: OperationId) {
-        let operation = self.coordinator.registers.operations.get(&id);
+    pub(super) fn write_again(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let operation = self.registers.operations.get(&id);
         let Some(Operation { key, work: Work::Write(write), .. }) = operation else { return };
         let (key, Version { stamp, value }, asked) = (key.clone(), write.update.clone(), write.asked.clone());
-        if self.store.table.get(&key).is_some_and(|stored| stored.stamp == stamp) {
-            let version = Version { stamp: self.coordinator.next_stamp(self.now.wall), value };
-            self.apply(key.clone(), version.clone());
-            for (node, owner) in asked.into_iter().filter(|(node, _)| *node != self.identity).collect::<Vec<_>>() {
-                self.send_update::<crate::storage::joinable::Register>(id, node, owner, key.clone(), version.clone());
+        if cx.storage.lww().table.get(&key).is_some_and(|stored| stored.stamp == stamp) {
+            let version = Version { stamp: self.next_stamp(cx.node.now.wall), value };
+            cx.merge_version(key.clone(), version.clone());
+            for (node, owner) in asked.into_iter().filter(|(node, _)| *node != cx.node.identity).collect::<Vec<_>>() {
+                send_update::<crate::storage::joinable::Register>(cx, id, node, owner, key.clone(), version.clone());
             }
         }
     }
 
-    pub(super) fn on_write_acknowledged<P: Policy>(&mut self, from: NodeId, id: OperationId) {
-        let operation = P::requests_mut(&mut self.coordinator).operations.get_mut(&id);
+    pub(super) fn on_write_acknowledged<P: Policy>(&mut self, cx: &mut Context<'_>, from: NodeId, id: OperationId) {
+        let operation = P::requests_mut(self).operations.get_mut(&id);
         let Some(Work::Write(write)) = operation.map(|operation| &mut operation.work) else { return };
         match write.on_acknowledged(from) {
-            Counted::Reached => self.answer_write::<P>(id),
+            Counted::Reached => self.answer_write::<P>(cx, id),
             Counted::Waiting => {}
-            Counted::Unexpected => self.counters.note_unexpected(CoverageProbe::AckUnexpected),
+            Counted::Unexpected => cx.node.counters.note_unexpected(CoverageProbe::AckUnexpected),
         }
     }
+
+    /// Keeps what was written in a former view and may reach nobody who holds its key now but by this node's sending it again.
+    pub(super) fn keep_unfinished_writes(&mut self, cx: &mut Context<'_>) {
+        let missed = self.take_unacknowledged::<Siblings>(cx);
+        let is_held = |key: &Key| cx.storage.causal().owns(key);
+        let written = self.siblings.operations.values().filter_map(|operation| match &operation.work {
+            Work::Write(write) if !is_held(&operation.key) => Some((&operation.key, &write.update)),
+            _ => None,
+        });
+        let mut updates: Vec<(Vec<NodeId>, Key, Content)> = Vec::new();
+        for (key, update) in written {
+            let holders = cx.membership.topology().held().replicas(key);
+            updates.push((holders.to_vec(), key.clone(), Content::Parcel(update.clone())));
+        }
+        for Unacknowledged { key, update, waiting, .. } in missed {
+            let owners = waiting.values().copied().filter(|owner| *owner != cx.node.identity).collect();
+            updates.push((owners, key, Content::Parcel(update)));
+        }
+        cx.handoff.store_unconditionally(cx.node, updates);
+    }
+}
+
+/// Who can be reached for a write.
+pub(super) fn reach(cx: &Context<'_>, key: &Key) -> Reach {
+    reach_among(cx, key, cx.membership.ring().replicas(key))
+}
+
+fn reach_among(cx: &Context<'_>, key: &Key, replicas: &[NodeId]) -> Reach {
+    let (usable, dead) = replicas.iter().partition(|node| cx.is_usable(**node));
+    Reach { usable, dead, fallbacks: fallbacks(cx, key, replicas) }
+}
+
+/// Whether enough nodes can be reached for a write.
+pub(super) fn check_reach(cx: &mut Context<'_>, reach: &Reach, options: WriteOptions, needed: Needed) -> Begun {
+    let hints_do = needed.any && cx.node.config.hints == Hints::Coordinator;
+    let error = if reach.usable.len() < needed.primaries {
+        let level = options.primaries.unwrap_or(options.level);
+        unavailable(cx, level, "primary ", needed.primaries, reach.usable.len())
+    } else if reach.count() < needed.all && !hints_do {
+        unavailable(cx, options.level, "", needed.all, reach.count())
+    } else {
+        return Ok(());
+    };
+    cx.node.counters.mark(CoverageProbe::WriteUnavailable);
+    Err(error)
+}
+
+/// Sends an update to a replica, or to the node that takes it in its place.
+pub(super) fn send_update<P: Policy>(
+    cx: &mut Context<'_>,
+    id: OperationId,
+    to: NodeId,
+    owner: NodeId,
+    key: Key,
+    update: P::Update,
+) {
+    send_data::<P>(cx, to, id, Data::Write(Some(owner).filter(|owner| *owner != to), key, update));
+}
+
+/// Hints as configured for replicas that did not take a write; how many are kept.
+pub(super) fn hint<P: Policy>(
+    cx: &mut Context<'_>,
+    owners: impl IntoIterator<Item = NodeId>,
+    key: &Key,
+    update: &P::Update,
+) -> usize {
+    if cx.node.config.hints == Hints::None {
+        return 0;
+    }
+    let planted = cx.node.planted;
+    let others = owners.into_iter().filter(|owner| *owner != cx.node.identity).collect::<Vec<_>>();
+    let mut is_kept = |owner: &NodeId| {
+        P::hint(update, planted).is_some_and(|hint| cx.store_hint(*owner, key, hint, Kind::Hint) == Put::Kept)
+    };
+    others.iter().filter(|owner| is_kept(owner)).count()
 }
 
 #[cfg(test)]

@@ -17,14 +17,16 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use super::forwarding::Seen;
-use crate::api::client::{ClientError, ClientErrorKind, ClientResponse};
+use crate::api::client::ClientResponse;
+use crate::api::error::{ClientError, ClientErrorKind};
 use crate::common::coverage::CoverageProbe;
 use crate::common::hash::hash_of;
 use crate::common::types::{NodeId, Value, WallTime};
 use crate::config::Hints;
-use crate::coordination::{AdmittedWrite, Begun};
+use crate::coordination::admission::AdmittedWrite;
+use crate::coordination::context::Context;
+use crate::coordination::{Begun, Coordinator};
 use crate::planted;
-use crate::replica::Replica;
 use crate::ring::topology::View;
 use crate::storage::causal::{ActorId, Dot, SIBLINGS_MAX};
 use crate::storage::hints::content::Content;
@@ -36,7 +38,7 @@ const PAYLOAD_MAX: usize = 256 << 10;
 
 /// The lives of a node as proxy actor.
 #[derive(Debug, Default)]
-pub(crate) struct ProxyActors {
+pub(in crate::coordination) struct ProxyActors {
     /// By preference list: who writes, and how many dots were made.
     lives: BTreeMap<Vec<NodeId>, Dot>,
     /// Lives of this process so far.
@@ -60,34 +62,40 @@ impl ProxyActors {
     }
 
     /// An owner has taken what was kept for it.
-    pub(crate) fn end(&mut self, owner: NodeId) {
+    pub(in crate::coordination) fn end(&mut self, owner: NodeId) {
         self.lives.retain(|list, _| !list.contains(&owner));
     }
 
     /// The ring is another.
-    pub(crate) fn end_all(&mut self) {
+    pub(in crate::coordination) fn end_all(&mut self) {
         self.lives.clear();
     }
 }
 
-impl Replica {
+impl Coordinator {
     /// A write that no replica of the key can take now. It is refused unless it can be kept here.
-    pub(crate) fn write_by_proxy(&mut self, write: AdmittedWrite, value: Option<Value>, seen: Seen) -> Begun {
+    pub(in crate::coordination) fn write_by_proxy(
+        &mut self,
+        cx: &mut Context<'_>,
+        write: AdmittedWrite,
+        value: Option<Value>,
+        seen: Seen,
+    ) -> Begun {
         // Level `any`: that it is kept here is enough.
-        let hints_do = write.needed.any && self.config.hints == Hints::Coordinator;
-        let list = self.ring.replicas(&write.key).to_vec();
-        let mut parcel = self.handoff.queues.joined(&write.key).unwrap_or_default();
+        let hints_do = write.needed.any && cx.node.config.hints == Hints::Coordinator;
+        let list = cx.membership.ring().replicas(&write.key).to_vec();
+        let mut parcel = cx.handoff.queues().joined(&write.key).unwrap_or_default();
         // A plain delete removes what its coordinator knows.
         let seen = seen.unwrap_or_else(|| parcel.container.vector().clone());
         let unseen = || parcel.container.values().iter().filter(|(dot, _)| !seen.contains(*dot));
         let bytes: usize = unseen().map(|(_, value)| value.0.len()).sum();
         let bytes = bytes + value.as_ref().map_or(0, |value| value.0.len());
-        let most = PAYLOAD_MAX / self.ring.members().count().max(1);
+        let most = PAYLOAD_MAX / cx.membership.ring().members().count().max(1);
         if value.is_some() && (unseen().count() >= SIBLINGS_MAX || bytes > most) {
-            return Err(self.refuse_by_proxy(&format!("and for later it keeps {SIBLINGS_MAX} values of {most} bytes")));
+            return Err(refuse_by_proxy(cx, &format!("and for later it keeps {SIBLINGS_MAX} values of {most} bytes")));
         }
-        let (identity, incarnation, view) = (self.identity, self.incarnation, self.topology.view());
-        let dot = self.sibling_state().0.proxy_actors.next(&list, identity, incarnation, view);
+        let (identity, incarnation, view) = (cx.node.identity, cx.node.incarnation, cx.membership.topology().view());
+        let dot = self.proxy_actors.next(&list, identity, incarnation, view);
         let former: Vec<Dot> = parcel.container.dots().chain([dot]).collect();
         parcel.container.write(&seen, dot, value);
         parcel.name(former);
@@ -95,23 +103,23 @@ impl Replica {
         let kind = if hints_do { Kind::Hint } else { Kind::Fallback };
         let mut kept = 0;
         for owner in &list {
-            kept += usize::from(self.keep(*owner, &write.key, Content::Parcel(parcel.clone()), kind) == Put::Kept);
+            kept += usize::from(cx.store_hint(*owner, &write.key, Content::Parcel(parcel.clone()), kind) == Put::Kept);
         }
-        if kept == 0 && !planted!(self.planted, AnyWithoutHint) {
-            return Err(self.refuse_by_proxy("and there is no room for a hint"));
+        if kept == 0 && !planted!(cx.node.planted, AnyWithoutHint) {
+            return Err(refuse_by_proxy(cx, "and there is no room for a hint"));
         }
-        self.sibling_state().0.proxy_actors.made(&list, dot);
+        self.proxy_actors.made(&list, dot);
         if !hints_do {
-            return self.spread::<Siblings>(write, parcel, true);
+            return self.spread::<Siblings>(cx, write, parcel, true);
         }
-        self.counters.writes_hinted_only += 1;
-        self.answer(write.requester, write.key, ClientResponse::Written { stamp: WallTime(0) });
+        cx.node.counters.writes_hinted_only += 1;
+        self.answer(cx, write.requester, write.key, ClientResponse::Written { stamp: WallTime(0) });
         Ok(())
     }
+}
 
-    fn refuse_by_proxy(&mut self, reason: &str) -> ClientError {
-        self.counters.mark(CoverageProbe::WriteUnavailable);
-        let message = format!("{} can reach no replica of the key, {reason}: wait until one is back", self.identity);
-        self.counters.error(ClientErrorKind::Unavailable, message)
-    }
+fn refuse_by_proxy(cx: &mut Context<'_>, reason: &str) -> ClientError {
+    cx.node.counters.mark(CoverageProbe::WriteUnavailable);
+    let message = format!("{} can reach no replica of the key, {reason}: wait until one is back", cx.node.identity);
+    cx.node.counters.error(ClientErrorKind::Unavailable, message)
 }

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use super::counters::DisseminationCounters;
 use super::effects::{Delivery, Effects};
 use super::log::MessageLog;
-use super::peer_sampling::{Change, Membership, MembershipContext, Peers};
+use super::peer_sampling::{Change, PeerSampler, PeerSamplerContext, Peers};
 use super::protocols;
 use super::protocols::digest_exchange::Exchange;
 use super::protocols::{Broadcast, Context};
@@ -50,7 +50,7 @@ pub struct Dissemination {
     identity: NodeId,
     incarnation: u64,
     published: u64,
-    membership: Membership,
+    membership: PeerSampler,
     protocol: Box<dyn Broadcast>,
     exchange: Exchange,
     log: MessageLog,
@@ -70,7 +70,7 @@ impl Dissemination {
         seed: &[u8; 32],
         now: Time,
     ) -> (Dissemination, Effects) {
-        let membership = Membership::new(config, identity, members, sub_stream(seed, "membership"), now);
+        let membership = PeerSampler::new(config, identity, members, sub_stream(seed, "membership"), now);
         let mut layer = Dissemination {
             identity,
             incarnation,
@@ -139,16 +139,16 @@ impl Dissemination {
     /// The passive view; empty with full membership.
     pub fn passive_view(&self) -> &[NodeId] {
         match &self.membership {
-            Membership::Full(_) => &[],
-            Membership::HyParView(views) => views.passive(),
+            PeerSampler::Full(_) => &[],
+            PeerSampler::HyParView(views) => views.passive(),
         }
     }
 
     /// Peers whose answer is awaited.
     pub fn asked(&self) -> Vec<NodeId> {
         match &self.membership {
-            Membership::Full(_) => Vec::new(),
-            Membership::HyParView(views) => views.asked().collect(),
+            PeerSampler::Full(_) => Vec::new(),
+            PeerSampler::HyParView(views) => views.asked().collect(),
         }
     }
 
@@ -174,8 +174,8 @@ impl Dissemination {
     /// Entries in all tables but views and log.
     pub fn state_size(&self) -> usize {
         let views = match &self.membership {
-            Membership::Full(_) => 0,
-            Membership::HyParView(views) => views.state_size(),
+            PeerSampler::Full(_) => 0,
+            PeerSampler::HyParView(views) => views.state_size(),
         };
         views + self.protocol.state_size()
     }
@@ -207,10 +207,10 @@ impl Dissemination {
         &mut self,
         now: Time,
         effects: &mut Effects,
-        work: impl FnOnce(&mut Membership, &mut MembershipContext<'_>) -> R,
+        work: impl FnOnce(&mut PeerSampler, &mut PeerSamplerContext<'_>) -> R,
     ) -> R {
         let mut changes = Vec::new();
-        let mut context = MembershipContext {
+        let mut context = PeerSamplerContext {
             now,
             counters: &mut self.counters,
             effects,
@@ -278,7 +278,7 @@ impl Dissemination {
     fn on_deadline(&mut self, now: Time, effects: &mut Effects) {
         self.log.expire(now);
         if self.membership.next_deadline().is_some_and(|at| at <= now) {
-            self.with_membership(now, effects, Membership::on_deadline);
+            self.with_membership(now, effects, PeerSampler::on_deadline);
         }
         let (protocol, exchange, mut context) = self.context(now, effects);
         if protocol.next_deadline().is_some_and(|at| at <= now) {

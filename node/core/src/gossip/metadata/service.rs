@@ -16,18 +16,17 @@ use crate::api::peer::PeerMessage;
 use crate::api::peer::metadata::MetadataMessage;
 use crate::common::coverage::CoverageProbe;
 use crate::common::rng::sub_stream;
-use crate::common::types::{NodeId, Now, Time};
+use crate::common::types::{NodeId, Time};
 use crate::config::ClusterConfig;
+use crate::context::NodeContext;
 use crate::context::timers::Timer;
 use crate::gossip::dissemination::DisseminationInput;
+use crate::gossip::{Context, Gossip};
 use crate::membership::failure_detector::Liveness;
 use crate::planted;
-use crate::planted::Planted;
-use crate::replica::Replica;
-use crate::replica::cluster::Cluster;
 use crate::ring::topology::{Phase, RingMember, Topology, View};
 use crate::storage::disk_format;
-use crate::storage::metadata::map::{Name, Record};
+use crate::storage::metadata::map::{MetadataMap, Name, Record};
 use crate::storage::metadata::members::{Member, MemberState};
 use crate::storage::metadata::options::OptionRecord;
 
@@ -38,7 +37,7 @@ const PAGE_MAX: u32 = 500;
 
 /// The plane and what is made of it.
 #[derive(Debug)]
-pub(crate) struct MetadataHost {
+pub(in crate::gossip) struct MetadataHost {
     plane: Plane,
     /// The configuration as the node started with it.
     base: Arc<ClusterConfig>,
@@ -50,16 +49,15 @@ pub(crate) struct MetadataHost {
 
 impl MetadataHost {
     /// The plane at the start of a node, if the cluster has one, and what it wants done first.
-    pub(crate) fn start(
-        cluster: &Cluster,
-        planted: Planted,
+    pub(in crate::gossip) fn start(
+        cx: &NodeContext,
+        metadata: &MetadataMap,
         topology: &Topology,
-        identity: NodeId,
         recovered: Vec<(Name, Record)>,
         seed: &[u8; 32],
-        now: Now,
     ) -> Option<(Box<MetadataHost>, PlaneEffects)> {
-        let Cluster { config, metadata, .. } = cluster;
+        let NodeContext { config, identity, planted, now, .. } = cx;
+        let (identity, planted) = (*identity, *planted);
         let dissemination = config.dissemination.as_ref()?;
         let interval_ms = match dissemination.exchange.interval_ms {
             0 => EXCHANGE_INTERVAL_MS,
@@ -77,7 +75,7 @@ impl MetadataHost {
         ))
     }
 
-    pub(crate) fn plane(&self) -> &Plane {
+    pub(in crate::gossip) fn plane(&self) -> &Plane {
         &self.plane
     }
 
@@ -106,68 +104,72 @@ fn page<T>(mut all: impl Iterator<Item = T>, limit: u32) -> (Vec<T>, bool) {
 const SWITCHED_OFF: &str =
     "this cluster has no metadata plane: add `dissemination: {protocol: plumtree}` to its settings";
 
-impl Replica {
+impl Gossip {
     /// Carries out what the plane wants of its start.
-    pub(crate) fn start_metadata(&mut self, host: Box<MetadataHost>, effects: PlaneEffects) {
+    pub(in crate::gossip) fn start_metadata(
+        &mut self,
+        cx: &mut Context<'_>,
+        host: Box<MetadataHost>,
+        effects: PlaneEffects,
+    ) {
         let recovered: Vec<Name> = host.plane.map().learned().cloned().collect();
         self.metadata = Some(host);
-        self.apply_options();
-        self.on_members_changed(&recovered);
-        self.carry_out_metadata(effects, None);
+        self.apply_options(cx);
+        self.on_members_changed(cx, &recovered);
+        self.carry_out_metadata(cx, effects, None);
     }
 
     /// Lets the plane work, and carries out what it wants.
-    pub(crate) fn with_plane(&mut self, work: impl FnOnce(&mut Plane, Time) -> PlaneEffects) {
-        let now = self.now.time;
+    fn with_plane(&mut self, cx: &mut Context<'_>, work: impl FnOnce(&mut Plane, Time) -> PlaneEffects) {
+        let now = cx.node.now.time;
         let Some(host) = &mut self.metadata else { return };
         let effects = work(&mut host.plane, now);
-        self.carry_out_metadata(effects, None);
+        self.carry_out_metadata(cx, effects, None);
     }
 
-    fn carry_out_metadata(&mut self, effects: PlaneEffects, peer: Option<NodeId>) {
+    fn carry_out_metadata(&mut self, cx: &mut Context<'_>, effects: PlaneEffects, peer: Option<NodeId>) {
         let Some(host) = &self.metadata else { return };
         let map = host.plane.map();
         for name in &effects.changed {
             let record = map.get(name).expect("what changed is there");
-            if matches!(name, Name::Option(_)) && planted!(self.planted, OptionsNotDurable) {
+            if matches!(name, Name::Option(_)) && planted!(cx.node.planted, OptionsNotDurable) {
                 continue;
             }
-            self.output.durable.puts.push(disk_format::metadata_entry(name, record));
+            cx.node.output.durable.puts.push(disk_format::metadata_entry(name, record));
         }
         if let Some(peer) = peer {
             for message in effects.send {
-                self.send(peer, Lane::Control, PeerMessage::Metadata(message));
+                cx.membership.send(cx.node, peer, Lane::Control, PeerMessage::Metadata(message));
             }
         }
         if effects.changed.iter().any(|name| matches!(name, Name::Option(name) if ClusterConfig::is_option(name))) {
-            self.apply_options();
+            self.apply_options(cx);
         }
-        self.on_members_changed(&effects.changed);
+        self.on_members_changed(cx, &effects.changed);
         for records in effects.announce {
-            self.announce(&records);
+            self.announce(cx, &records);
         }
     }
 
     /// The options that are known now, over the configuration that the node started with.
-    fn apply_options(&mut self) {
+    fn apply_options(&mut self, cx: &mut Context<'_>) {
         let Some(host) = &self.metadata else { return };
         let options = host.plane.map().options().map(|(name, option)| (name, option.value.as_str()));
         let (config, wrong) = host.base.with_options(options);
         for sentence in wrong {
-            self.output.events.push(Event::Warning(format!("an option of the cluster is not applied: {sentence}")));
+            cx.node.output.events.push(Event::Warning(format!("an option of the cluster is not applied: {sentence}")));
         }
-        if config == *self.config {
+        if config == *cx.node.config {
             return;
         }
-        self.counters.options_applied += 1;
-        self.counters.mark(CoverageProbe::OptionApplied);
-        self.sync.set_interval(config.merkle_interval_ms, self.now.time);
-        self.handoff.queues.set_window(config.hint_window_ms);
-        self.config = Arc::new(config);
+        cx.node.counters.options_applied += 1;
+        cx.node.counters.mark(CoverageProbe::OptionApplied);
+        (cx.on_reconfigure)(&config, cx.node.now.time);
+        cx.node.config = Arc::new(config);
     }
 
     /// Tells the overlay if any of these joined or left.
-    fn on_members_changed(&mut self, changed: &[Name]) {
+    fn on_members_changed(&mut self, cx: &mut Context<'_>, changed: &[Name]) {
         let Some(host) = &mut self.metadata else { return };
         let is_there = |node| host.plane.map().member(node).is_some_and(|member| member.state != MemberState::Left);
         let is_news = |node: &NodeId| is_there(*node) != host.members.binary_search(node).is_ok();
@@ -176,35 +178,35 @@ impl Replica {
         }
         host.members = host.current_members().collect();
         let members = host.members.clone();
-        self.counters.mark(CoverageProbe::MembersChanged);
-        self.on_dissemination(DisseminationInput::Members(members));
+        cx.node.counters.mark(CoverageProbe::MembersChanged);
+        self.on_dissemination(cx, DisseminationInput::Members(members));
     }
 
     /// The members of the ring changed: the node says where it is in its life, and who is out for good and can't say so.
-    pub(crate) fn publish_ring(&mut self) {
-        let view = self.topology.view();
+    pub(crate) fn publish_ring(&mut self, cx: &mut Context<'_>) {
+        let view = cx.membership.topology().view();
         match &mut self.metadata {
             Some(host) if host.told != view => host.told = view,
             _ => return,
         }
-        let members = self.topology.members();
-        let own = &members[&self.identity];
+        let members = cx.membership.topology().members();
+        let own = &members[&cx.node.identity];
         let (state, replaces) = (state_of(own.phase), own.replaces);
         let left = |(node, member): (&NodeId, &RingMember)| (member.phase == Phase::Left).then_some(*node);
-        let left: Vec<NodeId> = members.iter().filter_map(left).filter(|node| *node != self.identity).collect();
-        self.with_plane(|plane, _| plane.set_own(|own| (own.state, own.replaces) = (state, replaces)));
+        let left: Vec<NodeId> = members.iter().filter_map(left).filter(|node| *node != cx.node.identity).collect();
+        self.with_plane(cx, |plane, _| plane.set_own(|own| (own.state, own.replaces) = (state, replaces)));
         for node in left {
-            self.with_plane(|plane, now| plane.declare_left(node, now));
+            self.with_plane(cx, |plane, now| plane.declare_left(node, now));
         }
     }
 
     /// The failure detector changed its mind: others may want to know.
-    pub(crate) fn publish_failures(&mut self) {
-        if self.metadata.is_none() || self.output.events.is_empty() {
+    pub(crate) fn publish_failures(&mut self, cx: &mut Context<'_>) {
+        if self.metadata.is_none() || cx.node.output.events.is_empty() {
             return;
         }
         let (mut down, mut up) = (Vec::new(), Vec::new());
-        for event in &self.output.events {
+        for event in &cx.node.output.events {
             match event {
                 Event::PeerDown(node) => down.push(*node),
                 Event::PeerUp(node) => up.push(*node),
@@ -213,55 +215,55 @@ impl Replica {
         }
         // Each mark and its refutation cost every node a write. On a crowded machine that makes more links fail, and so on without
         // end. So a large cluster suspects first, as SWIM does. With one replica nobody would go on watching the suspect.
-        if self.config.replication > 1 && !self.config.is_full_mesh(self.topology.members().len()) {
+        if cx.node.config.replication > 1 && !cx.node.config.is_full_mesh(cx.membership.topology().members().len()) {
             for peer in down.drain(..) {
-                self.timers.set(self.now.time.plus_ms(self.config.heartbeats_ms().1), Timer::Suspicion(peer));
+                cx.node.timers.set(cx.node.now.time.plus_ms(cx.node.config.heartbeats_ms().1), Timer::Suspicion(peer));
             }
         }
         if !down.is_empty() {
-            self.with_plane(|plane, _| plane.mark_down(&down));
+            self.with_plane(cx, |plane, _| plane.mark_down(&down));
         }
         if !up.is_empty() {
-            self.with_plane(|plane, _| plane.mark_up(&up));
+            self.with_plane(cx, |plane, _| plane.mark_up(&up));
         }
     }
 
     /// A peer was held for dead a time-out ago.
-    pub(crate) fn on_suspicion(&mut self, peer: NodeId) {
-        if self.detector.liveness(peer, self.now.time) == Liveness::Dead {
-            self.with_plane(|plane, _| plane.mark_down(&[peer]));
+    pub(crate) fn on_suspicion(&mut self, cx: &mut Context<'_>, peer: NodeId) {
+        if cx.membership.liveness(peer, cx.node.now.time) == Liveness::Dead {
+            self.with_plane(cx, |plane, _| plane.mark_down(&[peer]));
         }
     }
 
     /// A broadcast of the metadata arrived.
-    pub(crate) fn on_announced(&mut self, records: Vec<(Name, Record)>) {
+    pub(in crate::gossip) fn on_announced(&mut self, cx: &mut Context<'_>, records: Vec<(Name, Record)>) {
         let raised_before = self.incarnations_raised();
-        self.with_plane(|plane, now| plane.on_announced(records, now));
-        self.mark_refutation(raised_before);
+        self.with_plane(cx, |plane, now| plane.on_announced(records, now));
+        self.mark_refutation(cx, raised_before);
     }
 
-    pub(crate) fn on_metadata_message(&mut self, from: NodeId, message: MetadataMessage) {
+    pub(crate) fn on_metadata_message(&mut self, cx: &mut Context<'_>, from: NodeId, message: MetadataMessage) {
         let raised_before = self.incarnations_raised();
-        let now = self.now.time;
+        let now = cx.node.now.time;
         let Some(host) = &mut self.metadata else {
-            self.counters.messages_invalid += 1;
+            cx.node.counters.messages_invalid += 1;
             return;
         };
         let effects = host.plane.on_message(message, now);
         if !effects.changed.is_empty() {
-            self.counters.mark(CoverageProbe::MetadataExchanged);
+            cx.node.counters.mark(CoverageProbe::MetadataExchanged);
         }
-        self.carry_out_metadata(effects, Some(from));
-        self.mark_refutation(raised_before);
+        self.carry_out_metadata(cx, effects, Some(from));
+        self.mark_refutation(cx, raised_before);
     }
 
     fn incarnations_raised(&self) -> u64 {
         self.metadata.as_ref().map_or(0, |host| host.plane.counters().incarnations_raised)
     }
 
-    fn mark_refutation(&mut self, raised_before: u64) {
+    fn mark_refutation(&mut self, cx: &mut Context<'_>, raised_before: u64) {
         if self.incarnations_raised() > raised_before {
-            self.counters.mark(CoverageProbe::IncarnationRaised);
+            cx.node.counters.mark(CoverageProbe::IncarnationRaised);
         }
     }
 
@@ -269,46 +271,46 @@ impl Replica {
         self.metadata.as_ref().map(|host| host.plane.next_deadline())
     }
 
-    pub(crate) fn on_metadata_deadline(&mut self) {
+    pub(crate) fn on_metadata_deadline(&mut self, cx: &mut Context<'_>) {
         // Neighbours of the overlay: links to them are there, and it is connected.
         let peers: Vec<NodeId> = self.broadcast.as_ref().map_or_else(Vec::new, |host| {
-            host.layer().peers().iter().filter(|peer| self.ring.is_member(*peer)).collect()
+            host.layer().peers().iter().filter(|peer| cx.membership.ring().is_member(*peer)).collect()
         });
-        let now = self.now.time;
+        let now = cx.node.now.time;
         let Some(host) = &mut self.metadata else { return };
         let (effects, peer) = host.plane.on_deadline(&peers, now);
-        self.carry_out_metadata(effects, peer);
+        self.carry_out_metadata(cx, effects, peer);
     }
 
-    pub(crate) fn set_option(&mut self, name: &str, value: &str) -> ClientResponse {
+    pub(crate) fn set_option(&mut self, cx: &mut Context<'_>, name: &str, value: &str) -> ClientResponse {
         let base = match &self.metadata {
-            None => return self.counters.refusal(SWITCHED_OFF),
+            None => return cx.node.counters.refusal(SWITCHED_OFF),
             Some(host) => host.base.clone(),
         };
         if !OptionRecord::is_foreign_name(name)
             && let Err(error) = base.with_option(name, value)
         {
-            return self.counters.refusal(error.0);
+            return cx.node.counters.refusal(error.0);
         }
         let host = self.metadata.as_mut().expect("it was there");
         match host.plane.set_option(name, value) {
             Ok((record, effects)) => {
-                self.carry_out_metadata(effects, None);
+                self.carry_out_metadata(cx, effects, None);
                 ClientResponse::OptionSet { version: record.version }
             }
-            Err(sentence) => self.counters.refusal(sentence),
+            Err(sentence) => cx.node.counters.refusal(sentence),
         }
     }
 
-    pub(crate) fn known_members(&mut self, after: Option<NodeId>, limit: u32) -> ClientResponse {
-        let Some(host) = &self.metadata else { return self.counters.refusal(SWITCHED_OFF) };
+    pub(crate) fn known_members(&mut self, cx: &mut Context<'_>, after: Option<NodeId>, limit: u32) -> ClientResponse {
+        let Some(host) = &self.metadata else { return cx.node.counters.refusal(SWITCHED_OFF) };
         let behind = host.plane.map().members().filter(|(member, _)| Some(member.node) > after);
         let (members, more) = page(behind.map(|(member, down)| KnownMember { member: member.clone(), down }), limit);
         ClientResponse::Members { members, more }
     }
 
-    pub(crate) fn known_options(&mut self, after: Option<&str>, limit: u32) -> ClientResponse {
-        let Some(host) = &self.metadata else { return self.counters.refusal(SWITCHED_OFF) };
+    pub(crate) fn known_options(&mut self, cx: &mut Context<'_>, after: Option<&str>, limit: u32) -> ClientResponse {
+        let Some(host) = &self.metadata else { return cx.node.counters.refusal(SWITCHED_OFF) };
         let behind = host.plane.map().options().filter(|(name, _)| Some(*name) > after);
         let (options, more) =
             page(behind.map(|(name, it)| NodeOption { name: name.into(), option: it.clone() }), limit);

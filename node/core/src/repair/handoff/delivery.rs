@@ -7,13 +7,11 @@ use alloc::vec::Vec;
 
 use super::transfer::Transfer;
 use crate::api::peer::OperationId;
-use crate::common::counters::Counters;
-use crate::common::types::{Key, NodeId, NodeMap, Now, Time};
+use crate::common::types::{Key, NodeId, NodeMap, Time};
 use crate::config::ClusterConfig;
-use crate::context::timers::{Timer, Timers};
+use crate::context::NodeContext;
+use crate::context::timers::Timer;
 use crate::planted;
-use crate::planted::Planted;
-use crate::storage::batch::WriteBatch;
 use crate::storage::hints::content::Content;
 use crate::storage::hints::queue::{HintQueues, Kind, Put};
 
@@ -25,16 +23,6 @@ const BATCH_BYTES: u64 = 256 << 10;
 const LOOK_AGAIN_MS: u64 = 1_000;
 /// Longest wait after batches that were not acknowledged.
 const BACK_OFF_MAX_MS: u64 = 60_000;
-
-/// What handing over works with: the clocks, the configuration, and where its effects go.
-pub(crate) struct Context<'a> {
-    pub(crate) now: Now,
-    pub(crate) config: &'a ClusterConfig,
-    pub(crate) planted: Planted,
-    pub(crate) timers: &'a mut Timers,
-    pub(crate) durable: &'a mut WriteBatch,
-    pub(crate) counters: &'a mut Counters,
-}
 
 /// What follows from an owner's turn.
 #[derive(Debug, PartialEq, Eq)]
@@ -69,12 +57,12 @@ struct Owner {
 /// What is kept for others, and handing it over.
 #[derive(Debug)]
 pub(crate) struct HintedHandoff {
-    pub(crate) queues: HintQueues,
+    pub(super) queues: HintQueues,
     owners: NodeMap<Owner>,
     /// What goes on to other members, because this node leaves.
     pub(super) transfers: BTreeMap<OperationId, Transfer>,
     /// Whether any of it has arrived in this view.
-    pub(crate) has_transferred: bool,
+    pub(super) has_transferred: bool,
 }
 
 /// How long to wait after so many batches in a row were not acknowledged, in milliseconds.
@@ -87,42 +75,52 @@ impl HintedHandoff {
         HintedHandoff { queues, owners: NodeMap::new(), transfers: BTreeMap::new(), has_transferred: false }
     }
 
+    /// Returns the stored hints.
+    pub(crate) fn queues(&self) -> &HintQueues {
+        &self.queues
+    }
+
+    /// Applies options that were changed at run time.
+    pub(crate) fn reconfigure(&mut self, config: &ClusterConfig) {
+        self.queues.set_window(config.hint_window_ms);
+    }
+
     /// Keeps something for an owner and sees to it that it is handed over; `at_once`: without a first wait.
-    pub(crate) fn keep(
+    pub(super) fn keep(
         &mut self,
-        context: &mut Context<'_>,
+        cx: &mut NodeContext,
         owner: NodeId,
         key: &Key,
         (content, kind): (Content, Kind),
         at_once: bool,
     ) -> Put {
-        let wall = context.now.wall;
-        let put = self.queues.put(owner, key, content, kind, wall, context.durable, context.counters);
+        let wall = cx.now.wall;
+        let put = self.queues.put(owner, key, content, kind, wall, &mut cx.output.durable, &mut cx.counters);
         if put == Put::Kept && !self.owners.contains_key(&owner) {
-            self.next_turn_in(context, owner, if at_once { 0 } else { LOOK_AGAIN_MS });
+            self.next_turn_in(cx, owner, if at_once { 0 } else { LOOK_AGAIN_MS });
         }
         put
     }
 
     /// Begins with all that is kept. What is on its way was sent in another view.
-    pub(crate) fn begin(&mut self, context: &mut Context<'_>) {
+    pub(super) fn begin(&mut self, cx: &mut NodeContext) {
         self.transfers.clear();
         for (owner, state) in core::mem::take(&mut self.owners) {
             if let Some(at) = state.next_turn {
-                context.timers.clear(at, Timer::HandOff(owner));
+                cx.timers.clear(at, Timer::HandOff(owner));
             }
         }
         for owner in self.queues.pending().map(|(owner, ..)| owner).collect::<Vec<_>>() {
-            self.next_turn_in(context, owner, LOOK_AGAIN_MS);
+            self.next_turn_in(cx, owner, LOOK_AGAIN_MS);
         }
     }
 
-    pub(super) fn next_turn_in(&mut self, context: &mut Context<'_>, owner: NodeId, ms: u64) {
-        let at = context.now.time.plus_ms(ms);
+    pub(super) fn next_turn_in(&mut self, cx: &mut NodeContext, owner: NodeId, ms: u64) {
+        let at = cx.now.time.plus_ms(ms);
         if let Some(former) = self.owners.entry(owner).or_default().next_turn.replace(at) {
-            context.timers.clear(former, Timer::HandOff(owner));
+            cx.timers.clear(former, Timer::HandOff(owner));
         }
-        context.timers.set(at, Timer::HandOff(owner));
+        cx.timers.set(at, Timer::HandOff(owner));
     }
 
     /// Whether the last batch for an owner was not acknowledged.
@@ -131,18 +129,18 @@ impl HintedHandoff {
     }
 
     /// A link to an owner came up: no need to wait.
-    pub(crate) fn on_linked(&mut self, context: &mut Context<'_>, owner: NodeId) {
+    pub(crate) fn on_linked(&mut self, cx: &mut NodeContext, owner: NodeId) {
         self.queues.in_reach(owner);
         let Some(state) = self.owners.get(&owner).filter(|state| state.on_its_way.is_none()) else { return };
         // A link that comes up again and again must not undo the back-off.
-        let wait_ms = if state.failures == 0 { 0 } else { context.config.request_timeout_ms };
-        if state.next_turn.is_none_or(|at| at > context.now.time.plus_ms(wait_ms)) {
-            self.next_turn_in(context, owner, wait_ms);
+        let wait_ms = if state.failures == 0 { 0 } else { cx.config.request_timeout_ms };
+        if state.next_turn.is_none_or(|at| at > cx.now.time.plus_ms(wait_ms)) {
+            self.next_turn_in(cx, owner, wait_ms);
         }
     }
 
     /// The turn of an owner has come: a batch was not acknowledged, or another may go.
-    pub(crate) fn on_turn(&mut self, context: &mut Context<'_>, owner: NodeId, is_dead: bool) -> Turn {
+    pub(super) fn take_turn(&mut self, cx: &mut NodeContext, owner: NodeId, is_dead: bool) -> Turn {
         let is_refused = self.give_up_transfers(owner);
         let Some(state) = self.owners.get_mut(&owner) else { return Turn::Wait };
         state.next_turn = None;
@@ -150,9 +148,9 @@ impl HintedHandoff {
         let refusals = state.refusals;
         if state.on_its_way.take().is_some() {
             state.failures += 1;
-            context.counters.hints_replay_timeouts += 1;
-            let wait_ms = back_off_ms(context.config.request_timeout_ms, state.failures);
-            self.next_turn_in(context, owner, wait_ms);
+            cx.counters.hints_replay_timeouts += 1;
+            let wait_ms = back_off_ms(cx.config.request_timeout_ms, state.failures);
+            self.next_turn_in(cx, owner, wait_ms);
             return Turn::Wait;
         }
         if self.queues.is_empty(owner) {
@@ -160,10 +158,10 @@ impl HintedHandoff {
             self.queues.in_reach(owner);
             return Turn::Done;
         }
-        let entries = self.queues.batch(owner, BATCH_RECORDS, BATCH_BYTES, context.now.wall);
+        let entries = self.queues.batch(owner, BATCH_RECORDS, BATCH_BYTES, cx.now.wall);
         if entries.is_empty() || is_dead {
             // The sweep takes the expired away.
-            self.next_turn_in(context, owner, LOOK_AGAIN_MS);
+            self.next_turn_in(cx, owner, LOOK_AGAIN_MS);
             return if entries.is_empty() { Turn::Wait } else { Turn::Away(entries, refusals) };
         }
         Turn::Send(entries)
@@ -172,16 +170,18 @@ impl HintedHandoff {
     /// A batch was sent under this name.
     pub(crate) fn on_sent(
         &mut self,
-        context: &mut Context<'_>,
+        cx: &mut NodeContext,
         owner: NodeId,
         operation: OperationId,
         entries: Vec<(Key, Content)>,
     ) {
-        if planted!(context.planted, HintRemovedUnsent) {
-            entries.iter().for_each(|(key, content)| drop(self.queues.remove(owner, key, content, context.durable)));
+        if planted!(cx.planted, HintRemovedUnsent) {
+            entries
+                .iter()
+                .for_each(|(key, content)| drop(self.queues.remove(owner, key, content, &mut cx.output.durable)));
         }
-        let (sent, timeout_ms) = (context.now.time, context.config.request_timeout_ms);
-        self.next_turn_in(context, owner, timeout_ms);
+        let (sent, timeout_ms) = (cx.now.time, cx.config.request_timeout_ms);
+        self.next_turn_in(cx, owner, timeout_ms);
         let state = self.owners.get_mut(&owner).expect("it has a turn");
         state.on_its_way = Some(Batch { operation, entries, sent });
     }
@@ -189,7 +189,7 @@ impl HintedHandoff {
     /// An owner has merged a batch, all but the `foreign`; whether it was one of these.
     pub(crate) fn on_acknowledged(
         &mut self,
-        context: &mut Context<'_>,
+        cx: &mut NodeContext,
         owner: NodeId,
         operation: OperationId,
         foreign: &[u32],
@@ -202,14 +202,14 @@ impl HintedHandoff {
             // A key that its owner does not replicate can't be handed over: nodes of another ring refuse each other, so
             // there is nobody to send it to instead.
             let is_foreign = foreign.iter().any(|foreign| *foreign as usize == place);
-            if self.queues.remove(owner, key, content, context.durable).is_some() && !is_foreign {
-                context.counters.hints_replayed += 1;
+            if self.queues.remove(owner, key, content, &mut cx.output.durable).is_some() && !is_foreign {
+                cx.counters.hints_replayed += 1;
             }
         }
         // The pace: as long as so many records may take, counted from their sending.
-        let pace_ms = (batch.entries.len() as u64 * 1_000).div_ceil(u64::from(context.config.hint_replay_per_s));
-        let passed_ms = context.now.time.since_ms(batch.sent);
-        self.next_turn_in(context, owner, pace_ms.saturating_sub(passed_ms));
+        let pace_ms = (batch.entries.len() as u64 * 1_000).div_ceil(u64::from(cx.config.hint_replay_per_s));
+        let passed_ms = cx.now.time.since_ms(batch.sent);
+        self.next_turn_in(cx, owner, pace_ms.saturating_sub(passed_ms));
         true
     }
 }
@@ -217,7 +217,9 @@ impl HintedHandoff {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::common::types::Now;
     use crate::common::types::{Value, Version, WallTime};
+    use crate::planted::Planted;
 
     const OWNER: NodeId = NodeId(2);
     const MS: u64 = 1_000_000;
@@ -225,9 +227,7 @@ mod tests {
     /// The machine alone, at some time.
     struct Alone {
         handoff: HintedHandoff,
-        config: ClusterConfig,
-        timers: Timers,
-        counters: Counters,
+        node: NodeContext,
         ms: u64,
     }
 
@@ -236,38 +236,32 @@ mod tests {
             let config =
                 ClusterConfig { request_timeout_ms: 1_000, hint_replay_per_s: 100, ..ClusterConfig::default() };
             let handoff = HintedHandoff::new(HintQueues::new(1 << 20, 60_000, 600_000, Planted::NONE));
-            Alone { handoff, config, timers: Timers::default(), counters: Counters::default(), ms: 0 }
+            let (output, timers, counters) = Default::default();
+            let (config, identity, now) = (config.into(), NodeId(1), Now { time: Time(0), wall: WallTime(0) });
+            let node =
+                NodeContext { config, identity, planted: Planted::NONE, now, output, timers, incarnation: 1, counters };
+            Alone { handoff, node, ms: 0 }
         }
 
-        fn with<T>(&mut self, call: impl FnOnce(&mut HintedHandoff, &mut Context<'_>) -> T) -> T {
-            let mut context = Context {
-                now: Now { time: Time(self.ms * MS), wall: WallTime(self.ms * MS) },
-                config: &self.config,
-                planted: Planted::NONE,
-                timers: &mut self.timers,
-                durable: &mut WriteBatch::default(),
-                counters: &mut self.counters,
-            };
-            call(&mut self.handoff, &mut context)
+        fn with<T>(&mut self, call: impl FnOnce(&mut HintedHandoff, &mut NodeContext) -> T) -> T {
+            self.node.now = Now { time: Time(self.ms * MS), wall: WallTime(self.ms * MS) };
+            call(&mut self.handoff, &mut self.node)
         }
 
         fn keep(&mut self, name: u8) {
             let version = Version { stamp: WallTime(1), value: Some(Value(Vec::new())) };
             let kept = (Content::Version(version), Kind::Hint);
-            assert_eq!(
-                self.with(|handoff, context| handoff.keep(context, OWNER, &Key([name].into()), kept, false)),
-                Put::Kept
-            );
+            assert_eq!(self.with(|handoff, cx| handoff.keep(cx, OWNER, &Key([name].into()), kept, false)), Put::Kept);
         }
 
         /// Waits for the next turn of the owner; when it came, and how many records are to be sent.
         fn turn(&mut self, is_dead: bool) -> (u64, Option<usize>) {
-            self.ms = self.timers.next().expect("a turn").0 / MS;
-            assert_eq!(self.timers.take_due(Time(self.ms * MS)), Some(Timer::HandOff(OWNER)));
-            let turn = self.with(|handoff, context| handoff.on_turn(context, OWNER, is_dead));
+            self.ms = self.node.timers.next().expect("a turn").0 / MS;
+            assert_eq!(self.node.timers.take_due(Time(self.ms * MS)), Some(Timer::HandOff(OWNER)));
+            let turn = self.with(|handoff, cx| handoff.take_turn(cx, OWNER, is_dead));
             let Turn::Send(entries) = turn else { return (self.ms, None) };
             let (count, id) = (entries.len(), OperationId(self.ms));
-            self.with(|handoff, context| handoff.on_sent(context, OWNER, id, entries));
+            self.with(|handoff, cx| handoff.on_sent(cx, OWNER, id, entries));
             (self.ms, Some(count))
         }
     }
@@ -278,25 +272,22 @@ mod tests {
         (0..50).for_each(|name| alone.keep(name));
         assert_eq!(alone.turn(true), (1_000, None));
         assert_eq!(alone.turn(false), (2_000, Some(50)));
-        assert!(
-            !alone.with(|handoff, context| handoff.on_acknowledged(context, OWNER, OperationId(9), &[])),
-            "another"
-        );
-        assert!(alone.with(|handoff, context| handoff.on_acknowledged(context, OWNER, OperationId(2_000), &[3])));
-        assert_eq!(alone.counters.hints_replayed, 49);
+        assert!(!alone.with(|handoff, cx| handoff.on_acknowledged(cx, OWNER, OperationId(9), &[])), "another");
+        assert!(alone.with(|handoff, cx| handoff.on_acknowledged(cx, OWNER, OperationId(2_000), &[3])));
+        assert_eq!(alone.node.counters.hints_replayed, 49);
         assert_eq!(alone.turn(false), (2_500, None), "at the pace of 100 a second");
-        assert_eq!(alone.timers.next(), None);
+        assert_eq!(alone.node.timers.next(), None);
     }
 
     #[test]
     fn the_wait_doubles_while_nothing_is_acknowledged_and_a_new_link_shortens_it_once() {
         let mut alone = Alone::new();
         alone.keep(1);
-        alone.with(|handoff, context| handoff.on_linked(context, OWNER));
+        alone.with(|handoff, cx| handoff.on_linked(cx, OWNER));
         let turns: Vec<_> = (0..5).map(|_| alone.turn(false)).collect();
         assert_eq!(turns, [(0, Some(1)), (1_000, None), (3_000, Some(1)), (4_000, None), (8_000, Some(1))]);
         alone.turn(false);
-        alone.with(|handoff, context| handoff.on_linked(context, OWNER));
+        alone.with(|handoff, cx| handoff.on_linked(cx, OWNER));
         assert_eq!(alone.turn(false), (10_000, Some(1)));
     }
 

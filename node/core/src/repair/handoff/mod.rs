@@ -39,4 +39,5 @@ mod delivery;
 mod placement;
 mod transfer;
 
-pub(crate) use delivery::HintedHandoff;
+pub(crate) use delivery::{HintedHandoff, Turn};
+pub(crate) use transfer::{Transfer, choose_hint_holder};

@@ -19,11 +19,10 @@
 use alloc::vec::Vec;
 
 use super::delivery::HintedHandoff;
-use crate::api::io::Lane;
 use crate::api::peer::OperationId;
 use crate::common::types::{Key, NodeId};
-use crate::coordination::policy::{Data, Policy};
-use crate::replica::Replica;
+use crate::context::NodeContext;
+use crate::membership::Membership;
 use crate::ring::topology::Phase;
 use crate::storage::hints::content::Content;
 
@@ -32,11 +31,11 @@ const WALK_PER_REPLICA: usize = 8;
 
 /// A record on its way to another member.
 #[derive(Debug)]
-pub(super) struct Transfer {
-    owner: NodeId,
-    to: NodeId,
-    key: Key,
-    content: Content,
+pub(crate) struct Transfer {
+    pub(crate) owner: NodeId,
+    pub(crate) to: NodeId,
+    pub(crate) key: Key,
+    pub(crate) content: Content,
 }
 
 impl HintedHandoff {
@@ -46,52 +45,50 @@ impl HintedHandoff {
         self.transfers.retain(|_, transfer| transfer.owner != owner);
         self.transfers.len() < before
     }
-}
 
-impl Replica {
-    /// Sends what is kept for `owner`, which is out of reach, to members that stay. `attempt`: the others did not take it.
-    pub(super) fn transfer_hints<P: Policy>(&mut self, owner: NodeId, entries: Vec<(Key, Content)>, attempt: usize) {
-        let updates = P::kept_updates(self, &entries);
-        assert!(updates.len() == entries.len(), "a cluster has one conflict policy");
-        for ((key, content), (_, update)) in entries.into_iter().zip(updates) {
-            let Some(to) = self.other_keeper(owner, &key, attempt) else { continue };
-            let operation = self.coordinator.next_operation();
-            self.send(to, Lane::Bulk, P::message(operation, Data::Write(Some(owner), key.clone(), update)));
-            self.handoff.transfers.insert(operation, Transfer { owner, to, key, content });
-        }
+    /// Records a transfer that was sent as `operation`.
+    pub(crate) fn on_transfer_sent(&mut self, operation: OperationId, transfer: Transfer) {
+        self.transfers.insert(operation, transfer);
     }
 
-    /// Who can keep a record in the place of this node: first those behind the replicas of its key, where coordinators look for
-    /// fallbacks, then the replicas.
-    fn other_keeper(&self, owner: NodeId, key: &Key, attempt: usize) -> Option<NodeId> {
-        let replicas = self.ring.replicas(key).len();
-        let mut near: Vec<NodeId> = self.ring.walk(key).take((1 + WALK_PER_REPLICA) * replicas).collect();
-        near.rotate_left(replicas);
-        let stays = |node: &NodeId| matches!(self.topology.phase(*node), Some(Phase::Entering | Phase::Normal));
-        near.retain(|node| ![owner, self.identity].contains(node) && stays(node) && self.is_usable(*node));
-        near.get(attempt % near.len().max(1)).copied()
-    }
-
-    /// A member has acknowledged a write; whether it was something that it keeps from now on in the place of this node.
-    pub(crate) fn on_transferred(&mut self, from: NodeId, operation: OperationId) -> bool {
-        let transfers = &mut self.handoff.transfers;
+    /// Handles the acknowledgment of a write. If that write was a transfer, this removes the hint
+    /// and returns its owner.
+    pub(crate) fn on_transfer_ack(
+        &mut self,
+        cx: &mut NodeContext,
+        from: NodeId,
+        operation: OperationId,
+    ) -> Option<NodeId> {
+        let transfers = &mut self.transfers;
         if transfers.get(&operation).is_none_or(|transfer| transfer.to != from) {
-            return false;
+            return None;
         }
-        let Some(Transfer { owner, key, content, .. }) = transfers.remove(&operation) else { return false };
+        let Transfer { owner, key, content, .. } = transfers.remove(&operation)?;
         let is_last = transfers.values().all(|transfer| transfer.owner != owner);
-        self.handoff.has_transferred = true;
-        if self.handoff.queues.remove(owner, &key, &content, &mut self.output.durable).is_some() {
-            self.counters.hints_rerouted += 1;
-        }
-        if let Some(siblings) = &mut self.siblings {
-            // What it wrote for the owner is no longer at hand.
-            siblings.proxy_actors.end(owner);
+        self.has_transferred = true;
+        if self.queues.remove(owner, &key, &content, &mut cx.output.durable).is_some() {
+            cx.counters.hints_rerouted += 1;
         }
         if is_last {
-            let (handoff, mut context) = self.handoff();
-            handoff.next_turn_in(&mut context, owner, 0);
+            self.next_turn_in(cx, owner, 0);
         }
-        true
+        Some(owner)
     }
+}
+
+/// Who can keep a record in the place of this node: first those behind the replicas of its key, where coordinators look for
+/// fallbacks, then the replicas.
+pub(crate) fn choose_hint_holder(
+    cx: &NodeContext,
+    membership: &Membership,
+    owner: NodeId,
+    key: &Key,
+    attempt: usize,
+) -> Option<NodeId> {
+    let replicas = membership.ring().replicas(key).len();
+    let mut near: Vec<NodeId> = membership.ring().walk(key).take((1 + WALK_PER_REPLICA) * replicas).collect();
+    near.rotate_left(replicas);
+    let stays = |node: &NodeId| matches!(membership.topology().phase(*node), Some(Phase::Entering | Phase::Normal));
+    near.retain(|node| ![owner, cx.identity].contains(node) && stays(node) && membership.is_usable(*node, cx.now.time));
+    near.get(attempt % near.len().max(1)).copied()
 }

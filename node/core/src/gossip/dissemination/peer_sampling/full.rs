@@ -5,7 +5,7 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::{Change, MembershipContext, Peers};
+use super::{Change, PeerSamplerContext, Peers};
 use crate::common::types::NodeId;
 
 #[derive(Debug)]
@@ -24,7 +24,7 @@ impl Full {
         Peers::All { members: &self.members, identity: self.identity }
     }
 
-    pub(super) fn on_members(&mut self, context: &mut MembershipContext<'_>, members: Arc<[NodeId]>) {
+    pub(super) fn on_members(&mut self, context: &mut PeerSamplerContext<'_>, members: Arc<[NodeId]>) {
         let before = core::mem::replace(&mut self.members, members);
         let others = |list: &[NodeId], other: &[NodeId], change| -> Vec<(NodeId, Change)> {
             let new = list.iter().filter(|node| **node != self.identity && other.binary_search(node).is_err());
@@ -34,7 +34,7 @@ impl Full {
         context.changes.extend(others(&self.members, &before, Change::Up));
     }
 
-    pub(super) fn start(&mut self, context: &mut MembershipContext<'_>) {
+    pub(super) fn start(&mut self, context: &mut PeerSamplerContext<'_>) {
         context.changes.extend(self.peers().iter().map(|peer| (peer, Change::Up)));
     }
 }

@@ -32,7 +32,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use super::views::Views;
-use super::{Change, MembershipContext};
+use super::{Change, PeerSamplerContext};
 use crate::api::peer::dissemination::{DisseminationMessage, HyParViewMessage, Priority};
 use crate::common::types::{NodeId, NodeMap, Time};
 use crate::config::dissemination::HyParViewConfig;
@@ -140,15 +140,15 @@ impl HyParView {
         self.asked.len() + self.tried.len() + self.lost.len() + self.sent.len()
     }
 
-    fn send(context: &mut MembershipContext<'_>, to: NodeId, message: HyParViewMessage) {
+    fn send(context: &mut PeerSamplerContext<'_>, to: NodeId, message: HyParViewMessage) {
         context.effects.send.push((to, DisseminationMessage::HyParView(message)));
     }
 
-    pub(super) fn start(&mut self, context: &mut MembershipContext<'_>) {
+    pub(super) fn start(&mut self, context: &mut PeerSamplerContext<'_>) {
         self.replenish(context);
     }
 
-    fn ask(&mut self, context: &mut MembershipContext<'_>, peer: NodeId, asked: Asked) {
+    fn ask(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId, asked: Asked) {
         self.asked.insert(peer, (asked, context.now.plus_ms(self.config.neighbor_timeout_ms)));
         let message = match asked {
             Asked::Join => {
@@ -161,7 +161,7 @@ impl HyParView {
     }
 
     /// Looks for neighbours while there is room: in the passive view, and at the contacts when there is nobody at all.
-    fn replenish(&mut self, context: &mut MembershipContext<'_>) {
+    fn replenish(&mut self, context: &mut PeerSamplerContext<'_>) {
         if context.now < self.patient_until && !self.views.active().is_empty() {
             return;
         }
@@ -218,13 +218,13 @@ impl HyParView {
     }
 
     /// Takes `peer` into the active view, if need be in place of another.
-    fn take_in(&mut self, context: &mut MembershipContext<'_>, peer: NodeId) {
+    fn take_in(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
         let spare = self.spares_owed > 0 && !self.views.is_active(peer);
         self.spares_owed -= usize::from(spare);
         self.take_in_as(context, peer, if spare { Change::Spare } else { Change::Up });
     }
 
-    fn take_in_as(&mut self, context: &mut MembershipContext<'_>, peer: NodeId, change: Change) {
+    fn take_in_as(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId, change: Change) {
         if self.views.is_active(peer) {
             return;
         }
@@ -241,7 +241,7 @@ impl HyParView {
     }
 
     /// Who is put out when somebody has to be: if possible one that the broadcast tree does not run over.
-    fn victim(&mut self, context: &MembershipContext<'_>) -> Option<NodeId> {
+    fn victim(&mut self, context: &PeerSamplerContext<'_>) -> Option<NodeId> {
         let active = self.views.active();
         let spare: Vec<NodeId> = context.spare.iter().copied().filter(|peer| active.contains(peer)).collect();
         random::pick(&mut self.rng, if spare.is_empty() { active } else { &spare })
@@ -249,7 +249,7 @@ impl HyParView {
 
     /// Removes an active peer and tells it whom it may turn to: first of all `first`, then others of the view. With nobody named
     /// first it hears of nobody, since somebody will turn to it.
-    fn put_out(&mut self, context: &mut MembershipContext<'_>, peer: NodeId, first: &[NodeId]) {
+    fn put_out(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId, first: &[NodeId]) {
         self.views.remove_active(peer);
         context.changes.push((peer, Change::Down));
         let mut alternatives = first.to_vec();
@@ -265,7 +265,7 @@ impl HyParView {
     }
 
     /// The end of a swap that was asked; whom it cost the place.
-    fn swap_in(&mut self, context: &mut MembershipContext<'_>, peer: NodeId) -> Option<NodeId> {
+    fn swap_in(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) -> Option<NodeId> {
         if self.views.is_active(peer) || !self.views.is_full() {
             self.take_in(context, peer);
             return None;
@@ -278,7 +278,7 @@ impl HyParView {
     }
 
     /// Trades a neighbour, if there is one too many to take another in.
-    fn swap(&mut self, context: &mut MembershipContext<'_>) {
+    fn swap(&mut self, context: &mut PeerSamplerContext<'_>) {
         let longest_ms = self.config.swap_interval_ms.saturating_mul(1_024);
         let jitter = self.rng.random_range(0..=self.swap_ms / 2);
         self.next_swap = Some(context.now.plus_ms(self.swap_ms * 3 / 4 + jitter));
@@ -293,13 +293,13 @@ impl HyParView {
     }
 
     /// Tells a node that takes this one for its neighbour that it is not.
-    pub(super) fn disconnect(&mut self, context: &mut MembershipContext<'_>, peer: NodeId) {
+    pub(super) fn disconnect(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
         if !self.views.is_active(peer) {
             Self::send(context, peer, HyParViewMessage::Disconnect { alternatives: Vec::new() });
         }
     }
 
-    pub(super) fn on_message(&mut self, context: &mut MembershipContext<'_>, from: NodeId, message: HyParViewMessage) {
+    pub(super) fn on_message(&mut self, context: &mut PeerSamplerContext<'_>, from: NodeId, message: HyParViewMessage) {
         match message {
             HyParViewMessage::Join => self.on_join(context, from),
             HyParViewMessage::ForwardJoin { node, ttl } => self.on_forward_join(context, from, node, ttl),
@@ -333,7 +333,7 @@ impl HyParView {
         self.replenish(context);
     }
 
-    fn on_join(&mut self, context: &mut MembershipContext<'_>, node: NodeId) {
+    fn on_join(&mut self, context: &mut PeerSamplerContext<'_>, node: NodeId) {
         context.counters.joins_received += 1;
         if planted!(context.planted, JoinStaysWithContact) {
             // The newcomer is not passed on.
@@ -348,7 +348,7 @@ impl HyParView {
         Self::send(context, node, HyParViewMessage::NeighborReply { accepted: true, replaced: None });
     }
 
-    fn on_forward_join(&mut self, context: &mut MembershipContext<'_>, from: NodeId, node: NodeId, ttl: u8) {
+    fn on_forward_join(&mut self, context: &mut PeerSamplerContext<'_>, from: NodeId, node: NodeId, ttl: u8) {
         if !self.views.is_active(from) {
             self.disconnect(context, from);
         }
@@ -378,7 +378,7 @@ impl HyParView {
 
     fn on_reply(
         &mut self,
-        context: &mut MembershipContext<'_>,
+        context: &mut PeerSamplerContext<'_>,
         from: NodeId,
         accepted: bool,
         replaced: Option<NodeId>,
@@ -404,7 +404,7 @@ impl HyParView {
         }
     }
 
-    fn on_disconnect(&mut self, context: &mut MembershipContext<'_>, from: NodeId, alternatives: &[NodeId]) {
+    fn on_disconnect(&mut self, context: &mut PeerSamplerContext<'_>, from: NodeId, alternatives: &[NodeId]) {
         if !self.views.remove_active(from) {
             return;
         }
@@ -438,7 +438,7 @@ impl HyParView {
 
     fn on_shuffle(
         &mut self,
-        context: &mut MembershipContext<'_>,
+        context: &mut PeerSamplerContext<'_>,
         from: NodeId,
         origin: NodeId,
         ttl: u8,
@@ -463,7 +463,7 @@ impl HyParView {
         Self::send(context, origin, HyParViewMessage::ShuffleReply { nodes: answer });
     }
 
-    pub(super) fn on_link_down(&mut self, context: &mut MembershipContext<'_>, peer: NodeId) {
+    pub(super) fn on_link_down(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
         let was_active = self.views.remove_active(peer);
         let was_asked = self.asked.remove(&peer).is_some();
         self.views.remove_passive(peer);
@@ -483,7 +483,7 @@ impl HyParView {
     }
 
     /// Forgets everybody who is none of these, ascending.
-    pub(super) fn keep_only(&mut self, context: &mut MembershipContext<'_>, members: &[NodeId]) {
+    pub(super) fn keep_only(&mut self, context: &mut PeerSamplerContext<'_>, members: &[NodeId]) {
         let stays = |node: &NodeId| members.binary_search(node).is_ok();
         self.contacts.retain(stays);
         self.lost.retain(stays);
@@ -501,7 +501,7 @@ impl HyParView {
         }
     }
 
-    fn note_lost(&mut self, context: &mut MembershipContext<'_>, peer: NodeId) {
+    fn note_lost(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
         if planted!(context.planted, LostPeersForgotten) {
             return;
         }
@@ -517,7 +517,7 @@ impl HyParView {
     }
 
     /// Tries a lost peer, or a fellow contact, again.
-    fn probe(&mut self, context: &mut MembershipContext<'_>) {
+    fn probe(&mut self, context: &mut PeerSamplerContext<'_>) {
         let longest_ms = self.config.probe_interval_ms * 8;
         let is_contact = self.is_contact;
         if let Some(peer) = self.lost.pop_front() {
@@ -535,14 +535,14 @@ impl HyParView {
         self.next_probe = again.then(|| context.now.plus_ms(self.probe_ms + jitter));
     }
 
-    fn ask_across(&mut self, context: &mut MembershipContext<'_>, peer: NodeId) {
+    fn ask_across(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
         if !self.views.is_active(peer) && !self.asked.contains_key(&peer) {
             context.counters.probes_sent += 1;
             self.ask(context, peer, Asked::Neighbor(Priority::High));
         }
     }
 
-    pub(super) fn on_deadline(&mut self, context: &mut MembershipContext<'_>) {
+    pub(super) fn on_deadline(&mut self, context: &mut PeerSamplerContext<'_>) {
         let now = context.now;
         let late: Vec<NodeId> =
             self.asked.iter().filter(|(_, (_, until))| *until <= now).map(|(peer, _)| *peer).collect();
@@ -575,7 +575,7 @@ impl HyParView {
         }
     }
 
-    fn shuffle(&mut self, context: &mut MembershipContext<'_>) {
+    fn shuffle(&mut self, context: &mut PeerSamplerContext<'_>) {
         let Some(to) = self.views.random_active(&mut self.rng, &[]) else { return };
         let active: Vec<NodeId> = self.views.active().iter().copied().filter(|peer| *peer != to).collect();
         let mut nodes = alloc::vec![self.identity];

@@ -108,7 +108,7 @@ pub(super) enum Change {
 }
 
 /// What a membership may use while it handles one input.
-pub(super) struct MembershipContext<'a> {
+pub(super) struct PeerSamplerContext<'a> {
     pub(super) now: Time,
     pub(super) counters: &'a mut DisseminationCounters,
     pub(super) effects: &'a mut Effects,
@@ -121,54 +121,54 @@ pub(super) struct MembershipContext<'a> {
 
 /// The membership that was selected.
 #[derive(Debug)]
-pub(super) enum Membership {
+pub(super) enum PeerSampler {
     Full(Full),
     HyParView(Box<HyParView>),
 }
 
-impl Membership {
+impl PeerSampler {
     pub(super) fn new(
         config: &DisseminationConfig,
         identity: NodeId,
         members: Arc<[NodeId]>,
         rng: ChaCha8Rng,
         now: Time,
-    ) -> Membership {
+    ) -> PeerSampler {
         match config.membership {
-            MembershipKind::Full => Membership::Full(Full::new(identity, members)),
+            MembershipKind::Full => PeerSampler::Full(Full::new(identity, members)),
             MembershipKind::HyParView => {
                 let contacts = &config.hyparview.contacts;
                 let contacts = if contacts.is_empty() { &members[..members.len().min(3)] } else { contacts };
-                Membership::HyParView(Box::new(HyParView::new(config.hyparview.clone(), identity, contacts, rng, now)))
+                PeerSampler::HyParView(Box::new(HyParView::new(config.hyparview.clone(), identity, contacts, rng, now)))
             }
         }
     }
 
     pub(super) fn peers(&self) -> Peers<'_> {
         match self {
-            Membership::Full(full) => full.peers(),
-            Membership::HyParView(views) => Peers::View(views.active()),
+            PeerSampler::Full(full) => full.peers(),
+            PeerSampler::HyParView(views) => Peers::View(views.active()),
         }
     }
 
     /// First things to do.
-    pub(super) fn start(&mut self, context: &mut MembershipContext<'_>) {
+    pub(super) fn start(&mut self, context: &mut PeerSamplerContext<'_>) {
         match self {
-            Membership::Full(full) => full.start(context),
-            Membership::HyParView(views) => views.start(context),
+            PeerSampler::Full(full) => full.start(context),
+            PeerSampler::HyParView(views) => views.start(context),
         }
     }
 
     /// A message of HyParView; whether it is of the membership that was selected.
     pub(super) fn on_message(
         &mut self,
-        context: &mut MembershipContext<'_>,
+        context: &mut PeerSamplerContext<'_>,
         from: NodeId,
         message: HyParViewMessage,
     ) -> bool {
         match self {
-            Membership::Full(_) => false,
-            Membership::HyParView(views) => {
+            PeerSampler::Full(_) => false,
+            PeerSampler::HyParView(views) => {
                 views.on_message(context, from, message);
                 true
             }
@@ -176,14 +176,14 @@ impl Membership {
     }
 
     /// A message that only neighbours send came from somebody else.
-    pub(super) fn on_stranger(&mut self, context: &mut MembershipContext<'_>, from: NodeId) {
-        if let Membership::HyParView(views) = self {
+    pub(super) fn on_stranger(&mut self, context: &mut PeerSamplerContext<'_>, from: NodeId) {
+        if let PeerSampler::HyParView(views) = self {
             views.disconnect(context, from);
         }
     }
 
-    pub(super) fn on_link(&mut self, context: &mut MembershipContext<'_>, peer: NodeId, link: Link) {
-        if let Membership::HyParView(views) = self
+    pub(super) fn on_link(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId, link: Link) {
+        if let PeerSampler::HyParView(views) = self
             && link == Link::Down
         {
             views.on_link_down(context, peer);
@@ -191,24 +191,24 @@ impl Membership {
     }
 
     /// Members came or left.
-    pub(super) fn on_members(&mut self, context: &mut MembershipContext<'_>, members: Arc<[NodeId]>) {
+    pub(super) fn on_members(&mut self, context: &mut PeerSamplerContext<'_>, members: Arc<[NodeId]>) {
         match self {
-            Membership::Full(full) => full.on_members(context, members),
+            PeerSampler::Full(full) => full.on_members(context, members),
             // Who is new joins by itself; who left must not be tried again.
-            Membership::HyParView(views) => views.keep_only(context, &members),
+            PeerSampler::HyParView(views) => views.keep_only(context, &members),
         }
     }
 
-    pub(super) fn on_deadline(&mut self, context: &mut MembershipContext<'_>) {
-        if let Membership::HyParView(views) = self {
+    pub(super) fn on_deadline(&mut self, context: &mut PeerSamplerContext<'_>) {
+        if let PeerSampler::HyParView(views) = self {
             views.on_deadline(context);
         }
     }
 
     pub(super) fn next_deadline(&self) -> Option<Time> {
         match self {
-            Membership::Full(_) => None,
-            Membership::HyParView(views) => views.next_deadline(),
+            PeerSampler::Full(_) => None,
+            PeerSampler::HyParView(views) => views.next_deadline(),
         }
     }
 }

@@ -24,7 +24,7 @@ impl TestCluster {
     /// The same of one of the node's own counters, without making a status.
     pub(in crate::replica::tests) fn counter_now(&self, node: NodeId, name: &str) -> u64 {
         let replica = self.nodes[&node].replica.as_ref().expect("the node runs");
-        let found = replica.counters.named().into_iter().find(|(other, _)| *other == name);
+        let found = replica.node.counters.named().into_iter().find(|(other, _)| *other == name);
         found.unwrap_or_else(|| panic!("no counter {name}")).1
     }
 
@@ -43,12 +43,12 @@ impl TestCluster {
 
     /// What the running node knows of a key, under the policy `dcc`.
     pub(in crate::replica::tests) fn container(&self, node: NodeId, key: &Key) -> Option<Container> {
-        Some(self.nodes[&node].replica.as_ref()?.siblings.as_ref()?.store.get(key))
+        Some(self.nodes[&node].replica.as_ref()?.causal_store()?.get(key))
     }
 
     /// The whole store of the policy `dcc`.
     pub(in crate::replica::tests) fn causal_store(&self, node: NodeId) -> Option<&CausalStore> {
-        Some(&self.nodes[&node].replica.as_ref()?.siblings.as_ref()?.store)
+        self.nodes[&node].replica.as_ref()?.causal_store()
     }
 
     /// Whether the node's disk has anything under this key.
@@ -67,7 +67,7 @@ impl TestCluster {
 
     /// What the running node stores.
     pub(in crate::replica::tests) fn stored(&self, node: NodeId, key: &Key) -> Option<Version> {
-        self.nodes[&node].replica.as_ref()?.store.table.get(key).cloned()
+        self.nodes[&node].replica.as_ref()?.storage.lww().table.get(key).cloned()
     }
 
     pub(in crate::replica::tests) fn on_disk(&self, node: NodeId, key: &Key) -> Option<Version> {
@@ -113,7 +113,7 @@ impl TestCluster {
     /// Records kept for others, in the memory of the running nodes.
     pub(in crate::replica::tests) fn pending(&self) -> u64 {
         let running = self.nodes.values().filter_map(|state| state.replica.as_ref());
-        running.flat_map(|replica| replica.handoff.queues.pending()).map(|(_, records, _)| records).sum()
+        running.flat_map(|replica| replica.handoff.queues().pending()).map(|(_, records, _)| records).sum()
     }
 
     pub(in crate::replica::tests) fn replicas(&self, key: &Key) -> Vec<NodeId> {

@@ -200,7 +200,7 @@ impl TestCluster {
 
     /// The members as a running node knows them.
     pub(super) fn topology(&self, node: NodeId) -> &ring::topology::Topology {
-        &self.nodes[&node].replica.as_ref().expect("the node runs").topology
+        self.nodes[&node].replica.as_ref().expect("the node runs").membership.topology()
     }
 
     /// Whether a node has nothing more to do.
@@ -211,7 +211,7 @@ impl TestCluster {
     /// Whether a node has made sure of the key's range.
     #[cfg(feature = "planted-bugs")]
     pub(super) fn is_sure(&self, node: NodeId, key: &Key) -> bool {
-        self.nodes[&node].replica.as_ref().expect("the node runs").is_sure_of(key)
+        self.nodes[&node].replica.as_ref().expect("the node runs").membership.is_sure_of(key)
     }
 
     /// Outputs made so far by a node.
@@ -328,7 +328,7 @@ impl TestCluster {
     }
 
     pub(super) fn is_ready(&self, node: NodeId) -> bool {
-        self.nodes[&node].replica.as_ref().is_some_and(Replica::is_ready)
+        self.nodes[&node].replica.as_ref().is_some_and(|replica| replica.membership.is_ready())
     }
 
     pub(super) fn set_skew_ms(&mut self, node: NodeId, skew_ms: i64) {
@@ -466,7 +466,7 @@ impl TestCluster {
     fn describe(&self, node: NodeId) -> String {
         match &self.nodes[&node].replica {
             None => format!("{node}: down"),
-            Some(replica) => format!("{node}: catching up from {:?}", replica.catching_up_from),
+            Some(replica) => format!("{node}: catching up from {:?}", replica.membership.catching_up_from()),
         }
     }
 

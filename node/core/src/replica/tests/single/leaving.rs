@@ -23,7 +23,7 @@ fn leaving(hints: usize) -> Single {
     let mut node = with_hints(6);
     node.input(Input::Link { peer: B, state: Link::Down });
     let keys = (0..).map(|number| key(&format!("k{number}")));
-    let keys: Vec<Key> = keys.filter(|key| node.replica.ring.is_replica(B, key)).take(hints).collect();
+    let keys: Vec<Key> = keys.filter(|key| node.replica.membership.ring().is_replica(B, key)).take(hints).collect();
     for key in keys {
         for Send { to, message, .. } in node.client(ClientRequest::Delete { key, level: Level::One }).send {
             let PeerMessage::Write { operation, .. } = message else { panic!("{message:?}") };
@@ -73,9 +73,9 @@ fn a_member_that_is_not_watched_is_offered_its_hint_once_before_another_is() {
 fn it_waits_for_a_member_that_enters_and_for_those_that_take_over() {
     let mut node = Single::new(of_members(3, 1), &[]);
     let all_settle = |node: &mut Single| {
-        let seen = RingMessage::Seen { view: node.replica.topology.view(), settled: true };
+        let seen = RingMessage::Seen { view: node.replica.membership.topology().view(), settled: true };
         [A, B, NEW].into_iter().for_each(|peer| drop(node.peer(peer, PeerMessage::Ring(seen.clone()))));
-        node.replica.topology.phase(NodeId(1))
+        node.replica.membership.topology().phase(NodeId(1))
     };
     hear_of(&mut node, NEW, Phase::Entering, b"there");
     node.client(ClientRequest::Leave);
@@ -83,7 +83,7 @@ fn it_waits_for_a_member_that_enters_and_for_those_that_take_over() {
     assert!(settled == 0 && awaited > 0, "{settled} of {awaited}");
     assert_eq!(all_settle(&mut node), Some(Phase::Leaving));
     hear_of(&mut node, NEW, Phase::Normal, b"there");
-    assert_eq!(node.replica.topology.phase(NodeId(1)), Some(Phase::Leaving));
+    assert_eq!(node.replica.membership.topology().phase(NodeId(1)), Some(Phase::Leaving));
     assert!(all_settle(&mut node) > Some(Phase::Leaving));
 }
 
@@ -100,7 +100,8 @@ fn who_leaves_is_the_last_choice_as_a_fallback() {
     let mut node = Single::new(ClusterConfig { sloppy: true, hints: Hints::Coordinator, ..of_members(5, 1) }, &[]);
     let key = node.key_of(&[B]);
     node.input(Input::Link { peer: B, state: Link::Down });
-    let first = node.replica.fallbacks(&key, &[B])[0].node;
+    let fallback = |node: &mut Single| node.replica.with_coordinator(|_, cx| cx.fallback_nodes(&key, &[B]))[0];
+    let first = fallback(&mut node);
     hear_of(&mut node, first, Phase::Leaving, b"");
-    assert_ne!(node.replica.fallbacks(&key, &[B])[0].node, first);
+    assert_ne!(fallback(&mut node), first);
 }

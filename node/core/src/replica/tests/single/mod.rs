@@ -53,12 +53,12 @@ impl Single {
     }
 
     fn others(&self) -> Vec<NodeId> {
-        self.replica.config.members[1..].to_vec()
+        self.replica.node.config.members[1..].to_vec()
     }
 
     /// A key that just these nodes hold.
     fn key_of(&self, holders: &[NodeId]) -> Key {
-        let is_theirs = |key: &Key| holders.iter().all(|node| self.replica.ring.is_replica(*node, key));
+        let is_theirs = |key: &Key| holders.iter().all(|node| self.replica.membership.ring().is_replica(*node, key));
         (0..10_000).map(|number| key(&format!("k{number}"))).find(is_theirs).expect("they share a range")
     }
 
@@ -283,7 +283,7 @@ fn requests_in_work_are_bounded_and_end_with_their_time() {
     let [_, (_, ClientResponse::Failed(of_read))] = &output.reply[..] else { panic!("{:?}", output.reply) };
     assert_eq!(of_read.message, "1 of 3 replicas answered the read within 1000 ms");
     assert_eq!(node.counter("requests_timed_out"), 2);
-    assert_eq!(node.replica.timers.len(), 2, "the heartbeat and the sweep");
+    assert_eq!(node.replica.node.timers.len(), 2, "the heartbeat and the sweep");
     assert_eq!(answer(&node.put(Level::One)), Some(Ok(0)));
 }
 
@@ -322,8 +322,10 @@ fn the_replica_side_acknowledges_newer_and_older_versions_and_ignores_what_is_no
 
     let alone = ClusterConfig { replication: 1, ..config() };
     let mut node = Single::new(alone, &[]);
-    let foreign =
-        (0..).map(|i| key(&format!("{i}"))).find(|key| !node.replica.store.table.owns(key)).expect("one of them");
+    let foreign = (0..)
+        .map(|i| key(&format!("{i}")))
+        .find(|key| !node.replica.storage.lww().table.owns(key))
+        .expect("one of them");
     let write = PeerMessage::Write { operation: OperationId(9), key: foreign.clone(), version: version(1) };
     let read = PeerMessage::Read { operation: OperationId(9), key: foreign, digest_only: false };
     for message in [write, read] {
@@ -338,7 +340,7 @@ fn a_read_of_a_container_that_has_no_place_here_is_not_answered() {
     let read = |key| PeerMessage::Causal(CausalMessage::Read { operation: OperationId(9), key, digest_only: false });
     let alone = ClusterConfig { replication: 1, conflict: Conflict::Dcc, ..config() };
     let mut node = Single::new(alone, &[]);
-    let owns = |node: &Single, key: &Key| node.replica.siblings.as_ref().expect("it is dcc").store.owns(key);
+    let owns = |node: &Single, key: &Key| node.replica.storage.causal().owns(key);
     let keys: Vec<Key> = (0..100).map(|i| key(&format!("{i}"))).collect();
     let (own, foreign): (Vec<Key>, Vec<Key>) = keys.into_iter().partition(|key| owns(&node, key));
     for key in [Key(vec![]), foreign[0].clone()] {
@@ -483,10 +485,10 @@ fn an_expired_tombstone_is_no_reason_to_repair_absence_but_still_repairs_older_v
 #[test]
 fn a_node_without_its_mark_is_not_ready_and_one_with_the_mark_of_another_ring_neither() {
     let node = Single::boot(config(), vec![]);
-    assert!(!node.replica.is_ready());
+    assert!(!node.replica.membership.is_ready());
     let other_ring = crate::replica::cluster::ring_fingerprint(&ClusterConfig { vnodes: 9, ..config() });
     let mut node = Single::boot(config(), vec![disk_format::caught_up_entry(other_ring)]);
-    assert!(!node.replica.is_ready());
+    assert!(!node.replica.membership.is_ready());
     let read = PeerMessage::Read { operation: OperationId(9), key: key("k"), digest_only: false };
     let output = node.peer(A, read);
     let reply = PeerMessage::ReadReply { operation: OperationId(9), answer: ReadAnswer::CatchingUp };
@@ -651,9 +653,9 @@ fn each_request_and_message_is_counted_as_what_it_is() {
     ];
     for (input, names) in cases {
         let mut node = Single::new(config(), &[(key.clone(), version(5))]);
-        let mut expected = BTreeMap::from(node.replica.counters.named());
+        let mut expected = BTreeMap::from(node.replica.node.counters.named());
         names.iter().for_each(|name| *expected.get_mut(*name).expect("a counter") += 1);
         node.input(input);
-        assert_eq!(BTreeMap::from(node.replica.counters.named()), expected, "{names:?}");
+        assert_eq!(BTreeMap::from(node.replica.node.counters.named()), expected, "{names:?}");
     }
 }

@@ -7,7 +7,7 @@ use crate::ring::topology::{Phase, RingMember, View};
 pub(super) const NEW: NodeId = NodeId(4);
 
 pub(super) fn hear_of(node: &mut Single, member: NodeId, phase: Phase, address: &[u8]) -> Output {
-    let mut members = node.replica.topology.members().clone();
+    let mut members = node.replica.membership.topology().members().clone();
     members.insert(member, RingMember { phase, replaces: None, address: address.to_vec() });
     node.peer(A, PeerMessage::Ring(RingMessage::Members(members)))
 }
@@ -35,7 +35,7 @@ fn who_speaks_in_another_view_is_told_the_members_four_times_a_second_at_most() 
     for message in of_ring.map(PeerMessage::Ring).into_iter().chain([read]) {
         let mut node = Single::new(config(), &[]);
         hear_of(&mut node, NEW, Phase::Left, b"");
-        let members = PeerMessage::Ring(RingMessage::Members(node.replica.topology.members().clone()));
+        let members = PeerMessage::Ring(RingMessage::Members(node.replica.membership.topology().members().clone()));
         for (ms, times) in [(300, 1), (301, 0), (549, 0), (550, 1)] {
             node.ms = ms;
             let sent: Vec<_> =
@@ -49,9 +49,10 @@ fn who_speaks_in_another_view_is_told_the_members_four_times_a_second_at_most() 
 fn a_write_to_a_range_that_was_just_gained_is_stored_and_not_acknowledged() {
     let mut node = Single::new(ClusterConfig { replication: 2, ..config() }, &[]);
     let mut keys = (0..100).map(|number| key(&format!("k{number}")));
-    let gained = keys.find(|key| !node.replica.ring.is_replica(NodeId(1), key)).expect("a third is of the others");
+    let gained =
+        keys.find(|key| !node.replica.membership.ring().is_replica(NodeId(1), key)).expect("a third is of the others");
     hear_of(&mut node, B, Phase::Left, b"");
-    let (operation, view) = (OperationId(9), node.replica.topology.view());
+    let (operation, view) = (OperationId(9), node.replica.membership.topology().view());
     for message in [
         PeerMessage::Write { operation, key: gained.clone(), version: version(1) },
         PeerMessage::Merge { operation, entries: vec![(gained.clone(), version(2))] },
@@ -96,7 +97,7 @@ fn of_two_addresses_of_a_member_all_take_the_same_and_tell_it_on() {
 fn a_new_link_hears_the_view_and_then_the_writes_that_it_had_refused() {
     let mut node = Single::new(config(), &[]);
     hear_of(&mut node, NEW, Phase::Left, b"");
-    let view = node.replica.topology.view();
+    let view = node.replica.membership.topology().view();
     let linked = node.input(Input::Link { peer: B, state: Link::Up }).send;
     assert!(
         linked.iter().any(|send| matches!(send.message, PeerMessage::Ring(RingMessage::Seen { .. }))),
@@ -124,10 +125,12 @@ fn a_thousand_strangers_may_speak_while_they_are_linked() {
 fn what_is_held_for_later_is_neither_read_nor_scanned() {
     let mut node = Single::new(of_members(3, 1), &[]);
     hear_of(&mut node, B, Phase::Leaving, b"");
-    let is_pending = |key: &Key| node.replica.store.table.owns(key) && !node.replica.ring.is_replica(NodeId(1), key);
+    let is_pending = |key: &Key| {
+        node.replica.storage.lww().table.owns(key) && !node.replica.membership.ring().is_replica(NodeId(1), key)
+    };
     let pending = (0..).map(|number| key(&format!("k{number}"))).find(is_pending).expect("n1 takes some of n3");
     let own = node.key_of(&[NodeId(1)]);
-    let (operation, view) = (OperationId(9), node.replica.topology.view());
+    let (operation, view) = (OperationId(9), node.replica.membership.topology().view());
     let mut ask = |message: PeerMessage| node.peer(A, PeerMessage::InView { view, message: message.into() }).send;
     for (key, answers) in [(&pending, 0), (&own, 1)] {
         ask(PeerMessage::Write { operation, key: key.clone(), version: version(1) });
@@ -143,8 +146,8 @@ fn a_node_that_gains_ranges_stays_sure_of_those_that_it_had() {
     let mut node = Single::new(of_members(3, 2), &[]);
     let (had, gained) = (node.key_of(&[NodeId(1), A]), node.key_of(&[A, B]));
     hear_of(&mut node, NEW, Phase::Left, b"");
-    assert!(node.replica.is_sure_of(&had));
+    assert!(node.replica.membership.is_sure_of(&had));
     hear_of(&mut node, B, Phase::Left, b"");
     let mut keys = (0..100).map(|number| key(&format!("k{number}")));
-    assert!(!node.replica.is_sure_of(&gained) && keys.any(|key| node.replica.is_sure_of(&key)));
+    assert!(!node.replica.membership.is_sure_of(&gained) && keys.any(|key| node.replica.membership.is_sure_of(&key)));
 }

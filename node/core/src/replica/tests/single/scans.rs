@@ -1,8 +1,7 @@
 //! Scans, message by message: pages that have to fit into a frame, and replicas that are silent or not ready.
 
 use super::*;
-use crate::coordination::policy::Policy;
-use crate::storage::joinable::Register;
+use crate::coordination::LWW_PAGE_BYTES;
 
 fn scan(level: Level) -> ClientRequest {
     ClientRequest::Scan { range: KeyRange::prefix(b""), limit: 1_000, level }
@@ -20,7 +19,7 @@ fn page_of(node: &mut Single) -> ScanAnswer {
 fn pages_of_large_values_end_by_their_bytes() {
     let large = Version { value: Some(Value(vec![7; 50_000])), ..version(1) };
     let stored: Vec<_> = (10..50).map(|number| (key(&format!("k{number}")), large.clone())).collect();
-    let (mut node, fit) = (Single::new(config(), &stored), Register::PAGE_BYTES / 50_000);
+    let (mut node, fit) = (Single::new(config(), &stored), LWW_PAGE_BYTES / 50_000);
     assert!(page_of(&mut node) == ScanAnswer::Page { entries: stored[..fit].to_vec(), more: true });
     let ClientResponse::Rows { rows, next } = node.ask(scan(Level::One)) else { panic!("no rows") };
     assert_eq!(

@@ -94,13 +94,14 @@ fn writes_at_any_for_dead_replicas_go_on_with_one_proxy_actor() {
         let output = node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::Any });
         assert_eq!((answer(&output), output.durable.puts[0].1[0]), (Some(Ok(0)), 0), "kept as a hint");
     }
-    let dots: Vec<Dot> = node.replica.handoff.queues.joined(&key).expect("it is kept").container.dots().collect();
+    let dots: Vec<Dot> = node.replica.handoff.queues().joined(&key).expect("it is kept").container.dots().collect();
     assert!(matches!(dots[..], [first, second] if first.actor == second.actor), "{dots:?}");
 
     // Replicas take the dots of a former view for complete.
     hear_of(&mut node, NEW, Phase::Left, b"");
     node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::Any });
-    let (kept, view) = (node.replica.handoff.queues.joined(&key).expect("it is kept"), node.replica.topology.view());
+    let (kept, view) =
+        (node.replica.handoff.queues().joined(&key).expect("it is kept"), node.replica.membership.topology().view());
     assert_eq!(kept.container.dots().filter(|dot| !dot.actor.is_proxy_of_the_past(view)).count(), 1, "{kept:?}");
 }
 
@@ -126,7 +127,8 @@ fn an_answered_write_is_kept_for_those_that_had_not_acknowledged_it_when_the_rin
 fn a_write_in_work_is_kept_for_the_new_holders_when_its_key_goes_from_the_disk() {
     let mut node = Single::new(dcc(2, Hints::None), &[]);
     let later = Ring::new(&[NodeId(1), A, B, NEW], config().vnodes, 2);
-    let is_lost = |key: &Key| node.replica.ring.is_replica(NodeId(1), key) && !later.is_replica(NodeId(1), key);
+    let is_lost =
+        |key: &Key| node.replica.membership.ring().is_replica(NodeId(1), key) && !later.is_replica(NodeId(1), key);
     let key = (0..).map(|number| key(&format!("k{number}"))).find(is_lost).expect("n4 takes some");
     node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::All });
     assert!(hear_of(&mut node, NEW, Phase::Normal, b"there").durable.deletes.contains(&disk_format::data_key(&key)));
@@ -137,7 +139,8 @@ fn a_write_in_work_is_kept_for_the_new_holders_when_its_key_goes_from_the_disk()
 fn a_neighbour_that_comes_into_the_view_is_exchanged_with_at_once() {
     let mut node = Single::new(dcc(3, Hints::None), &[]);
     hear_of(&mut node, NEW, Phase::Left, b"");
-    let output = node.peer(B, PeerMessage::Ring(RingMessage::Members(node.replica.topology.members().clone())));
+    let output =
+        node.peer(B, PeerMessage::Ring(RingMessage::Members(node.replica.membership.topology().members().clone())));
     assert!(causal(&output).any(|(to, message)| to == B && matches!(message, CausalMessage::Exchange(_))));
 }
 
@@ -145,17 +148,18 @@ fn a_neighbour_that_comes_into_the_view_is_exchanged_with_at_once() {
 fn a_comparison_that_began_before_the_last_keeper_had_handed_over_counts_for_nothing() {
     let mut node = Single::new(dcc(3, Hints::None), &[]);
     hear_of(&mut node, NEW, Phase::Left, b"");
-    let output = node.peer(B, PeerMessage::Ring(RingMessage::Members(node.replica.topology.members().clone())));
+    let output =
+        node.peer(B, PeerMessage::Ring(RingMessage::Members(node.replica.membership.topology().members().clone())));
     let question = causal(&output).find_map(|(_, message)| match message {
         CausalMessage::Exchange(ExchangeMessage::Request { question, .. }) => Some(*question),
         _ => None,
     });
-    let (view, actor) = (node.replica.topology.view(), ActorId::of_store(B, 5));
+    let (view, actor) = (node.replica.membership.topology().view(), ActorId::of_store(B, 5));
     let answer = ExchangeMessage::CompareFirst { question: question.expect("it asks at once"), actor, mark: 0 };
     node.peer(B, PeerMessage::InView { view, message: PeerMessage::Causal(CausalMessage::Exchange(answer)).into() });
     let counts = [A, B].map(|keeper| {
         node.peer(keeper, PeerMessage::Ring(RingMessage::NothingKept { view }));
-        node.replica.siblings.as_ref().expect("dcc").exchanges.awaits_comparison(B)
+        node.replica.repair.awaits_comparison(B)
     });
     assert_eq!(counts, [true, false]);
 }

@@ -1,0 +1,56 @@
+//! The errors that a client can receive, and the counters that record them.
+
+use alloc::string::String;
+
+use serde::{Deserialize, Serialize};
+
+use crate::common::counters::Counters;
+use crate::common::coverage::CoverageProbe;
+
+/// Whether a failed write may still take effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ClientErrorKind {
+    /// The request was malformed or can never be met (a level above the replication). It did not happen.
+    Refused,
+    /// Too few replicas were reachable; nothing was sent to any. It did not happen.
+    Unavailable,
+    /// A bounded queue is full; nothing was sent to any replica. It did not happen.
+    Overloaded,
+    /// The time ran out. It may have happened, and may still.
+    Timeout,
+}
+
+impl ClientErrorKind {
+    /// Whether the request certainly never takes effect.
+    pub fn is_definite(self) -> bool {
+        self != ClientErrorKind::Timeout
+    }
+}
+
+/// Why a request failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientError {
+    /// The kind, for programs.
+    pub kind: ClientErrorKind,
+    /// A sentence, for people: what, where, the mend.
+    pub message: String,
+}
+
+impl Counters {
+    /// Counts a request that fails, and makes its error.
+    pub(crate) fn error(&mut self, kind: ClientErrorKind, message: impl Into<String>) -> ClientError {
+        *match kind {
+            ClientErrorKind::Refused => &mut self.requests_refused,
+            ClientErrorKind::Unavailable => &mut self.requests_unavailable,
+            ClientErrorKind::Overloaded => &mut self.requests_overloaded,
+            ClientErrorKind::Timeout => &mut self.requests_timed_out,
+        } += 1;
+        ClientError { kind, message: message.into() }
+    }
+
+    /// The error of such a request, in a rare branch.
+    pub(crate) fn refuse(&mut self, probe: CoverageProbe, message: String) -> ClientError {
+        self.mark(probe);
+        self.error(ClientErrorKind::Refused, message)
+    }
+}

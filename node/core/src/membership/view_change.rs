@@ -1,0 +1,387 @@
+//! The replica's part in changes of the ring: it keeps the map of the members, moves from view to view, makes sure of the ranges
+//! that it gains, takes the steps of its own change, and sees to it that others hear of them.
+//!
+//! What makes this safe is in [`crate::ring::topology`]. Here belongs:
+//!
+//! - A move to another view is one output: the members are durable before anything is said in the new view, and what was said
+//!   before it in the same output keeps the name of the former one.
+//! - Maps spread by need: a message from another view, or a link that comes up, makes both sides exchange them. Who is in the
+//!   middle of a change tells its peers until all have seen it. Each of these is bounded in its rate, for each peer.
+//! - Keys that nobody holds here any more are forgotten at once and taken from the disk in small steps.
+//!
+//! Under the policy `dcc` the same holds; what a move means for containers and clocks is in `causal::changes`.
+//!
+//! Left out: a move takes time in proportion to the keys held, for the trees are built anew.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::Membership;
+use super::failure_detector::Liveness;
+use crate::api::io::{Event, Lane, Link};
+use crate::api::peer::{PeerMessage, RingMessage};
+use crate::common::coverage::CoverageProbe;
+use crate::common::hash::hash_of;
+use crate::common::types::{NodeId, NodeMap, Time};
+use crate::context::NodeContext;
+use crate::planted;
+use crate::ring::topology::{MemberMap, Phase, RingMember, Topology, View, is_usable, merge_members};
+use crate::ring::{RangeId, Token, TokenRange};
+use crate::storage::disk_format;
+
+/// Between two tellings of the same view to the same peer.
+const TELL_AGAIN_MS: u64 = 250;
+/// Linked nodes that are no members, yet.
+const STRANGERS_MAX: usize = 1_024;
+
+/// What a replica keeps about changes of the ring.
+#[derive(Debug, Default)]
+pub(super) struct MembershipChange {
+    /// Ranges that this node owns and has not made sure of, with those it has still to compare itself with.
+    pub(super) unsure: BTreeMap<RangeId, BTreeSet<NodeId>>,
+    /// Whom it has still to compare itself with to fill the ranges that it will own.
+    filling: BTreeSet<NodeId>,
+    /// How many comparisons there were to do in this view.
+    pub(super) comparisons: usize,
+    /// Who has to be settled before this node takes its next step.
+    pub(super) awaited: BTreeSet<NodeId>,
+    /// Who is in this view, and whether it is settled.
+    pub(super) seen: NodeMap<bool>,
+    /// Whether those in the middle of a change were told that this node is settled: once, and then with the ticks, or two of them would
+    /// answer each other without end.
+    said_settled: bool,
+    /// When the members were last told to whom, in this view.
+    told: NodeMap<Time>,
+    /// Linked, and no members yet.
+    strangers: BTreeSet<NodeId>,
+}
+
+impl MembershipChange {
+    /// A node that boots with members other than the configuration's; `unsure` of these ranges.
+    pub(super) fn of_boot(topology: &Topology, identity: NodeId, unsure: bool) -> MembershipChange {
+        let mut change = MembershipChange::default();
+        if unsure {
+            for range in topology.natural_ranges(identity) {
+                change.unsure.insert(range.id(), topology.sources(identity, range));
+            }
+        }
+        change.begin_view(topology, identity);
+        change
+    }
+
+    fn begin_view(&mut self, topology: &Topology, identity: NodeId) {
+        self.unsure.retain(|_, sources| !sources.is_empty());
+        self.filling = if topology.is_member(identity) { topology.fill_from(identity) } else { BTreeSet::new() };
+        self.awaited = topology.awaited(identity);
+        self.said_settled = false;
+        self.seen.clear();
+        self.told.clear();
+        self.comparisons = self.comparing_with().len();
+    }
+
+    /// Whether every owned range is made sure of.
+    pub(super) fn is_sure(&self) -> bool {
+        self.unsure.is_empty()
+    }
+
+    /// Whether this node is linked and no member, yet or any more.
+    pub(super) fn is_stranger(&self, node: NodeId) -> bool {
+        self.strangers.contains(&node)
+    }
+
+    /// Whom this node has still to compare itself with.
+    pub(super) fn comparing_with(&self) -> BTreeSet<NodeId> {
+        self.unsure.values().flatten().chain(&self.filling).copied().collect()
+    }
+
+    pub(super) fn on_compared(&mut self, peer: NodeId) {
+        self.filling.remove(&peer);
+        self.unsure.retain(|_, sources| {
+            sources.remove(&peer);
+            !sources.is_empty()
+        });
+    }
+}
+
+/// A view change between [`Membership::begin_view_change`] and [`Membership::finish_view_change`].
+pub(crate) struct ViewChange {
+    /// The topology of the previous view.
+    pub(crate) former: Topology,
+    was_ready: bool,
+}
+
+/// The result of merging a peer's members with this node's members.
+pub(crate) enum MergedMembers {
+    /// The peer's members are invalid and were ignored.
+    Invalid,
+    /// At most addresses changed, and those changes are already applied.
+    SameView,
+    /// The caller must switch to the view of these members.
+    NewView(MemberMap),
+}
+
+impl Membership {
+    pub(super) fn is_settled(&self) -> bool {
+        self.catching_up_from.is_empty() && self.change.unsure.is_empty() && self.change.filling.is_empty()
+    }
+
+    /// Whether this node has left and everybody who is alive knows: its process has nothing more to do.
+    pub(crate) fn has_left(&self) -> bool {
+        let knows = |peer: NodeId| self.change.seen.contains_key(&peer);
+        self.topology.phase(self.identity) == Some(Phase::Left)
+            && !self.change.seen.is_empty()
+            && self.detector.statuses().iter().all(|peer| !peer.alive || knows(peer.peer))
+    }
+
+    /// Names the view in everything of this output that is about owners and has no name yet.
+    pub(crate) fn seal_output(&self, cx: &mut NodeContext) {
+        let view = self.topology.view();
+        if view == View::INITIAL {
+            return;
+        }
+        for send in &mut cx.output.send {
+            if send.message.is_about_owners() {
+                let message = core::mem::replace(&mut send.message, PeerMessage::Heartbeat);
+                send.message = PeerMessage::InView { view, message: message.into() };
+            }
+        }
+    }
+
+    /// Switches to the view of `members`. The caller updates the other layers and then calls
+    /// [`Membership::finish_view_change`].
+    pub(crate) fn begin_view_change(&mut self, cx: &mut NodeContext, members: MemberMap) -> ViewChange {
+        self.seal_output(cx);
+        let config = cx.config.clone();
+        let topology = Topology::new(members, &config.members, config.vnodes, config.replication);
+        let former = core::mem::replace(&mut self.topology, topology);
+        let identity = self.identity;
+        let was_ready = self.is_ready();
+        let mut unsure = BTreeMap::new();
+        for range in self.topology.natural_ranges(identity) {
+            let was_sure = |old: &TokenRange| {
+                former.natural().replicas_at(Token(old.until)).contains(&identity)
+                    && !self.change.unsure.contains_key(&old.id())
+            };
+            if !former.overlapping(range).iter().all(was_sure) && !planted!(cx.planted, JoinServesUnsure) {
+                unsure.insert(range.id(), self.topology.sources(identity, range));
+            }
+        }
+        self.change.unsure = unsure;
+        self.change.begin_view(&self.topology, identity);
+        self.ring = self.topology.natural().clone();
+        self.ring_fingerprint = fingerprint_of(&self.initial_fingerprint, self.topology.view());
+        cx.counters.ring_changes += 1;
+        if self.topology.changing().count() > 1 {
+            cx.counters.mark(CoverageProbe::TwoChanges);
+        }
+        ViewChange { former, was_ready }
+    }
+
+    /// Updates the failure detector, persists the new members and reports the change.
+    pub(crate) fn finish_view_change(&mut self, cx: &mut NodeContext, change: ViewChange) {
+        let (ViewChange { former, was_ready }, identity) = (change, self.identity);
+        let neighbours = self.topology.held().neighbours(identity);
+        let present: BTreeSet<NodeId> = self.topology.present().filter(|node| *node != identity).collect();
+        if !self.catching_up_from.is_empty() {
+            self.catching_up_from = neighbours.iter().copied().filter(|node| present.contains(node)).collect();
+        }
+        self.detector.on_members(&present, &neighbours);
+        let known: Vec<NodeId> = self.change.strangers.intersection(&present).copied().collect();
+        for node in known {
+            self.change.strangers.remove(&node);
+            self.detector.on_link(node, Link::Up, cx.now.time, &mut cx.counters, &mut cx.output.events);
+        }
+        cx.output.durable.puts.push(disk_format::ring_entry(self.topology.members()));
+        if self.is_ready() {
+            self.note_mark(cx);
+            if !was_ready {
+                cx.output.events.push(Event::CaughtUp);
+            }
+        }
+        self.tell_addresses(cx);
+        cx.output.events.push(Event::Ring(self.describe_change(&former)));
+    }
+
+    /// Tells the driver where members are that the configuration does not name.
+    pub(crate) fn tell_addresses(&mut self, cx: &mut NodeContext) {
+        let others = self.topology.members().iter().filter(|(node, member)| {
+            **node != self.identity && member.phase != Phase::Left && !member.address.is_empty()
+        });
+        cx.output.addresses.extend(others.map(|(node, member)| (*node, member.address.clone())));
+    }
+
+    fn describe_change(&self, former: &Topology) -> String {
+        let mut sentence = String::from("the ring changes:");
+        for (node, member) in self.topology.members() {
+            if former.phase(*node) != Some(member.phase) {
+                sentence += &format!(" {node} is {},", member.phase.name());
+            }
+        }
+        sentence.pop();
+        sentence
+    }
+
+    /// Informs the joining and leaving nodes, once per view, that this node has all its data.
+    pub(crate) fn report_settled(&mut self, cx: &mut NodeContext) {
+        if self.is_settled() && !core::mem::replace(&mut self.change.said_settled, true) {
+            self.tell_changing(cx);
+        }
+    }
+
+    /// Returns the members after the next step of this node's join or leave, if that step is due.
+    pub(crate) fn plan_next_step(&self, cx: &NodeContext, has_hints: bool) -> Option<MemberMap> {
+        let next = self.next_step(cx, has_hints)?;
+        let mut members = self.topology.members().clone();
+        let own = members.get_mut(&self.identity).expect("a node is in its own map");
+        own.phase = next;
+        if let Some(replaced) = own.replaces.filter(|_| next == Phase::Entering) {
+            let gone = RingMember { phase: Phase::Left, replaces: None, address: Vec::new() };
+            members.entry(replaced).or_insert(gone).phase = Phase::Left;
+        }
+        Some(members)
+    }
+
+    fn next_step(&self, cx: &NodeContext, has_hints: bool) -> Option<Phase> {
+        let change = &self.change;
+        let others = || self.topology.changing().filter(|(node, _)| *node != self.identity);
+        let busy = || others().any(|(_, phase)| matches!(phase, Phase::Entering | Phase::Exiting));
+        let all_settled = || {
+            let settled = |node: &NodeId| change.seen.get(node) == Some(&true);
+            change.awaited.iter().all(settled) || planted!(cx.planted, LeavesTooEarly)
+        };
+        let replaced_is_dead = || {
+            let replaced = self.topology.members().get(&self.identity).and_then(|member| member.replaces);
+            replaced.is_none_or(|node| {
+                !self.topology.is_member(node) || self.detector.liveness(node, cx.now.time) == Liveness::Dead
+            })
+        };
+        // Hints would be lost with this process, so a node that holds any stays in `Leaving`. That
+        // phase does not block other nodes from joining or leaving.
+        let is_drained = !has_hints || planted!(cx.planted, LeavesWithKept);
+        match self.own_phase() {
+            Phase::Joining if change.filling.is_empty() && !change.seen.is_empty() && !busy() && replaced_is_dead() => {
+                Some(Phase::Entering)
+            }
+            Phase::Entering if change.is_sure() => Some(Phase::Normal),
+            Phase::Leaving if all_settled() && !busy() && is_drained => Some(Phase::Exiting),
+            Phase::Exiting if all_settled() && is_drained => Some(Phase::Left),
+            _ => None,
+        }
+    }
+
+    /// Tells a peer the members, unless it was told these lately. Whether it was.
+    pub(crate) fn tell(&mut self, cx: &mut NodeContext, peer: NodeId) -> bool {
+        let now = cx.now.time;
+        let lately = |at: &Time| now.since_ms(*at) < TELL_AGAIN_MS;
+        if peer == self.identity || self.change.told.get(&peer).is_some_and(lately) {
+            return false;
+        }
+        self.change.told.insert(peer, now);
+        let mut members = self.topology.members().clone();
+        // Nobody needs the addresses of those that left.
+        members.values_mut().filter(|member| member.phase == Phase::Left).for_each(|member| member.address.clear());
+        self.send(cx, peer, Lane::Data, PeerMessage::Ring(RingMessage::Members(members)));
+        true
+    }
+
+    /// Tells every peer that is watched and has not seen this view.
+    pub(crate) fn tell_all(&mut self, cx: &mut NodeContext) {
+        let unseen = |peer: &NodeId| {
+            // Who is dead hears of it when its link comes up.
+            !self.change.seen.contains_key(peer) && self.detector.liveness(*peer, cx.now.time) != Liveness::Dead
+        };
+        let peers: Vec<NodeId> = self.detector.statuses().iter().map(|peer| peer.peer).filter(unseen).collect();
+        for peer in peers {
+            self.tell(cx, peer);
+        }
+    }
+
+    pub(crate) fn send_seen(&mut self, cx: &mut NodeContext, peer: NodeId) {
+        let message = RingMessage::Seen { view: self.topology.view(), settled: self.is_settled() };
+        self.send(cx, peer, Lane::Control, PeerMessage::Ring(message));
+    }
+
+    /// Tells those in the middle of a change how far this node is.
+    pub(super) fn tell_changing(&mut self, cx: &mut NodeContext) {
+        let identity = self.identity;
+        let changing = self.topology.changing().map(|(node, _)| node).filter(|node| *node != identity);
+        for node in changing.collect::<Vec<_>>() {
+            self.send_seen(cx, node);
+        }
+    }
+
+    /// Repeats the messages of a ring change. Runs once per heartbeat interval.
+    pub(crate) fn on_ring_tick(&mut self, cx: &mut NodeContext) {
+        let own = self.own_phase();
+        if self.topology.is_changing() {
+            self.tell_changing(cx);
+        }
+        if own.is_changing() || own == Phase::Left {
+            self.tell_all(cx);
+        }
+    }
+
+    /// A link came up: whoever knows other members than those of the configuration says which view it is in.
+    pub(crate) fn on_ring_link(&mut self, cx: &mut NodeContext, peer: NodeId) {
+        if self.topology.view() != View::INITIAL {
+            self.send_seen(cx, peer);
+        }
+    }
+
+    /// A link of a node that is no member, yet or any more.
+    pub(crate) fn on_strangers_link(&mut self, peer: NodeId, state: Link) {
+        if state == Link::Down {
+            self.change.strangers.remove(&peer);
+        } else if self.change.strangers.len() < STRANGERS_MAX {
+            self.change.strangers.insert(peer);
+        }
+    }
+
+    /// A message about owners that was made in another view: not carried out.
+    pub(crate) fn on_other_view(&mut self, cx: &mut NodeContext, from: NodeId) {
+        cx.counters.ring_other_view += 1;
+        cx.counters.mark(CoverageProbe::OtherView);
+        self.tell(cx, from);
+    }
+
+    /// Merges the members that a peer sent into a copy of this node's members.
+    pub(crate) fn merge_peer_members(&mut self, cx: &mut NodeContext, theirs: &MemberMap) -> MergedMembers {
+        let mut members = self.topology.members().clone();
+        let changed = is_usable(theirs) && merge_members(&mut members, theirs);
+        if !is_usable(theirs) || !is_usable(&members) {
+            cx.counters.note_invalid();
+            return MergedMembers::Invalid;
+        }
+        if !self.has_view_of(&members) {
+            return MergedMembers::NewView(members);
+        }
+        if changed {
+            self.topology.with_addresses_of(&members);
+            self.tell_addresses(cx);
+        }
+        MergedMembers::SameView
+    }
+
+    /// Returns whether `members` describes the current view. Addresses are not part of a view.
+    pub(crate) fn has_view_of(&self, members: &MemberMap) -> bool {
+        let entry = |(node, member): (&NodeId, &RingMember)| (*node, member.phase, member.replaces);
+        self.topology.members().iter().map(entry).eq(members.iter().map(entry))
+    }
+
+    /// Returns whether `peer` has reported that it has all its data in the current view.
+    pub(crate) fn is_peer_settled(&self, peer: NodeId) -> bool {
+        self.change.seen.get(&peer) == Some(&true)
+    }
+
+    /// Records that `peer` is in the current view. Returns whether this is its first such report.
+    pub(crate) fn record_in_view(&mut self, peer: NodeId, settled: bool) -> bool {
+        self.change.seen.insert(peer, settled).is_none()
+    }
+}
+
+/// Names a ring: what the configuration makes of it, and the view.
+pub(crate) fn fingerprint_of(founders: &[u8; 32], view: View) -> [u8; 32] {
+    if view == View::INITIAL { *founders } else { hash_of(&[founders, &view.0.to_be_bytes()]) }
+}

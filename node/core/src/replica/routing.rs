@@ -1,0 +1,247 @@
+//! Routes each input to the layer that handles it.
+
+use alloc::format;
+use alloc::vec::Vec;
+
+use super::Replica;
+use crate::api::client::{ClientRequest, ClientResponse};
+use crate::api::error::{ClientError, ClientErrorKind};
+use crate::api::io::{Input, Link, RequestId};
+use crate::api::peer::PeerMessage;
+use crate::api::peer::causal::CausalMessage;
+use crate::common::types::{NodeId, Now};
+use crate::context::timers::Timer;
+use crate::coordination::ClientWrite;
+use crate::coordination::local_scan;
+use crate::gossip::Gossip;
+use crate::gossip::dissemination::{Dissemination, DisseminationInput};
+use crate::planted;
+use crate::repair::Repair;
+use crate::repair::handoff::Turn;
+use crate::ring::topology::{Phase, View};
+
+/// The time between two steps of the sweep for expired and unowned data.
+pub(super) const SWEEP_INTERVAL_MS: u64 = 1_000;
+
+impl Replica {
+    pub(super) fn take_input(&mut self, now: Now, input: Input) {
+        self.node.now = now;
+        match input {
+            Input::Peer { from, message } => self.on_peer(from, message),
+            Input::Client { request_id, request } => self.on_client(request_id, request),
+            Input::Deadline => self.on_deadline(),
+            Input::Link { peer, state } => self.on_link(peer, state),
+        }
+        self.with_gossip(|gossip, cx| {
+            gossip.publish_ring(cx);
+            gossip.publish_failures(cx);
+        });
+        self.membership.seal_output(&mut self.node);
+    }
+
+    fn on_client(&mut self, request_id: RequestId, request: ClientRequest) {
+        let is_admin = matches!(request, ClientRequest::Ring | ClientRequest::Leave | ClientRequest::Status);
+        if self.membership.topology().phase(self.node.identity) == Some(Phase::Left) && !is_admin {
+            self.node.counters.requests_refused += 1;
+            let message = format!("{} has left the cluster: ask another node", self.node.identity);
+            let error = ClientError { kind: ClientErrorKind::Unavailable, message };
+            return self.node.output.reply.push((request_id, ClientResponse::Failed(error)));
+        }
+        let mut write = |key, value, options, context| {
+            let write = ClientWrite { key, value, options, context };
+            self.with_coordinator(|coordinator, cx| coordinator.on_client_write(cx, request_id, write));
+        };
+        let response = match request {
+            ClientRequest::Put { key, value, level } => return write(key, Some(value), level.into(), Vec::new()),
+            ClientRequest::Delete { key, level } => return write(key, None, level.into(), Vec::new()),
+            ClientRequest::PutWith { key, value, options } => return write(key, value, options, Vec::new()),
+            ClientRequest::Write { key, value, level, context } => return write(key, value, level.into(), context),
+            ClientRequest::Get { key, level } => {
+                return self
+                    .with_coordinator(|coordinator, cx| coordinator.on_client_read(cx, request_id, key, level.into()));
+            }
+            ClientRequest::GetWith { key, options } => {
+                return self
+                    .with_coordinator(|coordinator, cx| coordinator.on_client_read(cx, request_id, key, options));
+            }
+            ClientRequest::Scan { range, limit, level } => {
+                return self.with_coordinator(|coordinator, cx| {
+                    coordinator.on_client_scan(cx, request_id, range, limit, level)
+                });
+            }
+            ClientRequest::Repair => return self.on_repair_request(request_id),
+            ClientRequest::Publish { payload } => self.with_gossip(|gossip, cx| gossip.publish(cx, payload)),
+            ClientRequest::Deliveries { after, limit } => {
+                self.with_gossip(|gossip, cx| gossip.deliveries(cx, after, limit))
+            }
+            ClientRequest::Members { after, limit } => {
+                self.with_gossip(|gossip, cx| gossip.known_members(cx, after, limit))
+            }
+            ClientRequest::Options { after, limit } => {
+                self.with_gossip(|gossip, cx| gossip.known_options(cx, after.as_deref(), limit))
+            }
+            ClientRequest::SetOption { name, value } => {
+                self.with_gossip(|gossip, cx| gossip.set_option(cx, &name, &value))
+            }
+            ClientRequest::Overlay => self.with_gossip(|gossip, cx| gossip.overlay(cx)),
+            ClientRequest::Ring => ClientResponse::Ring(self.ring_report()),
+            ClientRequest::Leave => {
+                let planned = self.membership.plan_leave(&mut self.node);
+                self.apply_requested_change(planned)
+            }
+            ClientRequest::Remove { node } => {
+                let planned = self.membership.plan_removal(&mut self.node, node);
+                self.apply_requested_change(planned)
+            }
+            ClientRequest::Status => ClientResponse::Status(self.status()),
+            ClientRequest::Locate { key } => ClientResponse::Replicas(self.membership.ring().replicas(&key).to_vec()),
+            ClientRequest::LocalScan { limit: 0, .. } => {
+                self.node.counters.refusal("the limit of the scan is 0: ask for at least one entry")
+            }
+            ClientRequest::LocalScan { after, limit } => {
+                self.with_coordinator(|_, cx| local_scan(cx, after.as_ref(), limit as usize))
+            }
+        };
+        self.node.reply(request_id, response);
+    }
+
+    fn on_repair_request(&mut self, request_id: RequestId) {
+        let Some(peers) = self.with_repair(|repair, cx| repair.begin_repair(cx, request_id)) else { return };
+        peers.into_iter().for_each(|peer| self.request_comparison(peer));
+        self.with_repair(Repair::answer_repairs);
+    }
+
+    fn on_peer(&mut self, from: NodeId, message: PeerMessage) {
+        let (view, message) = match message {
+            PeerMessage::InView { view, message } => (view, *message),
+            message => (View::INITIAL, message),
+        };
+        // Who joins is unknown here; who left may have missed it, and may still have requests in work.
+        let may_speak = self.membership.topology().phase(from).is_some() || matches!(message, PeerMessage::Ring(_));
+        if !may_speak && self.membership.is_linked_non_member(from) {
+            return; // It is linked and has not said yet that it joins: that is on its way.
+        }
+        if from == self.node.identity || !may_speak {
+            return self.node.counters.note_invalid();
+        }
+        self.membership.on_heard(&mut self.node, from, &message);
+        let of_other_policy = match &message {
+            PeerMessage::Heartbeat
+            | PeerMessage::Dissemination(_)
+            | PeerMessage::Metadata(_)
+            | PeerMessage::Ring(_) => false,
+            PeerMessage::InView { .. } => true,
+            PeerMessage::Causal(_) => !self.storage.is_dcc(),
+            _ => self.storage.is_dcc(),
+        };
+        if of_other_policy {
+            return self.node.counters.note_invalid();
+        }
+        if message.is_about_owners() && view != self.membership.topology().view() {
+            let served = planted!(self.node.planted, OtherViewServed) && !matches!(message, PeerMessage::Sync(_));
+            if !served {
+                return self.membership.on_other_view(&mut self.node, from);
+            }
+        }
+        self.route_message(from, message);
+    }
+
+    fn route_message(&mut self, from: NodeId, message: PeerMessage) {
+        match message {
+            PeerMessage::Heartbeat => self.membership.on_heartbeat(&mut self.node, from),
+            PeerMessage::Ring(message) => self.on_ring_message(from, message),
+            PeerMessage::Dissemination(message) => {
+                let input = DisseminationInput::Peer { from, message };
+                self.with_gossip(|gossip, cx| gossip.on_dissemination(cx, input));
+            }
+            PeerMessage::Metadata(message) => {
+                self.with_gossip(|gossip, cx| gossip.on_metadata_message(cx, from, message))
+            }
+            PeerMessage::Sync(message) => self.drive_repair(|repair, cx| repair.on_lww_sync(cx, from, message)),
+            PeerMessage::Causal(CausalMessage::Sync(message)) => {
+                self.drive_repair(|repair, cx| repair.on_dcc_sync(cx, from, message))
+            }
+            PeerMessage::Causal(CausalMessage::Exchange(message)) => {
+                if self.with_repair(|repair, cx| repair.on_exchange_message(cx, from, message)) {
+                    self.request_comparison(from);
+                }
+            }
+            PeerMessage::Causal(message) => {
+                self.with_coordinator(|coordinator, cx| coordinator.on_dcc_message(cx, from, message))
+            }
+            message => self.with_coordinator(|coordinator, cx| coordinator.on_lww_message(cx, from, message)),
+        }
+    }
+
+    fn on_link(&mut self, peer: NodeId, state: Link) {
+        if peer == self.node.identity {
+            self.node.counters.messages_invalid += 1;
+            return;
+        }
+        if !self.membership.topology().is_member(peer) {
+            return self.membership.on_strangers_link(peer, state);
+        }
+        self.membership.on_link(&mut self.node, peer, state);
+        self.drive_repair(|repair, cx| repair.on_link(cx, peer, state));
+        self.with_gossip(|gossip, cx| gossip.on_dissemination(cx, DisseminationInput::Link { peer, state }));
+        if state == Link::Up {
+            self.membership.on_ring_link(&mut self.node, peer);
+            self.handoff.on_linked(&mut self.node, peer);
+        }
+    }
+
+    fn on_deadline(&mut self) {
+        let now = self.node.now.time;
+        while let Some(timer) = self.node.timers.take_due(now) {
+            self.on_timer(timer);
+        }
+        if self.repair.next_deadline().is_some_and(|at| at <= now) {
+            self.drive_repair(Repair::on_deadline);
+        }
+        self.with_gossip(Gossip::on_deadline);
+    }
+
+    fn on_timer(&mut self, timer: Timer) {
+        match timer {
+            Timer::Heartbeat => {
+                self.send_heartbeats();
+                self.membership.on_ring_tick(&mut self.node);
+                self.with_repair(|repair, cx| repair.query_hint_holders(cx));
+                self.advance_ring_change();
+                self.node.set_timer(self.node.config.heartbeats_ms().0, Timer::Heartbeat);
+            }
+            Timer::Sweep => {
+                let node = &mut self.node;
+                self.storage.lww_mut().sweep(node.now.wall, &mut node.output.durable, &mut node.counters);
+                self.handoff.sweep(node);
+                self.storage.drop_unowned(&mut node.output.durable, &mut node.counters);
+                node.set_timer(SWEEP_INTERVAL_MS, Timer::Sweep);
+            }
+            Timer::HandOff(owner) => match self.handoff.on_timer(&mut self.node, &self.membership, owner) {
+                Turn::Wait => {}
+                Turn::Send(entries) => {
+                    self.with_coordinator(|coordinator, cx| coordinator.deliver_hints(cx, owner, entries))
+                }
+                Turn::Away(entries, attempt) => {
+                    self.with_coordinator(|coordinator, cx| coordinator.transfer_hints(cx, owner, entries, attempt))
+                }
+                // These hints may have been the last reason for a leaving node to stay.
+                Turn::Done => self.advance_ring_change(),
+            },
+            Timer::Unacknowledged(id) => {
+                self.with_coordinator(|coordinator, cx| coordinator.on_unacknowledged_timer(cx, id))
+            }
+            Timer::Retry(id) => self.with_coordinator(|coordinator, cx| coordinator.on_retry_timer(cx, id)),
+            Timer::RequestTimeout(id) => self.with_coordinator(|coordinator, cx| coordinator.on_timeout_timer(cx, id)),
+            Timer::Suspicion(peer) => self.with_gossip(|gossip, cx| gossip.on_suspicion(cx, peer)),
+            Timer::Repair => self.with_repair(Repair::answer_repairs),
+            Timer::Exchange => self.with_repair(Repair::on_exchange_timer),
+        }
+    }
+
+    pub(super) fn send_heartbeats(&mut self) {
+        // The links of the overlay stay open, even if broadcasts are rare.
+        let overlay = self.gossip.dissemination().map(Dissemination::peers);
+        self.membership.send_heartbeats(&mut self.node, |peer| overlay.is_some_and(|peers| peers.contains(peer)));
+    }
+}
