@@ -50,7 +50,7 @@ impl Counters {
 
     /// The error of such a request, in a rare branch.
     pub(crate) fn refuse(&mut self, probe: CoverageProbe, message: String) -> ClientError {
-        self.mark(probe);
+        self.hit(probe);
         self.error(ClientErrorKind::Refused, message)
     }
 }

@@ -81,10 +81,10 @@ pub fn decode<T: DeserializeOwned>(frame: &[u8]) -> Result<T, CodecError> {
     if version != FRAME_VERSION {
         return Err(CodecError::Version(version));
     }
-    whole(body).ok_or(CodecError::Malformed)
+    decode_exact(body).ok_or(CodecError::Malformed)
 }
 
 /// What these bytes hold in postcard's encoding, if none of them is left over.
-pub(crate) fn whole<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+pub(crate) fn decode_exact<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     postcard::take_from_bytes(bytes).ok().and_then(|(value, rest)| rest.is_empty().then_some(value))
 }

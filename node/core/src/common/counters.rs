@@ -147,31 +147,31 @@ counters! {
 
 impl Counters {
     /// Notes that a rare branch is taken.
-    pub(crate) fn mark(&mut self, mark: CoverageProbe) {
+    pub(crate) fn hit(&mut self, mark: CoverageProbe) {
         self.marks.hit(mark);
     }
 
     /// A peer said something impossible, which is ignored.
     pub(crate) fn note_invalid(&mut self) {
         self.messages_invalid += 1;
-        self.mark(CoverageProbe::Invalid);
+        self.hit(CoverageProbe::Invalid);
     }
 
     /// A peer spoke of a key that is not here, which is ignored.
     pub(crate) fn note_not_owned(&mut self) {
         self.messages_not_owned += 1;
-        self.mark(CoverageProbe::NotOwned);
+        self.hit(CoverageProbe::NotOwned);
     }
 
     /// An answer came for work that is over.
     pub(crate) fn note_late(&mut self, probe: CoverageProbe) {
         self.replies_late += 1;
-        self.mark(probe);
+        self.hit(probe);
     }
 
     /// An answer came from somebody who was not asked, or a second time.
     pub(crate) fn note_unexpected(&mut self, probe: CoverageProbe) {
         self.replies_unexpected += 1;
-        self.mark(probe);
+        self.hit(probe);
     }
 }

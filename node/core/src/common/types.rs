@@ -95,7 +95,7 @@ impl Version {
 }
 
 /// Whether a key and a version from outside are within the limits.
-pub(crate) fn is_valid(key: &Key, version: Option<&Version>) -> bool {
+pub(crate) fn is_within_limits(key: &Key, version: Option<&Version>) -> bool {
     let value = version.and_then(|version| version.value.as_ref());
     (1..=Key::LENGTH_MAX).contains(&key.0.len()) && value.is_none_or(|value| value.0.len() <= Value::LENGTH_MAX)
 }

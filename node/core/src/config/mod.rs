@@ -316,11 +316,11 @@ impl ClusterConfig {
         if self.members.contains(&identity) {
             return Ok(());
         }
-        Err(no_member(identity))
+        Err(not_a_member_error(identity))
     }
 }
 
-pub(crate) fn no_member(identity: NodeId) -> ConfigError {
+pub(crate) fn not_a_member_error(identity: NodeId) -> ConfigError {
     ConfigError(format!("{identity} is not in the list of members\nhelp: add it, or start the node with another ID"))
 }
 

@@ -46,14 +46,14 @@ pub(super) struct Needed {
 
 /// Who can be reached for a write.
 #[derive(Debug)]
-pub(super) struct Reach {
+pub(super) struct ReachableReplicas {
     /// Replicas that are not held for dead.
     pub(super) usable: Vec<NodeId>,
     pub(super) dead: Vec<NodeId>,
     pub(super) fallbacks: Vec<Fallback>,
 }
 
-impl Reach {
+impl ReachableReplicas {
     pub(super) fn count(&self) -> usize {
         self.usable.len() + self.fallbacks.len()
     }
@@ -76,7 +76,7 @@ pub(super) struct AdmittedWrite {
     pub(super) requester: Requester,
     pub(super) key: Key,
     pub(super) needed: Needed,
-    pub(super) reach: Reach,
+    pub(super) reach: ReachableReplicas,
 }
 
 impl Coordinator {
@@ -98,15 +98,15 @@ impl Coordinator {
         let needed = check_level(cx, level, is_write, "")?;
         let durable = durable.map_or(Ok(0), |level| check_level(cx, level, false, "durable "))?;
         let primaries = primaries.map_or(Ok(0), |level| check_level(cx, level, false, "primary "))?;
-        self.check_in_work(cx)?;
+        self.check_capacity(cx)?;
         Ok(Admitted { token, replicas, needed: needed.max(durable).max(primaries), primaries })
     }
 
-    pub(super) fn check_in_work(&mut self, cx: &mut Context<'_>) -> Result<(), ClientError> {
-        if self.in_work() < cx.node.config.requests_max as usize {
+    pub(super) fn check_capacity(&mut self, cx: &mut Context<'_>) -> Result<(), ClientError> {
+        if self.in_flight() < cx.node.config.requests_max as usize {
             return Ok(());
         }
-        cx.node.counters.mark(CoverageProbe::Overloaded);
+        cx.node.counters.hit(CoverageProbe::Overloaded);
         let message = format!(
             "{} has {} requests in work, its requests_max: try again later or ask another node",
             cx.node.identity, cx.node.config.requests_max

@@ -9,8 +9,8 @@ use crate::membership::Membership;
 use crate::repair::handoff::HintedHandoff;
 use crate::storage::Storage;
 use crate::storage::causal::Update;
-use crate::storage::hints::content::Content;
-use crate::storage::hints::queue::{Kind, Put};
+use crate::storage::hints::content::HintContent;
+use crate::storage::hints::queue::{HintKind, HintOutcome};
 
 /// The lower layers that a [`super::Coordinator`] reads and changes.
 pub(crate) struct Context<'a> {
@@ -35,20 +35,20 @@ impl Context<'_> {
     }
 
     /// Returns whether this node may create dots for `key`, and so coordinate its writes under `dcc`.
-    pub(super) fn makes_dots(&self, key: &Key) -> bool {
+    pub(super) fn can_create_dots(&self, key: &Key) -> bool {
         self.membership.ring().is_replica(self.node.identity, key)
-            && self.membership.is_sure_of(key)
+            && self.membership.has_synced(key)
             && self.storage.causal().speaks_for(key)
     }
 
     /// Returns the fallback replicas for those of `replicas` that are down.
     #[cfg(test)]
     pub(crate) fn fallback_nodes(&self, key: &Key, replicas: &[NodeId]) -> alloc::vec::Vec<NodeId> {
-        super::fallback::fallbacks(self, key, replicas).iter().map(|fallback| fallback.node).collect()
+        super::fallback::choose_fallbacks(self, key, replicas).iter().map(|fallback| fallback.node).collect()
     }
 
     /// Stores a write for the replica `owner` and schedules its delivery.
-    pub(super) fn store_hint(&mut self, owner: NodeId, key: &Key, content: Content, kind: Kind) -> Put {
+    pub(super) fn store_hint(&mut self, owner: NodeId, key: &Key, content: HintContent, kind: HintKind) -> HintOutcome {
         self.handoff.store_hint(self.node, self.membership, owner, key, content, kind)
     }
 

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use super::admission::Needed;
 use super::context::Context;
-use super::policy::{ClientWrite, Data, Policy, by_policy};
+use super::policy::{ClientWrite, DataMessage, Policy, by_policy};
 use super::serving::{serve_merge, serve_read, serve_scan, serve_write};
 use super::{Coordinator, Requester};
 use crate::api::client::{ClientResponse, Level, ReadOptions};
@@ -18,7 +18,7 @@ use crate::common::key_range::KeyRange;
 use crate::common::types::{Key, NodeId};
 use crate::repair::handoff::{Transfer, choose_hint_holder};
 use crate::storage::causal::Update;
-use crate::storage::hints::content::{Content, Parcel};
+use crate::storage::hints::content::{ContainerUpdate, HintContent};
 use crate::storage::joinable::{Register, Siblings};
 
 impl Coordinator {
@@ -60,7 +60,7 @@ impl Coordinator {
     pub(crate) fn on_lww_message(&mut self, cx: &mut Context<'_>, from: NodeId, message: PeerMessage) {
         match message {
             PeerMessage::Write { operation, key, version } => {
-                serve_write::<Register>(cx, from, operation, None, key, version, self.in_work());
+                serve_write::<Register>(cx, from, operation, None, key, version, self.in_flight());
             }
             PeerMessage::WriteAck { operation } => self.on_write_ack::<Register>(cx, from, operation),
             PeerMessage::Read { operation, key, digest_only } => {
@@ -68,7 +68,7 @@ impl Coordinator {
             }
             PeerMessage::ReadReply { operation, answer } => self.on_read_reply::<Register>(cx, from, operation, answer),
             PeerMessage::StandInWrite { operation, owner, key, version } => {
-                serve_write::<Register>(cx, from, operation, Some(owner), key, version, self.in_work());
+                serve_write::<Register>(cx, from, operation, Some(owner), key, version, self.in_flight());
             }
             PeerMessage::StandInRead { operation, owner, key, digest_only } => {
                 serve_read::<Register>(cx, from, operation, Some(owner), &key, digest_only);
@@ -95,7 +95,15 @@ impl Coordinator {
     pub(crate) fn on_dcc_message(&mut self, cx: &mut Context<'_>, from: NodeId, message: CausalMessage) {
         match message {
             CausalMessage::Write { operation, update: Update { key, container, dots } } => {
-                serve_write::<Siblings>(cx, from, operation, None, key, Parcel { container, dots }, self.in_work());
+                serve_write::<Siblings>(
+                    cx,
+                    from,
+                    operation,
+                    None,
+                    key,
+                    ContainerUpdate { container, dots },
+                    self.in_flight(),
+                );
             }
             CausalMessage::WriteAck { operation } => self.on_write_ack::<Siblings>(cx, from, operation),
             CausalMessage::Read { operation, key, digest_only } => {
@@ -115,8 +123,8 @@ impl Coordinator {
                     operation,
                     Some(owner),
                     key,
-                    Parcel { container, dots },
-                    self.in_work(),
+                    ContainerUpdate { container, dots },
+                    self.in_flight(),
                 );
             }
             CausalMessage::StandInRead { operation, owner, key, digest_only } => {
@@ -124,7 +132,7 @@ impl Coordinator {
             }
             CausalMessage::Forwarded { operation, error } => self.on_forwarded(cx, from, operation, error),
             CausalMessage::HandOver { operation, updates } => {
-                let entry = |Update { key, container, dots }| (key, Parcel { container, dots });
+                let entry = |Update { key, container, dots }| (key, ContainerUpdate { container, dots });
                 serve_merge::<Siblings>(cx, from, operation, updates.into_iter().map(entry).collect());
             }
             CausalMessage::HandedOver { operation, foreign } => {
@@ -161,24 +169,24 @@ impl Coordinator {
     pub(crate) fn on_view_change(&mut self, cx: &mut Context<'_>) {
         if cx.storage.is_dcc() {
             self.proxy_actors.end_all();
-            self.keep_unfinished_writes(cx);
+            self.hint_unfinished_writes(cx);
         }
     }
 
     /// Restarts every request in flight with the replicas of the new view.
     pub(crate) fn restart_requests(&mut self, cx: &mut Context<'_>) {
-        by_policy!(cx, P => self.begin_requests_again::<P>(cx));
+        by_policy!(cx, P => self.restart_operations::<P>(cx));
     }
 
     /// Resends the writes that `peer` ignored before it reached the current view.
     pub(crate) fn on_peer_in_view(&mut self, cx: &mut Context<'_>, peer: NodeId) {
-        by_policy!(cx, P => self.send_writes_again::<P>(cx, peer));
+        by_policy!(cx, P => self.resend_writes::<P>(cx, peer));
     }
 
     /// Sends a batch of hints to their owner.
-    pub(crate) fn deliver_hints(&mut self, cx: &mut Context<'_>, owner: NodeId, entries: Vec<(Key, Content)>) {
+    pub(crate) fn deliver_hints(&mut self, cx: &mut Context<'_>, owner: NodeId, entries: Vec<(Key, HintContent)>) {
         let operation = self.next_operation();
-        let message = by_policy!(cx, P => P::message(operation, Data::Merge(P::kept_updates(cx, &entries))));
+        let message = by_policy!(cx, P => P::message(operation, DataMessage::Merge(P::hint_updates(cx, &entries))));
         cx.send(owner, Lane::Bulk, message);
         cx.handoff.on_sent(cx.node, owner, operation, entries);
     }
@@ -190,7 +198,7 @@ impl Coordinator {
         &mut self,
         cx: &mut Context<'_>,
         owner: NodeId,
-        entries: Vec<(Key, Content)>,
+        entries: Vec<(Key, HintContent)>,
         attempt: usize,
     ) {
         by_policy!(cx, P => self.send_transfers::<P>(cx, owner, entries, attempt));
@@ -200,15 +208,15 @@ impl Coordinator {
         &mut self,
         cx: &mut Context<'_>,
         owner: NodeId,
-        entries: Vec<(Key, Content)>,
+        entries: Vec<(Key, HintContent)>,
         attempt: usize,
     ) {
-        let updates = P::kept_updates(cx, &entries);
+        let updates = P::hint_updates(cx, &entries);
         assert!(updates.len() == entries.len(), "a cluster has one conflict policy");
         for ((key, content), (_, update)) in entries.into_iter().zip(updates) {
             let Some(to) = choose_hint_holder(cx.node, cx.membership, owner, &key, attempt) else { continue };
             let operation = self.next_operation();
-            cx.send(to, Lane::Bulk, P::message(operation, Data::Write(Some(owner), key.clone(), update)));
+            cx.send(to, Lane::Bulk, P::message(operation, DataMessage::Write(Some(owner), key.clone(), update)));
             cx.handoff.on_transfer_sent(operation, Transfer { owner, to, key, content });
         }
     }

@@ -29,7 +29,7 @@ pub(super) struct Fallback {
 
 /// Fallbacks for the replicas of a key that are held for dead, in the order of these; fewer if there are no more nodes.
 /// None unless quorums are sloppy.
-pub(super) fn fallbacks(cx: &Context<'_>, key: &Key, replicas: &[NodeId]) -> Vec<Fallback> {
+pub(super) fn choose_fallbacks(cx: &Context<'_>, key: &Key, replicas: &[NodeId]) -> Vec<Fallback> {
     if !cx.node.config.sloppy {
         return Vec::new();
     }

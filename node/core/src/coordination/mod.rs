@@ -63,7 +63,7 @@ use crate::storage::joinable::{Register, Siblings};
 pub(crate) const LWW_PAGE_BYTES: usize = Register::PAGE_BYTES;
 
 /// A request is in work, or nothing of it was sent or applied.
-type Begun = Result<(), ClientError>;
+type Started = Result<(), ClientError>;
 
 /// Who waits for an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +82,7 @@ struct Operation<P: Policy> {
     key: Key,
     deadline: Time,
     /// When it looks for further replicas; reads and scans only.
-    patience: Option<Time>,
+    retry_at: Option<Time>,
     work: Work<P>,
 }
 
@@ -173,7 +173,7 @@ impl Coordinator {
     }
 
     /// Requests in work.
-    pub(crate) fn in_work(&self) -> usize {
+    pub(crate) fn in_flight(&self) -> usize {
         self.registers.operations.len() + self.siblings.operations.len()
     }
 
@@ -194,7 +194,7 @@ impl Coordinator {
     }
 
     /// A read in work, with its key.
-    fn read_in_work<P: Policy>(&mut self, id: OperationId) -> Option<(&Key, &mut ReadWork<P>)> {
+    fn read_in_flight<P: Policy>(&mut self, id: OperationId) -> Option<(&Key, &mut ReadWork<P>)> {
         let operation = P::requests_mut(self).operations.get_mut(&id)?;
         match &mut operation.work {
             Work::Read(read) => Some((&operation.key, read)),
@@ -202,7 +202,7 @@ impl Coordinator {
         }
     }
 
-    fn scan_in_work<P: Policy>(&mut self, id: OperationId) -> Option<&mut ScanWork<P>> {
+    fn scan_in_flight<P: Policy>(&mut self, id: OperationId) -> Option<&mut ScanWork<P>> {
         match &mut P::requests_mut(self).operations.get_mut(&id)?.work {
             Work::Scan(scan) => Some(scan),
             _ => None,
@@ -220,7 +220,7 @@ impl Coordinator {
 
 impl Coordinator {
     /// Puts a request in work and sets its timers.
-    fn put_in_work<P: Policy>(
+    fn start_operation<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
         requester: Requester,
@@ -230,23 +230,23 @@ impl Coordinator {
         let id = P::requests_mut(self).next_operation();
         let deadline = cx.node.now.time.plus_ms(cx.node.config.request_timeout_ms);
         cx.node.timers.set(deadline, Timer::RequestTimeout(id));
-        let patience = match work {
+        let retry_at = match work {
             Work::Read(_) => Some(cx.node.now.time.plus_ms(self.speculative_delay_ms(cx))),
             Work::Scan(_) => Some(cx.node.now.time.plus_ms(cx.node.config.repair_patience_ms)),
             Work::Write(_) | Work::Forwarded(_) => None,
         };
-        if let Some(at) = patience {
+        if let Some(at) = retry_at {
             cx.node.timers.set(at, Timer::Retry(id));
         }
-        let operation = Operation { requester, key, deadline, patience, work };
+        let operation = Operation { requester, key, deadline, retry_at, work };
         P::requests_mut(self).operations.insert(id, operation);
         id
     }
 
-    fn take_out_of_work<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) -> Option<Operation<P>> {
+    fn remove_operation<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) -> Option<Operation<P>> {
         let operation = P::requests_mut(self).operations.remove(&id)?;
         cx.node.timers.clear(operation.deadline, Timer::RequestTimeout(id));
-        if let Some(at) = operation.patience {
+        if let Some(at) = operation.retry_at {
             cx.node.timers.clear(at, Timer::Retry(id));
         }
         Some(operation)
@@ -254,7 +254,7 @@ impl Coordinator {
 
     /// Answers whoever waits and forgets the request.
     fn finish<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, response: ClientResponse) {
-        let operation = self.take_out_of_work::<P>(cx, id).expect("only requests in flight are finished");
+        let operation = self.remove_operation::<P>(cx, id).expect("only requests in flight are finished");
         self.answer(cx, operation.requester, operation.key, response);
     }
 
@@ -268,15 +268,15 @@ impl Coordinator {
     }
 
     /// The members changed: every request in work begins again, with other replicas. Its time begins again, too.
-    fn begin_requests_again<P: Policy>(&mut self, cx: &mut Context<'_>) {
+    fn restart_operations<P: Policy>(&mut self, cx: &mut Context<'_>) {
         // What was forwarded is not forwarded again: whoever has it may carry it out.
         let is_here = |operation: &Operation<P>| !matches!(operation.work, Work::Forwarded(_));
         let operations = P::requests(self).operations.iter();
         let ids: Vec<OperationId> = operations.filter(|(_, operation)| is_here(operation)).map(|(id, _)| *id).collect();
         for id in ids {
-            let Some(Operation { requester, key, work, .. }) = self.take_out_of_work::<P>(cx, id) else { continue };
+            let Some(Operation { requester, key, work, .. }) = self.remove_operation::<P>(cx, id) else { continue };
             cx.node.counters.ring_requests_again += 1;
-            cx.node.counters.mark(CoverageProbe::RequestAgain);
+            cx.node.counters.hit(CoverageProbe::RequestAgain);
             match work {
                 // Reads for a scan end with it.
                 _ if matches!(requester, Requester::Scan(_)) => {}
@@ -312,7 +312,7 @@ impl Coordinator {
         };
         let is_failure = planted!(cx.node.planted, TimeoutReportedAsFailed) && matches!(work, Work::Write(_));
         let kind = if is_failure { ClientErrorKind::Unavailable } else { ClientErrorKind::Timeout };
-        cx.node.counters.mark(mark);
+        cx.node.counters.hit(mark);
         cx.node.counters.requests_timed_out += 1;
         let message = format!("{message} within {} ms", cx.node.config.request_timeout_ms);
         self.finish::<P>(cx, id, ClientResponse::Failed(ClientError { kind, message }));

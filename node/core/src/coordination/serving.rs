@@ -4,18 +4,18 @@
 use alloc::vec::Vec;
 
 use super::context::Context;
-use super::policy::{Data, Policy, send_data};
+use super::policy::{DataMessage, Policy, send_data};
 use crate::api::client::{ClientResponse, LocalEntry};
 use crate::api::peer::{OperationId, ReadAnswer, ScanAnswer};
 use crate::common::coverage::CoverageProbe;
 use crate::common::hash::first_bytes;
 use crate::common::key_range::KeyRange;
 use crate::common::paging::first_page;
-use crate::common::types::{Key, NodeId, Value, Version, WallTime, is_valid};
+use crate::common::types::{Key, NodeId, Value, Version, WallTime, is_within_limits};
 use crate::planted;
 use crate::ring::Token;
 use crate::storage::causal::CausalStore;
-use crate::storage::hints::queue::{Kind, Put};
+use crate::storage::hints::queue::{HintKind, HintOutcome};
 use crate::storage::table::Record;
 
 /// Most bytes of keys and values in one answer to a local scan.
@@ -39,7 +39,7 @@ pub(super) fn serve_write<P: Policy>(
             return cx.node.counters.note_invalid();
         }
         // No acknowledgement from a full queue: the coordinator goes on without it.
-        cx.store_hint(owner, &key, update.into(), Kind::Fallback) == Put::Kept
+        cx.store_hint(owner, &key, update.into(), HintKind::Fallback) == HintOutcome::Kept
     } else {
         let is_owned = cx.storage.lww().table.owns(&key);
         if is_out_of_place(cx, &key, is_owned) {
@@ -53,7 +53,7 @@ pub(super) fn serve_write<P: Policy>(
         acknowledges(cx, &key)
     };
     if is_safe {
-        send_data::<P>(cx, from, id, Data::WriteAck);
+        send_data::<P>(cx, from, id, DataMessage::WriteAck);
     }
 }
 
@@ -71,7 +71,7 @@ pub(super) fn serve_read<P: Policy>(
             return cx.node.counters.note_invalid();
         }
         cx.node.counters.stand_in_reads += 1;
-        let kept = P::kept(cx, key);
+        let kept = P::hinted(cx, key);
         if digest_only { ReadAnswer::Digest(kept.digest(key, cx.node.planted)) } else { ReadAnswer::Full(kept) }
     } else {
         let token = Token::of_key(key);
@@ -79,9 +79,9 @@ pub(super) fn serve_read<P: Policy>(
         if is_out_of_place(cx, key, is_served) {
             return;
         }
-        if !cx.membership.answers(key) {
+        if !cx.membership.can_serve_reads(key) {
             cx.node.counters.replica_reads_refused += 1;
-            cx.node.counters.mark(CoverageProbe::ReadRefused);
+            cx.node.counters.hit(CoverageProbe::ReadRefused);
             ReadAnswer::CatchingUp
         } else if digest_only {
             cx.node.counters.replica_digest_reads += 1;
@@ -91,7 +91,7 @@ pub(super) fn serve_read<P: Policy>(
             ReadAnswer::Full(P::stored(cx, token, key))
         }
     };
-    send_data::<P>(cx, from, id, Data::ReadReply(answer));
+    send_data::<P>(cx, from, id, DataMessage::ReadReply(answer));
 }
 
 /// A peer hands over what it kept for this node, or repairs it after a scan.
@@ -106,7 +106,7 @@ pub(super) fn serve_merge<P: Policy>(
         let is_owned = cx.storage.lww().table.owns(&key);
         if !is_out_of_place(cx, &key, is_owned) {
             // Repairs of scans count like acknowledged writes. There are none where pages don't tell all.
-            is_safe &= !P::PAGES_TELL_ALL || acknowledges(cx, &key);
+            is_safe &= !P::PAGES_INCLUDE_DELETES || acknowledges(cx, &key);
             if P::apply(cx, key, update) {
                 continue;
             }
@@ -115,7 +115,7 @@ pub(super) fn serve_merge<P: Policy>(
         foreign.push(u32::try_from(place).expect("a frame holds fewer entries"));
     }
     if is_safe {
-        send_data::<P>(cx, from, id, Data::MergeAck(foreign));
+        send_data::<P>(cx, from, id, DataMessage::MergeAck(foreign));
     }
 }
 
@@ -124,15 +124,15 @@ pub(super) fn serve_scan<P: Policy>(cx: &mut Context<'_>, from: NodeId, id: Oper
     if !range.is_valid() || limit == 0 {
         return cx.node.counters.note_invalid();
     }
-    let answer = page::<P>(cx, range, limit);
-    send_data::<P>(cx, from, id, Data::ScanReply(range.from.clone(), answer));
+    let answer = scan_page::<P>(cx, range, limit);
+    send_data::<P>(cx, from, id, DataMessage::ScanReply(range.from.clone(), answer));
 }
 
 /// What this node stores in a range.
-pub(super) fn page<P: Policy>(cx: &mut Context<'_>, range: &KeyRange, limit: u32) -> ScanAnswer<P::Record> {
+pub(super) fn scan_page<P: Policy>(cx: &mut Context<'_>, range: &KeyRange, limit: u32) -> ScanAnswer<P::Record> {
     if !cx.membership.is_ready() {
         cx.node.counters.replica_reads_refused += 1;
-        cx.node.counters.mark(CoverageProbe::ReadRefused);
+        cx.node.counters.hit(CoverageProbe::ReadRefused);
         return ScanAnswer::CatchingUp;
     }
     cx.node.counters.replica_scans += 1;
@@ -154,24 +154,24 @@ pub(crate) fn local_scan(cx: &mut Context<'_>, after: Option<&Key>, limit: usize
         first_page(cx.storage.lww().table.scan(after).map(lww_entry), (limit, LOCAL_SCAN_BYTES), bytes)
     };
     if more && entries.len() < limit {
-        cx.node.counters.mark(CoverageProbe::ScanCut);
+        cx.node.counters.hit(CoverageProbe::ScanCut);
     }
     ClientResponse::Entries { entries, more }
 }
 
 /// Whether a coordinator's message has nothing to look for here: the key is none, or another's. It is counted then.
 fn is_out_of_place(cx: &mut Context<'_>, key: &Key, is_owned: bool) -> bool {
-    if !is_valid(key, None) {
+    if !is_within_limits(key, None) {
         cx.node.counters.note_invalid();
     } else if !is_owned {
         cx.node.counters.note_not_owned();
     }
-    !is_valid(key, None) || !is_owned
+    !is_within_limits(key, None) || !is_owned
 }
 
 /// Whether this node can keep something for `owner` under this key.
 fn may_take_place_of(cx: &Context<'_>, owner: NodeId, key: &Key) -> bool {
-    is_valid(key, None) && cx.membership.topology().held().is_replica(owner, key) && owner != cx.node.identity
+    is_within_limits(key, None) && cx.membership.topology().held().is_replica(owner, key) && owner != cx.node.identity
 }
 
 /// Whether it is an owner of the token, so that coordinators may ask it.
@@ -182,11 +182,11 @@ pub(super) fn serves(cx: &Context<'_>, token: Token) -> bool {
 
 /// Whether a write of the key that was taken is to be acknowledged.
 fn acknowledges(cx: &mut Context<'_>, key: &Key) -> bool {
-    if cx.membership.is_sure_of(key) || planted!(cx.node.planted, UnsureAcknowledges) {
+    if cx.membership.has_synced(key) || planted!(cx.node.planted, UnsureAcknowledges) {
         return true;
     }
     cx.node.counters.ring_writes_unsure += 1;
-    cx.node.counters.mark(CoverageProbe::WriteUnsure);
+    cx.node.counters.hit(CoverageProbe::WriteUnsure);
     false
 }
 

@@ -39,7 +39,7 @@ const METADATA: u8 = 1;
 
 /// The layer and the inbox.
 #[derive(Debug)]
-pub(super) struct BroadcastHost {
+pub(super) struct BroadcastService {
     layer: Dissemination,
     inbox: VecDeque<Delivered>,
     bytes: usize,
@@ -51,7 +51,7 @@ pub(super) struct BroadcastHost {
     malformed: u64,
 }
 
-impl BroadcastHost {
+impl BroadcastService {
     /// The layer at the start of a node, if the configuration has one, and what it wants done first.
     pub(super) fn start(
         config: &ClusterConfig,
@@ -60,7 +60,7 @@ impl BroadcastHost {
         incarnation: u64,
         seed: &[u8; 32],
         now: Now,
-    ) -> Option<(Box<BroadcastHost>, Effects)> {
+    ) -> Option<(Box<BroadcastService>, Effects)> {
         let dissemination = config.dissemination.as_ref()?;
         let mut members = config.members.clone();
         if !members.contains(&identity) {
@@ -72,7 +72,7 @@ impl BroadcastHost {
         let (layer, effects) =
             Dissemination::new(dissemination, planted, identity, incarnation, members, seed, now.time);
         let (inbox, announced) = (VecDeque::new(), Vec::new());
-        Some((Box::new(BroadcastHost { layer, inbox, bytes: 0, count: 0, announced, malformed: 0 }), effects))
+        Some((Box::new(BroadcastService { layer, inbox, bytes: 0, count: 0, announced, malformed: 0 }), effects))
     }
 
     pub(super) fn layer(&self) -> &Dissemination {
@@ -143,7 +143,7 @@ impl Gossip {
             return;
         };
         let effects = host.layer.handle(cx.node.now.time, input);
-        self.carry_out_dissemination(cx, &mut host, effects);
+        self.apply_dissemination_effects(cx, &mut host, effects);
         let announced = core::mem::take(&mut host.announced);
         cx.node.counters.messages_invalid += core::mem::take(&mut host.malformed);
         self.broadcast = Some(host);
@@ -164,10 +164,10 @@ impl Gossip {
     }
 
     /// Sends and delivers. Peers that are no members, named by some other node, can't be reached, and the layer hears so.
-    pub(super) fn carry_out_dissemination(
+    pub(super) fn apply_dissemination_effects(
         &mut self,
         cx: &mut Context<'_>,
-        host: &mut BroadcastHost,
+        host: &mut BroadcastService,
         mut effects: Effects,
     ) {
         let mut unknown: Vec<NodeId> = Vec::new();

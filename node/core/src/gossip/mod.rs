@@ -11,10 +11,10 @@ pub(crate) mod metadata;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use self::broadcast::BroadcastHost;
+use self::broadcast::BroadcastService;
 use self::dissemination::{Dissemination, DisseminationInput};
 use self::metadata::plane::Plane;
-use self::metadata::service::MetadataHost;
+use self::metadata::service::MetadataService;
 use crate::common::types::Time;
 use crate::config::ClusterConfig;
 use crate::context::NodeContext;
@@ -33,8 +33,8 @@ pub(crate) struct Context<'a> {
 /// dissemination protocol.
 #[derive(Debug, Default)]
 pub(crate) struct Gossip {
-    broadcast: Option<Box<BroadcastHost>>,
-    metadata: Option<Box<MetadataHost>>,
+    broadcast: Option<Box<BroadcastService>>,
+    metadata: Option<Box<MetadataService>>,
 }
 
 impl Gossip {
@@ -48,13 +48,13 @@ impl Gossip {
     ) {
         let NodeContext { planted, identity, incarnation, now, .. } = *cx.node;
         if let Some((mut host, effects)) =
-            BroadcastHost::start(&cx.node.config, planted, identity, incarnation, seed, now)
+            BroadcastService::start(&cx.node.config, planted, identity, incarnation, seed, now)
         {
-            self.carry_out_dissemination(cx, &mut host, effects);
+            self.apply_dissemination_effects(cx, &mut host, effects);
             self.broadcast = Some(host);
         }
         if let Some((host, effects)) =
-            MetadataHost::start(cx.node, configured, cx.membership.topology(), recovered, seed)
+            MetadataService::start(cx.node, configured, cx.membership.topology(), recovered, seed)
         {
             self.start_metadata(cx, host, effects);
         }

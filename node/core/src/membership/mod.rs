@@ -15,7 +15,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use self::failure_detector::{FailureDetector, Liveness, Round, Traffic};
-use self::view_change::{MembershipChange, fingerprint_of};
+use self::view_change::{RingChange, fingerprint_of};
 use crate::api::io::{Event, Lane, Link, Send};
 use crate::api::peer::PeerMessage;
 use crate::api::status::PeerStatus;
@@ -37,7 +37,7 @@ pub(crate) struct Membership {
     ring: Arc<Ring>,
     /// The neighbors that this node must still compare its data with after a start with an empty disk.
     catching_up_from: BTreeSet<NodeId>,
-    change: MembershipChange,
+    change: RingChange,
     /// Identifies the ring of the current view.
     ring_fingerprint: [u8; 32],
     /// Identifies the ring of the configuration.
@@ -61,15 +61,15 @@ impl Membership {
         let is_full_mesh = config.is_full_mesh(topology.members().len());
         let mut detector = if is_full_mesh {
             let others = topology.present().filter(|member| *member != identity);
-            FailureDetector::of_all(others, &neighbors, interval_ms, timeout_ms, now)
+            FailureDetector::watching_all(others, &neighbors, interval_ms, timeout_ms, now)
         } else {
-            FailureDetector::of_neighbours(&neighbors, interval_ms, timeout_ms, now)
+            FailureDetector::watching_neighbors(&neighbors, interval_ms, timeout_ms, now)
         };
         if config.detection == Detection::Phi {
             detector = detector.with_phi(config.phi_threshold);
         }
         if is_founding && is_new && !is_full_mesh {
-            detector.await_those_above(identity);
+            detector.await_higher_ids(identity);
         }
         detector.planted = cx.planted;
         Membership {
@@ -77,7 +77,7 @@ impl Membership {
             detector,
             ring: topology.natural().clone(),
             catching_up_from: if caught_up || !is_founding { BTreeSet::new() } else { neighbors.into_iter().collect() },
-            change: MembershipChange::of_boot(&topology, identity, !is_founding && !caught_up),
+            change: RingChange::of_boot(&topology, identity, !is_founding && !caught_up),
             ring_fingerprint: fingerprint_of(&initial_fingerprint, topology.view()),
             initial_fingerprint,
             topology,
@@ -109,7 +109,7 @@ impl Membership {
 
     /// Returns whether `node` has a link to this node without being a member.
     pub(crate) fn is_linked_non_member(&self, node: NodeId) -> bool {
-        self.change.is_stranger(node)
+        self.change.is_linked_non_member(node)
     }
 
     /// Returns the neighbors that this node must still compare its data with after losing its disk.
@@ -135,7 +135,7 @@ impl Membership {
     }
 
     /// Whether this node may count as an owner of the key: it has made sure of its range, or always had it.
-    pub(crate) fn is_sure_of(&self, key: &Key) -> bool {
+    pub(crate) fn has_synced(&self, key: &Key) -> bool {
         self.change.is_sure()
             || !self.change.unsure.contains_key(&self.topology.held().range_at(Token::of_key(key)).id())
     }
@@ -146,8 +146,8 @@ impl Membership {
     }
 
     /// Whether this node answers reads of a key of its own.
-    pub(crate) fn answers(&self, key: &Key) -> bool {
-        self.catching_up_from.is_empty() && self.is_sure_of(key)
+    pub(crate) fn can_serve_reads(&self, key: &Key) -> bool {
+        self.catching_up_from.is_empty() && self.has_synced(key)
     }
 
     /// Whether this node is about to be gone for good.
@@ -185,12 +185,12 @@ impl Membership {
 
     /// Writes the mark that this node is ready.
     pub(crate) fn note_caught_up(&mut self, cx: &mut NodeContext) {
-        self.note_mark(cx);
+        self.persist_caught_up(cx);
         cx.output.events.push(Event::CaughtUp);
     }
 
     /// The same, without a word.
-    pub(super) fn note_mark(&mut self, cx: &mut NodeContext) {
+    pub(super) fn persist_caught_up(&mut self, cx: &mut NodeContext) {
         cx.output.durable.puts.push(disk_format::caught_up_entry(self.ring_fingerprint));
     }
 

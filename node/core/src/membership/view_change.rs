@@ -32,13 +32,13 @@ use crate::ring::{RangeId, Token, TokenRange};
 use crate::storage::disk_format;
 
 /// Between two tellings of the same view to the same peer.
-const TELL_AGAIN_MS: u64 = 250;
+const RESEND_MEMBERS_MS: u64 = 250;
 /// Linked nodes that are no members, yet.
-const STRANGERS_MAX: usize = 1_024;
+const NON_MEMBERS_MAX: usize = 1_024;
 
 /// What a replica keeps about changes of the ring.
 #[derive(Debug, Default)]
-pub(super) struct MembershipChange {
+pub(super) struct RingChange {
     /// Ranges that this node owns and has not made sure of, with those it has still to compare itself with.
     pub(super) unsure: BTreeMap<RangeId, BTreeSet<NodeId>>,
     /// Whom it has still to compare itself with to fill the ranges that it will own.
@@ -51,17 +51,17 @@ pub(super) struct MembershipChange {
     pub(super) seen: NodeMap<bool>,
     /// Whether those in the middle of a change were told that this node is settled: once, and then with the ticks, or two of them would
     /// answer each other without end.
-    said_settled: bool,
+    has_reported_settled: bool,
     /// When the members were last told to whom, in this view.
-    told: NodeMap<Time>,
+    members_sent_at: NodeMap<Time>,
     /// Linked, and no members yet.
-    strangers: BTreeSet<NodeId>,
+    non_members: BTreeSet<NodeId>,
 }
 
-impl MembershipChange {
+impl RingChange {
     /// A node that boots with members other than the configuration's; `unsure` of these ranges.
-    pub(super) fn of_boot(topology: &Topology, identity: NodeId, unsure: bool) -> MembershipChange {
-        let mut change = MembershipChange::default();
+    pub(super) fn of_boot(topology: &Topology, identity: NodeId, unsure: bool) -> RingChange {
+        let mut change = RingChange::default();
         if unsure {
             for range in topology.natural_ranges(identity) {
                 change.unsure.insert(range.id(), topology.sources(identity, range));
@@ -75,9 +75,9 @@ impl MembershipChange {
         self.unsure.retain(|_, sources| !sources.is_empty());
         self.filling = if topology.is_member(identity) { topology.fill_from(identity) } else { BTreeSet::new() };
         self.awaited = topology.awaited(identity);
-        self.said_settled = false;
+        self.has_reported_settled = false;
         self.seen.clear();
-        self.told.clear();
+        self.members_sent_at.clear();
         self.comparisons = self.comparing_with().len();
     }
 
@@ -87,8 +87,8 @@ impl MembershipChange {
     }
 
     /// Whether this node is linked and no member, yet or any more.
-    pub(super) fn is_stranger(&self, node: NodeId) -> bool {
-        self.strangers.contains(&node)
+    pub(super) fn is_linked_non_member(&self, node: NodeId) -> bool {
+        self.non_members.contains(&node)
     }
 
     /// Whom this node has still to compare itself with.
@@ -136,7 +136,7 @@ impl Membership {
     }
 
     /// Names the view in everything of this output that is about owners and has no name yet.
-    pub(crate) fn seal_output(&self, cx: &mut NodeContext) {
+    pub(crate) fn tag_output_with_view(&self, cx: &mut NodeContext) {
         let view = self.topology.view();
         if view == View::INITIAL {
             return;
@@ -152,7 +152,7 @@ impl Membership {
     /// Switches to the view of `members`. The caller updates the other layers and then calls
     /// [`Membership::finish_view_change`].
     pub(crate) fn begin_view_change(&mut self, cx: &mut NodeContext, members: MemberMap) -> ViewChange {
-        self.seal_output(cx);
+        self.tag_output_with_view(cx);
         let config = cx.config.clone();
         let topology = Topology::new(members, &config.members, config.vnodes, config.replication);
         let former = core::mem::replace(&mut self.topology, topology);
@@ -174,7 +174,7 @@ impl Membership {
         self.ring_fingerprint = fingerprint_of(&self.initial_fingerprint, self.topology.view());
         cx.counters.ring_changes += 1;
         if self.topology.changing().count() > 1 {
-            cx.counters.mark(CoverageProbe::TwoChanges);
+            cx.counters.hit(CoverageProbe::TwoChanges);
         }
         ViewChange { former, was_ready }
     }
@@ -188,24 +188,24 @@ impl Membership {
             self.catching_up_from = neighbours.iter().copied().filter(|node| present.contains(node)).collect();
         }
         self.detector.on_members(&present, &neighbours);
-        let known: Vec<NodeId> = self.change.strangers.intersection(&present).copied().collect();
+        let known: Vec<NodeId> = self.change.non_members.intersection(&present).copied().collect();
         for node in known {
-            self.change.strangers.remove(&node);
+            self.change.non_members.remove(&node);
             self.detector.on_link(node, Link::Up, cx.now.time, &mut cx.counters, &mut cx.output.events);
         }
         cx.output.durable.puts.push(disk_format::ring_entry(self.topology.members()));
         if self.is_ready() {
-            self.note_mark(cx);
+            self.persist_caught_up(cx);
             if !was_ready {
                 cx.output.events.push(Event::CaughtUp);
             }
         }
-        self.tell_addresses(cx);
+        self.report_addresses(cx);
         cx.output.events.push(Event::Ring(self.describe_change(&former)));
     }
 
     /// Tells the driver where members are that the configuration does not name.
-    pub(crate) fn tell_addresses(&mut self, cx: &mut NodeContext) {
+    pub(crate) fn report_addresses(&mut self, cx: &mut NodeContext) {
         let others = self.topology.members().iter().filter(|(node, member)| {
             **node != self.identity && member.phase != Phase::Left && !member.address.is_empty()
         });
@@ -225,8 +225,8 @@ impl Membership {
 
     /// Informs the joining and leaving nodes, once per view, that this node has all its data.
     pub(crate) fn report_settled(&mut self, cx: &mut NodeContext) {
-        if self.is_settled() && !core::mem::replace(&mut self.change.said_settled, true) {
-            self.tell_changing(cx);
+        if self.is_settled() && !core::mem::replace(&mut self.change.has_reported_settled, true) {
+            self.send_progress_to_changing(cx);
         }
     }
 
@@ -272,13 +272,13 @@ impl Membership {
     }
 
     /// Tells a peer the members, unless it was told these lately. Whether it was.
-    pub(crate) fn tell(&mut self, cx: &mut NodeContext, peer: NodeId) -> bool {
+    pub(crate) fn send_members(&mut self, cx: &mut NodeContext, peer: NodeId) -> bool {
         let now = cx.now.time;
-        let lately = |at: &Time| now.since_ms(*at) < TELL_AGAIN_MS;
-        if peer == self.identity || self.change.told.get(&peer).is_some_and(lately) {
+        let lately = |at: &Time| now.since_ms(*at) < RESEND_MEMBERS_MS;
+        if peer == self.identity || self.change.members_sent_at.get(&peer).is_some_and(lately) {
             return false;
         }
-        self.change.told.insert(peer, now);
+        self.change.members_sent_at.insert(peer, now);
         let mut members = self.topology.members().clone();
         // Nobody needs the addresses of those that left.
         members.values_mut().filter(|member| member.phase == Phase::Left).for_each(|member| member.address.clear());
@@ -287,28 +287,28 @@ impl Membership {
     }
 
     /// Tells every peer that is watched and has not seen this view.
-    pub(crate) fn tell_all(&mut self, cx: &mut NodeContext) {
+    pub(crate) fn send_members_to_all(&mut self, cx: &mut NodeContext) {
         let unseen = |peer: &NodeId| {
             // Who is dead hears of it when its link comes up.
             !self.change.seen.contains_key(peer) && self.detector.liveness(*peer, cx.now.time) != Liveness::Dead
         };
         let peers: Vec<NodeId> = self.detector.statuses().iter().map(|peer| peer.peer).filter(unseen).collect();
         for peer in peers {
-            self.tell(cx, peer);
+            self.send_members(cx, peer);
         }
     }
 
-    pub(crate) fn send_seen(&mut self, cx: &mut NodeContext, peer: NodeId) {
+    pub(crate) fn send_progress(&mut self, cx: &mut NodeContext, peer: NodeId) {
         let message = RingMessage::Seen { view: self.topology.view(), settled: self.is_settled() };
         self.send(cx, peer, Lane::Control, PeerMessage::Ring(message));
     }
 
     /// Tells those in the middle of a change how far this node is.
-    pub(super) fn tell_changing(&mut self, cx: &mut NodeContext) {
+    pub(super) fn send_progress_to_changing(&mut self, cx: &mut NodeContext) {
         let identity = self.identity;
         let changing = self.topology.changing().map(|(node, _)| node).filter(|node| *node != identity);
         for node in changing.collect::<Vec<_>>() {
-            self.send_seen(cx, node);
+            self.send_progress(cx, node);
         }
     }
 
@@ -316,34 +316,34 @@ impl Membership {
     pub(crate) fn on_ring_tick(&mut self, cx: &mut NodeContext) {
         let own = self.own_phase();
         if self.topology.is_changing() {
-            self.tell_changing(cx);
+            self.send_progress_to_changing(cx);
         }
         if own.is_changing() || own == Phase::Left {
-            self.tell_all(cx);
+            self.send_members_to_all(cx);
         }
     }
 
     /// A link came up: whoever knows other members than those of the configuration says which view it is in.
     pub(crate) fn on_ring_link(&mut self, cx: &mut NodeContext, peer: NodeId) {
         if self.topology.view() != View::INITIAL {
-            self.send_seen(cx, peer);
+            self.send_progress(cx, peer);
         }
     }
 
     /// A link of a node that is no member, yet or any more.
-    pub(crate) fn on_strangers_link(&mut self, peer: NodeId, state: Link) {
+    pub(crate) fn on_non_member_link(&mut self, peer: NodeId, state: Link) {
         if state == Link::Down {
-            self.change.strangers.remove(&peer);
-        } else if self.change.strangers.len() < STRANGERS_MAX {
-            self.change.strangers.insert(peer);
+            self.change.non_members.remove(&peer);
+        } else if self.change.non_members.len() < NON_MEMBERS_MAX {
+            self.change.non_members.insert(peer);
         }
     }
 
     /// A message about owners that was made in another view: not carried out.
     pub(crate) fn on_other_view(&mut self, cx: &mut NodeContext, from: NodeId) {
         cx.counters.ring_other_view += 1;
-        cx.counters.mark(CoverageProbe::OtherView);
-        self.tell(cx, from);
+        cx.counters.hit(CoverageProbe::OtherView);
+        self.send_members(cx, from);
     }
 
     /// Merges the members that a peer sent into a copy of this node's members.
@@ -359,7 +359,7 @@ impl Membership {
         }
         if changed {
             self.topology.with_addresses_of(&members);
-            self.tell_addresses(cx);
+            self.report_addresses(cx);
         }
         MergedMembers::SameView
     }

@@ -7,13 +7,13 @@ use super::merkle_exchange::SyncHost;
 use crate::api::io::Lane;
 use crate::api::peer::causal::CausalMessage;
 use crate::api::peer::{PeerMessage, SyncMessage};
-use crate::common::types::{Key, NodeId, Version, is_valid};
+use crate::common::types::{Key, NodeId, Version, is_within_limits};
 use crate::context::NodeContext;
 use crate::membership::Membership;
 use crate::membership::failure_detector::Liveness;
 use crate::planted;
 use crate::storage::causal::{CausalStore, Container, Update};
-use crate::storage::lww::Store;
+use crate::storage::lww::LwwStore;
 use crate::storage::table::Table;
 
 /// Gives the Merkle exchange access to the store of one conflict policy and to the network.
@@ -24,7 +24,7 @@ pub(super) struct StoreAdapter<'a, S> {
 }
 
 impl Context<'_> {
-    pub(super) fn lww_adapter(&mut self) -> StoreAdapter<'_, Store> {
+    pub(super) fn lww_adapter(&mut self) -> StoreAdapter<'_, LwwStore> {
         StoreAdapter { node: self.node, membership: self.membership, data: self.storage.lww_mut() }
     }
 
@@ -44,7 +44,7 @@ impl<S> StoreAdapter<'_, S> {
     }
 }
 
-impl SyncHost for StoreAdapter<'_, Store> {
+impl SyncHost for StoreAdapter<'_, LwwStore> {
     type Stored = Version;
     const JOINS: bool = false;
 
@@ -53,7 +53,7 @@ impl SyncHost for StoreAdapter<'_, Store> {
     }
 
     fn merge(&mut self, key: Key, version: Version) -> bool {
-        if !is_valid(&key, Some(&version)) || !self.data.table.owns(&key) {
+        if !is_within_limits(&key, Some(&version)) || !self.data.table.owns(&key) {
             self.node.counters.note_invalid();
             return false;
         }

@@ -64,7 +64,7 @@ impl Repair {
         let (store, durable) = (cx.storage.causal_mut(), &mut cx.node.output.durable);
         let Some(reaction) = exchanges.on_message(cx.node.now.time, from, message, store, durable) else {
             cx.node.counters.messages_invalid += 1;
-            cx.node.counters.mark(CoverageProbe::ExchangeIgnored);
+            cx.node.counters.hit(CoverageProbe::ExchangeIgnored);
             return false;
         };
         if let Some(message) = reaction.send {
@@ -72,7 +72,7 @@ impl Repair {
         }
         let needs_comparison = reaction.outcome == Some(ExchangeOutcome::Compare);
         if needs_comparison {
-            cx.node.counters.mark(CoverageProbe::ExchangeCompares);
+            cx.node.counters.hit(CoverageProbe::ExchangeCompares);
         }
         needs_comparison
     }

@@ -11,7 +11,7 @@ use crate::api::io::{Event, Output};
 use crate::common::coverage::CoverageProbe;
 use crate::common::rng::sub_stream;
 use crate::common::types::{NodeId, Now};
-use crate::config::{ClusterConfig, ConfigError, Conflict, no_member};
+use crate::config::{ClusterConfig, ConfigError, Conflict, not_a_member_error};
 use crate::context::NodeContext;
 use crate::context::timers::Timer;
 use crate::coordination::Coordinator;
@@ -123,7 +123,7 @@ impl Replica {
         let mut storage = Storage::open(config, &topology, identity, planted, content.data, &mut node.counters);
         if config.conflict == Conflict::Dcc {
             if !content.causal.containers.is_empty() {
-                node.counters.mark(CoverageProbe::BootWithData);
+                node.counters.hit(CoverageProbe::BootWithData);
             }
             let causal =
                 CausalConfig { merkle_depth: config.merkle_depth, log_max: config.dot_log_max as usize, planted };
@@ -136,7 +136,7 @@ impl Replica {
         }
 
         if content.identity.is_some() && content.caught_up.is_none() {
-            node.counters.mark(CoverageProbe::BootWhileCatchingUp);
+            node.counters.hit(CoverageProbe::BootWhileCatchingUp);
         }
         if content.identity.is_none() {
             node.output.durable.puts.push(disk_format::identity_entry(identity));
@@ -145,7 +145,7 @@ impl Replica {
             node.output.durable.puts.push(disk_format::ring_entry(topology.members()));
         }
         if content.caught_up.is_some() && !caught_up && is_founding {
-            node.counters.mark(CoverageProbe::BootWithOtherRing);
+            node.counters.hit(CoverageProbe::BootWithOtherRing);
             let sentence = "members, vnodes or replication changed since this node caught up: it compares itself anew";
             node.output.events.push(Event::Warning(sentence.into()));
         }
@@ -163,13 +163,13 @@ impl Replica {
             replica.start_catching_up();
         }
         if !is_founding {
-            replica.membership.tell_addresses(&mut replica.node);
+            replica.membership.report_addresses(&mut replica.node);
             replica.request_pending_comparisons();
         }
         replica.handoff.start(&mut replica.node, &replica.membership, &mut replica.storage);
         replica.with_gossip(|gossip, cx| gossip.start(cx, &cluster.metadata, content.metadata, &seed));
         replica.start_timers(config.heartbeats_ms().0, &seed);
-        replica.membership.seal_output(&mut replica.node);
+        replica.membership.tag_output_with_view(&mut replica.node);
         let output = core::mem::take(&mut replica.node.output);
         Ok((replica, *output))
     }
@@ -218,7 +218,7 @@ fn boot_topology(
     match (members.get(&identity).map(|member| member.phase), joining) {
         // Who left starts again only to tell those that have not heard of it.
         (Some(_), _) => {}
-        (None, None) => return Err(no_member(identity)),
+        (None, None) => return Err(not_a_member_error(identity)),
         (None, Some(Joining { replaces, address })) => {
             if replaces == Some(identity) {
                 let sentence = format!("{identity} cannot replace itself\nhelp: give the new node its own ID");

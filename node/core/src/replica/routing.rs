@@ -36,7 +36,7 @@ impl Replica {
             gossip.publish_ring(cx);
             gossip.publish_failures(cx);
         });
-        self.membership.seal_output(&mut self.node);
+        self.membership.tag_output_with_view(&mut self.node);
     }
 
     fn on_client(&mut self, request_id: RequestId, request: ClientRequest) {
@@ -179,7 +179,7 @@ impl Replica {
             return;
         }
         if !self.membership.topology().is_member(peer) {
-            return self.membership.on_strangers_link(peer, state);
+            return self.membership.on_non_member_link(peer, state);
         }
         self.membership.on_link(&mut self.node, peer, state);
         self.drive_repair(|repair, cx| repair.on_link(cx, peer, state));

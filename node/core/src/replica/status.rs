@@ -67,7 +67,7 @@ impl Replica {
         let named = self.node.counters.named().into_iter().chain(self.repair.counters().named());
         let mut counters: BTreeMap<String, u64> = named.map(|(name, count)| (name.into(), count)).collect();
         counters.extend(self.marks().hits().map(|(mark, count)| (format!("mark_{}", mark.name()), count)));
-        counters.insert("requests_in_work".into(), self.coordinator.in_work() as u64);
+        counters.insert("requests_in_work".into(), self.coordinator.in_flight() as u64);
         let (keys, state_digest) = match self.causal_store() {
             None => (self.storage.lww().table.len(), self.storage.lww().table.state_digest()),
             Some(store) => {

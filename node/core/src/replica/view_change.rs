@@ -29,7 +29,7 @@ impl Replica {
     /// Applies a change that originates at this node, and sends it to the peers.
     fn change_members(&mut self, members: MemberMap) {
         self.switch_view(members);
-        self.membership.tell_all(&mut self.node);
+        self.membership.send_members_to_all(&mut self.node);
     }
 
     /// Applies the change that a client asked for, unless it was refused, and returns the response.
@@ -85,7 +85,7 @@ impl Replica {
                 self.with_repair(|repair, cx| repair.on_no_hints(cx, from))
             }
             RingMessage::Seen { .. } | RingMessage::AnythingKept { .. } | RingMessage::NothingKept { .. } => {
-                self.membership.tell(&mut self.node, from);
+                self.membership.send_members(&mut self.node, from);
             }
         }
         self.advance_ring_change();
@@ -99,9 +99,9 @@ impl Replica {
         }
         if self.membership.has_view_of(theirs) {
             self.on_peer_in_view(from, self.membership.is_peer_settled(from));
-            self.membership.send_seen(&mut self.node, from);
+            self.membership.send_progress(&mut self.node, from);
         } else {
-            self.membership.tell(&mut self.node, from);
+            self.membership.send_members(&mut self.node, from);
         }
     }
 

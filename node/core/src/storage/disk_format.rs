@@ -18,7 +18,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::metadata::map::{Name, Record};
-use crate::common::codec::whole;
+use crate::common::codec::decode_exact;
 use crate::common::types::{Key, NodeId, Value, Version, WallTime};
 use crate::ring::topology::MemberMap;
 
@@ -41,12 +41,12 @@ pub(crate) fn caught_up_entry(ring_fingerprint: [u8; 32]) -> (Vec<u8>, Vec<u8>) 
 }
 
 pub(crate) fn ring_entry(members: &MemberMap) -> (Vec<u8>, Vec<u8>) {
-    (RING.to_vec(), encode_behind(FORMAT, members))
+    (RING.to_vec(), encode_with_prefix(FORMAT, members))
 }
 
 /// What a value holds behind its format byte.
 pub(super) fn decode_value<T: DeserializeOwned>(value: &[u8]) -> Option<T> {
-    whole(value.strip_prefix(&[FORMAT])?)
+    decode_exact(value.strip_prefix(&[FORMAT])?)
 }
 
 pub(crate) fn data_key(key: &Key) -> Vec<u8> {
@@ -64,11 +64,11 @@ pub(crate) fn data_value(version: &Version) -> Vec<u8> {
 }
 
 pub(crate) fn metadata_entry(name: &Name, record: &Record) -> (Vec<u8>, Vec<u8>) {
-    (encode_behind(METADATA, name), encode_behind(FORMAT, record))
+    (encode_with_prefix(METADATA, name), encode_with_prefix(FORMAT, record))
 }
 
 /// A byte that says what follows, and the value in postcard's encoding.
-pub(crate) fn encode_behind<T: Serialize>(first: u8, value: &T) -> Vec<u8> {
+pub(crate) fn encode_with_prefix<T: Serialize>(first: u8, value: &T) -> Vec<u8> {
     postcard::to_extend(value, alloc::vec![first]).expect("what this crate makes always serializes")
 }
 

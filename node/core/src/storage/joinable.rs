@@ -27,7 +27,7 @@ pub(crate) trait Joinable: Clone + Debug + Default + Eq {
     /// Whether who knows this and who knows `other` would answer a client differently.
     fn differs(&self, other: &Self) -> bool;
     /// Whether it is a removal past its grace: storing nothing is as good then, and it must not spread.
-    fn is_gone(&self, wall: WallTime, grace_ns: u64) -> bool;
+    fn is_expired_tombstone(&self, wall: WallTime, grace_ns: u64) -> bool;
     /// Whether a client finds nothing: never stored, or removed.
     fn is_absent(&self) -> bool;
     /// Bytes on the wire besides a constant.
@@ -46,7 +46,7 @@ impl Joinable for Register {
     fn differs(&self, other: &Register) -> bool {
         self != other
     }
-    fn is_gone(&self, wall: WallTime, grace_ns: u64) -> bool {
+    fn is_expired_tombstone(&self, wall: WallTime, grace_ns: u64) -> bool {
         self.as_ref().is_some_and(|version| version.is_expired(wall, grace_ns))
     }
     fn is_absent(&self) -> bool {
@@ -69,7 +69,7 @@ impl Joinable for Siblings {
         self.values() != other.values()
     }
     /// A removal is told by the context, and leaves no tombstone.
-    fn is_gone(&self, _: WallTime, _: u64) -> bool {
+    fn is_expired_tombstone(&self, _: WallTime, _: u64) -> bool {
         false
     }
     fn is_absent(&self) -> bool {

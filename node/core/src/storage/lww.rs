@@ -1,7 +1,7 @@
 //! What this replica stores: the table in memory and its changes on the way to the disk.
 //!
 //! Invariant: every change of the table is in the `durable` part of the output being made. Behind the boot
-//! [`Store::merge`], [`Store::sweep`] and a change of the ring are the only ways to change it.
+//! [`LwwStore::merge`], [`LwwStore::sweep`] and a change of the ring are the only ways to change it.
 //!
 //! Tombstones are removed once they are older than the grace, by a sweep in small steps. An expired tombstone that comes
 //! from elsewhere for a key of which nothing is stored is not taken over: else replicas that swept at different times would
@@ -24,7 +24,7 @@ const SWEEP_KEYS: usize = 512;
 
 /// The store of one replica.
 #[derive(Debug)]
-pub(crate) struct Store {
+pub(crate) struct LwwStore {
     /// To read. Records change by the methods here alone.
     pub(crate) table: Table,
     /// Of tombstones.
@@ -33,14 +33,14 @@ pub(crate) struct Store {
     sweep_after: Option<Key>,
 }
 
-impl Store {
-    pub(crate) fn new(table: Table, tombstone_grace_ms: u64) -> Store {
+impl LwwStore {
+    pub(crate) fn new(table: Table, tombstone_grace_ms: u64) -> LwwStore {
         let unit_ns = if planted!(table.planted(), TombstoneDroppedEarly) { 1 } else { 1_000_000 };
-        Store { table, grace_ns: tombstone_grace_ms.saturating_mul(unit_ns), sweep_after: None }
+        LwwStore { table, grace_ns: tombstone_grace_ms.saturating_mul(unit_ns), sweep_after: None }
     }
 
     /// Takes an entry that was forgotten from the disk, unless the key has come back since.
-    pub(crate) fn drop_forgotten(&self, key: &Key, durable: &mut WriteBatch) {
+    pub(crate) fn delete_unowned(&self, key: &Key, durable: &mut WriteBatch) {
         if self.table.get(key).is_none() {
             durable.deletes.push(disk_format::data_key(key));
         }
@@ -67,18 +67,18 @@ impl Store {
         assert!(stored.is_some() || self.table.range_of(token).is_some(), "a version for a key of a foreign range");
         if stored.is_none() && version.is_expired(wall, self.grace_ns) {
             counters.tombstones_refused += 1;
-            counters.mark(CoverageProbe::TombstoneRefused);
+            counters.hit(CoverageProbe::TombstoneRefused);
             return false;
         }
         if let Some(stored) = stored
             && stored.stamp == version.stamp
             && *stored != version
         {
-            counters.mark(CoverageProbe::StampTie);
+            counters.hit(CoverageProbe::StampTie);
         }
         if let Some(stored) = stored.filter(|stored| keeps(self.table.planted(), stored, &version)) {
             counters.writes_stale += 1;
-            counters.mark(if *stored == version { CoverageProbe::VersionAgain } else { CoverageProbe::VersionOlder });
+            counters.hit(if *stored == version { CoverageProbe::VersionAgain } else { CoverageProbe::VersionOlder });
             return false;
         }
         if !(planted!(self.table.planted(), UpdateNotLogged) && stored.is_some()) {
@@ -104,7 +104,7 @@ impl Store {
         }
         self.sweep_after = if looked_at == SWEEP_KEYS { last.cloned() } else { None };
         if self.sweep_after.is_some() {
-            counters.mark(CoverageProbe::SweepInPieces);
+            counters.hit(CoverageProbe::SweepInPieces);
         }
         for key in expired {
             let store_key = disk_format::data_key(&key);
@@ -112,7 +112,7 @@ impl Store {
             durable.deletes.push(store_key);
             self.table.remove(&key);
             counters.tombstones_removed += 1;
-            counters.mark(CoverageProbe::TombstoneCollected);
+            counters.hit(CoverageProbe::TombstoneCollected);
         }
     }
 }
@@ -129,9 +129,9 @@ mod tests {
     const GRACE_MS: u64 = 10;
     const MS: u64 = 1_000_000;
 
-    fn store() -> Store {
+    fn store() -> LwwStore {
         let ring = Ring::new(&[NodeId(1)], 2, 1);
-        Store::new(Table::new(&ring.owned_token_ranges(NodeId(1)), 2), GRACE_MS)
+        LwwStore::new(Table::new(&ring.owned_token_ranges(NodeId(1)), 2), GRACE_MS)
     }
     fn key(name: &str) -> Key {
         Key(name.as_bytes().to_vec())

@@ -24,7 +24,7 @@ use alloc::vec::Vec;
 
 use self::batch::WriteBatch;
 use self::causal::{CausalConfig, CausalContent, CausalStore, Members, Update};
-use self::lww::Store;
+use self::lww::LwwStore;
 use self::table::Table;
 use crate::common::counters::Counters;
 use crate::common::coverage::CoverageProbe;
@@ -43,7 +43,7 @@ pub(crate) struct Storage {
     /// The store under `dcc`, or `None` under `lww`.
     causal: Option<Box<CausalStore>>,
     /// The store under `lww`. It stays empty under `dcc`.
-    lww: Store,
+    lww: LwwStore,
     /// Keys that this node no longer holds, and that are still on the disk.
     unowned: VecDeque<Key>,
 }
@@ -59,9 +59,9 @@ impl Storage {
         counters: &mut Counters,
     ) -> Storage {
         let table = Table::new(&topology.held().owned_token_ranges(identity), config.merkle_depth).with(planted);
-        let mut lww = Store::new(table, config.tombstone_grace_ms);
+        let mut lww = LwwStore::new(table, config.tombstone_grace_ms);
         if !versions.is_empty() {
-            counters.mark(CoverageProbe::BootWithData);
+            counters.hit(CoverageProbe::BootWithData);
         }
         let mut unowned = VecDeque::new();
         for (key, version) in versions {
@@ -100,11 +100,11 @@ impl Storage {
         self.causal.is_some()
     }
 
-    pub(crate) fn lww(&self) -> &Store {
+    pub(crate) fn lww(&self) -> &LwwStore {
         &self.lww
     }
 
-    pub(crate) fn lww_mut(&mut self) -> &mut Store {
+    pub(crate) fn lww_mut(&mut self) -> &mut LwwStore {
         &mut self.lww
     }
 
@@ -174,7 +174,7 @@ impl Storage {
     pub(crate) fn drop_unowned(&mut self, durable: &mut WriteBatch, counters: &mut Counters) {
         let count = self.unowned.len().min(DROP_KEYS);
         for key in self.unowned.drain(..count) {
-            self.lww.drop_forgotten(&key, durable);
+            self.lww.delete_unowned(&key, durable);
             counters.ring_keys_dropped += 1;
         }
     }

@@ -7,10 +7,10 @@ use super::batch::RecoveredState;
 use super::causal::CausalContent;
 use super::disk_format::{CAUGHT_UP, DATA, FORMAT, HINT, IDENTITY, META, METADATA, RING, decode_value, decode_version};
 use super::hints::codec::decode_held;
-use super::hints::content::Content;
-use super::hints::queue::Held;
+use super::hints::content::HintContent;
+use super::hints::queue::StoredHint;
 use super::metadata::map::{Name, Record};
-use crate::common::codec::whole;
+use crate::common::codec::decode_exact;
 use crate::common::types::{Key, NodeId, Version};
 use crate::config::{ConfigError, Conflict};
 use crate::ring::topology::MemberMap;
@@ -29,7 +29,7 @@ pub(crate) struct StoreContent {
     /// What is stored under the policy `dcc`.
     pub(crate) causal: CausalContent,
     /// What is kept for other nodes, in the order of the store.
-    pub(crate) hints: Vec<(NodeId, Key, Held)>,
+    pub(crate) hints: Vec<(NodeId, Key, StoredHint)>,
     /// Cluster metadata, in the order of the store.
     pub(crate) metadata: Vec<(Name, Record)>,
 }
@@ -74,14 +74,14 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
                 let (owner, key) = rest.split_first_chunk::<2>().ok_or_else(unreadable)?;
                 let held = decode_held(&store_value).ok_or_else(unreadable)?;
                 match (&held.content, conflict) {
-                    (Content::Version(_), Conflict::Dcc) => return Err(of_policy("lww")),
-                    (Content::Parcel(_), Conflict::Lww) => return Err(of_policy("dcc")),
+                    (HintContent::Version(_), Conflict::Dcc) => return Err(of_policy("lww")),
+                    (HintContent::ContainerUpdate(_), Conflict::Lww) => return Err(of_policy("dcc")),
                     _ => {}
                 }
                 content.hints.push((NodeId(u16::from_be_bytes(*owner)), Key(key.to_vec()), held));
             }
             Some((&METADATA, name)) => {
-                content.metadata.push(whole(name).zip(decode_value(&store_value)).ok_or_else(unreadable)?);
+                content.metadata.push(decode_exact(name).zip(decode_value(&store_value)).ok_or_else(unreadable)?);
             }
             Some((&META, _)) if store_key == IDENTITY => {
                 let bytes = <[u8; 2]>::try_from(store_value.as_slice()).map_err(|_| unreadable())?;
@@ -107,7 +107,7 @@ mod tests {
     use super::super::disk_format::{
         caught_up_entry, data_key, data_value, identity_entry, metadata_entry, ring_entry, stored_version,
     };
-    use super::super::hints::queue::Kind;
+    use super::super::hints::queue::HintKind;
     use crate::common::types::{Value, WallTime};
     use alloc::vec;
 
@@ -166,8 +166,8 @@ mod tests {
             ttl_ms in any::<u64>(),
             stand_in in any::<bool>(),
         ) {
-            let kind = if stand_in { Kind::Fallback } else { Kind::Hint };
-            let held = Held { content: Content::Version(version), born: WallTime(born), ttl_ms, kind };
+            let kind = if stand_in { HintKind::Fallback } else { HintKind::Hint };
+            let held = StoredHint { content: HintContent::Version(version), born: WallTime(born), ttl_ms, kind };
             let (owner, key) = (NodeId(owner), Key(key));
             let entries = vec![(hint_key(owner, &key), hint_value(&held))];
             let content = decode(RecoveredState { entries }, Conflict::Lww).expect("own entries");

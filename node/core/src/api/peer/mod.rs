@@ -207,7 +207,7 @@ mod inner {
         if bytes.first() == Some(&tag) {
             return Err(de::Error::custom("a view-tagged message is nested in another view-tagged message"));
         }
-        crate::common::codec::whole(&bytes).ok_or_else(|| de::Error::custom("not a message of this protocol"))
+        crate::common::codec::decode_exact(&bytes).ok_or_else(|| de::Error::custom("not a message of this protocol"))
     }
 }
 

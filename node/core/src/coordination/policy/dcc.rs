@@ -22,7 +22,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 
-use super::{Data, Policy};
+use super::{DataMessage, Policy};
 use crate::api::client::{ClientResponse, SiblingRow};
 use crate::api::peer::causal::CausalMessage;
 use crate::api::peer::{OperationId, PeerMessage};
@@ -32,12 +32,12 @@ use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, Value, WallTime};
 use crate::coordination::admission::AdmittedWrite;
 use crate::coordination::context::Context;
-use crate::coordination::{Begun, Coordinator, Requests};
+use crate::coordination::{Coordinator, Requests, Started};
 use crate::planted;
 use crate::planted::Planted;
 use crate::ring::Token;
 use crate::storage::causal::{CausalContext, Container, VersionVector};
-use crate::storage::hints::content::{Content, Parcel};
+use crate::storage::hints::content::{ContainerUpdate, HintContent};
 use crate::storage::joinable::{Joinable, Siblings};
 use crate::storage::table::Record;
 
@@ -45,10 +45,10 @@ use crate::storage::table::Record;
 const MERGE_BYTES: usize = 512 << 10;
 
 impl Policy for Siblings {
-    type Update = Parcel;
+    type Update = ContainerUpdate;
     type Record = Container;
     /// What a replica does not store says nothing of what it knows to be removed.
-    const PAGES_TELL_ALL: bool = false;
+    const PAGES_INCLUDE_DELETES: bool = false;
     const PAGE_BYTES: usize = 256 << 10;
 
     fn write(
@@ -57,7 +57,7 @@ impl Policy for Siblings {
         write: AdmittedWrite,
         value: Option<Value>,
         context: &[u8],
-    ) -> Begun {
+    ) -> Started {
         let seen = match CausalContext::decode(context, &write.key) {
             // A plain delete removes what its coordinator knows; any other write without a context has seen nothing.
             Ok(_) if context.is_empty() && value.is_none() => None,
@@ -66,14 +66,14 @@ impl Policy for Siblings {
         };
         if write.reach.usable.is_empty() {
             coordinator.write_by_proxy(cx, write, value, seen)
-        } else if cx.makes_dots(&write.key) {
+        } else if cx.can_create_dots(&write.key) {
             coordinator.write_here(cx, write, value, seen)
         } else {
             coordinator.forward_write(cx, write, value, seen)
         }
     }
 
-    fn written(_: &Parcel) -> ClientResponse {
+    fn written(_: &ContainerUpdate) -> ClientResponse {
         ClientResponse::Written { stamp: WallTime(0) }
     }
 
@@ -103,7 +103,7 @@ impl Policy for Siblings {
         cx.storage.causal().table_ref().digest_at(token, key)
     }
 
-    fn kept(cx: &Context<'_>, key: &Key) -> Siblings {
+    fn hinted(cx: &Context<'_>, key: &Key) -> Siblings {
         cx.handoff.queues().joined(key).map(|parcel| parcel.container).unwrap_or_default()
     }
 
@@ -111,27 +111,27 @@ impl Policy for Siblings {
         self.is_whole(cx.storage.causal().authors(key)) && self.is_storable()
     }
 
-    fn is_possible_update(Parcel { container, dots }: &Parcel, cx: &Context<'_>, key: &Key) -> bool {
+    fn is_possible_update(ContainerUpdate { container, dots }: &ContainerUpdate, cx: &Context<'_>, key: &Key) -> bool {
         container.is_possible(cx, key) && dots.iter().all(|dot| dot.counter > 0 && container.accounts_for(*dot))
     }
 
-    fn into_update(self) -> Parcel {
-        Parcel { container: self, dots: [].into() }
+    fn into_update(self) -> ContainerUpdate {
+        ContainerUpdate { container: self, dots: [].into() }
     }
 
-    fn apply(cx: &mut Context<'_>, key: Key, update: Parcel) -> bool {
+    fn apply(cx: &mut Context<'_>, key: Key, update: ContainerUpdate) -> bool {
         cx.merge_update(update.into_update(key)).is_some()
     }
 
-    fn hint(update: &Parcel, planted: Planted) -> Option<Content> {
+    fn hint(update: &ContainerUpdate, planted: Planted) -> Option<HintContent> {
         let hint = if planted!(planted, HintWithoutContext) { without_context(update) } else { update.clone() };
-        Some(Content::Parcel(hint))
+        Some(HintContent::ContainerUpdate(hint))
     }
 
-    fn kept_updates(cx: &Context<'_>, entries: &[(Key, Content)]) -> Vec<(Key, Parcel)> {
+    fn hint_updates(cx: &Context<'_>, entries: &[(Key, HintContent)]) -> Vec<(Key, ContainerUpdate)> {
         let store = cx.storage.causal();
         let mut bytes: usize = entries.iter().map(|(key, content)| key.0.len() + content.payload_bytes()).sum();
-        let update = |(key, content): &(Key, Content)| {
+        let update = |(key, content): &(Key, HintContent)| {
             let mut parcel = content.parcel()?.clone();
             if store.owns(key) && !planted!(cx.node.planted, HintWithoutContext) {
                 let known = store.get(key);
@@ -145,23 +145,25 @@ impl Policy for Siblings {
         entries.iter().filter_map(update).collect()
     }
 
-    fn message(operation: OperationId, message: Data<Siblings>) -> PeerMessage {
-        let update = |(key, parcel): (Key, Parcel)| parcel.into_update(key);
+    fn message(operation: OperationId, message: DataMessage<Siblings>) -> PeerMessage {
+        let update = |(key, parcel): (Key, ContainerUpdate)| parcel.into_update(key);
         PeerMessage::Causal(match message {
-            Data::Read(None, key, digest_only) => CausalMessage::Read { operation, key, digest_only },
-            Data::Read(Some(owner), key, digest_only) => {
+            DataMessage::Read(None, key, digest_only) => CausalMessage::Read { operation, key, digest_only },
+            DataMessage::Read(Some(owner), key, digest_only) => {
                 CausalMessage::StandInRead { operation, owner, key, digest_only }
             }
-            Data::ReadReply(answer) => CausalMessage::ReadReply { operation, answer },
-            Data::Write(None, key, parcel) => CausalMessage::Write { operation, update: update((key, parcel)) },
-            Data::Write(Some(owner), key, parcel) => {
+            DataMessage::ReadReply(answer) => CausalMessage::ReadReply { operation, answer },
+            DataMessage::Write(None, key, parcel) => CausalMessage::Write { operation, update: update((key, parcel)) },
+            DataMessage::Write(Some(owner), key, parcel) => {
                 CausalMessage::StandInWrite { operation, owner, update: update((key, parcel)) }
             }
-            Data::WriteAck => CausalMessage::WriteAck { operation },
-            Data::Merge(all) => CausalMessage::HandOver { operation, updates: all.into_iter().map(update).collect() },
-            Data::MergeAck(foreign) => CausalMessage::HandedOver { operation, foreign },
-            Data::Scan(range, limit) => CausalMessage::Scan { operation, range, limit },
-            Data::ScanReply(from, answer) => CausalMessage::ScanReply { operation, from, answer },
+            DataMessage::WriteAck => CausalMessage::WriteAck { operation },
+            DataMessage::Merge(all) => {
+                CausalMessage::HandOver { operation, updates: all.into_iter().map(update).collect() }
+            }
+            DataMessage::MergeAck(foreign) => CausalMessage::HandedOver { operation, foreign },
+            DataMessage::Scan(range, limit) => CausalMessage::Scan { operation, range, limit },
+            DataMessage::ScanReply(from, answer) => CausalMessage::ScanReply { operation, from, answer },
         })
     }
 
@@ -175,9 +177,9 @@ impl Policy for Siblings {
 }
 
 /// The same values as if their writer had seen nothing: a planted bug.
-fn without_context(update: &Parcel) -> Parcel {
+fn without_context(update: &ContainerUpdate) -> ContainerUpdate {
     let (mut container, seen) = (Container::default(), VersionVector::default());
     update.dots.iter().for_each(|dot| container.write(&seen, *dot, None));
     update.container.values().iter().for_each(|(dot, value)| container.write(&seen, *dot, Some(value.clone())));
-    Parcel { container, dots: update.dots.clone() }
+    ContainerUpdate { container, dots: update.dots.clone() }
 }

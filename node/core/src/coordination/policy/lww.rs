@@ -3,26 +3,26 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use super::{Data, Policy};
+use super::{DataMessage, Policy};
 use crate::api::client::{ClientResponse, Row};
 use crate::api::peer::{OperationId, PeerMessage};
 use crate::common::coverage::CoverageProbe;
 use crate::common::hash::Digest;
 use crate::common::key_range::{KeyBound, KeyRange};
-use crate::common::types::{Key, Value, Version, is_valid};
+use crate::common::types::{Key, Value, Version, is_within_limits};
 use crate::coordination::admission::AdmittedWrite;
 use crate::coordination::context::Context;
-use crate::coordination::{Begun, Coordinator, Requests};
+use crate::coordination::{Coordinator, Requests, Started};
 use crate::planted;
 use crate::planted::Planted;
 use crate::ring::Token;
-use crate::storage::hints::content::Content;
+use crate::storage::hints::content::HintContent;
 use crate::storage::joinable::Register;
 
 impl Policy for Register {
     type Update = Version;
     type Record = Version;
-    const PAGES_TELL_ALL: bool = true;
+    const PAGES_INCLUDE_DELETES: bool = true;
     const PAGE_BYTES: usize = 512 << 10;
 
     fn write(
@@ -31,7 +31,7 @@ impl Policy for Register {
         write: AdmittedWrite,
         value: Option<Value>,
         _: &[u8],
-    ) -> Begun {
+    ) -> Started {
         let mut wall = cx.node.now.wall;
         if planted!(cx.node.planted, TieBrokenByArrival) {
             wall.0 -= wall.0 % 1_000_000;
@@ -41,7 +41,7 @@ impl Policy for Register {
             stamp = cx.storage.lww().table.get(&write.key).map_or(stamp, |stored| stored.stamp);
         }
         if stamp > cx.node.now.wall {
-            cx.node.counters.mark(CoverageProbe::StampRaised);
+            cx.node.counters.hit(CoverageProbe::StampRaised);
         }
         coordinator.spread::<Register>(cx, write, Version { stamp, value }, false)
     }
@@ -75,16 +75,16 @@ impl Policy for Register {
         cx.storage.lww().table.digest_at(token, key)
     }
 
-    fn kept(cx: &Context<'_>, key: &Key) -> Register {
+    fn hinted(cx: &Context<'_>, key: &Key) -> Register {
         cx.handoff.queues().newest(key, cx.node.now.wall).cloned()
     }
 
     fn is_possible(&self, _: &Context<'_>, key: &Key) -> bool {
-        is_valid(key, self.as_ref())
+        is_within_limits(key, self.as_ref())
     }
 
     fn is_possible_update(update: &Version, _: &Context<'_>, key: &Key) -> bool {
-        is_valid(key, Some(update))
+        is_within_limits(key, Some(update))
     }
 
     fn into_update(self) -> Version {
@@ -92,36 +92,38 @@ impl Policy for Register {
     }
 
     fn apply(cx: &mut Context<'_>, key: Key, update: Version) -> bool {
-        let is_possible = is_valid(&key, Some(&update));
+        let is_possible = is_within_limits(&key, Some(&update));
         if is_possible {
             cx.merge_version(key, update);
         }
         is_possible
     }
 
-    fn hint(update: &Version, planted: Planted) -> Option<Content> {
+    fn hint(update: &Version, planted: Planted) -> Option<HintContent> {
         let is_left_out = planted!(planted, DeletesNotHinted) && update.value.is_none();
-        (!is_left_out).then(|| Content::Version(update.clone()))
+        (!is_left_out).then(|| HintContent::Version(update.clone()))
     }
 
-    fn kept_updates(_: &Context<'_>, entries: &[(Key, Content)]) -> Vec<(Key, Version)> {
+    fn hint_updates(_: &Context<'_>, entries: &[(Key, HintContent)]) -> Vec<(Key, Version)> {
         entries.iter().filter_map(|(key, content)| Some((key.clone(), content.version()?.clone()))).collect()
     }
 
-    fn message(operation: OperationId, message: Data<Register>) -> PeerMessage {
+    fn message(operation: OperationId, message: DataMessage<Register>) -> PeerMessage {
         match message {
-            Data::Read(None, key, digest_only) => PeerMessage::Read { operation, key, digest_only },
-            Data::Read(Some(owner), key, digest_only) => {
+            DataMessage::Read(None, key, digest_only) => PeerMessage::Read { operation, key, digest_only },
+            DataMessage::Read(Some(owner), key, digest_only) => {
                 PeerMessage::StandInRead { operation, owner, key, digest_only }
             }
-            Data::ReadReply(answer) => PeerMessage::ReadReply { operation, answer },
-            Data::Write(None, key, version) => PeerMessage::Write { operation, key, version },
-            Data::Write(Some(owner), key, version) => PeerMessage::StandInWrite { operation, owner, key, version },
-            Data::WriteAck => PeerMessage::WriteAck { operation },
-            Data::Merge(entries) => PeerMessage::Merge { operation, entries },
-            Data::MergeAck(foreign) => PeerMessage::MergeAck { operation, foreign },
-            Data::Scan(range, limit) => PeerMessage::Scan { operation, range, limit },
-            Data::ScanReply(from, answer) => PeerMessage::ScanReply { operation, from, answer },
+            DataMessage::ReadReply(answer) => PeerMessage::ReadReply { operation, answer },
+            DataMessage::Write(None, key, version) => PeerMessage::Write { operation, key, version },
+            DataMessage::Write(Some(owner), key, version) => {
+                PeerMessage::StandInWrite { operation, owner, key, version }
+            }
+            DataMessage::WriteAck => PeerMessage::WriteAck { operation },
+            DataMessage::Merge(entries) => PeerMessage::Merge { operation, entries },
+            DataMessage::MergeAck(foreign) => PeerMessage::MergeAck { operation, foreign },
+            DataMessage::Scan(range, limit) => PeerMessage::Scan { operation, range, limit },
+            DataMessage::ScanReply(from, answer) => PeerMessage::ScanReply { operation, from, answer },
         }
     }
 

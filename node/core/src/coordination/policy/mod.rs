@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use core::fmt::Debug;
 
 use super::context::Context;
-use super::{Begun, Coordinator, Requests};
+use super::{Coordinator, Requests, Started};
 use crate::api::client::{ClientResponse, WriteOptions};
 use crate::api::io::Lane;
 use crate::api::peer::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
@@ -21,7 +21,7 @@ use crate::common::types::{Key, NodeId, Value};
 use crate::coordination::admission::AdmittedWrite;
 use crate::planted::Planted;
 use crate::ring::Token;
-use crate::storage::hints::content::Content;
+use crate::storage::hints::content::HintContent;
 use crate::storage::joinable::Joinable;
 use crate::storage::table::Record;
 
@@ -50,7 +50,7 @@ pub(crate) struct ClientWrite {
 }
 
 /// What coordinators and replicas say to each other, each question before its answer.
-pub(super) enum Data<P: Policy> {
+pub(super) enum DataMessage<P: Policy> {
     /// Asks a replica, or whoever keeps data for this owner; `true`: for the digest alone.
     Read(Option<NodeId>, Key, bool),
     ReadReply(ReadAnswer<P>),
@@ -71,9 +71,9 @@ pub(super) trait Policy: Joinable + From<Self::Record> {
     /// What a page of a scan has under a key.
     type Record: Record;
     /// What a replica is sent of a key, to be joined with what it knows.
-    type Update: Clone + Debug + Into<Content>;
+    type Update: Clone + Debug + Into<HintContent>;
     /// Whether a page of a scan tells all that its replica knows: removals leave something behind that is told, too.
-    const PAGES_TELL_ALL: bool;
+    const PAGES_INCLUDE_DELETES: bool;
     /// Bytes of a page, beyond which it is cut. The last entry comes on top.
     const PAGE_BYTES: usize;
 
@@ -87,7 +87,7 @@ pub(super) trait Policy: Joinable + From<Self::Record> {
         write: AdmittedWrite,
         value: Option<Value>,
         context: &[u8],
-    ) -> Begun;
+    ) -> Started;
     /// What a client hears of its write.
     fn written(update: &Self::Update) -> ClientResponse;
     /// What a client hears of its read.
@@ -103,7 +103,7 @@ pub(super) trait Policy: Joinable + From<Self::Record> {
     /// [`Joinable::digest`] of that.
     fn stored_digest(cx: &Context<'_>, token: Token, key: &Key) -> Digest;
     /// What this node keeps in place of the key's replicas.
-    fn kept(cx: &Context<'_>, key: &Key) -> Self;
+    fn hinted(cx: &Context<'_>, key: &Key) -> Self;
     /// Whether a replica that works as this one does may know this.
     fn is_possible(&self, cx: &Context<'_>, key: &Key) -> bool;
     /// The same of an update.
@@ -113,12 +113,12 @@ pub(super) trait Policy: Joinable + From<Self::Record> {
     /// Joins an update into the store of this node, which holds the key; false: it can't be one.
     fn apply(cx: &mut Context<'_>, key: Key, update: Self::Update) -> bool;
     /// What a coordinator keeps of an update for a replica that missed it. `None`: nothing (a planted bug).
-    fn hint(update: &Self::Update, planted: Planted) -> Option<Content>;
+    fn hint(update: &Self::Update, planted: Planted) -> Option<HintContent>;
     /// What was kept for an owner, as it is handed over.
-    fn kept_updates(cx: &Context<'_>, entries: &[(Key, Content)]) -> Vec<(Key, Self::Update)>;
+    fn hint_updates(cx: &Context<'_>, entries: &[(Key, HintContent)]) -> Vec<(Key, Self::Update)>;
 
     /// A message of an operation as it is on the wire, where each policy has its own.
-    fn message(operation: OperationId, message: Data<Self>) -> PeerMessage;
+    fn message(operation: OperationId, message: DataMessage<Self>) -> PeerMessage;
 
     /// The requests of this policy in work.
     fn requests(coordinator: &Coordinator) -> &Requests<Self>;
@@ -127,6 +127,6 @@ pub(super) trait Policy: Joinable + From<Self::Record> {
 }
 
 /// Sends a message of the data plane on its lane.
-pub(super) fn send_data<P: Policy>(cx: &mut Context<'_>, to: NodeId, id: OperationId, message: Data<P>) {
+pub(super) fn send_data<P: Policy>(cx: &mut Context<'_>, to: NodeId, id: OperationId, message: DataMessage<P>) {
     cx.send(to, Lane::Data, P::message(id, message));
 }

@@ -34,9 +34,9 @@ use rand::seq::SliceRandom;
 use self::digests::{Answer, ReadWork, Step};
 use super::admission::unavailable;
 use super::context::Context;
-use super::fallback::fallbacks;
-use super::policy::{Data, Policy, send_data};
-use super::{Begun, Coordinator, Operation, Requester, Work};
+use super::fallback::choose_fallbacks;
+use super::policy::{DataMessage, Policy, send_data};
+use super::{Coordinator, Operation, Requester, Started, Work};
 use crate::api::client::{ClientResponse, ReadOptions};
 use crate::api::peer::{OperationId, ReadAnswer};
 use crate::common::coverage::CoverageProbe;
@@ -84,27 +84,27 @@ impl Coordinator {
         key: Key,
         options: ReadOptions,
         admitted: Admitted,
-    ) -> Begun {
+    ) -> Started {
         let Admitted { token, replicas, needed, mut primaries } = admitted;
         if planted!(cx.node.planted, ReadPrimariesIgnored) {
             primaries = 0;
         }
-        let own = replicas.contains(&cx.node.identity) && cx.membership.answers(&key);
+        let own = replicas.contains(&cx.node.identity) && cx.membership.can_serve_reads(&key);
         if !own && replicas.contains(&cx.node.identity) {
-            cx.node.counters.mark(CoverageProbe::OwnCopyLeftOut);
+            cx.node.counters.hit(CoverageProbe::OwnCopyLeftOut);
         }
         let fallbacks =
-            if planted!(cx.node.planted, StandInNotRead) { Vec::new() } else { fallbacks(cx, &key, &replicas) };
+            if planted!(cx.node.planted, StandInNotRead) { Vec::new() } else { choose_fallbacks(cx, &key, &replicas) };
         let mut uncontacted: Vec<NodeId> = replicas.into_iter().filter(|node| *node != cx.node.identity).collect();
         // A new order for each read, so that load and staleness spread.
         uncontacted.shuffle(&mut self.read_order);
         let usable = usize::from(own) + uncontacted.iter().filter(|node| cx.is_usable(**node)).count();
         if usable < primaries {
-            cx.node.counters.mark(CoverageProbe::ReadUnavailable);
+            cx.node.counters.hit(CoverageProbe::ReadUnavailable);
             return Err(unavailable(cx, options.primaries.unwrap_or(options.level), "primary ", primaries, usable));
         }
         if usable + fallbacks.len() < needed {
-            cx.node.counters.mark(CoverageProbe::ReadUnavailable);
+            cx.node.counters.hit(CoverageProbe::ReadUnavailable);
             return Err(unavailable(cx, options.level, "", needed, usable + fallbacks.len()));
         }
         uncontacted.extend(fallbacks.iter().map(|fallback| fallback.node));
@@ -131,7 +131,7 @@ impl Coordinator {
             work.answers.insert(node, if digest_only { Answer::DigestAsked } else { Answer::FullAsked });
             asks.push((node, digest_only));
         }
-        let id = self.put_in_work(cx, requester, key, Work::Read(work));
+        let id = self.start_operation(cx, requester, key, Work::Read(work));
         for (node, digest_only) in asks {
             self.ask_replica::<P>(cx, id, node, digest_only);
         }
@@ -147,16 +147,16 @@ impl Coordinator {
         node: NodeId,
         digest_only: bool,
     ) {
-        let Some((key, read)) = self.read_in_work::<P>(id) else { return };
+        let Some((key, read)) = self.read_in_flight::<P>(id) else { return };
         let (key, owner) = (key.clone(), read.owner(node));
         if node == cx.node.identity {
             cx.node.counters.stand_in_reads += 1;
-            let kept = P::kept(cx, &key);
-            let (_, read) = self.read_in_work::<P>(id).expect("looked up above");
+            let kept = P::hinted(cx, &key);
+            let (_, read) = self.read_in_flight::<P>(id).expect("looked up above");
             read.answers.insert(node, Answer::Given(ReadAnswer::Full(kept)));
             return;
         }
-        send_data::<P>(cx, node, id, Data::Read(Some(owner).filter(|owner| *owner != node), key, digest_only));
+        send_data::<P>(cx, node, id, DataMessage::Read(Some(owner).filter(|owner| *owner != node), key, digest_only));
     }
 
     /// A replica answered a read.
@@ -174,13 +174,13 @@ impl Coordinator {
         if matches!(&answer, ReadAnswer::Full(value) if !value.is_possible(cx, key)) {
             return cx.node.counters.note_invalid();
         }
-        let (_, read) = self.read_in_work::<P>(id).expect("looked up above");
+        let (_, read) = self.read_in_flight::<P>(id).expect("looked up above");
         if read.repair.is_some() {
             cx.node.counters.note_late(CoverageProbe::ReplyDuringRepair);
         } else if !read.note(from, answer) {
             cx.node.counters.note_unexpected(CoverageProbe::ReplyUnexpected);
         } else if catching_up {
-            cx.node.counters.mark(CoverageProbe::ReplicaNotReady);
+            cx.node.counters.hit(CoverageProbe::ReplicaNotReady);
             self.retry_read::<P>(cx, id);
         } else {
             self.advance_read::<P>(cx, id);
@@ -189,19 +189,19 @@ impl Coordinator {
 
     /// Does what the answers so far allow.
     pub(super) fn advance_read<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let Some((key, read)) = self.read_in_work::<P>(id) else { return };
+        let Some((key, read)) = self.read_in_flight::<P>(id) else { return };
         let merging_before = read.merging;
         let step = read.step(key);
         let merging = read.merging;
         if merging && !merging_before {
             cx.node.counters.digest_mismatches += 1;
-            cx.node.counters.mark(CoverageProbe::DigestMismatch);
+            cx.node.counters.hit(CoverageProbe::DigestMismatch);
         }
         match step {
             Step::Wait => {}
             Step::AskFull(nodes) => {
                 if !merging {
-                    cx.node.counters.mark(CoverageProbe::VersionElsewhere);
+                    cx.node.counters.hit(CoverageProbe::VersionElsewhere);
                 }
                 nodes.into_iter().for_each(|node| self.ask_replica::<P>(cx, id, node, false));
             }

@@ -18,7 +18,7 @@ use crate::coordination::context::Context;
 use crate::coordination::policy::Policy;
 use crate::coordination::write::send_update;
 use crate::planted;
-use crate::storage::hints::queue::{Kind, Put};
+use crate::storage::hints::queue::{HintKind, HintOutcome};
 
 impl Coordinator {
     /// The answers differed and their join is known: repairs as configured.
@@ -28,14 +28,14 @@ impl Coordinator {
         id: OperationId,
         mut difference: Difference<P>,
     ) {
-        let is_gone = difference.joined.is_gone(cx.node.now.wall, cx.storage.lww().grace_ns);
+        let is_gone = difference.joined.is_expired_tombstone(cx.node.now.wall, cx.storage.lww().grace_ns);
         if is_gone {
-            cx.node.counters.mark(CoverageProbe::ExpiredNotSpread);
+            cx.node.counters.hit(CoverageProbe::ExpiredNotSpread);
         }
         let lacking = difference.lacking(is_gone && !planted!(cx.node.planted, ExpiredTombstoneSpread));
         let Difference { joined, holders, .. } = difference;
         if lacking.is_empty() {
-            cx.node.counters.mark(CoverageProbe::MismatchGone);
+            cx.node.counters.hit(CoverageProbe::MismatchGone);
             return self.answer_read(cx, id, joined);
         }
         let read_repair = match cx.node.config.read_repair {
@@ -44,11 +44,11 @@ impl Coordinator {
         };
         match read_repair {
             ReadRepair::None => {
-                cx.node.counters.mark(CoverageProbe::RepairLeftOut);
+                cx.node.counters.hit(CoverageProbe::RepairLeftOut);
                 self.answer_read(cx, id, joined);
             }
             ReadRepair::Async => {
-                cx.node.counters.mark(CoverageProbe::RepairAsync);
+                cx.node.counters.hit(CoverageProbe::RepairAsync);
                 for node in lacking {
                     self.send_repair(cx, id, node, &joined);
                 }
@@ -58,14 +58,14 @@ impl Coordinator {
             ReadRepair::Blocking => {
                 let mut repair = Repair { joined, holders, sent: BTreeSet::new() };
                 self.repair_replicas(cx, id, &mut repair, lacking);
-                let (_, read) = self.read_in_work::<P>(id).expect("the caller looked the read up");
+                let (_, read) = self.read_in_flight::<P>(id).expect("the caller looked the read up");
                 if repair.holders.len() >= read.needed {
-                    cx.node.counters.mark(CoverageProbe::RepairNeedsNoWait);
+                    cx.node.counters.hit(CoverageProbe::RepairNeedsNoWait);
                     return self.answer_read(cx, id, repair.joined);
                 }
                 read.repair = Some(repair);
                 cx.node.counters.read_repairs_blocking += 1;
-                cx.node.counters.mark(CoverageProbe::RepairWaits);
+                cx.node.counters.hit(CoverageProbe::RepairWaits);
                 // The time for repairs begins now, not with the read.
                 self.restart_retry_timer::<P>(cx, id);
             }
@@ -89,7 +89,7 @@ impl Coordinator {
 
     /// Answers a read once enough replicas hold the join.
     fn answer_repaired<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let (_, read) = self.read_in_work::<P>(id).expect("only for reads in flight");
+        let (_, read) = self.read_in_flight::<P>(id).expect("only for reads in flight");
         let enough = read.repair.as_ref().filter(|repair| repair.holders.len() >= read.needed);
         if let Some(joined) = enough.map(|repair| repair.joined.clone()) {
             self.answer_read(cx, id, joined);
@@ -98,7 +98,7 @@ impl Coordinator {
 
     /// Sends the join to a replica that lacks some of it. Whether it holds it already, being this node itself.
     fn send_repair<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, node: NodeId, joined: &P) -> bool {
-        let (key, read) = self.read_in_work::<P>(id).expect("only for reads in flight");
+        let (key, read) = self.read_in_flight::<P>(id).expect("only for reads in flight");
         let (key, owner) = (key.clone(), read.owner(node));
         let bytes = (key.0.len() + joined.size()) as u64;
         cx.node.counters.read_repairs_sent += 1;
@@ -111,12 +111,12 @@ impl Coordinator {
             send_update::<P>(cx, id, node, owner, key, update);
             return false;
         }
-        cx.node.counters.mark(CoverageProbe::RepairedOwnCopy);
+        cx.node.counters.hit(CoverageProbe::RepairedOwnCopy);
         if owner != node {
-            return cx.store_hint(owner, &key, update.into(), Kind::Fallback) == Put::Kept;
+            return cx.store_hint(owner, &key, update.into(), HintKind::Fallback) == HintOutcome::Kept;
         }
         P::apply(cx, key.clone(), update);
-        cx.membership.is_sure_of(&key)
+        cx.membership.has_synced(&key)
     }
 
     pub(in crate::coordination) fn on_repair_acknowledged<P: Policy>(
@@ -125,7 +125,7 @@ impl Coordinator {
         from: NodeId,
         id: OperationId,
     ) {
-        let repair = self.read_in_work::<P>(id).and_then(|(_, read)| read.repair.as_mut());
+        let repair = self.read_in_flight::<P>(id).and_then(|(_, read)| read.repair.as_mut());
         if !repair.is_some_and(|repair| repair.sent.contains(&from) && repair.holders.insert(from)) {
             return cx.node.counters.note_unexpected(CoverageProbe::AckUnexpected);
         }
@@ -138,7 +138,7 @@ impl Coordinator {
         cx: &mut Context<'_>,
         id: OperationId,
     ) {
-        let Some((key, read)) = self.read_in_work::<P>(id) else { return };
+        let Some((key, read)) = self.read_in_flight::<P>(id) else { return };
         let Some(mut repair) = read.repair.take() else { return };
         let known = |node: &NodeId| repair.holders.contains(node) || repair.sent.contains(node);
         let unknown: Vec<NodeId> =
@@ -146,10 +146,10 @@ impl Coordinator {
         let further: Vec<NodeId> = unknown.into_iter().filter(|node| cx.is_usable(*node)).collect();
         for _ in &further {
             cx.node.counters.read_repairs_widened += 1;
-            cx.node.counters.mark(CoverageProbe::RepairWidened);
+            cx.node.counters.hit(CoverageProbe::RepairWidened);
         }
         self.repair_replicas(cx, id, &mut repair, further);
-        let (_, read) = self.read_in_work::<P>(id).expect("looked up above");
+        let (_, read) = self.read_in_flight::<P>(id).expect("looked up above");
         read.repair = Some(repair);
         self.answer_repaired::<P>(cx, id);
     }

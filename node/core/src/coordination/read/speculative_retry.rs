@@ -62,7 +62,7 @@ impl Coordinator {
         };
         let at = cx.node.now.time.plus_ms(ms);
         let operation = P::requests_mut(self).operations.get_mut(&id).expect("looked up above");
-        if let Some(former) = operation.patience.replace(at) {
+        if let Some(former) = operation.retry_at.replace(at) {
             cx.node.timers.clear(former, Timer::Retry(id));
         }
         cx.node.timers.set(at, Timer::Retry(id));
@@ -76,7 +76,7 @@ impl Coordinator {
         let next = next_replica(cx, read);
         let silent = || read.silent().into_iter().filter(|node| cx.is_usable(*node)).collect();
         let asks: Vec<NodeId> = next.map_or_else(silent, |node| alloc::vec![node]);
-        let (_, read) = self.read_in_work::<P>(id).expect("looked up above");
+        let (_, read) = self.read_in_flight::<P>(id).expect("looked up above");
         read.uncontacted.retain(|node| Some(*node) != next);
         read.answers.extend(asks.iter().map(|node| (*node, Answer::FullAsked)));
         read.retried = true;
@@ -84,11 +84,11 @@ impl Coordinator {
         cx.node.counters.speculative_reads += asks.len() as u64;
         if !asks.is_empty() {
             let is_further = next.is_some();
-            cx.node.counters.mark(if is_further { CoverageProbe::ReadWidened } else { CoverageProbe::ReadAskedAgain });
+            cx.node.counters.hit(if is_further { CoverageProbe::ReadWidened } else { CoverageProbe::ReadAskedAgain });
         }
         asks.into_iter().for_each(|node| self.ask_replica::<P>(cx, id, node, false));
         if hopeful < needed {
-            cx.node.counters.mark(CoverageProbe::ReadGivenUp);
+            cx.node.counters.hit(CoverageProbe::ReadGivenUp);
             let message = format!(
                 "{needed} replicas are needed, but only {hopeful} have caught up after losing their state: wait until the others have"
             );

@@ -13,7 +13,7 @@
 //! what it lacks, in one message ([`self::repair`]).
 //!
 //! Where removals leave nothing behind, a page says nothing of what its replica knows to be removed. There nothing is joined from pages
-//! ([`Policy::PAGES_TELL_ALL`]): keys on which they differ are read, and repaired by that.
+//! ([`Policy::PAGES_INCLUDE_DELETES`]): keys on which they differ are read, and repaired by that.
 //!
 //! Bounded: rows and bytes of a page, rounds (a page over many tombstones is answered short, with where to go on), reads at once, members.
 //!
@@ -33,9 +33,9 @@ use self::pages::ScanPages;
 use self::repair::{Lacking, ScanRepair};
 use super::admission::{check_level, unavailable};
 use super::context::Context;
-use super::policy::{Data, Policy, send_data};
-use super::serving::{ROWS_MAX, page};
-use super::{Begun, Coordinator, Requester, Work};
+use super::policy::{DataMessage, Policy, send_data};
+use super::serving::{ROWS_MAX, scan_page};
+use super::{Coordinator, Requester, Started, Work};
 use crate::api::client::{ClientResponse, Level, ReadOptions};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::peer::{OperationId, ScanAnswer};
@@ -112,12 +112,12 @@ impl Coordinator {
         range: KeyRange,
         limit: u32,
         level: Level,
-    ) -> Begun {
+    ) -> Started {
         let needed = self.admit_scan(cx, &range, limit, level)?;
         let (lists, candidates) = (preference_lists(cx), self.scan_candidates(cx));
         let mut pages = ScanPages::<P>::new(range, needed, lists, cx.node.planted);
         let Some(chosen) = pages.choose(&candidates) else {
-            cx.node.counters.mark(CoverageProbe::ReadUnavailable);
+            cx.node.counters.hit(CoverageProbe::ReadUnavailable);
             return Err(unavailable(cx, level, "of all ", needed, needed.saturating_sub(1)));
         };
         let asks: Vec<(NodeId, KeyRange)> = chosen.into_iter().map(|node| (node, pages.contact(node))).collect();
@@ -135,7 +135,7 @@ impl Coordinator {
             repair: None,
         };
         // A scan is about no single key.
-        let id = self.put_in_work(cx, requester, Key(Vec::new()), Work::Scan(work));
+        let id = self.start_operation(cx, requester, Key(Vec::new()), Work::Scan(work));
         self.ask_for_pages::<P>(cx, id, asks);
         Ok(())
     }
@@ -162,13 +162,13 @@ impl Coordinator {
             return Err(cx.node.counters.error(ClientErrorKind::Refused, sentence));
         }
         let needed = check_level(cx, level, false, "")?;
-        self.check_in_work(cx)?;
+        self.check_capacity(cx)?;
         Ok(needed)
     }
 
     /// Who can be scanned, best first.
     fn scan_candidates(&mut self, cx: &mut Context<'_>) -> Vec<NodeId> {
-        let mut candidates = others_in_reach(cx);
+        let mut candidates = reachable_peers(cx);
         candidates.shuffle(&mut self.read_order);
         candidates.sort_by_key(|node| cx.membership.liveness(*node, cx.node.now.time));
         if cx.membership.is_ready() {
@@ -183,9 +183,9 @@ impl Coordinator {
         let mut own = None;
         for (node, range) in asks {
             if node == cx.node.identity {
-                own = Some((range.from.clone(), page::<P>(cx, &range, ROWS_MAX)));
+                own = Some((range.from.clone(), scan_page::<P>(cx, &range, ROWS_MAX)));
             } else {
-                send_data::<P>(cx, node, id, Data::Scan(range, ROWS_MAX));
+                send_data::<P>(cx, node, id, DataMessage::Scan(range, ROWS_MAX));
             }
         }
         if let Some((from, answer)) = own {
@@ -202,7 +202,7 @@ impl Coordinator {
         from: &KeyBound,
         answer: ScanAnswer<P::Record>,
     ) {
-        if self.scan_in_work::<P>(id).is_none_or(|scan| scan.repair.is_some()) {
+        if self.scan_in_flight::<P>(id).is_none_or(|scan| scan.repair.is_some()) {
             return cx.node.counters.note_late(CoverageProbe::ReplyLate);
         }
         let answer = answer.into_values::<P>();
@@ -223,11 +223,11 @@ impl Coordinator {
         answer: ScanAnswer<P>,
     ) {
         let catching_up = answer == ScanAnswer::CatchingUp;
-        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         if !scan.pages.note(node, from, answer) {
             cx.node.counters.note_unexpected(CoverageProbe::ReplyUnexpected);
         } else if catching_up {
-            cx.node.counters.mark(CoverageProbe::ReplicaNotReady);
+            cx.node.counters.hit(CoverageProbe::ReplicaNotReady);
             self.ask_further_nodes::<P>(cx, id);
         } else {
             scan.rounds += 1;
@@ -237,7 +237,7 @@ impl Coordinator {
 
     /// Decides what the pages so far allow, once all keys are read that they could not decide before.
     fn advance_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         if !scan.reading.is_empty() || !scan.unread.is_empty() {
             return;
         }
@@ -252,8 +252,9 @@ impl Coordinator {
         );
         scan.bytes = bytes;
         for (key, mut difference) in decided {
-            let nodes = difference.lacking(difference.joined.is_gone(cx.node.now.wall, cx.storage.lww().grace_ns));
-            if !nodes.is_empty() && !P::PAGES_TELL_ALL {
+            let nodes =
+                difference.lacking(difference.joined.is_expired_tombstone(cx.node.now.wall, cx.storage.lww().grace_ns));
+            if !nodes.is_empty() && !P::PAGES_INCLUDE_DELETES {
                 scan.unread.push(key);
                 continue;
             }
@@ -272,7 +273,7 @@ impl Coordinator {
 
     /// Nothing more follows from the pages so far: the end, or further pages.
     fn end_or_ask_again<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         let is_long = scan.rounds >= ROUNDS_MAX * scan.pages.contacted();
         if scan.is_full() || is_long || scan.pages.next().is_none() {
             return self.repair_scan::<P>(cx, id);
@@ -283,7 +284,7 @@ impl Coordinator {
     }
 
     pub(super) fn answer_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         let response = P::rows(core::mem::take(&mut scan.rows), scan.pages.next());
         self.finish::<P>(cx, id, response);
     }
@@ -291,7 +292,7 @@ impl Coordinator {
     /// Reads the keys that pages could not decide, a bounded number at once.
     fn read_undecided<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         loop {
-            let Some(scan) = self.scan_in_work::<P>(id) else { return };
+            let Some(scan) = self.scan_in_flight::<P>(id) else { return };
             if scan.reading.len() >= READS_MAX {
                 return;
             }
@@ -307,12 +308,12 @@ impl Coordinator {
             if let Err(error) = self.begin_read::<P>(cx, Requester::Scan(id), key, options, admitted) {
                 return self.finish::<P>(cx, id, ClientResponse::Failed(error));
             }
-            if let Some(scan) = self.scan_in_work::<P>(id) {
+            if let Some(scan) = self.scan_in_flight::<P>(id) {
                 scan.is_starting = false;
             }
         }
         // All may have been answered at once.
-        if self.scan_in_work::<P>(id).is_some_and(|scan| scan.reading.is_empty()) {
+        if self.scan_in_flight::<P>(id).is_some_and(|scan| scan.reading.is_empty()) {
             self.go_on_after_reads::<P>(cx, id);
         }
     }
@@ -325,7 +326,7 @@ impl Coordinator {
         key: Key,
         response: ClientResponse,
     ) {
-        let Some(scan) = self.scan_in_work::<P>(id) else { return };
+        let Some(scan) = self.scan_in_flight::<P>(id) else { return };
         scan.reading.remove(&key);
         match response {
             ClientResponse::Failed(_) => return self.finish::<P>(cx, id, response),
@@ -345,25 +346,25 @@ impl Coordinator {
 
     /// Pages may have come meanwhile, and rows may have come to nothing.
     fn go_on_after_reads<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         if scan.is_full() { self.end_or_ask_again::<P>(cx, id) } else { self.advance_scan::<P>(cx, id) }
     }
 
     /// The nodes asked so far took too long.
     pub(super) fn on_scan_retry<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         if scan.repair.is_some() { self.repair_silent::<P>(cx, id) } else { self.ask_further_nodes::<P>(cx, id) }
     }
 
     /// Asks all further nodes that can be reached.
     fn ask_further_nodes<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let in_reach = others_in_reach(cx);
-        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
+        let in_reach = reachable_peers(cx);
+        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         let further: Vec<NodeId> = in_reach.into_iter().filter(|node| !scan.pages.is_contacted(*node)).collect();
         let asks: Vec<(NodeId, KeyRange)> = further.into_iter().map(|node| (node, scan.pages.contact(node))).collect();
         cx.node.counters.speculative_reads += asks.len() as u64;
         if !asks.is_empty() {
-            cx.node.counters.mark(CoverageProbe::ReadWidened);
+            cx.node.counters.hit(CoverageProbe::ReadWidened);
         }
         self.ask_for_pages::<P>(cx, id, asks);
     }
@@ -375,7 +376,7 @@ fn preference_lists(cx: &Context<'_>) -> BTreeSet<Vec<NodeId>> {
     ring.ranges().filter_map(|range| ring.range_replicas(range.id())).map(<[NodeId]>::to_vec).collect()
 }
 
-fn others_in_reach(cx: &Context<'_>) -> Vec<NodeId> {
+fn reachable_peers(cx: &Context<'_>) -> Vec<NodeId> {
     cx.membership.ring().members().filter(|node| *node != cx.node.identity && cx.is_usable(*node)).collect()
 }
 

@@ -12,7 +12,7 @@ use crate::common::types::{Key, NodeId, NodeMap};
 use crate::config::ReadRepair;
 use crate::coordination::Coordinator;
 use crate::coordination::context::Context;
-use crate::coordination::policy::{Data, Policy, send_data};
+use crate::coordination::policy::{DataMessage, Policy, send_data};
 
 /// A key on which replicas differ.
 #[derive(Debug)]
@@ -46,7 +46,7 @@ impl<P: Policy> ScanRepair<P> {
 impl Coordinator {
     /// The page is done: repairs as configured.
     pub(in crate::coordination) fn repair_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let scan = self.scan_in_work::<P>(id).expect("only for scans in flight");
+        let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         let (lacking, needed) = (core::mem::take(&mut scan.lacking), scan.pages.needed());
         if lacking.is_empty() || cx.node.config.read_repair == ReadRepair::None {
             return self.answer_scan::<P>(cx, id);
@@ -70,21 +70,21 @@ impl Coordinator {
             }
         }
         for (node, entries) in &repair.sent {
-            send_data::<P>(cx, *node, id, Data::Merge(entries.clone()));
+            send_data::<P>(cx, *node, id, DataMessage::Merge(entries.clone()));
         }
         if repair.missing.is_empty() || cx.node.config.read_repair == ReadRepair::Async {
             return self.answer_scan::<P>(cx, id);
         }
         cx.node.counters.read_repairs_blocking += 1;
-        self.scan_in_work::<P>(id).expect("looked up above").repair = Some(repair);
+        self.scan_in_flight::<P>(id).expect("looked up above").repair = Some(repair);
     }
 
     /// Sends the repairs again that were not acknowledged.
     pub(in crate::coordination) fn repair_silent<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let repair = self.scan_in_work::<P>(id).and_then(|scan| scan.repair.as_ref());
+        let repair = self.scan_in_flight::<P>(id).and_then(|scan| scan.repair.as_ref());
         for (node, entries) in repair.map(|repair| repair.sent.clone()).unwrap_or_default() {
             if cx.is_usable(node) {
-                send_data::<P>(cx, node, id, Data::Merge(entries));
+                send_data::<P>(cx, node, id, DataMessage::Merge(entries));
             }
         }
     }
@@ -100,7 +100,7 @@ impl Coordinator {
         if cx.handoff.on_acknowledged(cx.node, from, id, foreign) {
             return self.proxy_actors.end(from);
         }
-        let Some(scan) = self.scan_in_work::<P>(id) else {
+        let Some(scan) = self.scan_in_flight::<P>(id) else {
             return cx.node.counters.note_late(CoverageProbe::AckLate);
         };
         let repaired = scan.repair.as_mut().and_then(|repair| Some((repair.sent.remove(&from)?, repair)));

@@ -14,21 +14,21 @@
 use alloc::format;
 use alloc::vec::Vec;
 
-use super::{check_reach, reach};
+use super::{check_reachable, reachable_replicas};
 use crate::api::client::{ClientResponse, Level, WriteOptions};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::io::Lane;
 use crate::api::peer::OperationId;
 use crate::api::peer::causal::CausalMessage;
 use crate::common::coverage::CoverageProbe;
-use crate::common::types::{Key, NodeId, Value, WallTime, is_valid};
+use crate::common::types::{Key, NodeId, Value, WallTime, is_within_limits};
 use crate::coordination::admission::{AdmittedWrite, Needed};
 use crate::coordination::context::Context;
 use crate::coordination::serving::serves;
-use crate::coordination::{Begun, Coordinator, Requester, Work};
+use crate::coordination::{Coordinator, Requester, Started, Work};
 use crate::ring::Token;
 use crate::storage::causal::VersionVector;
-use crate::storage::hints::content::Parcel;
+use crate::storage::hints::content::ContainerUpdate;
 use crate::storage::joinable::Siblings;
 
 /// What the client of a write has seen; `None`: all that the node has which makes the dot.
@@ -42,14 +42,14 @@ impl Coordinator {
         write: AdmittedWrite,
         value: Option<Value>,
         seen: Seen,
-    ) -> Begun {
+    ) -> Started {
         let seen = seen.unwrap_or_else(|| cx.storage.causal().get(&write.key).vector().clone());
         if let Err(error) = cx.storage.causal().check_write(&write.key, &seen, value.as_ref()) {
             return Err(cx.node.counters.refuse(CoverageProbe::SiblingsRefused, format!("{error}")));
         }
         let update = cx.storage.causal_mut().write(&write.key, value, &seen, &mut cx.node.output.durable);
         cx.node.counters.writes_applied += 1;
-        self.spread::<Siblings>(cx, write, Parcel::from(update), true)
+        self.spread::<Siblings>(cx, write, ContainerUpdate::from(update), true)
     }
 
     /// Has a replica of the key carry the write out.
@@ -59,11 +59,11 @@ impl Coordinator {
         write: AdmittedWrite,
         value: Option<Value>,
         seen: Seen,
-    ) -> Begun {
+    ) -> Started {
         let AdmittedWrite { requester, key, needed, reach } = write;
-        cx.node.counters.mark(CoverageProbe::WriteFromOutside);
-        let Some(to) = best_coordinator(cx, &key, reach.usable) else { return Err(nobody_makes_dots(cx)) };
-        let operation = self.put_in_work::<Siblings>(cx, requester, key.clone(), Work::Forwarded(to));
+        cx.node.counters.hit(CoverageProbe::WriteFromOutside);
+        let Some(to) = best_coordinator(cx, &key, reach.usable) else { return Err(no_dot_creator_error(cx)) };
+        let operation = self.start_operation::<Siblings>(cx, requester, key.clone(), Work::Forwarded(to));
         let count = |count| u8::try_from(count).expect("no more than the replicas of a key");
         let (needed, primaries) = (count(needed.all), count(needed.primaries));
         cx.send_causal(to, Lane::Data, CausalMessage::Forward { operation, key, value, seen, needed, primaries });
@@ -83,13 +83,18 @@ impl Coordinator {
     ) {
         let fits = value.as_ref().is_none_or(|value| value.0.len() <= Value::LENGTH_MAX);
         let can_be_met = needed.all > 0 && needed.all.max(needed.primaries) <= cx.membership.ring().copies();
-        if !is_valid(&key, None) || !fits || !can_be_met {
+        if !is_within_limits(&key, None) || !fits || !can_be_met {
             return cx.node.counters.note_invalid();
         }
         if !serves(cx, Token::of_key(&key)) {
             return cx.node.counters.note_not_owned();
         }
-        let write = AdmittedWrite { requester: Requester::Peer(from, operation), reach: reach(cx, &key), key, needed };
+        let write = AdmittedWrite {
+            requester: Requester::Peer(from, operation),
+            reach: reachable_replicas(cx, &key),
+            key,
+            needed,
+        };
         if let Err(error) = self.begin_forwarded(cx, write, value, seen) {
             answer_forwarded(cx, from, operation, ClientResponse::Failed(error));
         }
@@ -101,13 +106,13 @@ impl Coordinator {
         write: AdmittedWrite,
         value: Option<Value>,
         seen: Seen,
-    ) -> Begun {
-        if !cx.makes_dots(&write.key) {
-            return Err(nobody_makes_dots(cx));
+    ) -> Started {
+        if !cx.can_create_dots(&write.key) {
+            return Err(no_dot_creator_error(cx));
         }
-        self.check_in_work(cx)?;
+        self.check_capacity(cx)?;
         let (level, primaries) = (Level::of(write.needed.all), Some(Level::of(write.needed.primaries)));
-        check_reach(cx, &write.reach, WriteOptions { level, primaries, durable: None }, write.needed)?;
+        check_reachable(cx, &write.reach, WriteOptions { level, primaries, durable: None }, write.needed)?;
         self.write_here(cx, write, value, seen)
     }
 
@@ -154,8 +159,8 @@ fn best_coordinator(cx: &Context<'_>, key: &Key, usable: Vec<NodeId>) -> Option<
 }
 
 /// The answer where nobody is found who may coordinate a write.
-fn nobody_makes_dots(cx: &mut Context<'_>) -> ClientError {
-    cx.node.counters.mark(CoverageProbe::WriteUnavailable);
+fn no_dot_creator_error(cx: &mut Context<'_>) -> ClientError {
+    cx.node.counters.hit(CoverageProbe::WriteUnavailable);
     let message = format!("{} has not made sure of the range of this key yet: try again later", cx.node.identity);
     cx.node.counters.error(ClientErrorKind::Unavailable, message)
 }

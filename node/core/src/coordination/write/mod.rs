@@ -21,11 +21,11 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::admission::{AdmittedWrite, Needed, Reach, unavailable};
+use super::admission::{AdmittedWrite, Needed, ReachableReplicas, unavailable};
 use super::context::Context;
-use super::fallback::fallbacks;
-use super::policy::{ClientWrite, Data, Policy, send_data};
-use super::{Begun, Coordinator, Operation, Requester, Work};
+use super::fallback::choose_fallbacks;
+use super::policy::{ClientWrite, DataMessage, Policy, send_data};
+use super::{Coordinator, Operation, Requester, Started, Work};
 use crate::api::client::{ClientResponse, Level, WriteOptions};
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::peer::OperationId;
@@ -35,8 +35,8 @@ use crate::config::Hints;
 use crate::context::timers::Timer;
 use crate::coordination::admission::Conditions;
 use crate::planted;
-use crate::storage::hints::content::Content;
-use crate::storage::hints::queue::{Kind, Put};
+use crate::storage::hints::content::HintContent;
+use crate::storage::hints::queue::{HintKind, HintOutcome};
 use crate::storage::joinable::Siblings;
 
 /// Writes that were answered and miss acknowledgements, as a multiple of `requests_max`; beyond it they are hinted at once.
@@ -131,7 +131,7 @@ impl Coordinator {
         }
     }
 
-    fn begin_write<P: Policy>(&mut self, cx: &mut Context<'_>, requester: Requester, write: ClientWrite) -> Begun {
+    fn begin_write<P: Policy>(&mut self, cx: &mut Context<'_>, requester: Requester, write: ClientWrite) -> Started {
         let length = write.value.as_ref().map_or(0, |value| value.0.len());
         if length > Value::LENGTH_MAX {
             let message = format!("the value has {length} bytes: choose one of at most {} bytes", Value::LENGTH_MAX);
@@ -149,7 +149,7 @@ impl Coordinator {
         if are_hints_counted || planted!(cx.node.planted, DeadReplicaCounts) {
             needed.all = needed.all.saturating_sub(reach.unserved().len()).max(1);
         }
-        check_reach(cx, &reach, write.options, needed)?;
+        check_reachable(cx, &reach, write.options, needed)?;
         P::write(self, cx, AdmittedWrite { requester, key: write.key, needed, reach }, write.value, &write.context)
     }
 
@@ -164,23 +164,23 @@ impl Coordinator {
         write: AdmittedWrite,
         update: P::Update,
         is_stored: bool,
-    ) -> Begun {
+    ) -> Started {
         let AdmittedWrite { requester, key, needed, reach } = write;
         // Hints lie in the same output as everything else of the write: durable before its answer.
-        let hinted = hint::<P>(cx, reach.unserved(), &key, &update);
+        let hinted = store_hints::<P>(cx, reach.unserved(), &key, &update);
         let is_hinted = hinted > 0 || planted!(cx.node.planted, AnyWithoutHint);
         if reach.count() == 0 && !is_hinted {
-            cx.node.counters.mark(CoverageProbe::WriteUnavailable);
+            cx.node.counters.hit(CoverageProbe::WriteUnavailable);
             let level = if needed.any { Level::Any } else { Level::of(needed.all) };
             return Err(unavailable(cx, level, "", needed.all, 0));
         }
         // From here on nothing but `Written` or `Timeout` may be answered.
         if !reach.dead.is_empty() {
-            cx.node.counters.mark(CoverageProbe::WriteSkipsDead);
+            cx.node.counters.hit(CoverageProbe::WriteSkipsDead);
         }
         let is_replica = reach.usable.contains(&cx.node.identity);
         if !is_replica {
-            cx.node.counters.mark(CoverageProbe::WriteFromOutside);
+            cx.node.counters.hit(CoverageProbe::WriteFromOutside);
         }
         let (asked, acknowledged) = (reach.asked(), BTreeSet::new());
         let mut pending = cx.membership.pending_for(&key);
@@ -196,13 +196,14 @@ impl Coordinator {
         if planted!(cx.node.planted, ReplicaCountedTwice) && is_replica {
             work.acknowledged.insert(NodeId(0));
         }
-        let id = self.put_in_work(cx, requester, key.clone(), Work::Write(work));
-        let mut is_own_copy_safe = is_replica && cx.membership.is_sure_of(&key);
+        let id = self.start_operation(cx, requester, key.clone(), Work::Write(work));
+        let mut is_own_copy_safe = is_replica && cx.membership.has_synced(&key);
         for (node, owner) in to {
             if node != cx.node.identity {
                 send_update::<P>(cx, id, node, owner, key.clone(), update.clone());
             } else if owner != node {
-                is_own_copy_safe = cx.store_hint(owner, &key, update.clone().into(), Kind::Fallback) == Put::Kept;
+                is_own_copy_safe =
+                    cx.store_hint(owner, &key, update.clone().into(), HintKind::Fallback) == HintOutcome::Kept;
             }
         }
         for node in also_to {
@@ -233,7 +234,8 @@ impl Coordinator {
         key: Key,
         write: WriteWork<P>,
     ) {
-        let again = AdmittedWrite { requester, key: key.clone(), needed: write.needed, reach: reach(cx, &key) };
+        let again =
+            AdmittedWrite { requester, key: key.clone(), needed: write.needed, reach: reachable_replicas(cx, &key) };
         if let Err(ClientError { message, .. }) = self.spread::<P>(cx, again, write.update, false) {
             let message =
                 format!("the members changed meanwhile (the write may still take effect), and then: {message}");
@@ -244,7 +246,7 @@ impl Coordinator {
 
     /// A peer did not know the members that writes were sent to it with, and does now: it is sent again what it has not
     /// acknowledged. (Reads ask again by themselves.)
-    pub(super) fn send_writes_again<P: Policy>(&mut self, cx: &mut Context<'_>, peer: NodeId) {
+    pub(super) fn resend_writes<P: Policy>(&mut self, cx: &mut Context<'_>, peer: NodeId) {
         let waiting = |(id, operation): (&OperationId, &Operation<P>)| match &operation.work {
             Work::Write(write) => {
                 write.unacknowledged(peer).map(|owner| (*id, owner, operation.key.clone(), write.update.clone()))
@@ -272,7 +274,7 @@ impl Coordinator {
                 requests.unacknowledged.insert(id, Unacknowledged { key, update, waiting, deadline });
                 cx.node.timers.set(deadline, Timer::Unacknowledged(id));
             } else {
-                hint::<P>(cx, owners(&waiting), &key, &update);
+                store_hints::<P>(cx, owners(&waiting), &key, &update);
             }
         }
         self.finish::<P>(cx, id, written);
@@ -297,7 +299,7 @@ impl Coordinator {
     pub(super) fn on_unacknowledged<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let Some(missed) = P::requests_mut(self).unacknowledged.remove(&id) else { return };
         if !planted!(cx.node.planted, LateNotHinted) {
-            hint::<P>(cx, owners(&missed.waiting), &missed.key, &missed.update);
+            store_hints::<P>(cx, owners(&missed.waiting), &missed.key, &missed.update);
         }
     }
 
@@ -313,7 +315,7 @@ impl Coordinator {
         let operation = P::requests(self).operations.get(&id);
         let Some(Operation { key, work: Work::Write(write), .. }) = operation else { return false };
         let (key, update, needed) = (key.clone(), write.update.clone(), write.needed);
-        let hinted = hint::<P>(cx, owners(&write.waiting()), &key, &update);
+        let hinted = store_hints::<P>(cx, owners(&write.waiting()), &key, &update);
         let is_reached = needed.any && (hinted > 0 || planted!(cx.node.planted, AnyWithoutHint));
         if is_reached {
             cx.node.counters.writes_hinted_only += 1;
@@ -347,38 +349,43 @@ impl Coordinator {
     }
 
     /// Keeps what was written in a former view and may reach nobody who holds its key now but by this node's sending it again.
-    pub(super) fn keep_unfinished_writes(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn hint_unfinished_writes(&mut self, cx: &mut Context<'_>) {
         let missed = self.take_unacknowledged::<Siblings>(cx);
         let is_held = |key: &Key| cx.storage.causal().owns(key);
         let written = self.siblings.operations.values().filter_map(|operation| match &operation.work {
             Work::Write(write) if !is_held(&operation.key) => Some((&operation.key, &write.update)),
             _ => None,
         });
-        let mut updates: Vec<(Vec<NodeId>, Key, Content)> = Vec::new();
+        let mut updates: Vec<(Vec<NodeId>, Key, HintContent)> = Vec::new();
         for (key, update) in written {
             let holders = cx.membership.topology().held().replicas(key);
-            updates.push((holders.to_vec(), key.clone(), Content::Parcel(update.clone())));
+            updates.push((holders.to_vec(), key.clone(), HintContent::ContainerUpdate(update.clone())));
         }
         for Unacknowledged { key, update, waiting, .. } in missed {
             let owners = waiting.values().copied().filter(|owner| *owner != cx.node.identity).collect();
-            updates.push((owners, key, Content::Parcel(update)));
+            updates.push((owners, key, HintContent::ContainerUpdate(update)));
         }
         cx.handoff.store_unconditionally(cx.node, updates);
     }
 }
 
 /// Who can be reached for a write.
-pub(super) fn reach(cx: &Context<'_>, key: &Key) -> Reach {
+pub(super) fn reachable_replicas(cx: &Context<'_>, key: &Key) -> ReachableReplicas {
     reach_among(cx, key, cx.membership.ring().replicas(key))
 }
 
-fn reach_among(cx: &Context<'_>, key: &Key, replicas: &[NodeId]) -> Reach {
+fn reach_among(cx: &Context<'_>, key: &Key, replicas: &[NodeId]) -> ReachableReplicas {
     let (usable, dead) = replicas.iter().partition(|node| cx.is_usable(**node));
-    Reach { usable, dead, fallbacks: fallbacks(cx, key, replicas) }
+    ReachableReplicas { usable, dead, fallbacks: choose_fallbacks(cx, key, replicas) }
 }
 
 /// Whether enough nodes can be reached for a write.
-pub(super) fn check_reach(cx: &mut Context<'_>, reach: &Reach, options: WriteOptions, needed: Needed) -> Begun {
+pub(super) fn check_reachable(
+    cx: &mut Context<'_>,
+    reach: &ReachableReplicas,
+    options: WriteOptions,
+    needed: Needed,
+) -> Started {
     let hints_do = needed.any && cx.node.config.hints == Hints::Coordinator;
     let error = if reach.usable.len() < needed.primaries {
         let level = options.primaries.unwrap_or(options.level);
@@ -388,7 +395,7 @@ pub(super) fn check_reach(cx: &mut Context<'_>, reach: &Reach, options: WriteOpt
     } else {
         return Ok(());
     };
-    cx.node.counters.mark(CoverageProbe::WriteUnavailable);
+    cx.node.counters.hit(CoverageProbe::WriteUnavailable);
     Err(error)
 }
 
@@ -401,11 +408,11 @@ pub(super) fn send_update<P: Policy>(
     key: Key,
     update: P::Update,
 ) {
-    send_data::<P>(cx, to, id, Data::Write(Some(owner).filter(|owner| *owner != to), key, update));
+    send_data::<P>(cx, to, id, DataMessage::Write(Some(owner).filter(|owner| *owner != to), key, update));
 }
 
 /// Hints as configured for replicas that did not take a write; how many are kept.
-pub(super) fn hint<P: Policy>(
+pub(super) fn store_hints<P: Policy>(
     cx: &mut Context<'_>,
     owners: impl IntoIterator<Item = NodeId>,
     key: &Key,
@@ -417,7 +424,8 @@ pub(super) fn hint<P: Policy>(
     let planted = cx.node.planted;
     let others = owners.into_iter().filter(|owner| *owner != cx.node.identity).collect::<Vec<_>>();
     let mut is_kept = |owner: &NodeId| {
-        P::hint(update, planted).is_some_and(|hint| cx.store_hint(*owner, key, hint, Kind::Hint) == Put::Kept)
+        P::hint(update, planted)
+            .is_some_and(|hint| cx.store_hint(*owner, key, hint, HintKind::Hint) == HintOutcome::Kept)
     };
     others.iter().filter(|owner| is_kept(owner)).count()
 }

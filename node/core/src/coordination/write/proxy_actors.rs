@@ -25,12 +25,12 @@ use crate::common::types::{NodeId, Value, WallTime};
 use crate::config::Hints;
 use crate::coordination::admission::AdmittedWrite;
 use crate::coordination::context::Context;
-use crate::coordination::{Begun, Coordinator};
+use crate::coordination::{Coordinator, Started};
 use crate::planted;
 use crate::ring::topology::View;
 use crate::storage::causal::{ActorId, Dot, SIBLINGS_MAX};
-use crate::storage::hints::content::Content;
-use crate::storage::hints::queue::{Kind, Put};
+use crate::storage::hints::content::HintContent;
+use crate::storage::hints::queue::{HintKind, HintOutcome};
 use crate::storage::joinable::Siblings;
 
 /// Bytes of values that all proxy actors together may add to a key: a container has to fit into a message.
@@ -80,7 +80,7 @@ impl Coordinator {
         write: AdmittedWrite,
         value: Option<Value>,
         seen: Seen,
-    ) -> Begun {
+    ) -> Started {
         // Level `any`: that it is kept here is enough.
         let hints_do = write.needed.any && cx.node.config.hints == Hints::Coordinator;
         let list = cx.membership.ring().replicas(&write.key).to_vec();
@@ -100,10 +100,13 @@ impl Coordinator {
         parcel.container.write(&seen, dot, value);
         parcel.name(former);
         // Who stands in is not asked for a while: there is no window then.
-        let kind = if hints_do { Kind::Hint } else { Kind::Fallback };
+        let kind = if hints_do { HintKind::Hint } else { HintKind::Fallback };
         let mut kept = 0;
         for owner in &list {
-            kept += usize::from(cx.store_hint(*owner, &write.key, Content::Parcel(parcel.clone()), kind) == Put::Kept);
+            kept += usize::from(
+                cx.store_hint(*owner, &write.key, HintContent::ContainerUpdate(parcel.clone()), kind)
+                    == HintOutcome::Kept,
+            );
         }
         if kept == 0 && !planted!(cx.node.planted, AnyWithoutHint) {
             return Err(refuse_by_proxy(cx, "and there is no room for a hint"));
@@ -119,7 +122,7 @@ impl Coordinator {
 }
 
 fn refuse_by_proxy(cx: &mut Context<'_>, reason: &str) -> ClientError {
-    cx.node.counters.mark(CoverageProbe::WriteUnavailable);
+    cx.node.counters.hit(CoverageProbe::WriteUnavailable);
     let message = format!("{} can reach no replica of the key, {reason}: wait until one is back", cx.node.identity);
     cx.node.counters.error(ClientErrorKind::Unavailable, message)
 }

@@ -37,17 +37,17 @@ const PAGE_MAX: u32 = 500;
 
 /// The plane and what is made of it.
 #[derive(Debug)]
-pub(in crate::gossip) struct MetadataHost {
+pub(in crate::gossip) struct MetadataService {
     plane: Plane,
     /// The configuration as the node started with it.
     base: Arc<ClusterConfig>,
     /// Who belongs to the cluster, ascending: all but those that left.
     members: Arc<[NodeId]>,
     /// The members of the ring that it was last told about.
-    told: View,
+    published_view: View,
 }
 
-impl MetadataHost {
+impl MetadataService {
     /// The plane at the start of a node, if the cluster has one, and what it wants done first.
     pub(in crate::gossip) fn start(
         cx: &NodeContext,
@@ -55,7 +55,7 @@ impl MetadataHost {
         topology: &Topology,
         recovered: Vec<(Name, Record)>,
         seed: &[u8; 32],
-    ) -> Option<(Box<MetadataHost>, PlaneEffects)> {
+    ) -> Option<(Box<MetadataService>, PlaneEffects)> {
         let NodeContext { config, identity, planted, now, .. } = cx;
         let (identity, planted) = (*identity, *planted);
         let dissemination = config.dissemination.as_ref()?;
@@ -70,7 +70,12 @@ impl MetadataHost {
         let mut members = config.members.clone();
         members.sort_unstable();
         Some((
-            Box::new(MetadataHost { plane, base: config.clone(), members: Arc::from(members), told: View::INITIAL }),
+            Box::new(MetadataService {
+                plane,
+                base: config.clone(),
+                members: Arc::from(members),
+                published_view: View::INITIAL,
+            }),
             effects,
         ))
     }
@@ -109,14 +114,14 @@ impl Gossip {
     pub(in crate::gossip) fn start_metadata(
         &mut self,
         cx: &mut Context<'_>,
-        host: Box<MetadataHost>,
+        host: Box<MetadataService>,
         effects: PlaneEffects,
     ) {
         let recovered: Vec<Name> = host.plane.map().learned().cloned().collect();
         self.metadata = Some(host);
         self.apply_options(cx);
         self.on_members_changed(cx, &recovered);
-        self.carry_out_metadata(cx, effects, None);
+        self.apply_metadata_effects(cx, effects, None);
     }
 
     /// Lets the plane work, and carries out what it wants.
@@ -124,10 +129,10 @@ impl Gossip {
         let now = cx.node.now.time;
         let Some(host) = &mut self.metadata else { return };
         let effects = work(&mut host.plane, now);
-        self.carry_out_metadata(cx, effects, None);
+        self.apply_metadata_effects(cx, effects, None);
     }
 
-    fn carry_out_metadata(&mut self, cx: &mut Context<'_>, effects: PlaneEffects, peer: Option<NodeId>) {
+    fn apply_metadata_effects(&mut self, cx: &mut Context<'_>, effects: PlaneEffects, peer: Option<NodeId>) {
         let Some(host) = &self.metadata else { return };
         let map = host.plane.map();
         for name in &effects.changed {
@@ -163,7 +168,7 @@ impl Gossip {
             return;
         }
         cx.node.counters.options_applied += 1;
-        cx.node.counters.mark(CoverageProbe::OptionApplied);
+        cx.node.counters.hit(CoverageProbe::OptionApplied);
         (cx.on_reconfigure)(&config, cx.node.now.time);
         cx.node.config = Arc::new(config);
     }
@@ -178,7 +183,7 @@ impl Gossip {
         }
         host.members = host.current_members().collect();
         let members = host.members.clone();
-        cx.node.counters.mark(CoverageProbe::MembersChanged);
+        cx.node.counters.hit(CoverageProbe::MembersChanged);
         self.on_dissemination(cx, DisseminationInput::Members(members));
     }
 
@@ -186,7 +191,7 @@ impl Gossip {
     pub(crate) fn publish_ring(&mut self, cx: &mut Context<'_>) {
         let view = cx.membership.topology().view();
         match &mut self.metadata {
-            Some(host) if host.told != view => host.told = view,
+            Some(host) if host.published_view != view => host.published_view = view,
             _ => return,
         }
         let members = cx.membership.topology().members();
@@ -251,9 +256,9 @@ impl Gossip {
         };
         let effects = host.plane.on_message(message, now);
         if !effects.changed.is_empty() {
-            cx.node.counters.mark(CoverageProbe::MetadataExchanged);
+            cx.node.counters.hit(CoverageProbe::MetadataExchanged);
         }
-        self.carry_out_metadata(cx, effects, Some(from));
+        self.apply_metadata_effects(cx, effects, Some(from));
         self.mark_refutation(cx, raised_before);
     }
 
@@ -263,7 +268,7 @@ impl Gossip {
 
     fn mark_refutation(&mut self, cx: &mut Context<'_>, raised_before: u64) {
         if self.incarnations_raised() > raised_before {
-            cx.node.counters.mark(CoverageProbe::IncarnationRaised);
+            cx.node.counters.hit(CoverageProbe::IncarnationRaised);
         }
     }
 
@@ -279,7 +284,7 @@ impl Gossip {
         let now = cx.node.now.time;
         let Some(host) = &mut self.metadata else { return };
         let (effects, peer) = host.plane.on_deadline(&peers, now);
-        self.carry_out_metadata(cx, effects, peer);
+        self.apply_metadata_effects(cx, effects, peer);
     }
 
     pub(crate) fn set_option(&mut self, cx: &mut Context<'_>, name: &str, value: &str) -> ClientResponse {
@@ -295,7 +300,7 @@ impl Gossip {
         let host = self.metadata.as_mut().expect("it was there");
         match host.plane.set_option(name, value) {
             Ok((record, effects)) => {
-                self.carry_out_metadata(cx, effects, None);
+                self.apply_metadata_effects(cx, effects, None);
                 ClientResponse::OptionSet { version: record.version }
             }
             Err(sentence) => cx.node.counters.refusal(sentence),

@@ -136,7 +136,7 @@ pub(crate) struct FailureDetector {
 
 impl FailureDetector {
     /// Watches all `peers` (all members but the node itself) for ever; to be ticked every `interval_ms`.
-    pub(crate) fn of_all(
+    pub(crate) fn watching_all(
         peers: impl Iterator<Item = NodeId>,
         neighbours: &[NodeId],
         interval_ms: u64,
@@ -149,14 +149,19 @@ impl FailureDetector {
     }
 
     /// Watches the neighbours for ever and others while they are used; to be ticked every `interval_ms`.
-    pub(crate) fn of_neighbours(peers: &[NodeId], interval_ms: u64, timeout_ms: u64, now: Time) -> FailureDetector {
-        let watches = FailureDetector::of_all(peers.iter().copied(), peers, interval_ms, timeout_ms, now);
+    pub(crate) fn watching_neighbors(
+        peers: &[NodeId],
+        interval_ms: u64,
+        timeout_ms: u64,
+        now: Time,
+    ) -> FailureDetector {
+        let watches = FailureDetector::watching_all(peers.iter().copied(), peers, interval_ms, timeout_ms, now);
         FailureDetector { forgets: true, ..watches }
     }
 
     /// Leaves the first dial to the neighbours above `identity` for a time-out, unless they are needed before. Where hundreds of nodes
     /// start at once, two of five handshakes would be of pairs that dial each other.
-    pub(crate) fn await_those_above(&mut self, identity: NodeId) {
+    pub(crate) fn await_higher_ids(&mut self, identity: NodeId) {
         let until = self.last_tick.plus_ms(self.timeout_ms);
         self.peers.range_mut(identity..).for_each(|(_, peer)| peer.probed = Some(until));
     }
@@ -222,7 +227,7 @@ impl FailureDetector {
             if self.phi_threshold.is_some() {
                 state.arrivals.get_or_insert_default().on_return(now);
             }
-            counters.mark(CoverageProbe::PeerRevived);
+            counters.hit(CoverageProbe::PeerRevived);
             tell(peer, state, true, counters, events);
         }
     }
@@ -305,7 +310,7 @@ impl FailureDetector {
         let own_pause = now.since_ms(self.last_tick) > self.interval_ms.midpoint(self.timeout_ms);
         if own_pause {
             counters.own_pauses += 1;
-            counters.mark(CoverageProbe::OwnPause);
+            counters.hit(CoverageProbe::OwnPause);
         }
         self.last_tick = now;
         let mut round = Round::default();
@@ -333,7 +338,7 @@ impl FailureDetector {
                 };
                 if peer.alive && now.since_ms(peer.heard) > borne_ms {
                     peer.alive = false;
-                    counters.mark(CoverageProbe::SilentPeer);
+                    counters.hit(CoverageProbe::SilentPeer);
                     tell(*id, peer, false, counters, events);
                 }
                 // It answered the peer's own heartbeat a moment ago.
@@ -347,7 +352,7 @@ impl FailureDetector {
             if peer.tried.is_some_and(|tried| now.since_ms(tried) > self.timeout_ms) {
                 peer.tried = None;
                 peer.failed = Some(now);
-                counters.mark(CoverageProbe::TryFailed);
+                counters.hit(CoverageProbe::TryFailed);
                 tell(*id, peer, false, counters, events);
             }
             if peer.neighbour && peer.probed.is_none_or(|probed| now.since_ms(probed) >= PROBE_INTERVAL_MS) {
@@ -416,11 +421,11 @@ mod tests {
     }
 
     fn all() -> FailureDetector {
-        FailureDetector::of_all([NEIGHBOUR, STRANGER].into_iter(), &[NEIGHBOUR], 1_000, 1_500, Time(0))
+        FailureDetector::watching_all([NEIGHBOUR, STRANGER].into_iter(), &[NEIGHBOUR], 1_000, 1_500, Time(0))
     }
 
-    fn of_neighbours() -> FailureDetector {
-        FailureDetector::of_neighbours(&[NEIGHBOUR], 1_000, 1_500, Time(0))
+    fn watching_neighbors() -> FailureDetector {
+        FailureDetector::watching_neighbors(&[NEIGHBOUR], 1_000, 1_500, Time(0))
     }
 
     fn run_on(detector: &mut FailureDetector, rows: &[(u64, Step, NodeId, Liveness)]) -> Vec<Event> {
@@ -458,8 +463,8 @@ mod tests {
 
     #[test]
     fn at_the_first_start_those_above_get_a_time_out_to_dial() {
-        let mut detector = FailureDetector::of_neighbours(&[1, 3].map(NodeId), 1_000, 1_500, Time(0));
-        detector.await_those_above(NodeId(2));
+        let mut detector = FailureDetector::watching_neighbors(&[1, 3].map(NodeId), 1_000, 1_500, Time(0));
+        detector.await_higher_ids(NodeId(2));
         let mut tick = |ms| detector.tick(Time(0).plus_ms(ms), |_| false, &mut Counters::default(), &mut Vec::new());
         assert_eq!([0, 1_000, 2_000, 3_000].map(|ms| tick(ms).heartbeats.len()), [1, 1, 1, 2]);
     }
@@ -522,7 +527,7 @@ mod tests {
     #[test]
     fn in_a_large_cluster_heartbeats_of_both_ends_fall_together() {
         let (mut counters, mut events) = (Counters::default(), Vec::new());
-        let mut ends = [of_neighbours(), of_neighbours()];
+        let mut ends = [watching_neighbors(), watching_neighbors()];
         let (mut sent, mut answered) = (0, 0);
         for end in &mut ends {
             end.on_link(NEIGHBOUR, Link::Up, Time(0), &mut counters, &mut events);
@@ -567,7 +572,7 @@ mod tests {
 
     #[test]
     fn a_large_cluster_gives_up_a_link_that_carries_only_heartbeats_but_never_a_neighbours() {
-        let mut detector = of_neighbours();
+        let mut detector = watching_neighbors();
         run_on(&mut detector, &[(0, Up(NEIGHBOUR), NEIGHBOUR, Alive), (0, Up(STRANGER), STRANGER, Alive)]);
         let mut given_up = Vec::new();
         for second in 1..=40 {
@@ -591,7 +596,7 @@ mod tests {
 
     #[test]
     fn a_link_that_the_overlay_needs_stays_and_is_watched_however_seldom_there_is_news() {
-        let mut detector = of_neighbours();
+        let mut detector = watching_neighbors();
         run_on(&mut detector, &[(0, Up(STRANGER), STRANGER, Alive)]);
         let (mut counters, mut events) = (Counters::default(), Vec::new());
         for second in 1..=60 {
@@ -609,7 +614,7 @@ mod tests {
 
     #[test]
     fn the_end_of_an_unused_link_is_no_failure_and_that_of_a_used_one_is() {
-        let mut detector = of_neighbours();
+        let mut detector = watching_neighbors();
         let events = run_on(
             &mut detector,
             &[
@@ -628,7 +633,7 @@ mod tests {
 
     #[test]
     fn a_stranger_that_can_not_be_reached_is_suspected_forgiven_and_forgotten() {
-        let mut detector = of_neighbours();
+        let mut detector = watching_neighbors();
         run_on(
             &mut detector,
             &[
@@ -646,7 +651,7 @@ mod tests {
 
     #[test]
     fn what_is_watched_does_not_grow_with_the_peers_once_used() {
-        let mut detector = of_neighbours();
+        let mut detector = watching_neighbors();
         let (mut counters, mut events) = (Counters::default(), Vec::new());
         for number in 0..10_000_u64 {
             let (now, id) = (Time::default().plus_ms(10 * number), NodeId(3 + number as u16));
@@ -676,7 +681,7 @@ mod tests {
 
     #[test]
     fn suspicion_does_not_flap_without_bound_where_a_fixed_time_out_does() {
-        let quick = || FailureDetector::of_all([NEIGHBOUR].into_iter(), &[NEIGHBOUR], 250, 1_500, Time(0));
+        let quick = || FailureDetector::watching_all([NEIGHBOUR].into_iter(), &[NEIGHBOUR], 250, 1_500, Time(0));
         for silent_ms in [2_000, 5_000, 10_000, 17_000] {
             let fixed = flaps(&mut quick(), silent_ms);
             let phi = flaps(&mut quick().with_phi(8), silent_ms);
@@ -692,7 +697,7 @@ mod tests {
 
     #[test]
     fn a_node_that_was_stopped_judges_nobody_by_suspicion_either() {
-        let mut detector = of_neighbours().with_phi(2);
+        let mut detector = watching_neighbors().with_phi(2);
         run_on(
             &mut detector,
             &[

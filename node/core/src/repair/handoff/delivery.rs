@@ -12,8 +12,8 @@ use crate::config::ClusterConfig;
 use crate::context::NodeContext;
 use crate::context::timers::Timer;
 use crate::planted;
-use crate::storage::hints::content::Content;
-use crate::storage::hints::queue::{HintQueues, Kind, Put};
+use crate::storage::hints::content::HintContent;
+use crate::storage::hints::queue::{HintKind, HintOutcome, HintQueues};
 
 /// Most records of a batch.
 const BATCH_RECORDS: usize = 256;
@@ -30,9 +30,9 @@ pub(crate) enum Turn {
     /// Nothing now.
     Wait,
     /// These are to be sent to it ([`HintedHandoff::on_sent`]).
-    Send(Vec<(Key, Content)>),
+    Send(Vec<(Key, HintContent)>),
     /// It is out of reach, and these wait for it. So many times in a row others did not take what was to go on to them.
-    Away(Vec<(Key, Content)>, usize),
+    Away(Vec<(Key, HintContent)>, usize),
     /// Nothing is kept for it any more.
     Done,
 }
@@ -40,7 +40,7 @@ pub(crate) enum Turn {
 #[derive(Debug)]
 struct Batch {
     operation: OperationId,
-    entries: Vec<(Key, Content)>,
+    entries: Vec<(Key, HintContent)>,
     sent: Time,
 }
 
@@ -91,12 +91,12 @@ impl HintedHandoff {
         cx: &mut NodeContext,
         owner: NodeId,
         key: &Key,
-        (content, kind): (Content, Kind),
+        (content, kind): (HintContent, HintKind),
         at_once: bool,
-    ) -> Put {
+    ) -> HintOutcome {
         let wall = cx.now.wall;
         let put = self.queues.put(owner, key, content, kind, wall, &mut cx.output.durable, &mut cx.counters);
-        if put == Put::Kept && !self.owners.contains_key(&owner) {
+        if put == HintOutcome::Kept && !self.owners.contains_key(&owner) {
             self.next_turn_in(cx, owner, if at_once { 0 } else { LOOK_AGAIN_MS });
         }
         put
@@ -130,7 +130,7 @@ impl HintedHandoff {
 
     /// A link to an owner came up: no need to wait.
     pub(crate) fn on_linked(&mut self, cx: &mut NodeContext, owner: NodeId) {
-        self.queues.in_reach(owner);
+        self.queues.mark_reachable(owner);
         let Some(state) = self.owners.get(&owner).filter(|state| state.on_its_way.is_none()) else { return };
         // A link that comes up again and again must not undo the back-off.
         let wait_ms = if state.failures == 0 { 0 } else { cx.config.request_timeout_ms };
@@ -155,7 +155,7 @@ impl HintedHandoff {
         }
         if self.queues.is_empty(owner) {
             self.owners.remove(&owner);
-            self.queues.in_reach(owner);
+            self.queues.mark_reachable(owner);
             return Turn::Done;
         }
         let entries = self.queues.batch(owner, BATCH_RECORDS, BATCH_BYTES, cx.now.wall);
@@ -173,7 +173,7 @@ impl HintedHandoff {
         cx: &mut NodeContext,
         owner: NodeId,
         operation: OperationId,
-        entries: Vec<(Key, Content)>,
+        entries: Vec<(Key, HintContent)>,
     ) {
         if planted!(cx.planted, HintRemovedUnsent) {
             entries
@@ -197,7 +197,7 @@ impl HintedHandoff {
         let Some(state) = self.owners.get_mut(&owner) else { return false };
         let Some(batch) = state.on_its_way.take_if(|batch| batch.operation == operation) else { return false };
         state.failures = 0;
-        self.queues.in_reach(owner);
+        self.queues.mark_reachable(owner);
         for (place, (key, content)) in batch.entries.iter().enumerate() {
             // A key that its owner does not replicate can't be handed over: nodes of another ring refuse each other, so
             // there is nobody to send it to instead.
@@ -250,8 +250,11 @@ mod tests {
 
         fn keep(&mut self, name: u8) {
             let version = Version { stamp: WallTime(1), value: Some(Value(Vec::new())) };
-            let kept = (Content::Version(version), Kind::Hint);
-            assert_eq!(self.with(|handoff, cx| handoff.keep(cx, OWNER, &Key([name].into()), kept, false)), Put::Kept);
+            let kept = (HintContent::Version(version), HintKind::Hint);
+            assert_eq!(
+                self.with(|handoff, cx| handoff.keep(cx, OWNER, &Key([name].into()), kept, false)),
+                HintOutcome::Kept
+            );
         }
 
         /// Waits for the next turn of the owner; when it came, and how many records are to be sent.

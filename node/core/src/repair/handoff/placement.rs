@@ -12,8 +12,8 @@ use crate::membership::Membership;
 use crate::membership::failure_detector::Liveness;
 use crate::ring::topology::{Phase, View};
 use crate::storage::Storage;
-use crate::storage::hints::content::Content;
-use crate::storage::hints::queue::{Kind, Put};
+use crate::storage::hints::content::HintContent;
+use crate::storage::hints::queue::{HintKind, HintOutcome};
 
 impl HintedHandoff {
     /// Keeps something for `owner` and sees to it that it is handed over. Who is being replaced, or does not hold the key any more, will
@@ -24,13 +24,13 @@ impl HintedHandoff {
         membership: &Membership,
         owner: NodeId,
         key: &Key,
-        content: Content,
-        kind: Kind,
-    ) -> Put {
+        content: HintContent,
+        kind: HintKind,
+    ) -> HintOutcome {
         assert!(owner != cx.identity, "a node keeps nothing for itself");
         // A write that was in work when this node left must not be acknowledged for a hint that ends with the process.
         if membership.topology().phase(cx.identity) == Some(Phase::Left) {
-            return Put::Full;
+            return HintOutcome::Full;
         }
         let heirs =
             if membership.topology().will_take(owner, key) { [owner].into() } else { membership.topology().heirs(key) };
@@ -39,12 +39,16 @@ impl HintedHandoff {
         let heirs = heirs.into_iter().filter(|heir| *heir != identity);
         let puts = heirs.map(|heir| self.keep(cx, heir, key, (content.clone(), kind), at_once));
         // For all of them, or it was not kept.
-        puts.reduce(|all, put| if all == Put::Kept { put } else { all }).unwrap_or(Put::Full)
+        puts.reduce(|all, put| if all == HintOutcome::Kept { put } else { all }).unwrap_or(HintOutcome::Full)
     }
 
     /// Stores each update for at least one of its owners, regardless of the hint window.
-    pub(crate) fn store_unconditionally(&mut self, cx: &mut NodeContext, updates: Vec<(Vec<NodeId>, Key, Content)>) {
-        self.queues.insist(updates, cx.now.wall, &mut cx.output.durable);
+    pub(crate) fn store_unconditionally(
+        &mut self,
+        cx: &mut NodeContext,
+        updates: Vec<(Vec<NodeId>, Key, HintContent)>,
+    ) {
+        self.queues.force_put(updates, cx.now.wall, &mut cx.output.durable);
     }
 
     /// Schedules the delivery of the hints that were recovered from the disk.
@@ -69,16 +73,18 @@ impl HintedHandoff {
             if !to_all && topology.will_take(owner, key) { [owner].into() } else { topology.heirs(key) }
         };
         let queues = &mut self.queues;
-        let (own, moved) = queues.bequeath(cx.identity, heirs, &mut cx.output.durable);
+        let (own, moved) = queues.reassign(cx.identity, heirs, &mut cx.output.durable);
         queues.begin_view(topology.held());
         cx.counters.hints_rerouted += moved;
         for (key, content) in own {
             let (durable, counters) = (&mut cx.output.durable, &mut cx.counters);
             match content {
-                Content::Version(version) => {
+                HintContent::Version(version) => {
                     storage.lww_mut().merge(cx.now.wall, key, version, durable, counters);
                 }
-                Content::Parcel(parcel) => _ = storage.merge_update(parcel.into_update(key), durable, counters),
+                HintContent::ContainerUpdate(parcel) => {
+                    _ = storage.merge_update(parcel.into_update(key), durable, counters)
+                }
             }
         }
         self.begin(cx);
@@ -102,7 +108,7 @@ impl HintedHandoff {
     /// Confirms to `from` that this node holds no hints for it from an earlier view. If it does hold
     /// some, it stays silent.
     pub(crate) fn on_hint_query(&self, cx: &mut NodeContext, membership: &mut Membership, from: NodeId, view: View) {
-        if !self.queues.has_former(from) && !self.has_transferred {
+        if !self.queues.has_hints_from_earlier_view(from) && !self.has_transferred {
             membership.send(cx, from, Lane::Control, PeerMessage::Ring(RingMessage::NothingKept { view }));
         }
     }

@@ -24,7 +24,7 @@ use crate::common::types::{Key, NodeId};
 use crate::context::NodeContext;
 use crate::membership::Membership;
 use crate::ring::topology::Phase;
-use crate::storage::hints::content::Content;
+use crate::storage::hints::content::HintContent;
 
 /// Nodes looked at on the ring for one that can keep a record, for each replica of its key.
 const WALK_PER_REPLICA: usize = 8;
@@ -35,7 +35,7 @@ pub(crate) struct Transfer {
     pub(crate) owner: NodeId,
     pub(crate) to: NodeId,
     pub(crate) key: Key,
-    pub(crate) content: Content,
+    pub(crate) content: HintContent,
 }
 
 impl HintedHandoff {

@@ -18,7 +18,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use super::{ActorId, Container, Dot, NodeClock, RangeClocks};
-use crate::common::codec::whole;
+use crate::common::codec::decode_exact;
 use crate::common::types::{Key, NodeId};
 use crate::ring::TokenSet;
 use crate::storage::batch::WriteBatch;
@@ -74,9 +74,9 @@ impl CausalContent {
         } else if store_key == SPOKEN_FOR {
             self.spoken_for = Some(postcard::from_bytes(store_value).ok()?);
         } else if store_key == RANGE_CLOCKS {
-            self.range_clocks = whole(store_value)?;
+            self.range_clocks = decode_exact(store_value)?;
         } else if let Some(key) = disk_format::stored_key(store_key) {
-            self.containers.push((key, whole(store_value.strip_prefix(&[FORMAT])?)?));
+            self.containers.push((key, decode_exact(store_value.strip_prefix(&[FORMAT])?)?));
         } else {
             let (&kind, rest) = store_key.split_first()?;
             let (actor, rest) = actor(rest)?;

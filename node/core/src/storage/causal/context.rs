@@ -9,7 +9,7 @@
 use alloc::vec::Vec;
 
 use super::VersionVector;
-use crate::common::codec::whole;
+use crate::common::codec::decode_exact;
 use crate::common::hash::hash_of;
 use crate::common::types::Key;
 
@@ -71,7 +71,7 @@ impl CausalContext {
         if body.is_empty() || *sealed != seal(body, key) {
             return Err(ContextError::Foreign);
         }
-        whole(&body[1..]).map(|vector| CausalContext { vector }).ok_or(ContextError::Foreign)
+        decode_exact(&body[1..]).map(|vector| CausalContext { vector }).ok_or(ContextError::Foreign)
     }
 }
 

@@ -267,7 +267,7 @@ impl Exchanges {
                     return Some(Reaction { send, outcome: None });
                 }
                 claim.iter().for_each(|(of, base)| store.claim(of, base, durable));
-                store.claim_of_strangers(&clock.bases(), durable);
+                store.claim_non_replica_dots(&clock.bases(), durable);
                 store.strip_step(durable);
                 store.prune_step(durable);
                 store.counters.exchanges_finished += 1;

@@ -202,13 +202,13 @@ impl CausalStore {
     }
 
     /// Once settled, claims all that is named of actors that make no dots for this node's ranges.
-    pub(super) fn claim_of_strangers(&mut self, named: &VersionVector, durable: &mut WriteBatch) {
+    pub(super) fn claim_non_replica_dots(&mut self, named: &VersionVector, durable: &mut WriteBatch) {
         let Some(changed) = self.changed.as_ref().filter(|changed| changed.settled) else { return };
-        let makes_dots = |actor: ActorId| {
+        let can_create_dots = |actor: ActorId| {
             let is_near = actor.node == self.actor.node || changed.neighbours.contains(&actor.node);
             is_near && !actor.is_proxy_of_the_past(changed.members.view)
         };
-        let strangers: Vec<(ActorId, u64)> = named.iter().filter(|(actor, _)| !makes_dots(*actor)).collect();
+        let strangers: Vec<(ActorId, u64)> = named.iter().filter(|(actor, _)| !can_create_dots(*actor)).collect();
         for (actor, counter) in strangers {
             self.claim(actor, counter, durable);
         }

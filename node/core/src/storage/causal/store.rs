@@ -323,7 +323,7 @@ impl CausalStore {
         self.strip_after = keys.last().filter(|_| keys.len() == STEP).cloned();
         for key in keys {
             let named = self.stored(&key).map(|container| container.vector().clone()).unwrap_or_default();
-            self.claim_of_strangers(&named, durable);
+            self.claim_non_replica_dots(&named, durable);
             let container = self.get(&key);
             self.put(&key, container, durable);
         }
@@ -428,7 +428,7 @@ impl CausalStore {
             self.counters.containers_removed += 1;
             durable.deletes.push(disk_format::data_key(key));
         } else {
-            durable.put(disk_format::data_key(key), disk_format::encode_behind(codec::FORMAT, &container));
+            durable.put(disk_format::data_key(key), disk_format::encode_with_prefix(codec::FORMAT, &container));
         }
         self.place(key.clone(), container);
     }

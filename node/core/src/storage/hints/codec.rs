@@ -2,9 +2,9 @@
 
 use alloc::vec::Vec;
 
-use super::content::Content;
-use super::queue::{Held, Kind};
-use crate::common::codec::whole;
+use super::content::HintContent;
+use super::queue::{HintKind, StoredHint};
+use crate::common::codec::decode_exact;
 use crate::common::types::{Key, NodeId, WallTime};
 use crate::storage::causal::codec;
 use crate::storage::disk_format::{HINT, data_value, decode_version};
@@ -13,14 +13,14 @@ pub(crate) fn hint_key(owner: NodeId, key: &Key) -> Vec<u8> {
     [&[HINT][..], &owner.0.to_be_bytes(), &key.0].concat()
 }
 
-pub(crate) fn hint_value(held: &Held) -> Vec<u8> {
+pub(crate) fn hint_value(held: &StoredHint) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(27 + held.content.payload_bytes());
-    bytes.push(u8::from(held.kind == Kind::Fallback));
+    bytes.push(u8::from(held.kind == HintKind::Fallback));
     bytes.extend_from_slice(&held.born.0.to_be_bytes());
     bytes.extend_from_slice(&held.ttl_ms.to_be_bytes());
     match &held.content {
-        Content::Version(version) => bytes.extend_from_slice(&data_value(version)),
-        Content::Parcel(parcel) => {
+        HintContent::Version(version) => bytes.extend_from_slice(&data_value(version)),
+        HintContent::ContainerUpdate(parcel) => {
             bytes.push(codec::FORMAT);
             bytes = postcard::to_extend(parcel, bytes).expect("a container always serializes");
         }
@@ -28,19 +28,19 @@ pub(crate) fn hint_value(held: &Held) -> Vec<u8> {
     bytes
 }
 
-pub(crate) fn decode_held(bytes: &[u8]) -> Option<Held> {
+pub(crate) fn decode_held(bytes: &[u8]) -> Option<StoredHint> {
     let (&kind, rest) = bytes.split_first()?;
     let kind = match kind {
-        0 => Kind::Hint,
-        1 => Kind::Fallback,
+        0 => HintKind::Hint,
+        1 => HintKind::Fallback,
         _ => return None,
     };
     let (born, rest) = rest.split_first_chunk::<8>()?;
     let (ttl_ms, rest) = rest.split_first_chunk::<8>()?;
     let (born, ttl_ms) = (WallTime(u64::from_be_bytes(*born)), u64::from_be_bytes(*ttl_ms));
     let content = match rest.split_first() {
-        Some((&codec::FORMAT, parcel)) => Content::Parcel(whole(parcel)?),
-        _ => Content::Version(decode_version(rest)?),
+        Some((&codec::FORMAT, parcel)) => HintContent::ContainerUpdate(decode_exact(parcel)?),
+        _ => HintContent::Version(decode_version(rest)?),
     };
-    Some(Held { content, born, ttl_ms, kind })
+    Some(StoredHint { content, born, ttl_ms, kind })
 }

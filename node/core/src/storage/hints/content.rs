@@ -20,21 +20,21 @@ const DOT_BYTES: usize = 23;
 
 /// A container for another replica, filled, and dots that it accounts for without their values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Parcel {
+pub(crate) struct ContainerUpdate {
     pub(crate) container: Container,
     pub(crate) dots: Vec<Dot>,
 }
 
 /// What is kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Content {
+pub(crate) enum HintContent {
     /// Under `lww`.
     Version(Version),
     /// Under `dcc`.
-    Parcel(Parcel),
+    ContainerUpdate(ContainerUpdate),
 }
 
-impl Parcel {
+impl ContainerUpdate {
     /// Takes over what another container of the same key knows. Both are filled.
     pub(crate) fn join(&mut self, container: &Container, dots: &[Dot]) {
         let known: Vec<Dot> = self.container.dots().chain(container.dots()).chain(dots.iter().copied()).collect();
@@ -56,57 +56,62 @@ impl Parcel {
     }
 }
 
-impl From<Update> for Parcel {
-    fn from(Update { container, dots, .. }: Update) -> Parcel {
-        Parcel { container, dots }
+impl From<Update> for ContainerUpdate {
+    fn from(Update { container, dots, .. }: Update) -> ContainerUpdate {
+        ContainerUpdate { container, dots }
     }
 }
 
-impl From<Version> for Content {
-    fn from(version: Version) -> Content {
-        Content::Version(version)
+impl From<Version> for HintContent {
+    fn from(version: Version) -> HintContent {
+        HintContent::Version(version)
     }
 }
 
-impl From<Parcel> for Content {
-    fn from(parcel: Parcel) -> Content {
-        Content::Parcel(parcel)
+impl From<ContainerUpdate> for HintContent {
+    fn from(parcel: ContainerUpdate) -> HintContent {
+        HintContent::ContainerUpdate(parcel)
     }
 }
 
-impl Content {
+impl HintContent {
     /// Bytes besides the key and a constant.
     pub(crate) fn payload_bytes(&self) -> usize {
         match self {
-            Content::Version(version) => version.payload_bytes(),
-            Content::Parcel(Parcel { container, dots }) => Record::payload_bytes(container) + DOT_BYTES * dots.len(),
+            HintContent::Version(version) => version.payload_bytes(),
+            HintContent::ContainerUpdate(ContainerUpdate { container, dots }) => {
+                Record::payload_bytes(container) + DOT_BYTES * dots.len()
+            }
         }
     }
 
     /// When its life begins: with the stamp of a version, unless that is ahead of the clock.
     pub(crate) fn born(&self, wall: WallTime) -> WallTime {
         match self {
-            Content::Version(version) => wall.min(version.stamp),
-            Content::Parcel(_) => wall,
+            HintContent::Version(version) => wall.min(version.stamp),
+            HintContent::ContainerUpdate(_) => wall,
         }
     }
 
     /// Whether its life ends by time.
     pub(crate) fn expires(&self) -> bool {
-        matches!(self, Content::Version(_))
+        matches!(self, HintContent::Version(_))
     }
 
     /// Takes over what is kept already; whether it says more than that.
-    pub(crate) fn merge(&mut self, former: &Content) -> bool {
+    pub(crate) fn merge(&mut self, former: &HintContent) -> bool {
         match (&mut *self, former) {
-            (Content::Version(version), Content::Version(former)) => {
+            (HintContent::Version(version), HintContent::Version(former)) => {
                 if *former >= *version {
                     version.clone_from(former);
                     return false;
                 }
                 true
             }
-            (Content::Parcel(parcel), Content::Parcel(Parcel { container, dots })) => {
+            (
+                HintContent::ContainerUpdate(parcel),
+                HintContent::ContainerUpdate(ContainerUpdate { container, dots }),
+            ) => {
                 parcel.join(container, dots);
                 self != former
             }
@@ -117,16 +122,16 @@ impl Content {
     /// The version, under `lww`.
     pub(crate) fn version(&self) -> Option<&Version> {
         match self {
-            Content::Version(version) => Some(version),
-            Content::Parcel(_) => None,
+            HintContent::Version(version) => Some(version),
+            HintContent::ContainerUpdate(_) => None,
         }
     }
 
     /// The container, under `dcc`.
-    pub(crate) fn parcel(&self) -> Option<&Parcel> {
+    pub(crate) fn parcel(&self) -> Option<&ContainerUpdate> {
         match self {
-            Content::Version(_) => None,
-            Content::Parcel(parcel) => Some(parcel),
+            HintContent::Version(_) => None,
+            HintContent::ContainerUpdate(parcel) => Some(parcel),
         }
     }
 }

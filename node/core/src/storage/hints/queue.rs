@@ -4,7 +4,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::codec::{hint_key, hint_value};
-use super::content::{Content, Parcel};
+use super::content::{ContainerUpdate, HintContent};
 use crate::common::counters::Counters;
 use crate::common::types::{Key, NodeId, NodeMap, Version, WallTime};
 use crate::planted;
@@ -19,7 +19,7 @@ const SWEEP_RECORDS: usize = 512;
 
 /// Who made the record, and so what it is worth.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Kind {
+pub(crate) enum HintKind {
     /// A coordinator; it counts for nothing but `any`.
     Hint,
     /// A fallback replica; it was counted, and is read.
@@ -28,22 +28,22 @@ pub(crate) enum Kind {
 
 /// Something kept for another node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Held {
-    pub(crate) content: Content,
-    /// When its life began: see [`Content::born`].
+pub(crate) struct StoredHint {
+    pub(crate) content: HintContent,
+    /// When its life began: see [`HintContent::born`].
     pub(crate) born: WallTime,
     /// The grace of tombstones when it was kept.
     pub(crate) ttl_ms: u64,
-    pub(crate) kind: Kind,
+    pub(crate) kind: HintKind,
 }
 
-impl Held {
+impl StoredHint {
     fn bytes(&self, key: &Key) -> u64 {
         (key.0.len() + self.content.payload_bytes()) as u64 + RECORD_BYTES
     }
 
     /// Takes over what another record of the same key and owner says.
-    fn join(&mut self, other: &Held) {
+    fn join(&mut self, other: &StoredHint) {
         if !self.content.merge(&other.content) {
             (self.born, self.ttl_ms) = (other.born, other.ttl_ms);
         }
@@ -53,7 +53,7 @@ impl Held {
 
 /// What became of what was to be kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Put {
+pub(crate) enum HintOutcome {
     /// It, or something that says all of it and more, is kept.
     Kept,
     /// The queue of its owner is full, or there is no queue that it could wait in.
@@ -66,7 +66,7 @@ pub(crate) enum Put {
 
 #[derive(Debug, Default)]
 struct Queue {
-    held: BTreeMap<Key, Held>,
+    held: BTreeMap<Key, StoredHint>,
     bytes: u64,
     /// When the first record came since the owner was last in reach.
     since: Option<WallTime>,
@@ -77,9 +77,9 @@ struct Queue {
 }
 
 /// A record on its way to other queues.
-struct Bequest {
+struct Reassignment {
     key: Key,
-    held: Held,
+    held: StoredHint,
     heirs: Vec<NodeId>,
     /// This node has it nowhere else.
     is_last: bool,
@@ -108,7 +108,7 @@ impl HintQueues {
     }
 
     /// A record of the store at boot, or what was another owner's: it was taken once and is not refused now.
-    pub(crate) fn recover(&mut self, owner: NodeId, key: Key, mut held: Held) {
+    pub(crate) fn recover(&mut self, owner: NodeId, key: Key, mut held: StoredHint) {
         let queue = self.queues.entry(owner).or_default();
         queue.since = Some(queue.since.map_or(held.born, |since| since.min(held.born)));
         if let Some(former) = queue.held.get(&key) {
@@ -121,12 +121,12 @@ impl HintQueues {
 
     /// Hands what is kept to others: `heirs` says for whom the record of an owner is kept from now on. Answers what is left for
     /// `identity` itself, and how many records changed hands.
-    pub(crate) fn bequeath(
+    pub(crate) fn reassign(
         &mut self,
         identity: NodeId,
         heirs: impl Fn(NodeId, &Key) -> Vec<NodeId>,
         durable: &mut WriteBatch,
-    ) -> (Vec<(Key, Content)>, u64) {
+    ) -> (Vec<(Key, HintContent)>, u64) {
         let (mut own, mut moved) = (Vec::new(), Vec::new());
         for (owner, queue) in &mut self.queues {
             queue.held.retain(|key, held| {
@@ -140,7 +140,12 @@ impl HintQueues {
                     let is_own = heirs.contains(&identity);
                     own.extend(is_own.then(|| (key.clone(), held.content.clone())));
                     heirs.retain(|heir| ![identity, *owner].contains(heir));
-                    moved.push(Bequest { key: key.clone(), held: held.clone(), heirs, is_last: !stays && !is_own });
+                    moved.push(Reassignment {
+                        key: key.clone(),
+                        held: held.clone(),
+                        heirs,
+                        is_last: !stays && !is_own,
+                    });
                 }
                 stays
             });
@@ -153,9 +158,9 @@ impl HintQueues {
 
     /// Keeps records for those of their heirs that have room, durably with the output being made. Last copies go first, each to the
     /// shortest queue, and are never refused: a write may have been acknowledged for them.
-    fn adopt(&mut self, bequests: Vec<Bequest>, durable: &mut WriteBatch) {
+    fn adopt(&mut self, bequests: Vec<Reassignment>, durable: &mut WriteBatch) {
         let mut puts = BTreeMap::new();
-        let mut keep = |queues: &mut HintQueues, heir: NodeId, Bequest { key, held, .. }: &Bequest| {
+        let mut keep = |queues: &mut HintQueues, heir: NodeId, Reassignment { key, held, .. }: &Reassignment| {
             queues.recover(heir, key.clone(), held.clone());
             puts.insert(hint_key(heir, key), hint_value(&queues.queues[&heir].held[key]));
         };
@@ -178,15 +183,16 @@ impl HintQueues {
     }
 
     /// Keeps each update for one of its owners at least, without asking for a window.
-    pub(crate) fn insist(
+    pub(crate) fn force_put(
         &mut self,
-        updates: Vec<(Vec<NodeId>, Key, Content)>,
+        updates: Vec<(Vec<NodeId>, Key, HintContent)>,
         wall: WallTime,
         durable: &mut WriteBatch,
     ) {
         let ttl_ms = self.grace_ms;
-        let held = |content: Content| Held { born: content.born(wall), content, ttl_ms, kind: Kind::Hint };
-        let bequest = |(heirs, key, content)| Bequest { key, held: held(content), heirs, is_last: true };
+        let held =
+            |content: HintContent| StoredHint { born: content.born(wall), content, ttl_ms, kind: HintKind::Hint };
+        let bequest = |(heirs, key, content)| Reassignment { key, held: held(content), heirs, is_last: true };
         self.adopt(updates.into_iter().map(bequest).collect(), durable);
     }
 
@@ -199,7 +205,7 @@ impl HintQueues {
     }
 
     /// Whether something may be kept, for whomever, of a key that `holder` holds and from before the ring last changed.
-    pub(crate) fn has_former(&self, holder: NodeId) -> bool {
+    pub(crate) fn has_hints_from_earlier_view(&self, holder: NodeId) -> bool {
         self.queues.values().any(|queue| !queue.former.is_empty() && queue.former_holders.contains(&holder))
     }
 
@@ -210,30 +216,30 @@ impl HintQueues {
         &mut self,
         owner: NodeId,
         key: &Key,
-        content: Content,
-        kind: Kind,
+        content: HintContent,
+        kind: HintKind,
         wall: WallTime,
         durable: &mut WriteBatch,
         counters: &mut Counters,
-    ) -> Put {
+    ) -> HintOutcome {
         let born = content.born(wall);
-        let mut held = Held { content, born, ttl_ms: self.grace_ms, kind };
+        let mut held = StoredHint { content, born, ttl_ms: self.grace_ms, kind };
         if self.is_expired(&held, wall) {
             counters.hints_expired += 1;
-            return Put::Expired;
+            return HintOutcome::Expired;
         }
         let (window_ms, bytes_max) = (self.window_ms, self.bytes_max);
         let queue = self.queues.entry(owner).or_default();
         let since = *queue.since.get_or_insert(wall);
-        if kind == Kind::Hint && wall.0.saturating_sub(since.0) / 1_000_000 > window_ms {
+        if kind == HintKind::Hint && wall.0.saturating_sub(since.0) / 1_000_000 > window_ms {
             counters.hints_outside_window += 1;
-            return Put::OutsideWindow;
+            return HintOutcome::OutsideWindow;
         }
         let former = queue.held.get(key);
         if let Some(former) = former {
             let says_more = held.content.merge(&former.content);
             if !says_more && former.kind >= kind {
-                return Put::Kept;
+                return HintOutcome::Kept;
             }
             if !says_more || planted!(self.planted, HintKeepsOldest) {
                 held.content = former.content.clone();
@@ -244,19 +250,19 @@ impl HintQueues {
         let bytes = queue.bytes - former.map_or(0, |former| former.bytes(key)) + held.bytes(key);
         if bytes > bytes_max {
             match kind {
-                Kind::Hint => counters.hints_dropped += 1,
-                Kind::Fallback => counters.stand_in_writes_refused += 1,
+                HintKind::Hint => counters.hints_dropped += 1,
+                HintKind::Fallback => counters.stand_in_writes_refused += 1,
             }
-            return Put::Full;
+            return HintOutcome::Full;
         }
         queue.bytes = bytes;
         durable.put(hint_key(owner, key), hint_value(&held));
         queue.held.insert(key.clone(), held);
         match kind {
-            Kind::Hint => counters.hints_stored += 1,
-            Kind::Fallback => counters.stand_in_writes += 1,
+            HintKind::Hint => counters.hints_stored += 1,
+            HintKind::Fallback => counters.stand_in_writes += 1,
         }
-        Put::Kept
+        HintOutcome::Kept
     }
 
     /// What is kept under a key that can be read: the greatest version whoever owns it.
@@ -266,9 +272,9 @@ impl HintQueues {
     }
 
     /// The same under `dcc`: all containers that are kept under a key, joined.
-    pub(crate) fn joined(&self, key: &Key) -> Option<Parcel> {
+    pub(crate) fn joined(&self, key: &Key) -> Option<ContainerUpdate> {
         let held = self.queues.values().filter_map(|queue| queue.held.get(key));
-        held.filter_map(|held| held.content.parcel()).cloned().reduce(|mut all, Parcel { container, dots }| {
+        held.filter_map(|held| held.content.parcel()).cloned().reduce(|mut all, ContainerUpdate { container, dots }| {
             all.join(&container, &dots);
             all
         })
@@ -282,11 +288,11 @@ impl HintQueues {
         records_max: usize,
         bytes_max: u64,
         wall: WallTime,
-    ) -> Vec<(Key, Content)> {
+    ) -> Vec<(Key, HintContent)> {
         let mut bytes = 0;
         let held = self.queues.get(&owner).into_iter().flat_map(|queue| &queue.held);
         held.filter(|(_, held)| !self.is_expired(held, wall))
-            .filter(|(_, held)| !(planted!(self.planted, StandInNeverHandsOver) && held.kind == Kind::Fallback))
+            .filter(|(_, held)| !(planted!(self.planted, StandInNeverHandsOver) && held.kind == HintKind::Fallback))
             .take(records_max)
             .take_while(|(key, held)| {
                 let first = bytes == 0;
@@ -302,9 +308,9 @@ impl HintQueues {
         &mut self,
         owner: NodeId,
         key: &Key,
-        content: &Content,
+        content: &HintContent,
         durable: &mut WriteBatch,
-    ) -> Option<Held> {
+    ) -> Option<StoredHint> {
         let planted = self.planted;
         let queue = self.queues.get_mut(&owner)?;
         queue.held.get(key).filter(|held| held.content == *content || planted!(planted, HintAckRemovesNewer))?;
@@ -316,7 +322,7 @@ impl HintQueues {
     }
 
     /// The owner was heard of: the window begins anew.
-    pub(crate) fn in_reach(&mut self, owner: NodeId) {
+    pub(crate) fn mark_reachable(&mut self, owner: NodeId) {
         if let Some(queue) = self.queues.get_mut(&owner) {
             queue.since = None;
             if queue.held.is_empty() {
@@ -353,7 +359,7 @@ impl HintQueues {
         for (owner, key, content) in expired {
             let held = self.remove(owner, &key, &content, durable).expect("seen just now");
             counters.hints_expired += 1;
-            stand_ins += u64::from(held.kind == Kind::Fallback);
+            stand_ins += u64::from(held.kind == HintKind::Fallback);
         }
         stand_ins
     }
@@ -368,7 +374,7 @@ impl HintQueues {
         self.queues.get(&owner).is_none_or(|queue| queue.held.is_empty())
     }
 
-    fn is_expired(&self, held: &Held, wall: WallTime) -> bool {
+    fn is_expired(&self, held: &StoredHint, wall: WallTime) -> bool {
         if planted!(self.planted, ExpiredHintSent) || !held.content.expires() {
             return false;
         }

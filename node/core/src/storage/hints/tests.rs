@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 
 use proptest::prelude::*;
 
-use super::content::Content;
-use super::queue::{HintQueues, Kind, Put};
+use super::content::HintContent;
+use super::queue::{HintKind, HintOutcome, HintQueues};
 use crate::common::counters::Counters;
 use crate::common::types::{Key, NodeId, Value, Version, WallTime};
 use crate::config::Conflict;
@@ -35,10 +35,10 @@ fn wall(ms: u64) -> WallTime {
 }
 
 /// Puts, and gives what became of it with what is to be made durable.
-fn put(queues: &mut HintQueues, n: u8, version: &Version, kind: Kind, ms: u64) -> (Put, WriteBatch) {
+fn put(queues: &mut HintQueues, n: u8, version: &Version, kind: HintKind, ms: u64) -> (HintOutcome, WriteBatch) {
     let (mut durable, mut counters) = (WriteBatch::default(), Counters::default());
     let put =
-        queues.put(OWNER, &key(n), Content::Version(version.clone()), kind, wall(ms), &mut durable, &mut counters);
+        queues.put(OWNER, &key(n), HintContent::Version(version.clone()), kind, wall(ms), &mut durable, &mut counters);
     (put, durable)
 }
 
@@ -50,14 +50,14 @@ fn records(queues: &HintQueues) -> u64 {
 fn the_greatest_version_of_a_key_is_kept_and_only_it_can_be_removed() {
     let mut queues = queues(1_000);
     let (old, new) = (version(1, 3), version(2, 3));
-    assert_eq!(put(&mut queues, 1, &new, Kind::Hint, 2).0, Put::Kept);
-    let (again, durable) = put(&mut queues, 1, &old, Kind::Hint, 2);
-    assert_eq!((again, durable), (Put::Kept, WriteBatch::default()), "a greater one is kept already");
-    assert_eq!(queues.batch(OWNER, 9, 900, wall(2)), [(key(1), Content::Version(new.clone()))]);
+    assert_eq!(put(&mut queues, 1, &new, HintKind::Hint, 2).0, HintOutcome::Kept);
+    let (again, durable) = put(&mut queues, 1, &old, HintKind::Hint, 2);
+    assert_eq!((again, durable), (HintOutcome::Kept, WriteBatch::default()), "a greater one is kept already");
+    assert_eq!(queues.batch(OWNER, 9, 900, wall(2)), [(key(1), HintContent::Version(new.clone()))]);
     let mut durable = WriteBatch::default();
-    assert_eq!(queues.remove(OWNER, &key(1), &Content::Version(old), &mut durable), None);
+    assert_eq!(queues.remove(OWNER, &key(1), &HintContent::Version(old), &mut durable), None);
     assert!(durable.is_empty() && records(&queues) == 1);
-    assert!(queues.remove(OWNER, &key(1), &Content::Version(new), &mut durable).is_some());
+    assert!(queues.remove(OWNER, &key(1), &HintContent::Version(new), &mut durable).is_some());
     assert_eq!(durable.deletes, [crate::storage::hints::codec::hint_key(OWNER, &key(1))]);
     assert_eq!(queues.pending().count(), 0);
 }
@@ -66,38 +66,38 @@ fn the_greatest_version_of_a_key_is_kept_and_only_it_can_be_removed() {
 fn a_hint_that_was_also_taken_as_a_stand_in_is_worth_the_more() {
     let mut queues = queues(1_000);
     let (version, newer) = (version(1, 3), version(2, 3));
-    put(&mut queues, 1, &version, Kind::Fallback, 1);
-    assert_eq!(put(&mut queues, 1, &version, Kind::Hint, 1).1, WriteBatch::default());
-    let (_, durable) = put(&mut queues, 2, &version, Kind::Hint, 1);
+    put(&mut queues, 1, &version, HintKind::Fallback, 1);
+    assert_eq!(put(&mut queues, 1, &version, HintKind::Hint, 1).1, WriteBatch::default());
+    let (_, durable) = put(&mut queues, 2, &version, HintKind::Hint, 1);
     assert_eq!(durable.puts[0].1[0], 0);
-    let (_, durable) = put(&mut queues, 2, &version, Kind::Fallback, 1);
+    let (_, durable) = put(&mut queues, 2, &version, HintKind::Fallback, 1);
     assert_eq!(durable.puts[0].1[0], 1, "rewritten as a fallback replica's copy");
-    assert_eq!(put(&mut queues, 2, &newer, Kind::Hint, 2).1.puts[0].1[0], 1, "and stays one");
+    assert_eq!(put(&mut queues, 2, &newer, HintKind::Hint, 2).1.puts[0].1[0], 1, "and stays one");
 }
 
 #[test]
 fn the_time_to_live_counts_from_the_stamp_and_ends_at_the_grace() {
     let mut queues = queues(1_000);
     // Stamped at 100, kept at 900.
-    put(&mut queues, 1, &version(100, 1), Kind::Hint, 900);
+    put(&mut queues, 1, &version(100, 1), HintKind::Hint, 900);
     assert_eq!(queues.batch(OWNER, 9, 900, wall(1_099)).len(), 1);
     assert!(queues.newest(&key(1), wall(1_099)).is_some());
     assert_eq!(queues.batch(OWNER, 9, 900, wall(1_100)).len(), 0);
     assert!(queues.newest(&key(1), wall(1_100)).is_none());
     // A stamp ahead of the clock makes no longer life.
-    put(&mut queues, 2, &version(9_000, 1), Kind::Hint, 900);
+    put(&mut queues, 2, &version(9_000, 1), HintKind::Hint, 900);
     assert_eq!(queues.batch(OWNER, 9, 900, wall(1_901)).len(), 0);
     let (mut durable, mut counters) = (WriteBatch::default(), Counters::default());
     assert_eq!(queues.sweep(wall(1_500), &mut durable, &mut counters), 0);
     assert_eq!((counters.hints_expired, durable.deletes.len(), records(&queues)), (1, 1, 1));
-    assert_eq!(put(&mut queues, 3, &version(1, 1), Kind::Hint, 1_001).0, Put::Expired);
+    assert_eq!(put(&mut queues, 3, &version(1, 1), HintKind::Hint, 1_001).0, HintOutcome::Expired);
 }
 
 #[test]
 fn a_shorter_grace_after_a_restart_ends_old_hints_sooner_and_a_longer_one_not_later() {
     for (grace_ms, lives_ms) in [(300, 300), (9_000, GRACE_MS)] {
         let mut before = queues(1_000);
-        let (_, durable) = put(&mut before, 1, &version(100, 1), Kind::Hint, 100);
+        let (_, durable) = put(&mut before, 1, &version(100, 1), HintKind::Hint, 100);
         let content = crate::storage::recovery::decode(RecoveredState { entries: durable.puts }, Conflict::Lww)
             .expect("own entries");
         let mut after = HintQueues::new(1_000, 500, grace_ms, Planted::NONE);
@@ -110,18 +110,18 @@ fn a_shorter_grace_after_a_restart_ends_old_hints_sooner_and_a_longer_one_not_la
 #[test]
 fn the_window_is_for_hints_alone() {
     let mut queues = queues(1_000);
-    put(&mut queues, 1, &version(100, 1), Kind::Hint, 100);
-    assert_eq!(put(&mut queues, 2, &version(700, 1), Kind::Hint, 700).0, Put::OutsideWindow);
-    assert_eq!(put(&mut queues, 2, &version(700, 1), Kind::Fallback, 700).0, Put::Kept);
-    queues.in_reach(OWNER);
-    assert_eq!(put(&mut queues, 3, &version(701, 1), Kind::Hint, 701).0, Put::Kept);
+    put(&mut queues, 1, &version(100, 1), HintKind::Hint, 100);
+    assert_eq!(put(&mut queues, 2, &version(700, 1), HintKind::Hint, 700).0, HintOutcome::OutsideWindow);
+    assert_eq!(put(&mut queues, 2, &version(700, 1), HintKind::Fallback, 700).0, HintOutcome::Kept);
+    queues.mark_reachable(OWNER);
+    assert_eq!(put(&mut queues, 3, &version(701, 1), HintKind::Hint, 701).0, HintOutcome::Kept);
 }
 
 #[test]
 fn a_batch_is_bounded_in_records_and_bytes_but_never_empty() {
     let mut queues = queues(100_000);
     for n in 0..10 {
-        put(&mut queues, n, &version(1, 1_000), Kind::Hint, 1);
+        put(&mut queues, n, &version(1, 1_000), HintKind::Hint, 1);
     }
     assert_eq!(queues.batch(OWNER, 3, 100_000, wall(1)).len(), 3);
     assert_eq!(queues.batch(OWNER, 10, 2_500, wall(1)).len(), 2);
@@ -138,8 +138,8 @@ fn a_sweep_over_many_owners_gets_to_everything_in_steps() {
             queues.put(
                 NodeId(owner),
                 &key,
-                Content::Version(version(1, 1)),
-                Kind::Fallback,
+                HintContent::Version(version(1, 1)),
+                HintKind::Fallback,
                 wall(1),
                 &mut durable,
                 &mut counters,
@@ -169,9 +169,9 @@ proptest! {
             let version = version(stamp, length);
             let mut durable = WriteBatch::default();
             if what == 0 {
-                queues.remove(OWNER, &key(n), &Content::Version(version), &mut durable);
+                queues.remove(OWNER, &key(n), &HintContent::Version(version), &mut durable);
             } else {
-                let kind = if stand_in { Kind::Fallback } else { Kind::Hint };
+                let kind = if stand_in { HintKind::Fallback } else { HintKind::Hint };
                 durable = put(&mut queues, n, &version, kind, 10).1;
             }
             disk.extend(durable.puts);
@@ -191,12 +191,12 @@ proptest! {
 #[test]
 fn a_record_that_moves_frees_its_bytes_and_never_replaces_a_newer_one() {
     let (mut queues, heir, mut durable) = (queues(1_000), NodeId(3), WriteBatch::default());
-    let newer = Content::Version(version(500, 20));
-    put(&mut queues, 1, &version(1, 10), Kind::Fallback, 1);
-    put(&mut queues, 2, &version(1, 10), Kind::Hint, 1);
-    queues.insist(vec![(vec![heir], key(1), newer.clone())], wall(500), &mut durable);
+    let newer = HintContent::Version(version(500, 20));
+    put(&mut queues, 1, &version(1, 10), HintKind::Fallback, 1);
+    put(&mut queues, 2, &version(1, 10), HintKind::Hint, 1);
+    queues.force_put(vec![(vec![heir], key(1), newer.clone())], wall(500), &mut durable);
     let heirs = |owner, of: &Key| vec![if *of == key(1) { heir } else { owner }];
-    assert_eq!(queues.bequeath(NodeId(1), heirs, &mut durable), (vec![], 1));
+    assert_eq!(queues.reassign(NodeId(1), heirs, &mut durable), (vec![], 1));
     assert_eq!(queues.pending().collect::<Vec<_>>(), [(OWNER, 1, 1 + 10 + 64), (heir, 1, 1 + 20 + 64)]);
     assert_eq!(
         queues.batch(heir, 9, 900, wall(GRACE_MS + 100)),
@@ -204,7 +204,7 @@ fn a_record_that_moves_frees_its_bytes_and_never_replaces_a_newer_one() {
         "it is as old as the newer one"
     );
     let kind = queues.remove(heir, &key(1), &newer, &mut durable).map(|held| held.kind);
-    assert_eq!(kind, Some(Kind::Fallback), "a quorum has counted on it");
+    assert_eq!(kind, Some(HintKind::Fallback), "a quorum has counted on it");
 }
 
 #[test]
@@ -212,34 +212,37 @@ fn the_sweep_gets_past_many_that_stay_and_on_to_the_next_owner() {
     let (mut queues, mut counters) = (queues(1 << 20), Counters::default());
     let durable = &mut WriteBatch::default();
     let mut keep = |owner, key: u16, ms| {
-        let (key, content) = (Key(key.to_be_bytes().into()), Content::Version(version(ms, 1)));
-        queues.put(NodeId(owner), &key, content, Kind::Fallback, wall(600), durable, &mut counters)
+        let (key, content) = (Key(key.to_be_bytes().into()), HintContent::Version(version(ms, 1)));
+        queues.put(NodeId(owner), &key, content, HintKind::Fallback, wall(600), durable, &mut counters)
     };
-    (1..=600).for_each(|key| assert_eq!(keep(2, key, 600), Put::Kept));
+    (1..=600).for_each(|key| assert_eq!(keep(2, key, 600), HintOutcome::Kept));
     keep(3, 0, 1);
     let swept = [(); 2].map(|()| queues.sweep(wall(1_500), durable, &mut counters));
     assert_eq!((swept, records(&queues)), ([0, 1], 600));
-    let late = Content::Version(version(1, 1));
-    assert_eq!(queues.put(OWNER, &key(1), late, Kind::Hint, wall(1_500), durable, &mut counters), Put::Expired);
+    let late = HintContent::Version(version(1, 1));
+    assert_eq!(
+        queues.put(OWNER, &key(1), late, HintKind::Hint, wall(1_500), durable, &mut counters),
+        HintOutcome::Expired
+    );
     assert_eq!(counters.hints_expired, 2);
 }
 
 #[test]
 fn what_is_kept_again_in_the_output_that_removed_it_stays_on_the_disk() {
-    let (mut queues, content) = (queues(1_000), Content::Version(version(1, 3)));
+    let (mut queues, content) = (queues(1_000), HintContent::Version(version(1, 3)));
     let deletes = [1, 2, 3].map(|n| crate::storage::hints::codec::hint_key(OWNER, &key(n))).into();
     let mut durable = WriteBatch { puts: Vec::new(), deletes };
-    queues.put(OWNER, &key(1), content.clone(), Kind::Hint, wall(1), &mut durable, &mut Counters::default());
-    queues.insist(vec![(vec![OWNER], key(2), content)], wall(1), &mut durable);
+    queues.put(OWNER, &key(1), content.clone(), HintKind::Hint, wall(1), &mut durable, &mut Counters::default());
+    queues.force_put(vec![(vec![OWNER], key(2), content)], wall(1), &mut durable);
     assert_eq!(durable.deletes, [crate::storage::hints::codec::hint_key(OWNER, &key(3))]);
 }
 
 #[test]
 fn an_older_fallback_copy_makes_the_newer_hint_worth_more_and_a_queue_may_be_full_to_the_byte() {
     let mut sized = queues(1_000);
-    put(&mut sized, 1, &version(2, 3), Kind::Hint, 2);
+    put(&mut sized, 1, &version(2, 3), HintKind::Hint, 2);
     let mut queues = queues(sized.pending().map(|(_, _, bytes)| bytes).sum());
-    assert_eq!(put(&mut queues, 1, &version(2, 3), Kind::Hint, 2).0, Put::Kept);
-    assert_eq!(put(&mut queues, 1, &version(1, 3), Kind::Fallback, 2).0, Put::Kept);
+    assert_eq!(put(&mut queues, 1, &version(2, 3), HintKind::Hint, 2).0, HintOutcome::Kept);
+    assert_eq!(put(&mut queues, 1, &version(1, 3), HintKind::Fallback, 2).0, HintOutcome::Kept);
     assert_eq!(queues.newest(&key(1), wall(1_001)), Some(&version(2, 3)));
 }

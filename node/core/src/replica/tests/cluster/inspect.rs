@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::{MS, TestCluster};
 use crate::storage::causal::{CausalContent, CausalStore, Container};
 use crate::storage::disk_format;
-use crate::storage::hints::content::Parcel;
+use crate::storage::hints::content::ContainerUpdate;
 use crate::*;
 
 impl TestCluster {
@@ -96,7 +96,12 @@ impl TestCluster {
     }
 
     /// The same under the policy `dcc`.
-    pub(in crate::replica::tests) fn parcel_on_disk(&self, node: NodeId, owner: NodeId, key: &Key) -> Option<Parcel> {
+    pub(in crate::replica::tests) fn parcel_on_disk(
+        &self,
+        node: NodeId,
+        owner: NodeId,
+        key: &Key,
+    ) -> Option<ContainerUpdate> {
         let store_key = crate::storage::hints::codec::hint_key(owner, key);
         let value = self.nodes[&node].disk.entries.get(&store_key)?;
         let content = crate::storage::recovery::decode(

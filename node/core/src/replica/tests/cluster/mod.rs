@@ -20,7 +20,7 @@ use crate::api::peer::{OperationId, PeerMessage, ReadAnswer};
 use crate::common::rng::sub_stream;
 use crate::storage::causal::{ExchangeMessage, Update};
 use crate::storage::disk_format;
-use crate::storage::hints::content::Parcel;
+use crate::storage::hints::content::ContainerUpdate;
 use crate::*;
 
 const MS: u64 = 1_000_000;
@@ -211,7 +211,7 @@ impl TestCluster {
     /// Whether a node has made sure of the key's range.
     #[cfg(feature = "planted-bugs")]
     pub(super) fn is_sure(&self, node: NodeId, key: &Key) -> bool {
-        self.nodes[&node].replica.as_ref().expect("the node runs").membership.is_sure_of(key)
+        self.nodes[&node].replica.as_ref().expect("the node runs").membership.has_synced(key)
     }
 
     /// Outputs made so far by a node.
@@ -699,7 +699,8 @@ impl TestCluster {
                 CausalMessage::WriteAck { operation } | CausalMessage::HandedOver { operation, .. },
             ) => {
                 if let Some((_, update)) = self.kept_sent.get(&(send.to, node, *operation)) {
-                    let says_all = |kept: Parcel| update.container.dots().all(|dot| kept.container.accounts_for(dot));
+                    let says_all =
+                        |kept: ContainerUpdate| update.container.dots().all(|dot| kept.container.accounts_for(dot));
                     // For the owner, or for those that hold the key when it is replaced.
                     let mut owners = self.all().into_iter();
                     let durable =

@@ -462,8 +462,8 @@ fn crash_behind(changes: &[Change], kept: Kept, victim: NodeId, output: u64, see
 /// Crashes of these nodes behind every output, or every so manieth, while this change is under way.
 fn enumerate(change: Change, kept: Kept, victims: &[u16]) {
     for victim in victims.iter().copied().map(NodeId) {
-        let (whole, made) = crash_behind(&[change], kept, victim, u64::MAX, 1);
-        assert!(whole.violations.is_empty(), "{change:?}: {:#?}", whole.violations);
+        let (uninterrupted, made) = crash_behind(&[change], kept, victim, u64::MAX, 1);
+        assert!(uninterrupted.violations.is_empty(), "{change:?}: {:#?}", uninterrupted.violations);
         assert!(made > 10, "{change:?}: only {made} outputs of {victim} to crash behind");
         // Odd, so that all kinds of outputs have their turn.
         let stride = (made / soak::seeds(30)).max(1) | 1;

@@ -177,12 +177,12 @@ fn a_store_is_read_with_the_longest_key_and_refused_with_what_no_release_wrote()
     let opens = |key: Vec<u8>, value: Vec<u8>| {
         crate::storage::recovery::decode(RecoveredState { entries: vec![(key, value)] }, Conflict::Lww).is_ok()
     };
-    let content = crate::storage::hints::content::Content::Version(version(1));
-    let held = crate::storage::hints::queue::Held {
+    let content = crate::storage::hints::content::HintContent::Version(version(1));
+    let held = crate::storage::hints::queue::StoredHint {
         content,
         born: WallTime(1),
         ttl_ms: 1,
-        kind: crate::storage::hints::queue::Kind::Hint,
+        kind: crate::storage::hints::queue::HintKind::Hint,
     };
     for beyond in [0, 1] {
         let long = Key(bytes(Key::LENGTH_MAX + beyond).0);

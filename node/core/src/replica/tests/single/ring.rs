@@ -146,8 +146,8 @@ fn a_node_that_gains_ranges_stays_sure_of_those_that_it_had() {
     let mut node = Single::new(of_members(3, 2), &[]);
     let (had, gained) = (node.key_of(&[NodeId(1), A]), node.key_of(&[A, B]));
     hear_of(&mut node, NEW, Phase::Left, b"");
-    assert!(node.replica.membership.is_sure_of(&had));
+    assert!(node.replica.membership.has_synced(&had));
     hear_of(&mut node, B, Phase::Left, b"");
     let mut keys = (0..100).map(|number| key(&format!("k{number}")));
-    assert!(!node.replica.membership.is_sure_of(&gained) && keys.any(|key| node.replica.membership.is_sure_of(&key)));
+    assert!(!node.replica.membership.has_synced(&gained) && keys.any(|key| node.replica.membership.has_synced(&key)));
 }

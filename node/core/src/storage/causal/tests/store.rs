@@ -152,7 +152,7 @@ fn comparisons_count_only_behind_the_word_of_the_last_keeper() {
 
     let view = |number: u64| View(number << 48 | 1);
     let actors = [OF_B, ActorId::proxy(B, view(0), 1), ActorId::proxy(B, view(7), 1), ActorId::of_store(NodeId(9), 1)];
-    store.claim_of_strangers(&actors.map(|actor| (actor, 4)).into_iter().collect(), durable);
+    store.claim_non_replica_dots(&actors.map(|actor| (actor, 4)).into_iter().collect(), durable);
     assert_eq!(actors.map(|actor| store.clock().base(actor)), [0, 0, 4, 4], "the first two may make further dots");
 }
 

@@ -64,8 +64,8 @@ fn crash_behind(changes: &[Change], victim: NodeId, output: u64, seed: u64) -> (
 fn enumerate(changes: &[Change], victims: &[u16]) {
     let victims = victims.iter().copied().map(NodeId);
     for (victim, seed) in victims.flat_map(|victim| (1..=soak::seeds(2)).map(move |seed| (victim, seed))) {
-        let (whole, made) = crash_behind(changes, victim, u64::MAX, seed);
-        assert!(whole.violations.is_empty(), "{changes:?}: {:#?}", whole.violations);
+        let (uninterrupted, made) = crash_behind(changes, victim, u64::MAX, seed);
+        assert!(uninterrupted.violations.is_empty(), "{changes:?}: {:#?}", uninterrupted.violations);
         assert!(made > 10, "{changes:?}: only {made} outputs of {victim} to crash behind");
         let mut crashed = 0;
         for output in 1..=made {

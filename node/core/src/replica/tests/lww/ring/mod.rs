@@ -602,8 +602,8 @@ fn run_with_crash(change: Change, node: NodeId, outputs: u64, seed: u64) -> (Run
 fn a_crash_at_any_step_of_a_change_loses_nothing() {
     for (change, nodes) in [(Join(5), [5, 1]), (Leave(2), [2, 3]), (Replace(3, 6), [6, 1])] {
         for node in nodes {
-            let (whole, made) = run_with_crash(change, NodeId(node), u64::MAX, 1);
-            assert!(whole.violations.is_empty(), "{:#?}", whole.violations);
+            let (uninterrupted, made) = run_with_crash(change, NodeId(node), u64::MAX, 1);
+            assert!(uninterrupted.violations.is_empty(), "{:#?}", uninterrupted.violations);
             assert!(made > 15, "{change:?}: only {made} outputs of n{node} to crash behind");
             // Prime, so that all kinds of outputs have their turn.
             let stride = (made / 14).max(1) | 1;
