@@ -11,7 +11,7 @@ use super::overlay::OverlayReport;
 use crate::common::types::{NodeId, WallTime};
 use crate::ring::topology::Phase;
 
-/// Answer to [`ClientRequest::Status`].
+/// Answer to [`ClientRequest::Status`](super::client::ClientRequest::Status).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatusReport {
     /// The node that answers.

@@ -33,6 +33,7 @@ mod write;
 pub(crate) use self::context::Context;
 pub(crate) use self::policy::ClientWrite;
 pub(crate) use self::serving::local_scan;
+
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;

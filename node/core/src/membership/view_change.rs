@@ -9,7 +9,7 @@
 //!   middle of a change tells its peers until all have seen it. Each of these is bounded in its rate, for each peer.
 //! - Keys that nobody holds here any more are forgotten at once and taken from the disk in small steps.
 //!
-//! Under the policy `dcc` the same holds; what a move means for containers and clocks is in `causal::changes`.
+//! Under the policy `dcc` the same holds; what a move means for containers and clocks is in `storage::causal::ring_changes`.
 //!
 //! Left out: a move takes time in proportion to the keys held, for the trees are built anew.
 

@@ -11,12 +11,12 @@ use crate::storage::metadata::map::{Name, Record};
 pub enum MetadataMessage {
     /// The digest of the sender's map.
     Root {
-        /// As [`MetadataMap::root`].
+        /// As [`MetadataMap::root`](crate::storage::metadata::map::MetadataMap::root).
         root: u64,
     },
     /// The roots differ: these are the sender's buckets.
     Buckets {
-        /// As [`MetadataMap::buckets`].
+        /// As [`MetadataMap::buckets`](crate::storage::metadata::map::MetadataMap::buckets).
         hashes: Vec<u64>,
     },
     /// What the sender has in buckets that differ.

@@ -3,13 +3,11 @@
 //!
 //! Left out: sending a forwarded write again elsewhere. It may have been carried out, and a second dot would make a sibling of it.
 //!
-//! As under last-write-wins: who serves a key counts, who will serve it is sent its writes, too, and every request in work
+//! While the ring changes, `dcc` behaves as last-write-wins does: who serves a key counts, who will serve it is sent its writes, too, and every request in work
 //! begins again with the replicas of the new view. A write keeps its dot: it is the same write, and who has it already notices.
 //!
 //! Only who is sure of a range, and whose clock speaks for it, makes dots there: another does not know what it would overwrite, and
 //! may have made dots for the key before it lost it. It forwards, as who is no replica does.
-//!
-//! Left out: a write that was forwarded when the members changed is not forwarded again: whoever has it may carry it out.
 
 use alloc::format;
 use alloc::vec::Vec;

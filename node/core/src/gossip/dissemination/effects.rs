@@ -8,7 +8,7 @@ use crate::common::types::NodeId;
 /// What is to be done.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Effects {
-    /// Messages to send, in order per peer; without a link the peer is dialled, and a failure answered by [`Link::Down`].
+    /// Messages to send, in order per peer; without a link the peer is dialled, and a failure answered by [`Link::Down`](crate::api::io::Link::Down).
     pub send: Vec<(NodeId, DisseminationMessage)>,
     /// Broadcasts delivered, own ones included.
     pub delivered: Vec<Delivery>,

@@ -17,6 +17,10 @@
 //! - Messages are bounded whatever the size of the cluster: what is longer is split, never refused.
 //!
 //! Left out: removal of options (an empty value stands for it), conditional changes of options.
+//!
+//! [`map`]: crate::storage::metadata::map
+//! [`members`]: crate::storage::metadata::members
+//! [`options`]: crate::storage::metadata::options
 
 pub(crate) mod exchange;
 pub mod plane;

@@ -18,7 +18,7 @@
 //! - One process per identity. A new incarnation from the address of the old one is a restart (two processes can't have one
 //!   address) and replaces it at once, so does one from where everybody looks for it. From anywhere else it is *contested*: the
 //!   driver finds out whether the old one still answers, and offers again if it does not. What the other process is then told, and when
-//!   it believes it, is in [`contest`].
+//!   it believes it, is in [`duplicate_node`].
 //! - Somebody waits to be dialled only while as many dials are under way as may be. What is sent meanwhile waits with it: who says
 //!   something to all members at once, few of which it is linked to, says it to all.
 //! - The replica hears `Down` once per link that was up, and once per failed dial; never `Up` twice without `Down` between.

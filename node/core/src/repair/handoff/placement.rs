@@ -66,7 +66,7 @@ impl HintedHandoff {
     }
 
     /// Begins to hand over what was kept before this process, or before the ring changed. What belongs to nodes that are no replicas of
-    /// its key any more goes to those that are. `to_all`: everything goes to everybody who holds its key (see `causal::changes`).
+    /// its key any more goes to those that are. `to_all`: everything goes to everybody who holds its key (see `storage::causal::ring_changes`).
     fn reroute(&mut self, cx: &mut NodeContext, membership: &Membership, storage: &mut Storage, to_all: bool) {
         let topology = membership.topology();
         let heirs = |owner: NodeId, key: &Key| {

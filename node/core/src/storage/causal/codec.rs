@@ -1,4 +1,4 @@
-//! How the causal store lies on the disk, beside the entries of `store_codec`.
+//! How the causal store lies on the disk, beside the entries of `disk_format`.
 //!
 //! | store key | store value |
 //! |---|---|

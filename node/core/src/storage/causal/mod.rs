@@ -14,7 +14,7 @@
 //! watermarks per neighbour: the clock it was last heard to have. What all know need not be logged
 //! ```
 //!
-//! `store` binds them together, `exchange` brings two stores up to date with each other, `changes` keeps all of it true when the ring
+//! `store` binds them together, `exchange` brings two stores up to date with each other, `ring_changes` keeps all of it true when the ring
 //! changes, `range_clocks` lets deletes be forgotten where the clock can't go on.
 //!
 //! Invariant that all of it serves: *a node's clock holds a dot only if the node has accounted for it*: the dot's key is not its
