@@ -1,4 +1,8 @@
-//! From objects to verdicts.
+//! Checks each object of a history for linearizability, and combines the results into a verdict.
+//!
+//! Linearizability is local (Herlihy and Wing 1990), so each key is checked separately. The
+//! shortcuts run first: recorded versions, then timing. The search runs only if no shortcut decides
+//! the key.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +18,7 @@ use super::shortcuts::versioned::{self, Register};
 use super::shortcuts::{appends, duplicate_writes};
 use super::specs::append::{AppendCall, AppendModel};
 use super::specs::register::{CasRegister, LastVersions, RegisterCall};
-use super::tied_times::{Touched, Touching, linearize_touching};
+use super::tied_times::{TiedCalls, TiedResult, linearize_with_ties};
 use crate::history::event::History;
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;
@@ -25,51 +29,53 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
 
-/// States that are few enough to begin from any of them.
+/// The maximum number of register values for which minimization tries every value as the starting
+/// state.
 const ANY_STATE_MAX: usize = 64;
-/// Calls of which a search tells why they have no order.
+/// The maximum number of calls for which a search is run only to explain a known violation.
 const EXPLAINED_CALLS_MAX: usize = 64;
-/// Its steps.
+/// The step limit of that explanatory search.
 const EXPLAINED_STEPS_MAX: u64 = 2_000_000;
 
-/// What was found about one object.
+/// The result of checking one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ObjectResult {
     Holds,
     Violated {
-        /// Position of the call that can't have ended as it did.
+        /// The index of the call whose result is impossible.
         failed: usize,
         core: Core,
     },
     Unknown(Inconclusive),
 }
 
-/// Judges one object from any of the states in `initial`; `any` are all the states that there can be, if they are few.
+/// Checks one object, which starts in any of the `initial` states. `all_states` lists every
+/// possible state if there are few; it is used to minimize a counterexample.
 pub(crate) fn check_object<M: SequentialModel>(
     model: &M,
     initial: &[M::State],
-    any: Option<&[M::State]>,
+    all_states: Option<&[M::State]>,
     calls: &[Called<M::Call>],
-    touching: Option<&Touching>,
+    touching: Option<&TiedCalls>,
     budget: &Budget,
 ) -> ObjectResult
 where
     M::Call: Clone,
 {
-    match linearize_touching(model, initial, calls, touching, Limits { budget }) {
-        Touched::Ended(Ended::Linearizable) => ObjectResult::Holds,
-        Touched::Ended(Ended::Impossible(failed)) => {
-            ObjectResult::Violated { failed, core: core(model, initial, any, calls, failed, budget) }
+    match linearize_with_ties(model, initial, calls, touching, Limits { budget }) {
+        TiedResult::Ended(Ended::Linearizable) => ObjectResult::Holds,
+        TiedResult::Ended(Ended::Impossible(failed)) => {
+            ObjectResult::Violated { failed, core: core(model, initial, all_states, calls, failed, budget) }
         }
-        Touched::Ended(Ended::Unknown(why)) => ObjectResult::Unknown(why),
-        Touched::Impossible { failed, core } => ObjectResult::Violated { failed, core },
+        TiedResult::Ended(Ended::Unknown(why)) => ObjectResult::Unknown(why),
+        TiedResult::Impossible { failed, core } => ObjectResult::Violated { failed, core },
     }
 }
 
-/// Judges a recording of registers with compare-and-set, or of texts, key by key.
+/// Checks a recording of compare-and-set registers or appendable values, key by key.
 ///
 /// # Errors
-/// It is no such recording: why.
+/// Returns an error if the recording contains other kinds of operations or values.
 pub(crate) fn check_recording(checker: &str, recording: &Recording, options: &CheckOptions) -> Result<Verdict, String> {
     let objects = objects(recording)?;
     let mut verdict = Verdict::new(checker);
@@ -79,15 +85,16 @@ pub(crate) fn check_recording(checker: &str, recording: &Recording, options: &Ch
             verdict.unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.")
         );
     }
-    Ok(judge_objects(&objects, options, verdict))
+    Ok(check_linearizability(&objects, options, verdict))
 }
 
-/// Judges the keys of a history whose values are not unique, and adds what is found to the verdict on all other keys.
+/// Checks keys whose written values are not unique, and merges in `others`, the verdict on the
+/// remaining keys.
 pub(crate) fn check_duplicate_writes(history: &History, options: &CheckOptions, others: Verdict) -> Verdict {
     let objects = objects_of_history(history);
     let mut verdict = Verdict::new(&others.checker);
     verdict.assume_one_clock(options);
-    let mut verdict = judge_objects(&objects, options, verdict);
+    let mut verdict = check_linearizability(&objects, options, verdict);
     if verdict.judgement == Judgement::Holds && others.judgement == Judgement::Holds {
         verdict.explanation.extend(others.explanation);
     }
@@ -95,19 +102,19 @@ pub(crate) fn check_duplicate_writes(history: &History, options: &CheckOptions, 
     verdict
 }
 
-/// Orders the operations on keys whose versions show no violation. What contradicts the verdict on them, or can't be found
-/// out, replaces it; the evidence stays.
+/// Searches for a linearization of keys whose version graph shows no violation. A violation or an
+/// inconclusive search replaces `verdict`, whose evidence counts are retained.
 pub(crate) fn confirm_by_search(history: &History, options: &CheckOptions, verdict: Verdict) -> Verdict {
     let objects = objects_of_history(history);
     let begun = Verdict { assumptions: verdict.assumptions.clone(), ..Verdict::new(&verdict.checker) };
-    let found = judge_objects(&objects, options, begun);
+    let found = check_linearizability(&objects, options, begun);
     match found.judgement {
         Judgement::Violated => {
             let mut found = Verdict { evidence: BTreeMap::new(), ..found };
             found.add_evidence(verdict.evidence);
             found
         }
-        // That nothing was seen after a change says nothing about the order.
+        // A lack of observations after a write does not cast doubt on the order.
         Judgement::Unknown if found.reason() != Some(Reason::NothingToJudge) => {
             let reason = found.reason().expect("what is unknown says why");
             Verdict { explanation: Vec::new(), ..verdict }.unknown(reason, found.explanation.join(" "))
@@ -116,28 +123,28 @@ pub(crate) fn confirm_by_search(history: &History, options: &CheckOptions, verdi
     }
 }
 
-/// Whether the operations on the one key of this history are known to fit one order.
-pub(crate) fn is_linearizable(of_key: &History, budget: &Budget) -> bool {
-    objects_of_history(of_key).iter().all(|object| match &object.calls {
+/// Returns true if the search finds a linearization of a single-key history.
+pub(crate) fn is_linearizable(key_history: &History, budget: &Budget) -> bool {
+    objects_of_history(key_history).iter().all(|object| match &object.calls {
         Calls::Register { calls, touching, .. } => {
-            let found = linearize_touching(&CasRegister, &[0], calls, touching.as_ref(), Limits { budget });
-            matches!(found, Touched::Ended(Ended::Linearizable))
+            let found = linearize_with_ties(&CasRegister, &[0], calls, touching.as_ref(), Limits { budget });
+            matches!(found, TiedResult::Ended(Ended::Linearizable))
         }
         Calls::Text { .. } => false,
     })
 }
 
-/// What was found about keys that were judged before.
+/// Evidence counts from keys that were already checked by another algorithm.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct PriorCounts {
     pub(crate) keys: u64,
     pub(crate) operations: u64,
-    /// Operations that saw what was there after a change.
+    /// The number of operations that observed the state after a change.
     pub(crate) observations: u64,
 }
 
-/// Judges whether each read of a history may be of one of the last two versions. Of the keys that are counted in `before`
-/// that is known.
+/// Checks that every read returns one of the last two versions. `before` counts other keys that are
+/// already known to satisfy this.
 pub(crate) fn check_two_atomic(
     checker: &str,
     history: &History,
@@ -149,8 +156,8 @@ pub(crate) fn check_two_atomic(
     verdict.assume_one_clock(options);
     check_objects(&objects, verdict, options, "not-2-atomic", before, |object| match &object.calls {
         Calls::Register { calls, touching, .. } => {
-            let judged = judge_last_two_of(calls, touching.as_ref(), &options.budget);
-            (judged, count_observations(&CasRegister, calls), None)
+            let outcome = check_register_two_atomic(calls, touching.as_ref(), &options.budget);
+            (outcome, count_observations(&CasRegister, calls), None)
         }
         Calls::Text { .. } => {
             (ObjectResult::Unknown(Inconclusive::new(Reason::NotApplicable, "The key is not a register.")), 0, None)
@@ -158,7 +165,12 @@ pub(crate) fn check_two_atomic(
     })
 }
 
-fn judge_last_two_of(calls: &[Called<RegisterCall>], touching: Option<&Touching>, budget: &Budget) -> ObjectResult {
+/// Checks one register for 2-atomicity with the zone algorithm, and falls back to the search.
+fn check_register_two_atomic(
+    calls: &[Called<RegisterCall>],
+    touching: Option<&TiedCalls>,
+    budget: &Budget,
+) -> ObjectResult {
     let two = LastVersions { versions: 2 };
     let by_search =
         |calls: &[Called<RegisterCall>], budget: &Budget| check_object(&two, &[vec![0]], None, calls, touching, budget);
@@ -172,21 +184,20 @@ fn judge_last_two_of(calls: &[Called<RegisterCall>], touching: Option<&Touching>
     match fit_last_two(&accesses) {
         Fit::Fits => match touching {
             None => ObjectResult::Holds,
-            // Such calls put apart may be ordered too much: an order of them is one, and none says nothing.
-            Some(touching) if fit_last_two(&touching.put_apart(&accesses)) == Fit::Fits => ObjectResult::Holds,
+            // Separating tied calls can over-constrain the order, so only a positive result counts.
+            Some(touching) if fit_last_two(&touching.separate_accesses(&accesses)) == Fit::Fits => ObjectResult::Holds,
             Some(_) => by_search(calls, budget),
         },
         Fit::Breaks(chosen) => {
-            // The search tells it best, and may take long where the zones do not.
+            // The search gives the best explanation, but it can be slow, so it gets a small budget.
             let short = Budget { steps_max: budget.steps_max.min(EXPLAINED_STEPS_MAX), ..budget.clone() };
             if calls.len() <= EXPLAINED_CALLS_MAX
                 && let violated @ ObjectResult::Violated { .. } = by_search(calls, &short)
             {
                 return violated;
             }
-            let of_them: Vec<Called<RegisterCall>> = chosen.iter().map(|at| calls[*at].clone()).collect();
-            if let ObjectResult::Violated { failed, core } =
-                check_object(&two, &[vec![0]], None, &of_them, None, &short)
+            let subset: Vec<Called<RegisterCall>> = chosen.iter().map(|at| calls[*at].clone()).collect();
+            if let ObjectResult::Violated { failed, core } = check_object(&two, &[vec![0]], None, &subset, None, &short)
             {
                 let positions = |all: Vec<usize>| all.into_iter().map(|at| chosen[at]).collect();
                 let core = Core { needed: positions(core.needed), others: positions(core.others), ..core };
@@ -197,9 +208,9 @@ fn judge_last_two_of(calls: &[Called<RegisterCall>], touching: Option<&Touching>
             ObjectResult::Violated { failed: failed.expect("what has no order is not nothing"), core }
         }
         Fit::Unsure => {
-            // What one version explains, two do.
-            let one = linearize_touching(&CasRegister, &[0], calls, touching, Limits { budget });
-            if matches!(one, Touched::Ended(Ended::Linearizable)) {
+            // A linearizable register is also 2-atomic.
+            let one = linearize_with_ties(&CasRegister, &[0], calls, touching, Limits { budget });
+            if matches!(one, TiedResult::Ended(Ended::Linearizable)) {
                 return ObjectResult::Holds;
             }
             by_search(calls, budget)
@@ -207,7 +218,7 @@ fn judge_last_two_of(calls: &[Called<RegisterCall>], touching: Option<&Touching>
     }
 }
 
-/// A call of a history, where nothing is compared and set.
+/// Converts a read or write to an `Access`. The caller has ruled out compare-and-set.
 fn access(call: &Called<RegisterCall>) -> Access {
     let (is_read, value) = match call.call {
         RegisterCall::Read(value) => (true, value),
@@ -216,77 +227,80 @@ fn access(call: &Called<RegisterCall>) -> Access {
     Access { value: Some(u64::from(value)).filter(|value| *value > 0), is_read, began: call.began, ended: call.ended }
 }
 
-fn judge_objects(objects: &[Object], options: &CheckOptions, verdict: Verdict) -> Verdict {
+/// Checks all objects for linearizability, in parallel, and completes `verdict`.
+fn check_linearizability(objects: &[Object], options: &CheckOptions, verdict: Verdict) -> Verdict {
     let saw_nil = |call: &Called<RegisterCall>| call.call == RegisterCall::Read(0);
     let any_nil = objects.iter().any(|object| match &object.calls {
         Calls::Register { calls, .. } => calls.iter().any(saw_nil),
         Calls::Text { .. } => false,
     });
-    let judge = |object: &Object, budget: &Budget| match &object.calls {
-        Calls::Register { .. } => judge_register(&object.calls, any_nil, budget),
-        Calls::Text { calls, elements } => judge_text(calls, elements, budget),
+    let check = |object: &Object, budget: &Budget| match &object.calls {
+        Calls::Register { .. } => check_register(&object.calls, any_nil, budget),
+        Calls::Text { calls, elements } => check_text(calls, elements, budget),
     };
-    // Keys judged side by side share the memory. One that needs more than its part has all of it afterwards, alone: so the
-    // verdict does not depend on how many there are.
-    let side_by_side = options.threads.clamp(1, objects.len().max(1) as u64);
-    let part = Budget { memory_bytes_max: options.budget.memory_bytes_max / side_by_side, ..options.budget.clone() };
-    let mut results = parallel::map(objects, options.threads, |object| judge(object, &part));
-    for (object, result) in objects.iter().zip(&mut results).filter(|_| side_by_side > 1) {
+    // Keys that are checked in parallel share the memory budget. A key that exceeds its share is
+    // checked again alone with the full budget, so the verdict does not depend on the number of
+    // threads.
+    let parallelism = options.threads.clamp(1, objects.len().max(1) as u64);
+    let part = Budget { memory_bytes_max: options.budget.memory_bytes_max / parallelism, ..options.budget.clone() };
+    let mut results = parallel::map(objects, options.threads, |object| check(object, &part));
+    for (object, result) in objects.iter().zip(&mut results).filter(|_| parallelism > 1) {
         if matches!(&result.0.0, ObjectResult::Unknown(why) if why.reason == Reason::Memory) {
-            *result = judge(object, &options.budget);
+            *result = check(object, &options.budget);
         }
     }
-    let mut by = [0_u64; 3];
-    results.iter().for_each(|(_, how)| by[*how as usize] += 1);
+    let mut method_counts = [0_u64; 3];
+    results.iter().for_each(|(_, method)| method_counts[*method as usize] += 1);
     let results = results.into_iter().map(|(result, _)| result).collect();
     let mut verdict = conclude(objects, results, verdict, "not-linearizable", PriorCounts::default());
-    for (name, count) in ["keys_by_version", "keys_by_time", "keys_by_search"].into_iter().zip(by) {
+    for (name, count) in ["keys_by_version", "keys_by_time", "keys_by_search"].into_iter().zip(method_counts) {
         verdict.count(name, count);
     }
     if verdict.judgement == Judgement::Holds {
-        verdict.explanation.extend(tell_how(by));
+        verdict.explanation.extend(describe_methods(method_counts));
     }
     verdict
 }
 
-/// How the order of the operations on a key was found.
+/// The algorithm that decided a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum How {
+enum Method {
     Versions,
     Time,
     Search,
 }
 
-/// Says how keys were decided.
-fn tell_how([by_version, by_time, by_search]: [u64; 3]) -> Option<String> {
-    let how = [
+/// Returns a sentence that states how many keys each algorithm decided.
+fn describe_methods([by_version, by_time, by_search]: [u64; 3]) -> Option<String> {
+    let method = [
         (by_version, "from the versions or reads that show the order of the writes"),
         (by_time, "from the timing, which identifies the write that each read observed"),
         (by_search, "by a search of the possible orders"),
     ];
-    let how: Vec<&(u64, &str)> = how.iter().filter(|(count, _)| *count > 0).collect();
-    match how[..] {
+    let method: Vec<&(u64, &str)> = method.iter().filter(|(count, _)| *count > 0).collect();
+    match method[..] {
         [] => None,
-        [(_, how)] => Some(format!("The verdict was reached {how}.")),
+        [(_, method)] => Some(format!("The verdict was reached {method}.")),
         _ => {
             let parts: Vec<String> =
-                how.iter().map(|(count, how)| format!("{} {how}", counted(*count, "key"))).collect();
+                method.iter().map(|(count, method)| format!("{} {method}", counted(*count, "key"))).collect();
             Some(format!("The verdict was reached for {}.", text::listed(&parts)))
         }
     }
 }
 
-/// Judges a text or a list: by what its reads show of the order, else by the search.
-fn judge_text(calls: &[Called<AppendCall>], elements: &Elements, budget: &Budget) -> (OfObject, How) {
+/// Checks a string or list, using the append order that its reads reveal if possible and the search
+/// otherwise.
+fn check_text(calls: &[Called<AppendCall>], elements: &Elements, budget: &Budget) -> (ObjectReport, Method) {
     let evidence = count_observations(&AppendModel, calls);
     match appends::decide(calls, &|part| elements.show(part), budget) {
-        Decided::Holds => return ((ObjectResult::Holds, evidence, None), How::Versions),
+        Decided::Holds => return ((ObjectResult::Holds, evidence, None), Method::Versions),
         Decided::Violated { failed, core } => {
-            return ((ObjectResult::Violated { failed, core }, evidence, None), How::Versions);
+            return ((ObjectResult::Violated { failed, core }, evidence, None), Method::Versions);
         }
         Decided::Open => {}
     }
-    // Nobody saw what came after the last read: it need not be put in order.
+    // Calls that start after the last read were never observed, so they need no order.
     let reads = calls.iter().filter(|call| matches!(call.call, AppendCall::Get(_)));
     let last = reads.filter_map(|call| call.ended).max().unwrap_or(0);
     let seen = calls.iter().take_while(|call| call.began <= last).map(|call| Called {
@@ -296,28 +310,30 @@ fn judge_text(calls: &[Called<AppendCall>], elements: &Elements, budget: &Budget
         optional: call.optional,
     });
     let seen: Vec<Called<&AppendCall>> = seen.collect();
-    let judged = check_object(&Borrowed::new(&AppendModel), &["".into()], None, &seen, None, budget);
-    ((judged, evidence, None), How::Search)
+    let outcome = check_object(&Borrowed::new(&AppendModel), &["".into()], None, &seen, None, budget);
+    ((outcome, evidence, None), Method::Search)
 }
 
-/// What was found about an object, how many operations saw something, and what had to be assumed for it.
-pub(crate) type OfObject = (ObjectResult, u64, Option<&'static str>);
+/// The result for one object, its number of observations, and the assumption it needed, if any.
+pub(crate) type ObjectReport = (ObjectResult, u64, Option<&'static str>);
 
+/// Runs `check` on every object in parallel and completes `verdict`. `kind` is the default kind of
+/// violation.
 pub(crate) fn check_objects<C: Sync>(
     objects: &[Object<C>],
     verdict: Verdict,
     options: &CheckOptions,
     kind: &str,
     before: PriorCounts,
-    judge: impl Fn(&Object<C>) -> OfObject + Sync,
+    check: impl Fn(&Object<C>) -> ObjectReport + Sync,
 ) -> Verdict {
-    conclude(objects, parallel::map(objects, options.threads, judge), verdict, kind, before)
+    conclude(objects, parallel::map(objects, options.threads, check), verdict, kind, before)
 }
 
-/// The verdict on objects that were judged.
+/// Combines the results of all objects into a verdict. The smallest counterexample is explained.
 fn conclude<C>(
     objects: &[Object<C>],
-    results: Vec<OfObject>,
+    results: Vec<ObjectReport>,
     mut verdict: Verdict,
     kind: &str,
     before: PriorCounts,
@@ -325,15 +341,15 @@ fn conclude<C>(
     let PriorCounts { mut keys, mut operations, mut observations } = before;
     keys += objects.len() as u64;
     let mut unknown = None;
-    let mut clearest: Option<(usize, &Object<C>, usize, Core)> = None;
+    let mut smallest: Option<(usize, &Object<C>, usize, Core)> = None;
     let mut violated = 0;
     let mut kinds: Vec<&'static str> = Vec::new();
-    for (object, of_object) in objects.iter().zip(results) {
+    for (object, report) in objects.iter().zip(results) {
         operations += object.labels.len() as u64;
-        let (judged, evidence, assumption) = of_object;
+        let (outcome, evidence, assumption) = report;
         observations += evidence;
         assumption.into_iter().for_each(|assumption| verdict.assume(assumption));
-        match judged {
+        match outcome {
             ObjectResult::Holds => {}
             ObjectResult::Unknown(why) => {
                 unknown.get_or_insert_with(|| match &object.key {
@@ -344,8 +360,8 @@ fn conclude<C>(
             ObjectResult::Violated { failed, core } => {
                 violated += 1;
                 kinds.extend(core.why.as_ref().map(|why| why.kind));
-                if clearest.as_ref().is_none_or(|(needed, ..)| core.needed.len() < *needed) {
-                    clearest = Some((core.needed.len(), object, failed, core));
+                if smallest.as_ref().is_none_or(|(needed, ..)| core.needed.len() < *needed) {
+                    smallest = Some((core.needed.len(), object, failed, core));
                 }
             }
         }
@@ -353,10 +369,10 @@ fn conclude<C>(
     verdict.count("keys_judged", keys);
     verdict.count("operations_judged", operations);
     verdict.count("reads_judged", observations);
-    if let Some((_, object, failed, core)) = clearest {
+    if let Some((_, object, failed, core)) = smallest {
         verdict.judgement = Judgement::Violated;
         verdict.violations = violated;
-        // That of the explanation first.
+        // List the kind of the explained violation first.
         verdict.found(core.why.as_ref().map_or(kind, |why| why.kind), 0);
         let others = violated - kinds.len() as u64;
         kinds.into_iter().for_each(|kind| verdict.found(kind, 1));
@@ -387,29 +403,31 @@ fn conclude<C>(
     verdict.because(Judgement::Holds, sentence)
 }
 
-/// A register begins as nil; if that can't be and nobody ever read nil of any (`any_nil`), as 0 where 0 is one of its
-/// values, as systems under test often do.
-fn judge_register(register: &Calls, any_nil: bool, budget: &Budget) -> (OfObject, How) {
+/// Checks a register by versions, then by timing, then by search.
+///
+/// A register starts as nil. Many systems start at 0 instead, so 0 is tried next if it is one of
+/// the register's values and no read of any key returned nil (`any_nil`).
+fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectReport, Method) {
     let Calls::Register { calls, values, touching, versions } = register else { unreachable!("it is a register") };
     let touching = touching.as_ref();
-    let evidence = count_observations(&CasRegister, calls) + count_compared(calls);
+    let evidence = count_observations(&CasRegister, calls) + count_observing_cas(calls);
     let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !any_nil).map(|zero| zero as u32);
     let assumed = |initial: u32| (initial > 0).then_some(INITIAL_ZERO_ASSUMPTION);
-    let begins = std::iter::once(0).chain(zero);
-    for initial in begins.clone() {
+    let initial_values = std::iter::once(0).chain(zero);
+    for initial in initial_values.clone() {
         match versioned::decide(Register { calls, versions, initial }) {
-            Decided::Holds => return ((ObjectResult::Holds, evidence, assumed(initial)), How::Versions),
+            Decided::Holds => return ((ObjectResult::Holds, evidence, assumed(initial)), Method::Versions),
             Decided::Violated { failed, core } => {
-                return ((ObjectResult::Violated { failed, core }, evidence, None), How::Versions);
+                return ((ObjectResult::Violated { failed, core }, evidence, None), Method::Versions);
             }
             Decided::Open => {}
         }
     }
     let by_time = |initial: u32| by_time(calls, touching, initial);
     let mut broken = None;
-    for initial in begins {
+    for initial in initial_values {
         match by_time(initial) {
-            Fit::Fits => return ((ObjectResult::Holds, evidence, assumed(initial)), How::Time),
+            Fit::Fits => return ((ObjectResult::Holds, evidence, assumed(initial)), Method::Time),
             Fit::Breaks(found) => broken = Some((initial, found)),
             Fit::Unsure => {
                 broken = None;
@@ -417,31 +435,38 @@ fn judge_register(register: &Calls, any_nil: bool, budget: &Budget) -> (OfObject
             }
         }
     }
-    let any: Option<Vec<u32>> = (values.len() <= ANY_STATE_MAX).then(|| (0..values.len() as u32).collect());
+    let all_states: Option<Vec<u32>> = (values.len() <= ANY_STATE_MAX).then(|| (0..values.len() as u32).collect());
     if let Some((initial, found)) = broken {
-        return ((tell_by_time(calls, initial, any.as_deref(), &found, budget), evidence, assumed(initial)), How::Time);
+        return (
+            (
+                explain_timing_violation(calls, initial, all_states.as_deref(), &found, budget),
+                evidence,
+                assumed(initial),
+            ),
+            Method::Time,
+        );
     }
-    let result = match linearize_touching(&CasRegister, &[0], calls, touching, Limits { budget }) {
-        Touched::Ended(Ended::Linearizable) => (ObjectResult::Holds, evidence, None),
-        Touched::Ended(Ended::Unknown(why)) => (ObjectResult::Unknown(why), evidence, None),
-        Touched::Impossible { failed, core } if zero.is_none() => {
+    let result = match linearize_with_ties(&CasRegister, &[0], calls, touching, Limits { budget }) {
+        TiedResult::Ended(Ended::Linearizable) => (ObjectResult::Holds, evidence, None),
+        TiedResult::Ended(Ended::Unknown(why)) => (ObjectResult::Unknown(why), evidence, None),
+        TiedResult::Impossible { failed, core } if zero.is_none() => {
             (ObjectResult::Violated { failed, core }, evidence, None)
         }
-        Touched::Ended(Ended::Impossible(failed)) if zero.is_none() => {
-            let core = core(&CasRegister, &[0], any.as_deref(), calls, failed, budget);
+        TiedResult::Ended(Ended::Impossible(failed)) if zero.is_none() => {
+            let core = core(&CasRegister, &[0], all_states.as_deref(), calls, failed, budget);
             (ObjectResult::Violated { failed, core }, evidence, None)
         }
-        Touched::Ended(Ended::Impossible(_)) | Touched::Impossible { .. } => {
+        TiedResult::Ended(Ended::Impossible(_)) | TiedResult::Impossible { .. } => {
             let initial = zero.unwrap_or(0);
-            let judged = check_object(&CasRegister, &[initial], any.as_deref(), calls, touching, budget);
-            (judged, evidence, assumed(initial))
+            let outcome = check_object(&CasRegister, &[initial], all_states.as_deref(), calls, touching, budget);
+            (outcome, evidence, assumed(initial))
         }
     };
-    (result, How::Search)
+    (result, Method::Search)
 }
 
-/// Whether time alone says that there is an order, or none.
-fn by_time(calls: &[Called<RegisterCall>], touching: Option<&Touching>, initial: u32) -> Fit {
+/// Decides a register from the timing of its calls alone, if possible.
+fn by_time(calls: &[Called<RegisterCall>], touching: Option<&TiedCalls>, initial: u32) -> Fit {
     let is_plain =
         |call: &Called<RegisterCall>| !matches!(call.call, RegisterCall::CompareAndSet(..)) && !call.optional;
     if !calls.iter().all(is_plain) {
@@ -450,27 +475,30 @@ fn by_time(calls: &[Called<RegisterCall>], touching: Option<&Touching>, initial:
     let accesses: Vec<Access> = calls.iter().map(access).collect();
     let initial = Some(u64::from(initial)).filter(|value| *value > 0);
     match (duplicate_writes::fit(&accesses, initial), touching) {
-        // Such calls put apart may be ordered too much: an order of them is one, and none says nothing.
-        (Fit::Fits, Some(touching)) if duplicate_writes::fit(&touching.put_apart(&accesses), initial) != Fit::Fits => {
+        // Separating tied calls can over-constrain the order, so only a positive result counts.
+        (Fit::Fits, Some(touching))
+            if duplicate_writes::fit(&touching.separate_accesses(&accesses), initial) != Fit::Fits =>
+        {
             Fit::Unsure
         }
         (fit, _) => fit,
     }
 }
 
-/// A violation that time shows through some calls: as the search tells it, if that can in its budget.
-fn tell_by_time(
+/// Explains a violation that the timing of the `found` calls proves. Prefers the minimized
+/// counterexample of the search if that finishes within its budget.
+fn explain_timing_violation(
     calls: &[Called<RegisterCall>],
     initial: u32,
-    any: Option<&[u32]>,
+    all_states: Option<&[u32]>,
     found: &[usize],
     budget: &Budget,
 ) -> ObjectResult {
-    let over = found.iter().copied().filter(|at| calls[*at].ended.is_some());
-    let failed = over.max_by_key(|at| (calls[*at].ended, *at)).expect("what contradicts was over");
-    let told = core(&CasRegister, &[initial], any, calls, failed, budget);
-    if !told.is_cut_short || found.len() < 2 {
-        return ObjectResult::Violated { failed, core: told };
+    let completed = found.iter().copied().filter(|at| calls[*at].ended.is_some());
+    let failed = completed.max_by_key(|at| (calls[*at].ended, *at)).expect("what contradicts was over");
+    let minimized = core(&CasRegister, &[initial], all_states, calls, failed, budget);
+    if !minimized.is_cut_short || found.len() < 2 {
+        return ObjectResult::Violated { failed, core: minimized };
     }
     let why = Why {
         kind: "not-linearizable",
@@ -482,7 +510,7 @@ fn tell_by_time(
     ObjectResult::Violated { failed, core: Core { needed: found.to_vec(), why: Some(why), ..Core::default() } }
 }
 
-/// Calls whose result depends on the state, and that began after a change had ended.
+/// Counts the completed observing calls that started after some change had completed.
 fn count_observations<M: SequentialModel>(model: &M, calls: &[Called<M::Call>]) -> u64 {
     let changes = calls.iter().filter(|call| model.effect(&call.call) != Effect::Observes);
     let Some(first) = changes.filter_map(|call| call.ended).min() else { return 0 };
@@ -490,8 +518,9 @@ fn count_observations<M: SequentialModel>(model: &M, calls: &[Called<M::Call>]) 
     calls.iter().filter(sees).filter(|call| call.began > first).count() as u64
 }
 
-/// Compare-and-sets that succeeded and began after a change had ended: they saw what was there, as a read does.
-fn count_compared(calls: &[Called<RegisterCall>]) -> u64 {
+/// Counts the successful compare-and-sets that started after some change had completed. Like reads,
+/// they observed the state.
+fn count_observing_cas(calls: &[Called<RegisterCall>]) -> u64 {
     let Some(first) =
         calls.iter().filter(|call| !matches!(call.call, RegisterCall::Read(_))).filter_map(|call| call.ended).min()
     else {

@@ -1,48 +1,54 @@
-//! The few operations that a violation rests on.
+//! Minimizes a linearizability violation to a small set of calls.
 //!
-//! Two relaxations, both sound (what is impossible with them is impossible without): the state before some moment may have
-//! been any, and what was under way then may have happened or not; and any operation may be made optional within its own
-//! time. The latest such moment is looked for, then as many operations as possible are made optional.
+//! Minimization applies two relaxations. Each only allows more orders, so a relaxed history without
+//! a linearization proves that the original has none.
 //!
-//! The violation is certain before this begins. So it ends with the caller's budget, or with its own bound of steps, and
-//! gives what it has until then ([`Core::is_cut_short`]).
+//! 1. Drop the history before some time, allow any state at that time, and make the calls that were
+//!    then in flight optional. A binary search finds the latest such time.
+//! 2. Make a call optional within its interval. Delta debugging makes as many calls optional as
+//!    possible.
+//!
+//! The violation is already proven when minimization starts. If the caller's budget or the step
+//! limit runs out, the best result so far is returned ([`Core::is_cut_short`]).
 
 use std::marker::PhantomData;
 
 use super::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};
 use crate::verdict::budget::Budget;
 
-/// Searches for one core.
+/// The maximum number of searches for one counterexample.
 const RUNS_MAX: usize = 300;
-/// Steps of each of them, and of all together.
+/// The step limit of each search.
 const STEPS_MAX: u64 = 2_000_000;
+/// The step limit of all searches together.
 const ALL_STEPS_MAX: u64 = 20_000_000;
 
-/// What a violation rests on.
+/// A counterexample: the calls that together have no linearization.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Core {
-    /// Positions of the calls that are needed.
+    /// The indices of the calls that the violation requires.
     pub(crate) needed: Vec<usize>,
-    /// Positions of the calls that may have happened or not, beside the needed ones.
+    /// The indices of the calls that may or may not have taken effect.
     pub(crate) others: Vec<usize>,
-    /// Whether the state before the first of them may have been any.
+    /// Whether the violation holds for any state before the first of these calls.
     pub(crate) from_any_state: bool,
-    /// Whether the budget ended before it was known that no fewer calls will do.
+    /// Whether minimization ran out of budget, so a smaller counterexample may exist.
     pub(crate) is_cut_short: bool,
-    /// Why they contradict each other, where that is known without a search.
+    /// The reason for the contradiction, if a shortcut found it.
     pub(crate) why: Option<Why>,
 }
 
-/// A contradiction that can be said in words.
+/// A contradiction that one sentence can explain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Why {
     /// The kind of violation, such as `lost-append`.
     pub(crate) kind: &'static str,
-    /// One sentence, after those that name the operations.
+    /// The sentence, which is printed after the list of operations.
     pub(crate) sentence: String,
 }
 
-/// The calls of a model by reference, since every search needs a list of its own.
+/// Adapts a model to calls by reference, so that each search can build its own list of calls
+/// without cloning them.
 pub(crate) struct Borrowed<'c, M: SequentialModel>(&'c M, PhantomData<&'c M::Call>);
 
 impl<'c, M: SequentialModel> Borrowed<'c, M> {
@@ -72,25 +78,26 @@ impl<'c, M: SequentialModel> SequentialModel for Borrowed<'c, M> {
     }
 }
 
-/// A call with its position.
-type Placed<'c, C> = (usize, Called<&'c C>);
+/// A call with its index in the original history.
+type IndexedCall<'c, C> = (usize, Called<&'c C>);
 
-/// Makes the violation small that ends with the end of the call at `failed`. `any`: all states there can be, if they are few.
+/// Minimizes the violation that occurs when call `failed` completes. `all_states` lists every
+/// possible state if there are few.
 pub(crate) fn core<M: SequentialModel>(
     model: &M,
     initial: &[M::State],
-    any: Option<&[M::State]>,
+    all_states: Option<&[M::State]>,
     calls: &[Called<M::Call>],
     failed: usize,
     budget: &Budget,
 ) -> Core {
     let steps_left = ALL_STEPS_MAX.min(budget.steps_max);
     let model = Borrowed::new(model);
-    let mut shrinking = Shrinking { model: &model, runs: 0, steps_left, budget, is_cut_short: false };
+    let mut minimizer = Minimizer { model: &model, runs: 0, steps_left, budget, is_cut_short: false };
     let end = calls[failed].ended.expect("what is impossible has ended");
-    // What had not ended by then is indeterminate.
+    // Calls that had not completed by then are indeterminate.
     let with_end = |call: &Called<M::Call>| call.ended.filter(|ended| *ended <= end);
-    let mut prefix: Vec<Placed<'_, M::Call>> = calls
+    let mut prefix: Vec<IndexedCall<'_, M::Call>> = calls
         .iter()
         .enumerate()
         .filter(|(_, call)| call.began <= end)
@@ -102,43 +109,44 @@ pub(crate) fn core<M: SequentialModel>(
         .collect();
     let mut start = initial;
     let mut from_any_state = false;
-    if let Some(any) = any {
+    if let Some(all_states) = all_states {
         let mut ends: Vec<u64> = prefix.iter().filter_map(|(_, call)| call.ended).collect();
         ends.sort_unstable();
         ends.dedup();
-        let since = |moment: u64| -> Vec<Placed<'_, M::Call>> {
-            let left = prefix.iter().filter(|(_, call)| call.ended.is_none_or(|ended| ended >= moment));
-            let mut calls: Vec<Placed<'_, M::Call>> = left.cloned().collect();
+        let since = |moment: u64| -> Vec<IndexedCall<'_, M::Call>> {
+            let remaining = prefix.iter().filter(|(_, call)| call.ended.is_none_or(|ended| ended >= moment));
+            let mut calls: Vec<IndexedCall<'_, M::Call>> = remaining.cloned().collect();
             calls.iter_mut().for_each(|(_, call)| call.optional |= call.began < moment);
             calls
         };
-        // More of the past can only add contradictions: double the window, then halve the step.
+        // A longer window can only add contradictions, so double the window and then bisect.
         let mut back = 1;
-        while back <= ends.len() && !shrinking.is_impossible(any, &since(ends[ends.len() - back])) {
+        while back <= ends.len() && !minimizer.is_impossible(all_states, &since(ends[ends.len() - back])) {
             back *= 2;
         }
         let (mut too_late, mut early) = (back / 2, back.min(ends.len()));
-        if shrinking.is_impossible(any, &since(ends[ends.len() - early])) {
+        if minimizer.is_impossible(all_states, &since(ends[ends.len() - early])) {
             while early - too_late > 1 {
                 let middle = usize::midpoint(too_late, early);
-                if shrinking.is_impossible(any, &since(ends[ends.len() - middle])) {
+                if minimizer.is_impossible(all_states, &since(ends[ends.len() - middle])) {
                     early = middle;
                 } else {
                     too_late = middle;
                 }
             }
             prefix = since(ends[ends.len() - early]);
-            (start, from_any_state) = (any, true);
+            (start, from_any_state) = (all_states, true);
         }
     }
-    shrinking.make_optional(start, &mut prefix);
+    minimizer.make_optional(start, &mut prefix);
     let (others, needed): (Vec<_>, Vec<_>) = prefix.iter().partition(|(_, call)| call.optional || call.ended.is_none());
-    let positions = |calls: Vec<&Placed<'_, M::Call>>| calls.into_iter().map(|(at, _)| *at).collect();
-    let is_cut_short = shrinking.is_cut_short;
+    let positions = |calls: Vec<&IndexedCall<'_, M::Call>>| calls.into_iter().map(|(at, _)| *at).collect();
+    let is_cut_short = minimizer.is_cut_short;
     Core { needed: positions(needed), others: positions(others), from_any_state, is_cut_short, why: None }
 }
 
-struct Shrinking<'m, 'c, M: SequentialModel> {
+/// The remaining budget of one minimization.
+struct Minimizer<'m, 'c, M: SequentialModel> {
     model: &'m Borrowed<'c, M>,
     runs: usize,
     steps_left: u64,
@@ -146,9 +154,9 @@ struct Shrinking<'m, 'c, M: SequentialModel> {
     is_cut_short: bool,
 }
 
-impl<'c, M: SequentialModel> Shrinking<'_, 'c, M> {
-    /// Whether the calls are known to have no order.
-    fn is_impossible(&mut self, initial: &[M::State], calls: &[Placed<'c, M::Call>]) -> bool {
+impl<'c, M: SequentialModel> Minimizer<'_, 'c, M> {
+    /// Returns true if the search proves that the calls have no linearization.
+    fn is_impossible(&mut self, initial: &[M::State], calls: &[IndexedCall<'c, M::Call>]) -> bool {
         self.runs += 1;
         self.is_cut_short |= self.steps_left == 0 || self.budget.is_over();
         if self.is_cut_short {
@@ -156,15 +164,15 @@ impl<'c, M: SequentialModel> Shrinking<'_, 'c, M> {
         }
         let calls: Vec<Called<&M::Call>> = calls.iter().map(|(_, call)| call.clone()).collect();
         let budget = Budget { steps_max: STEPS_MAX.min(self.steps_left), ..self.budget.clone() };
-        // The search also goes through calls that take no step.
+        // Also charge for each call, because the search visits calls that cost no step.
         let explored = explore(self.model, initial, &calls, Limits { budget: &budget }, SearchHints::default());
         self.steps_left = self.steps_left.saturating_sub(explored.steps + calls.len() as u64);
         matches!(explored.ended, Ended::Impossible(_))
     }
 
-    /// Makes calls optional, in runs that get shorter, as long as the rest stays impossible.
-    fn make_optional(&mut self, initial: &[M::State], calls: &mut Vec<Placed<'c, M::Call>>) {
-        let needed = |calls: &[Placed<'c, M::Call>]| -> Vec<usize> {
+    /// Makes ever smaller chunks of calls optional, as long as no linearization exists.
+    fn make_optional(&mut self, initial: &[M::State], calls: &mut Vec<IndexedCall<'c, M::Call>>) {
+        let needed = |calls: &[IndexedCall<'c, M::Call>]| -> Vec<usize> {
             (0..calls.len()).filter(|at| !calls[*at].1.optional && calls[*at].1.ended.is_some()).collect()
         };
         let mut chunk = needed(calls).len().div_ceil(2);

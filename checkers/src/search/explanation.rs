@@ -1,34 +1,35 @@
-//! Violations in sentences, for somebody who sees the history for the first time: the operations by process, value and
-//! index, then why they contradict each other.
+//! Explains a linearizability violation in sentences. An explanation lists the operations by
+//! process, value and index, and then states why they contradict each other.
 
 use super::counterexample::Core;
 use super::objects::OperationLabel;
 use crate::util::text::{capitalized, counted};
 
-/// Operations that an explanation names.
+/// The maximum number of operations that an explanation lists before the failed one.
 const NAMED_MAX: usize = 8;
 
-/// The needed calls, the one that can't have been last, as far as they are told.
+/// Returns the indices of the calls to list in an explanation. The failed call comes last.
 pub(crate) fn named(core: &Core, failed: usize) -> Vec<usize> {
     let mut named: Vec<usize> = core.needed.iter().copied().filter(|at| *at != failed).collect();
     if named.len() > NAMED_MAX {
-        // Some of many that were not made fewer say nothing.
+        // A sample of a large counterexample that was not minimized is uninformative, so list none
+        // of it.
         named.drain(..if core.is_cut_short { named.len() } else { named.len() - NAMED_MAX });
     }
     named.push(failed);
     named
 }
 
-/// A violation in sentences.
-pub(crate) fn explain_core(key: Option<&str>, told: &[OperationLabel], failed: usize, core: &Core) -> Vec<String> {
+/// Returns the sentences that explain a counterexample.
+pub(crate) fn explain_core(key: Option<&str>, labels: &[OperationLabel], failed: usize, core: &Core) -> Vec<String> {
     let named = named(core, failed);
     let mut sentences = Vec::new();
-    let place = key.map_or_else(String::new, |key| format!("Key {key}: "));
+    let key_prefix = key.map_or_else(String::new, |key| format!("Key {key}: "));
     for (at, call) in named.iter().enumerate() {
-        let OperationLabel { index, process, action: did } = &told[*call];
+        let OperationLabel { index, process, action: did } = &labels[*call];
         let text = format!("{process} {did} ({index}).");
         sentences.push(if at == 0 {
-            format!("{place}{}", if place.is_empty() { capitalized(&text) } else { text })
+            format!("{key_prefix}{}", if key_prefix.is_empty() { capitalized(&text) } else { text })
         } else {
             capitalized(&text)
         });
@@ -37,11 +38,11 @@ pub(crate) fn explain_core(key: Option<&str>, told: &[OperationLabel], failed: u
         sentences.push(why.sentence.clone());
         return sentences;
     }
-    let left = core.needed.len().saturating_sub(named.len());
-    if core.is_cut_short && left > 0 {
+    let unlisted = core.needed.len().saturating_sub(named.len());
+    if core.is_cut_short && unlisted > 0 {
         sentences.push(format!(
             "No real-time order of this operation and the {} up to that point gives this result.",
-            counted((left + core.others.len()) as u64, "operation")
+            counted((unlisted + core.others.len()) as u64, "operation")
         ));
         sentences.push(
             "The search for a minimal counterexample exceeded its budget. A larger `--budget` may give a shorter explanation."
@@ -49,13 +50,17 @@ pub(crate) fn explain_core(key: Option<&str>, told: &[OperationLabel], failed: u
         );
         return sentences;
     }
-    let more = if left > 0 { format!(" and {} before them", counted(left as u64, "operation")) } else { String::new() };
+    let more = if unlisted > 0 {
+        format!(" and {} before them", counted(unlisted as u64, "operation"))
+    } else {
+        String::new()
+    };
     let others = match core.others.len() {
         0 => String::new(),
         count => format!(", whether or not {} took effect", counted(count as u64, "other")),
     };
     let these = format!("these{more}");
-    sentences.push(match (named.len() + left, core.from_any_state) {
+    sentences.push(match (named.len() + unlisted, core.from_any_state) {
         (1, _) => "No other operation, completed or indeterminate, can produce this result.".to_owned(),
         (_, true) => {
             format!("Regardless of the earlier state, no real-time order of {these} gives this result{others}.")

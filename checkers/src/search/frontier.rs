@@ -1,112 +1,126 @@
-//! The frontier, and the search from one end of an operation to the next.
+//! The linearizability search: just-in-time linearization over a frontier of configurations (Lowe
+//! 2017).
+//!
+//! The search processes invocations and completions in time order. Each in-flight call has one of
+//! 128 slots. A configuration is a model state and two bit masks that say which in-flight calls
+//! have taken effect and which need not. When a call completes, each configuration is extended by
+//! in-flight calls until that call has taken effect. An empty frontier proves a violation.
+//!
+//! Invariant: every linearization of the history so far is covered by a configuration in the
+//! frontier. There are two exceptions. If an optional call gets no slot, an empty frontier gives
+//! `Unknown`. If a width limit drops configurations, `Explored::narrowed` is set. The parent module
+//! lists the pruning rules.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use super::trail::{self, NOTHING, Trails};
+use super::trail::{self, EMPTY_TRAIL, Trails};
 use crate::util::hash::{Table, hash_pair};
 use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
 use crate::verdict::reason::{Inconclusive, Reason};
 
-/// Operations under way at once, indeterminate ones included.
+/// The maximum number of calls in flight at once, including indeterminate calls.
 const SLOTS: usize = 128;
-/// Those of them that only calls that have to take effect may use.
+/// The number of slots that are reserved for calls that must take effect.
 const RESERVED: u32 = 32;
-/// Ways of one state that a new one is compared with.
+/// The maximum number of configurations with the same state that a new one is compared with.
 const COMPARED_MAX: usize = 256;
-/// Work between two questions whether to stop: states made, each of them more the larger it is.
-const WORK_PER_QUESTION: u64 = 128;
-/// Bytes of a state that are as much work as making one.
+/// The units of work between budget checks. Creating a state costs one unit, and more if the state
+/// is large.
+const WORK_PER_BUDGET_CHECK: u64 = 128;
+/// The number of state bytes that count as one unit of work.
 const BYTES_PER_WORK: u64 = 1 << 10;
 
-/// Bytes of states above which those that are not needed any more are looked for at the end of each call.
-const FORGOTTEN_BYTES: u64 = 16 << 20;
+/// The total size of states, in bytes, above which unused states are collected more eagerly.
+const COLLECTION_THRESHOLD_BYTES: u64 = 16 << 20;
 
-/// What a call has to do with the state.
+/// How a call affects the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// It leaves the state as it is.
+    /// The call leaves the state unchanged.
     Observes,
-    /// The state after it does not depend on the one before, and it is always possible.
+    /// The call is always possible, and the new state does not depend on the old state.
     Overwrites,
-    /// Anything else.
+    /// The call affects the state in any other way.
     Changes,
 }
 
-/// A deterministic data type: a pure step function.
+/// A deterministic data type, specified by a pure step function.
 pub trait SequentialModel {
-    /// All that matters of what happened before.
+    /// The state of the object.
     type State: Clone + Eq + Hash;
-    /// What is called, with what it returned as far as that is known.
+    /// An operation with its arguments and, if known, its result.
     type Call;
 
-    /// The state after a call; `None` if the call can't have returned what it did.
+    /// Returns the state after `call`, or `None` if the call's result is impossible in `state`.
     fn step(&self, state: &Self::State, call: &Self::Call) -> Option<Self::State>;
 
-    /// What the call has to do with the state.
+    /// Returns how the call affects the state.
     fn effect(&self, call: &Self::Call) -> Effect;
 
-    /// Whether both do the same to every state.
+    /// Returns true if both calls have the same effect on every state.
     fn is_same(&self, a: &Self::Call, b: &Self::Call) -> bool;
 
-    /// Whether an observing call may still fit after calls that overwrite nothing. May say true too often.
+    /// Returns false only if an observing call cannot succeed in any state that is reachable from
+    /// `state` without an overwrite. Returning true is always safe.
     fn may_still_fit(&self, state: &Self::State, call: &Self::Call) -> bool {
         let _ = (state, call);
         true
     }
 }
 
-/// A call of a history.
+/// A call with its time interval.
 #[derive(Clone, Debug)]
 pub struct Called<C> {
-    /// What was called.
+    /// The operation.
     pub call: C,
-    /// When it began. One call was before another if it ended at a smaller time than the other began.
+    /// The invocation time. A call precedes another if it ended strictly before the other began.
     pub began: u64,
-    /// When it ended; `None`: indeterminate.
+    /// The completion time, or `None` if the call is indeterminate.
     pub ended: Option<u64>,
-    /// Whether it need not have happened.
+    /// Whether a linearization may omit the call.
     pub optional: bool,
 }
 
-/// How far the search may go.
+/// The resource limits of a search.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits<'b> {
-    /// Steps, memory and the caller's deadline.
+    /// The limits on steps and memory, and the caller's deadline.
     pub budget: &'b Budget,
 }
 
-/// What the search found; `Why` says why it did not find out.
+/// The result of a search. `Why` is the type of the reason for an inconclusive result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ended<Why = String> {
-    /// There is an order that explains everything.
+    /// A linearization exists.
     Linearizable,
-    /// There is none: the call at this position can't have ended as it did.
+    /// No linearization exists: the result of the call at this index is impossible.
     Impossible(usize),
-    /// Not found out, for this reason.
+    /// The search was inconclusive for the given reason.
     Unknown(Why),
 }
 
-/// When a call is likely to take effect, compared with others under way.
+/// A heuristic priority that says when a call probably took effect, relative to concurrent calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Turn {
-    /// Its place in an order that is likely.
+    /// The call's rank in the likely order.
     pub(crate) place: u32,
-    /// It comes after those calls of lower places that have ended before this moment.
+    /// The call is expected after lower-ranked calls that completed before this time.
     pub(crate) since: u64,
-    /// It comes before those calls of higher places that began after this moment.
+    /// The call is expected before higher-ranked calls that started after this time.
     pub(crate) until: u64,
 }
 
-/// What a search does beyond its answer; by default nothing.
+/// Options for a search. The default is an exhaustive search that records no order.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SearchHints<'g> {
-    /// Ways that are kept at most: beyond it those that are least out of turn. An order that is not found may exist then.
+    /// The maximum size of the frontier. The configurations that follow `turns` best are retained,
+    /// so a narrowed search can miss a linearization.
     pub(crate) width: usize,
-    /// Of each call; empty: nothing is likely.
+    /// The priority of each call, or empty if there is no heuristic.
     pub(crate) turns: &'g [Option<Turn>],
-    /// Whether the order found is wanted.
+    /// Whether to return the linearization.
     pub(crate) records_order: bool,
-    /// Whether a call that can't have ended as it did is left out, and the search goes on.
+    /// Whether to skip a call whose result is impossible and continue.
     pub(crate) skips_misfits: bool,
 }
 
@@ -116,39 +130,42 @@ impl Default for SearchHints<'_> {
     }
 }
 
-/// What a guided search found.
+/// The detailed result of a search.
 #[derive(Clone, Debug)]
 pub(crate) struct Explored {
     pub(crate) ended: Ended<Inconclusive>,
-    /// Whether ways were given up, so that what is not found may exist.
+    /// Whether the width limit dropped configurations. If so, a failure proves nothing.
     pub(crate) narrowed: bool,
-    /// If it is linearizable and the order was wanted: positions of the calls.
+    /// The call indices in linearization order, if an order was requested and found.
     pub(crate) order: Vec<u32>,
-    /// Positions of the calls that were left out.
+    /// The indices of the calls that were skipped.
     pub(crate) left_out: Vec<u32>,
     pub(crate) steps: u64,
 }
 
-/// One way to explain what has happened so far. A call under way is in neither mask while it has not taken effect and has to.
+/// One way to linearize the history so far. An in-flight call that must still take effect is in
+/// neither mask.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Way {
+struct Config {
+    /// The ID of the model state in `States`.
     state: u32,
-    /// End of its trail, where the order is wanted.
+    /// The last step of this configuration's trail, if the order is recorded.
     trail: u32,
-    /// How often a call took effect before another whose turn was earlier.
-    strain: u32,
-    /// Took effect, and may not again.
+    /// How often a call took effect before another call with an earlier turn.
+    inversions: u32,
+    /// The slots of calls that have taken effect and cannot do so again.
     used: u128,
-    /// Need not take effect (any more), and may.
+    /// The slots of calls that may take effect but need not.
     free: u128,
 }
 
-impl Way {
-    /// Whether it can explain all that the other can.
-    fn covers(&self, other: &Way) -> bool {
+impl Config {
+    /// Returns true if every continuation of `other` is also possible from this configuration.
+    fn covers(&self, other: &Config) -> bool {
         self.state == other.state && ((self.used ^ other.used) | other.free) & !self.free == 0
     }
 
+    /// Returns true if the call in `slot` has taken effect or need not.
     fn has_done(&self, slot: usize) -> bool {
         (self.used | self.free) >> slot & 1 == 1
     }
@@ -159,81 +176,85 @@ impl Way {
     }
 }
 
-/// Ways of which none covers another, as far as that was looked at.
+/// A set of configurations that drops covered members, within the limit of `COMPARED_MAX`
+/// comparisons.
 #[derive(Default)]
-struct Ways {
-    ways: Vec<(Way, bool)>,
+struct ConfigSet {
+    /// Each configuration, and whether a later one covers it.
+    configs: Vec<(Config, bool)>,
+    /// Links each configuration to the previous one with the same state.
     next: Vec<u32>,
-    /// State, and the last way of it.
+    /// Each state ID with the index of its newest configuration.
     states: Vec<(u32, u32)>,
     table: Table,
 }
 
-impl Ways {
-    /// Adds a way unless another covers it; gives the number of those compared.
-    fn add(&mut self, way: Way) -> (bool, u64) {
-        let new = self.ways.len() as u32;
+impl ConfigSet {
+    /// Adds a configuration unless another covers it. Returns whether it was added, and the number
+    /// of comparisons.
+    fn add(&mut self, config: Config) -> (bool, u64) {
+        let new = self.configs.len() as u32;
         let states = &self.states;
         let hash = |state: u32| hash_pair(u64::from(state), 0);
         let group = self.table.find_or_insert(
-            hash(way.state),
+            hash(config.state),
             states.len() as u32,
-            |at| states[at as usize].0 == way.state,
+            |at| states[at as usize].0 == config.state,
             |at| hash(states[at as usize].0),
         ) as usize;
         if group == self.states.len() {
-            self.states.push((way.state, u32::MAX));
+            self.states.push((config.state, u32::MAX));
         }
         let mut at = self.states[group].1;
         let mut compared = 0;
         while at != u32::MAX && compared < COMPARED_MAX {
-            let (known, dead) = &mut self.ways[at as usize];
-            if !*dead {
-                if known.covers(&way) {
+            let (existing, is_covered) = &mut self.configs[at as usize];
+            if !*is_covered {
+                if existing.covers(&config) {
                     return (false, compared as u64);
                 }
-                *dead = way.covers(known);
+                *is_covered = config.covers(existing);
             }
             compared += 1;
             at = self.next[at as usize];
         }
-        self.ways.push((way, false));
+        self.configs.push((config, false));
         self.next.push(self.states[group].1);
         self.states[group].1 = new;
         (true, compared as u64)
     }
 
-    /// Bytes that it takes, those of the next growth included.
+    /// Returns the memory use in bytes, including an imminent reallocation.
     fn bytes(&self) -> u64 {
-        room(&self.ways) + room(&self.next) + 3 * room(&self.states)
+        allocated_bytes(&self.configs) + allocated_bytes(&self.next) + 3 * allocated_bytes(&self.states)
     }
 
-    /// Those that no other covers.
-    fn living(self) -> Vec<Way> {
-        self.ways.into_iter().filter(|(_, dead)| !dead).map(|(way, _)| way).collect()
+    /// Returns the configurations that no other covers.
+    fn into_uncovered(self) -> Vec<Config> {
+        self.configs.into_iter().filter(|(_, is_covered)| !is_covered).map(|(config, _)| config).collect()
     }
 }
 
-/// Keeps so many ways: those that are least out of turn.
-fn keep_likeliest(ways: &mut Vec<Way>, width: usize) {
-    ways.sort_by_key(|way| (way.strain, way.used.count_ones()));
-    ways.truncate(width);
+/// Retains the `width` configurations that follow the heuristic order best.
+fn keep_likeliest(configs: &mut Vec<Config>, width: usize) {
+    configs.sort_by_key(|config| (config.inversions, config.used.count_ones()));
+    configs.truncate(width);
 }
 
-/// Bytes of a list that will soon be longer.
-fn room<T>(list: &Vec<T>) -> u64 {
-    let is_nearly_full = list.len() + WORK_PER_QUESTION as usize > list.capacity();
+/// Returns the allocated bytes of a vector, doubled if the vector is about to grow.
+fn allocated_bytes<T>(list: &Vec<T>) -> u64 {
+    let is_nearly_full = list.len() + WORK_PER_BUDGET_CHECK as usize > list.capacity();
     (list.capacity() * size_of::<T>()) as u64 * if is_nearly_full { 2 } else { 1 }
 }
 
-/// Hashes a state, and counts what goes into the hash: about the bytes that a state of any type takes.
+/// A hasher that also counts its input bytes, which estimates the size of a state of any type.
 #[derive(Default)]
-struct Measure {
+struct MeasuringHasher {
     hasher: DefaultHasher,
     bytes: u64,
 }
 
-impl Hasher for Measure {
+impl Hasher for MeasuringHasher {
     fn write(&mut self, bytes: &[u8]) {
         self.bytes += bytes.len() as u64;
         self.hasher.write(bytes);
@@ -244,25 +265,25 @@ impl Hasher for Measure {
     }
 }
 
-/// States by number, each kept once.
+/// Interns model states as integer IDs.
 struct States<S> {
     all: Vec<S>,
     hashes: Vec<u64>,
     table: Table,
-    /// Bytes of all of them.
+    /// The estimated size of all stored states, in bytes.
     bytes: u64,
-    /// Bytes of those that were made, kept or not.
-    made: u64,
+    /// The bytes of all states created since the last budget check, including duplicates.
+    created_bytes: u64,
 }
 
 impl<S: Clone + Eq + Hash> States<S> {
-    fn number(&mut self, state: S) -> u32 {
-        let mut measure = Measure::default();
+    fn intern(&mut self, state: S) -> u32 {
+        let mut measure = MeasuringHasher::default();
         state.hash(&mut measure);
-        self.made += measure.bytes;
+        self.created_bytes += measure.bytes;
         let (number, is_new) = self.find(&state, measure.finish());
         if is_new {
-            self.keep(state, measure.finish(), measure.bytes);
+            self.store(state, measure.finish(), measure.bytes);
         }
         number
     }
@@ -270,35 +291,36 @@ impl<S: Clone + Eq + Hash> States<S> {
     fn find(&mut self, state: &S, hash: u64) -> (u32, bool) {
         let (all, hashes) = (&self.all, &self.hashes);
         let new = all.len() as u32;
-        let is_it = |known: u32| hashes[known as usize] == hash && all[known as usize] == *state;
-        let number = self.table.find_or_insert(hash, new, is_it, |known| hashes[known as usize]);
+        let is_match = |existing: u32| hashes[existing as usize] == hash && all[existing as usize] == *state;
+        let number = self.table.find_or_insert(hash, new, is_match, |existing| hashes[existing as usize]);
         (number, number == new)
     }
 
-    fn keep(&mut self, state: S, hash: u64, bytes: u64) {
+    fn store(&mut self, state: S, hash: u64, bytes: u64) {
         self.all.push(state);
         self.hashes.push(hash);
-        // Each is an entry of three lists that may be half full, beside what it holds elsewhere.
+        // In addition to its heap data, a state has an entry in three containers that may be half
+        // full.
         self.bytes += bytes + 2 * (size_of::<S>() + size_of::<u64>() + size_of::<u32>()) as u64;
     }
 
-    /// Lets go of all but the wanted ones; gives the new number of each of those.
+    /// Drops the unwanted states, and returns a map from old IDs to new IDs.
     fn retain(&mut self, is_wanted: &[bool]) -> Vec<u32> {
         let (all, hashes) = (std::mem::take(&mut self.all), std::mem::take(&mut self.hashes));
         (self.table, self.bytes) = (Table::default(), 0);
         let mut numbers = vec![u32::MAX; all.len()];
         for (at, (state, hash)) in all.into_iter().zip(hashes).enumerate().filter(|(at, _)| is_wanted[*at]) {
             numbers[at] = self.find(&state, hash).0;
-            let mut measure = Measure::default();
+            let mut measure = MeasuringHasher::default();
             state.hash(&mut measure);
-            self.keep(state, hash, measure.bytes);
+            self.store(state, hash, measure.bytes);
         }
         numbers
     }
 }
 
-/// Whether the calls can have taken effect one after the other, each between its beginning and its end, from one of
-/// `initial` on. The calls stand in the order of their beginnings.
+/// Decides whether the calls are linearizable, starting from one of the `initial` states. The calls
+/// must be sorted by invocation time.
 pub fn linearize<M: SequentialModel>(
     model: &M,
     initial: &[M::State],
@@ -312,70 +334,74 @@ pub fn linearize<M: SequentialModel>(
     }
 }
 
-/// The same, guided. An order is given for one initial state only.
+/// Runs the search with the given hints. Recording an order requires a single initial state.
 pub(crate) fn explore<M: SequentialModel>(
     model: &M,
     initial: &[M::State],
     calls: &[Called<M::Call>],
     limits: Limits<'_>,
-    guide: SearchHints<'_>,
+    hints: SearchHints<'_>,
 ) -> Explored {
-    assert!(initial.len() == 1 || !guide.records_order, "an order begins with one state");
-    let mut search = Search::new(model, calls, limits, guide);
+    assert!(initial.len() == 1 || !hints.records_order, "an order begins with one state");
+    let mut search = Search::new(model, calls, limits, hints);
     for state in initial {
-        let state = search.states.number(state.clone());
-        search.frontier.push(Way { state, trail: NOTHING, strain: 0, used: 0, free: 0 });
+        let state = search.states.intern(state.clone());
+        search.frontier.push(Config { state, trail: EMPTY_TRAIL, inversions: 0, used: 0, free: 0 });
     }
     let ended = search.run();
-    let found = search.frontier.first().filter(|_| guide.records_order && ended == Ended::Linearizable);
-    let order = found.map(|way| {
-        let trail = search.trails.to(way.trail);
-        trail::order(model, &initial[0], calls, &trail, &search.gone)
+    let found = search.frontier.first().filter(|_| hints.records_order && ended == Ended::Linearizable);
+    let order = found.map(|config| {
+        let trail = search.trails.to(config.trail);
+        trail::order(model, &initial[0], calls, &trail, &search.skipped)
     });
     Explored {
         ended,
         narrowed: search.narrowed,
         order: order.unwrap_or_default(),
-        left_out: search.gone,
+        left_out: search.skipped,
         steps: search.steps,
     }
 }
 
+/// The state of a running search.
 struct Search<'s, M: SequentialModel> {
     model: &'s M,
     calls: &'s [Called<M::Call>],
     limits: Limits<'s>,
-    guide: SearchHints<'s>,
+    hints: SearchHints<'s>,
     trails: Trails,
     narrowed: bool,
-    /// Calls that were left out.
-    gone: Vec<u32>,
+    /// The calls that were skipped because their results are impossible.
+    skipped: Vec<u32>,
     states: States<M::State>,
-    frontier: Vec<Way>,
-    /// Call in each slot.
+    frontier: Vec<Config>,
+    /// The index of the call in each slot.
     slots: [u32; SLOTS],
+    /// The slot of each call, or `u8::MAX` if it has none.
     slot_of: Vec<u8>,
+    /// The mask of occupied slots. The next two masks are subsets of it.
     live: u128,
     overwriting: u128,
     observing: u128,
-    /// Some optional call found no slot: what is impossible without it may be possible with it.
-    left_out: bool,
+    /// Whether an optional call got no slot. If so, an empty frontier does not prove a violation.
+    dropped_optional_call: bool,
     now: u64,
     steps: u64,
-    /// What was done since it was last asked whether to stop.
+    /// The units of work since the last budget check.
     work: u64,
-    /// Required observing calls by end, to look ahead; the first that has not ended.
+    /// The required observing calls, sorted by completion time, for lookahead.
     observations: Vec<u32>,
+    /// The index in `observations` at which lookahead starts.
     next_observation: usize,
-    /// The observation that ways of this end were given up for.
-    no_future_for: Option<u32>,
-    /// Beginnings and ends of overwriting calls, sorted.
+    /// The observation for which lookahead pruned a configuration during the current completion.
+    pruned_by: Option<u32>,
+    /// The sorted invocation times of overwriting calls. The next field has their completion times.
     overwrites_begin: Vec<u64>,
     overwrites_end: Vec<u64>,
 }
 
 impl<'s, M: SequentialModel> Search<'s, M> {
-    fn new(model: &'s M, calls: &'s [Called<M::Call>], limits: Limits<'s>, guide: SearchHints<'s>) -> Search<'s, M> {
+    fn new(model: &'s M, calls: &'s [Called<M::Call>], limits: Limits<'s>, hints: SearchHints<'s>) -> Search<'s, M> {
         let with = |effect: Effect| calls.iter().filter(move |call| model.effect(&call.call) == effect);
         let mut observations: Vec<u32> = (0..calls.len() as u32)
             .filter(|at| {
@@ -393,32 +419,32 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             model,
             calls,
             limits,
-            guide,
+            hints,
             trails: Trails::default(),
             narrowed: false,
-            gone: Vec::new(),
-            states: States { all: Vec::new(), hashes: Vec::new(), table: Table::default(), bytes: 0, made: 0 },
+            skipped: Vec::new(),
+            states: States { all: Vec::new(), hashes: Vec::new(), table: Table::default(), bytes: 0, created_bytes: 0 },
             frontier: Vec::new(),
             slots: [u32::MAX; SLOTS],
             slot_of: vec![u8::MAX; calls.len()],
             live: 0,
             overwriting: 0,
             observing: 0,
-            left_out: false,
+            dropped_optional_call: false,
             now: 0,
             steps: 0,
             work: 0,
             observations,
             next_observation: 0,
-            no_future_for: None,
+            pruned_by: None,
             overwrites_begin,
             overwrites_end,
         }
     }
 
-    /// Goes through the history event by event.
+    /// Processes all invocations and completions in time order.
     fn run(&mut self) -> Ended<Inconclusive> {
-        // Beginnings before ends where times touch: then calls overlap.
+        // At equal times invocations sort first, so such calls count as concurrent.
         let mut events: Vec<(u64, bool, u32)> = Vec::with_capacity(self.calls.len() * 2);
         for (at, call) in self.calls.iter().enumerate() {
             events.push((call.began, false, at as u32));
@@ -428,11 +454,11 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         for (time, is_end, call) in events {
             self.now = time;
             let slot = self.slot_of[call as usize];
-            let before = if self.guide.skips_misfits && is_end { self.frontier.clone() } else { Vec::new() };
+            let before = if self.hints.skips_misfits && is_end { self.frontier.clone() } else { Vec::new() };
             let done = if is_end { self.end(call) } else { self.begin(call) };
             match done {
                 Ok(true) => {}
-                Ok(false) if self.left_out => {
+                Ok(false) if self.dropped_optional_call => {
                     return Ended::Unknown(Inconclusive::new(
                         Reason::Undecided,
                         format!(
@@ -440,48 +466,50 @@ impl<'s, M: SequentialModel> Search<'s, M> {
                         ),
                     ));
                 }
-                Ok(false) if self.guide.skips_misfits => self.leave_out(call, slot, before),
-                Ok(false) => return Ended::Impossible(self.no_future_for.unwrap_or(call) as usize),
+                Ok(false) if self.hints.skips_misfits => self.skip_call(call, slot, before),
+                Ok(false) => return Ended::Impossible(self.pruned_by.unwrap_or(call) as usize),
                 Err(why) => return Ended::Unknown(why),
             }
-            self.forget_states();
+            self.collect_garbage();
         }
         Ended::Linearizable
     }
 
-    /// Goes on as if the call that has ended had never been.
-    fn leave_out(&mut self, call: u32, slot: u8, before: Vec<Way>) {
-        self.gone.push(call);
-        let mut ways = Ways::default();
-        for mut way in before {
-            way.clear(usize::from(slot));
-            ways.add(way);
+    /// Skips a call that just completed, by restoring the frontier from before its completion.
+    fn skip_call(&mut self, call: u32, slot: u8, before: Vec<Config>) {
+        self.skipped.push(call);
+        let mut configs = ConfigSet::default();
+        for mut config in before {
+            config.clear(usize::from(slot));
+            configs.add(config);
         }
-        self.frontier = ways.living();
+        self.frontier = configs.into_uncovered();
     }
 
-    fn spend(&mut self, steps: u64, open: &Ways, ended: &Ways) -> Result<(), Inconclusive> {
+    /// Charges `steps` to the budget, and periodically checks the memory limit and the deadline.
+    fn spend(&mut self, steps: u64, open: &ConfigSet, ended: &ConfigSet) -> Result<(), Inconclusive> {
         self.steps += steps;
         self.work += 1;
         let budget = self.limits.budget;
         if self.steps > budget.steps_max {
             return Err(step_limit_reached(budget));
         }
-        if self.work + self.states.made / BYTES_PER_WORK < WORK_PER_QUESTION {
+        if self.work + self.states.created_bytes / BYTES_PER_WORK < WORK_PER_BUDGET_CHECK {
             return Ok(());
         }
-        (self.work, self.states.made) = (0, 0);
-        if self.states.bytes + room(&self.frontier) + open.bytes() + ended.bytes() > budget.memory_bytes_max {
-            let sentence = format!(
+        (self.work, self.states.created_bytes) = (0, 0);
+        if self.states.bytes + allocated_bytes(&self.frontier) + open.bytes() + ended.bytes() > budget.memory_bytes_max
+        {
+            let message = format!(
                 "The search reached its memory limit of {} MB. Raise `--memory`, or set a shorter `key_life` in the campaign.",
                 budget.memory_bytes_max >> 20
             );
-            return Err(Inconclusive::new(Reason::Memory, sentence));
+            return Err(Inconclusive::new(Reason::Memory, message));
         }
         if budget.is_over() { Err(time_limit_reached()) } else { Ok(()) }
     }
 
-    /// A call begins. False never.
+    /// Assigns a slot to a call that starts. Never returns `Ok(false)`.
     fn begin(&mut self, at: u32) -> Result<bool, Inconclusive> {
         let call = &self.calls[at as usize];
         let effect = self.model.effect(&call.call);
@@ -490,14 +518,14 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             return Ok(true);
         }
         if is_free && self.live.count_zeros() <= RESERVED {
-            self.left_out = true;
+            self.dropped_optional_call = true;
             return Ok(true);
         }
         if self.live == u128::MAX {
-            let sentence = format!(
+            let message = format!(
                 "More than {SLOTS} operations were in flight or indeterminate at once. In a campaign, use fewer clients or set a shorter `key_life`."
             );
-            return Err(Inconclusive::new(Reason::Undecided, sentence));
+            return Err(Inconclusive::new(Reason::Undecided, message));
         }
         let slot = (!self.live).trailing_zeros() as usize;
         let bit = 1_u128 << slot;
@@ -510,16 +538,17 @@ impl<'s, M: SequentialModel> Search<'s, M> {
             Effect::Changes => {}
         }
         self.work += if is_free { 0 } else { self.frontier.len() as u64 };
-        for way in &mut self.frontier {
-            let fits = || self.model.step(&self.states.all[way.state as usize], &call.call).is_some();
+        for config in &mut self.frontier {
+            let fits = || self.model.step(&self.states.all[config.state as usize], &call.call).is_some();
             if is_free || (effect == Effect::Observes && fits()) {
-                way.free |= bit;
+                config.free |= bit;
             }
         }
         Ok(true)
     }
 
-    /// A call ends: every way in which it took effect stays. False if there is none.
+    /// Completes a call, and retains the configurations in which it can have taken effect. Returns
+    /// false if there are none.
     fn end(&mut self, at: u32) -> Result<bool, Inconclusive> {
         while let Some(first) = self.observations.get(self.next_observation)
             && self.calls[*first as usize].ended <= Some(self.now)
@@ -530,27 +559,27 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         }
         let slot = self.slot_of[at as usize];
         if slot == u8::MAX {
-            // It found no slot, or observes and is optional.
+            // The call got no slot, or it is an optional observation.
             return Ok(true);
         }
         let slot = slot as usize;
-        self.no_future_for = None;
-        let mut ended = Ways::default();
-        let mut open = Ways::default();
-        for way in std::mem::take(&mut self.frontier) {
-            if way.has_done(slot) {
-                self.keep(&open, &mut ended, way, slot)?;
+        self.pruned_by = None;
+        let mut ended = ConfigSet::default();
+        let mut open = ConfigSet::default();
+        for config in std::mem::take(&mut self.frontier) {
+            if config.has_done(slot) {
+                self.add_to_next_frontier(&open, &mut ended, config, slot)?;
             }
-            if !self.is_through(&way, slot) {
-                open.add(way);
+            if !self.is_settled(&config, slot) {
+                open.add(config);
             }
         }
         let mut next = 0;
-        while next < open.ways.len() {
-            let (way, dead) = open.ways[next];
+        while next < open.configs.len() {
+            let (config, is_covered) = open.configs[next];
             next += 1;
-            if !dead {
-                self.expand(way, slot, &mut open, &mut ended)?;
+            if !is_covered {
+                self.expand(config, slot, &mut open, &mut ended)?;
             }
         }
         let bit = 1_u128 << slot;
@@ -559,47 +588,62 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         self.observing &= !bit;
         self.slots[slot] = u32::MAX;
         self.slot_of[at as usize] = u8::MAX;
-        self.frontier = ended.living();
-        if self.frontier.len() > self.guide.width {
-            keep_likeliest(&mut self.frontier, self.guide.width);
+        self.frontier = ended.into_uncovered();
+        if self.frontier.len() > self.hints.width {
+            keep_likeliest(&mut self.frontier, self.hints.width);
             self.narrowed = true;
         }
         Ok(!self.frontier.is_empty())
     }
 
-    /// Whether nothing more can become of a call that ends: a change that is free may still be the last thing seen before.
-    fn is_through(&self, way: &Way, slot: usize) -> bool {
-        way.used >> slot & 1 == 1 || (self.observing & way.free) >> slot & 1 == 1
+    /// Returns true if the completing call needs no further expansion. A free change does need it,
+    /// because the change may still take effect last.
+    fn is_settled(&self, config: &Config, slot: usize) -> bool {
+        config.used >> slot & 1 == 1 || (self.observing & config.free) >> slot & 1 == 1
     }
 
-    fn keep(&mut self, open: &Ways, ended: &mut Ways, mut way: Way, slot: usize) -> Result<(), Inconclusive> {
-        way.clear(slot);
-        let (_, compared) = ended.add(way);
+    /// Adds a configuration to the next frontier, without the slot of the completing call.
+    fn add_to_next_frontier(
+        &mut self,
+        open: &ConfigSet,
+        ended: &mut ConfigSet,
+        mut config: Config,
+        slot: usize,
+    ) -> Result<(), Inconclusive> {
+        config.clear(slot);
+        let (_, compared) = ended.add(config);
         self.spend(1 + compared, open, ended)
     }
 
-    /// All that one more call can lead to.
-    fn expand(&mut self, way: Way, slot: usize, open: &mut Ways, ended: &mut Ways) -> Result<(), Inconclusive> {
-        let possible = self.live & !self.observing & !way.used;
-        let mut left = possible;
-        while left != 0 {
-            let candidate = left.trailing_zeros() as usize;
-            left &= left - 1;
-            if self.is_behind_another(way, candidate, possible) {
+    /// Generates every configuration that results from applying one more in-flight call.
+    fn expand(
+        &mut self,
+        config: Config,
+        slot: usize,
+        open: &mut ConfigSet,
+        ended: &mut ConfigSet,
+    ) -> Result<(), Inconclusive> {
+        let possible = self.live & !self.observing & !config.used;
+        let mut remaining = possible;
+        while remaining != 0 {
+            let candidate = remaining.trailing_zeros() as usize;
+            remaining &= remaining - 1;
+            if self.has_earlier_equivalent(config, candidate, possible) {
                 continue;
             }
             let call = &self.calls[self.slots[candidate] as usize].call;
-            let Some(state) = self.model.step(&self.states.all[way.state as usize], call) else {
+            let Some(state) = self.model.step(&self.states.all[config.state as usize], call) else {
                 self.spend(1, open, ended)?;
                 continue;
             };
             let bit = 1_u128 << candidate;
-            let (used, free) = (way.used | bit, way.free & !bit);
-            let strain = way.strain + self.out_of_turn(&way, candidate);
-            let mut after = Way { state: self.states.number(state), trail: way.trail, strain, used, free };
-            if self.guide.records_order {
-                after.trail = self.trails.add(way.trail, self.slots[candidate], self.now);
+            let (used, free) = (config.used | bit, config.free & !bit);
+            let inversions = config.inversions + self.out_of_turn(&config, candidate);
+            let mut after = Config { state: self.states.intern(state), trail: config.trail, inversions, used, free };
+            if self.hints.records_order {
+                after.trail = self.trails.add(config.trail, self.slots[candidate], self.now);
             }
+            // Any other pending overwrite may have happened, unobserved, just before this one.
             if self.overwriting & bit != 0 {
                 after.free |= self.overwriting & !after.used;
             }
@@ -612,14 +656,14 @@ impl<'s, M: SequentialModel> Search<'s, M> {
                     after.free |= 1 << read;
                 }
             }
-            if !self.has_future(&after) {
+            if !self.passes_lookahead(&after) {
                 self.spend(1, open, ended)?;
                 continue;
             }
-            if after.has_done(slot) && !(way.has_done(slot) && after.free >> slot & 1 == 1) {
-                self.keep(open, ended, after, slot)?;
+            if after.has_done(slot) && !(config.has_done(slot) && after.free >> slot & 1 == 1) {
+                self.add_to_next_frontier(open, ended, after, slot)?;
             }
-            if !self.is_through(&after, slot) {
+            if !self.is_settled(&after, slot) {
                 let (_, compared) = open.add(after);
                 self.spend(1 + compared, open, ended)?;
             }
@@ -627,16 +671,17 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         Ok(())
     }
 
-    /// Calls that have to take effect and have not, though their turn is before that of this one.
-    fn out_of_turn(&self, way: &Way, candidate: usize) -> u32 {
-        let turn = |slot: usize| self.guide.turns.get(self.slots[slot] as usize).copied().flatten();
+    /// Counts the required calls that have not taken effect although their turn precedes the
+    /// candidate's.
+    fn out_of_turn(&self, config: &Config, candidate: usize) -> u32 {
+        let turn = |slot: usize| self.hints.turns.get(self.slots[slot] as usize).copied().flatten();
         let Some(own) = turn(candidate) else { return 0 };
         let began = self.calls[self.slots[candidate] as usize].began;
-        let mut left = self.live & !way.used & !way.free;
+        let mut remaining = self.live & !config.used & !config.free;
         let mut earlier = 0;
-        while left != 0 {
-            let other = left.trailing_zeros() as usize;
-            left &= left - 1;
+        while remaining != 0 {
+            let other = remaining.trailing_zeros() as usize;
+            remaining &= remaining - 1;
             let ended = self.calls[self.slots[other] as usize].ended.unwrap_or(u64::MAX);
             let is_before = |turn: Turn| turn.place < own.place && turn.until < began && ended < own.since;
             earlier += u32::from(turn(other).is_some_and(is_before));
@@ -644,11 +689,11 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         earlier
     }
 
-    /// Whether another call that does the same should go first: it ends earlier (or has the lower slot), and is free or not
-    /// just as this one.
-    fn is_behind_another(&self, way: Way, candidate: usize, possible: u128) -> bool {
+    /// Returns true if an equivalent call should go first (symmetry reduction). That call completes
+    /// earlier, or has a lower slot in a tie, and both calls are free or both are required.
+    fn has_earlier_equivalent(&self, config: Config, candidate: usize, possible: u128) -> bool {
         let call = &self.calls[self.slots[candidate] as usize];
-        let is_free = |slot: usize| way.free >> slot & 1;
+        let is_free = |slot: usize| config.free >> slot & 1;
         let order = |slot: usize| (self.calls[self.slots[slot] as usize].ended.unwrap_or(u64::MAX), slot);
         let mut others = possible & !(1 << candidate);
         while others != 0 {
@@ -664,44 +709,46 @@ impl<'s, M: SequentialModel> Search<'s, M> {
         false
     }
 
-    /// Whether the first observation that is still to come can be made, unless something overwrites the state before.
-    fn has_future(&mut self, way: &Way) -> bool {
-        if self.guide.skips_misfits {
-            // Whether that observation stays is not known yet.
+    /// Returns false if the next required observation is impossible from this configuration and no
+    /// overwrite can come before it.
+    fn passes_lookahead(&mut self, config: &Config) -> bool {
+        if self.hints.skips_misfits {
+            // The observation may be skipped later, so it cannot be used for pruning.
             return true;
         }
-        let is_made = |at: &&u32| {
+        let is_satisfied = |at: &&u32| {
             let slot = self.slot_of[**at as usize];
-            let over = self.calls[**at as usize].ended < Some(self.now);
-            over || (slot != u8::MAX && way.free >> slot & 1 == 1)
+            let completed = self.calls[**at as usize].ended < Some(self.now);
+            completed || (slot != u8::MAX && config.free >> slot & 1 == 1)
         };
-        let Some(observation) = self.observations[self.next_observation..].iter().find(|at| !is_made(at)) else {
+        let Some(observation) = self.observations[self.next_observation..].iter().find(|at| !is_satisfied(at)) else {
             return true;
         };
         let number = *observation;
         let observation = &self.calls[number as usize];
         let ended = observation.ended.unwrap_or(u64::MAX);
         let begun = self.overwrites_begin.partition_point(|begin| *begin <= ended);
-        let over = self.overwrites_end.partition_point(|end| *end < self.now);
-        let fits = begun > over || self.model.may_still_fit(&self.states.all[way.state as usize], &observation.call);
+        let completed = self.overwrites_end.partition_point(|end| *end < self.now);
+        let fits =
+            begun > completed || self.model.may_still_fit(&self.states.all[config.state as usize], &observation.call);
         if !fits {
-            self.no_future_for = Some(number);
+            self.pruned_by = Some(number);
         }
         fits
     }
 
-    /// Lets go of states that no way is in any more, and of trails that lead to none.
-    fn forget_states(&mut self) {
-        self.trails.forget(self.frontier.iter_mut().map(|way| &mut way.trail));
+    /// Frees the states and trail steps that the frontier does not refer to.
+    fn collect_garbage(&mut self) {
+        self.trails.forget(self.frontier.iter_mut().map(|config| &mut config.trail));
         let many = self.states.all.len() >= 1024 + 8 * self.frontier.len();
-        // A few large states are as much as many small ones.
-        let large = self.states.bytes >= FORGOTTEN_BYTES && self.states.all.len() > 2 * self.frontier.len();
+        // A few large states use as much memory as many small ones.
+        let large = self.states.bytes >= COLLECTION_THRESHOLD_BYTES && self.states.all.len() > 2 * self.frontier.len();
         if !many && !large {
             return;
         }
         let mut is_wanted = vec![false; self.states.all.len()];
-        self.frontier.iter().for_each(|way| is_wanted[way.state as usize] = true);
+        self.frontier.iter().for_each(|config| is_wanted[config.state as usize] = true);
         let numbers = self.states.retain(&is_wanted);
-        self.frontier.iter_mut().for_each(|way| way.state = numbers[way.state as usize]);
+        self.frontier.iter_mut().for_each(|config| config.state = numbers[config.state as usize]);
     }
 }

@@ -1,26 +1,28 @@
-//! Linearizability of one object of any deterministic data type, by search over a frontier.
+//! A linearizability checker for a single object of any deterministic data type.
 //!
-//! The history is gone through event by event. The *frontier* holds every way in which what has happened so far can be
-//! explained: a state, and what became of each operation under way. An operation is made to take effect only when it has
-//! to, just before its end (just-in-time linearization: Lowe, *Testing for linearizability*, 2017, after Wing and Gong
-//! 1993). So memory depends on how many operations are under way at once, not on the length of the history.
+//! The search processes the history event by event. Its *frontier* holds every *configuration* that
+//! can explain the events so far: a model state, and the status of each in-flight operation. An
+//! operation takes effect only when it must, just before a completion. This is just-in-time
+//! linearization (Lowe, *Testing for linearizability*, 2017, after Wing and Gong 1993). The size of
+//! the frontier therefore depends on the concurrency of the history, not on its length.
 //!
-//! What keeps the frontier small, each a relation "can explain all that the other can":
+//! These rules keep the frontier small. Each is sound because it drops a configuration only in
+//! favor of another that allows all of the same continuations.
 //!
-//! - a read takes effect as soon as the state fits it;
-//! - when a write that overwrites everything takes effect, every other such write under way is *free*: it may have been
-//!   just before, unseen. A free operation need not take effect any more, and still may;
-//! - an indeterminate operation is free from the beginning;
-//! - of operations that do the same, the one that ends first goes first;
-//! - a way that needs more than another with the same state is dropped (`frontier`).
+//! - A read takes effect as soon as the state matches it.
+//! - When an overwrite takes effect, every other in-flight overwrite becomes *free*, because it may
+//!   have happened unobserved just before. A free operation may take effect but need not.
+//! - An indeterminate operation is free from its invocation.
+//! - Among equivalent operations, the one that completes first takes effect first.
+//! - A configuration is dropped if another has the same state and fewer obligations.
 //!
-//! A budget of steps and memory and the caller's deadline bound it; beyond them the answer is `unknown`. A violation is
-//! made small (`core`): the latest moment from which on no state explains the rest, and the fewest operations needed for that.
-//! When the budget ends meanwhile, the violation stands and says that it could be smaller.
+//! If the search exceeds its step limit, memory limit or deadline, the verdict is `unknown`. A
+//! violation is minimized to a short suffix and few operations (`counterexample`). If the budget
+//! runs out during minimization, the violation stands and is reported as possibly not minimal.
 //!
-//! Histories are judged without the search where they show an order themselves, in O(n log n): what is built by appends
-//! (`appended`), registers with versions (`versioned`), and registers whose values repeat, but not so often that time leaves
-//! open which write a read saw (`repeated`).
+//! The `shortcuts` module decides some histories in O(n log n) without a search: append-only
+//! values, registers with recorded versions, and registers whose timing identifies the write that
+//! each read observed.
 //!
 //! ```
 //! use hearsay_checkers::Budget;

@@ -1,48 +1,49 @@
-//! Recordings of registers with compare-and-set and of texts and lists with append, taken apart by key.
+//! Splits a history into one object per key: a compare-and-set register, a string or a list.
 //!
-//! A list is kept as a text in which each element is one letter, so that the same model judges both.
+//! A list is encoded as a string with one character per element, so one model checks both.
 
 use std::collections::BTreeMap;
 
 use super::frontier::Called;
 use super::specs::append::AppendCall;
 use super::specs::register::RegisterCall;
-use super::tied_times::Touching;
+use super::tied_times::TiedCalls;
 use crate::history::event::{Function, History, OpIndex, Operation, Outcome};
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text;
 
-/// One object of a recording, by default of one of the data types known here.
+/// The calls on one key. By default they are calls on a built-in data type.
 #[derive(Clone, Debug)]
 pub(crate) struct Object<C = Calls> {
-    /// Its key, as it is written; none where the recording has no keys.
+    /// The formatted key, or `None` if the recording has no keys.
     pub(crate) key: Option<String>,
     pub(crate) calls: C,
-    /// Of each call.
+    /// The label of each call.
     pub(crate) labels: Vec<OperationLabel>,
 }
 
-/// A call as explanations write it.
+/// The description of a call in explanations.
 #[derive(Clone, Debug)]
 pub(crate) struct OperationLabel {
     pub(crate) index: OpIndex,
     pub(crate) process: String,
-    /// Such as `read 3` or `set 1 to 2`.
+    /// The action, such as `read 3` or `changed 1 to 2`.
     pub(crate) action: String,
 }
 
 /// The calls of an object, by its data type.
 #[derive(Clone, Debug)]
 pub(crate) enum Calls {
-    /// Values by number; number 0 is nil.
+    /// A register whose calls refer to values by their index in `values`. Index 0 is nil.
     Register {
         calls: Vec<Called<RegisterCall>>,
         values: Vec<Datum>,
-        /// Where the times of a session touch; positions in a recording never do.
-        touching: Option<Touching>,
-        /// Of each call, as the system said it; empty: it said none.
+        /// The calls of a session that have tied times. Recordings use positions as times, so they
+        /// have no ties.
+        touching: Option<TiedCalls>,
+        /// The version that the system reported for each call, or empty if it reported none.
         versions: Vec<Option<u64>>,
     },
     Text {
@@ -51,22 +52,22 @@ pub(crate) enum Calls {
     },
 }
 
-/// What the letters of a text stand for.
+/// The meaning of the characters in an appendable value.
 #[derive(Clone, Debug)]
 pub(crate) enum Elements {
-    /// For themselves.
+    /// The value is a string.
     Letters,
-    /// Each for one element of a list.
+    /// The value is a list, and each character is an index into these elements.
     Of(Vec<Datum>),
 }
 
 impl Elements {
-    /// A part of the object as the history writes it.
+    /// Formats a part of the value in the notation of the history.
     pub(crate) fn show(&self, part: &str) -> String {
         match self {
             Elements::Letters => brief(&Datum::text(part)),
             Elements::Of(elements) => {
-                let element = |letter: char| elements.get(number_of(letter)).cloned().unwrap_or(Datum::Nil);
+                let element = |letter: char| elements.get(decode_index(letter)).cloned().unwrap_or(Datum::Nil);
                 let mut shown: Vec<Datum> = part.chars().take(ITEMS_SHOWN + 1).map(element).collect();
                 if shown.len() == 1 { brief(&shown.remove(0)) } else { brief(&Datum::List(shown)) }
             }
@@ -74,30 +75,31 @@ impl Elements {
     }
 }
 
-/// Letters of a text, and elements of a list, that explanations write out.
-const LETTERS_SHOWN: usize = 96;
+/// The maximum length of a string that explanations print in full.
+const CHARS_SHOWN: usize = 96;
+/// The maximum length of a list that explanations print in full.
 const ITEMS_SHOWN: usize = 32;
-/// Letters that are none, between those that are.
+/// The surrogate code points, which are not valid characters and must be skipped.
 const SURROGATES: std::ops::Range<u32> = 0xd800..0xe000;
 
-/// The letter of an element; `None`: there are more elements than letters.
-fn letter_of(number: usize) -> Option<char> {
+/// Returns the character that encodes an element index, or `None` if the index is too large.
+fn encode_index(number: usize) -> Option<char> {
     let number = u32::try_from(number).ok()?;
     char::from_u32(if number < SURROGATES.start { number } else { number.checked_add(SURROGATES.len() as u32)? })
 }
 
-fn number_of(letter: char) -> usize {
+fn decode_index(letter: char) -> usize {
     let code = u32::from(letter);
     if code < SURROGATES.start { code as usize } else { code as usize - SURROGATES.len() }
 }
 
-/// A value as it is written, the middle of a long one left out.
+/// Formats a value, and elides the middle of a long one.
 fn brief(value: &Datum) -> String {
     match value {
-        Datum::Str(text) if text.len() > LETTERS_SHOWN => {
+        Datum::Str(text) if text.len() > CHARS_SHOWN => {
             let letters = text.chars().count();
-            let begin: String = text.chars().take(LETTERS_SHOWN / 2).collect();
-            let end: String = text.chars().skip(letters.saturating_sub(LETTERS_SHOWN / 4)).collect();
+            let begin: String = text.chars().take(CHARS_SHOWN / 2).collect();
+            let end: String = text.chars().skip(letters.saturating_sub(CHARS_SHOWN / 4)).collect();
             format!("{} ... {} ({letters} characters)", Datum::text(&begin), Datum::text(&end))
         }
         Datum::List(items) if items.len() > ITEMS_SHOWN => {
@@ -109,7 +111,7 @@ fn brief(value: &Datum) -> String {
     }
 }
 
-/// The objects of a recording, or why it is no history of such objects.
+/// Splits a recording into objects. Returns an error if an operation does not fit the data types.
 pub(crate) fn objects(recording: &Recording) -> Result<Vec<Object>, String> {
     let operations = recording.operations().map_err(|error| error.to_string())?;
     let mut by_key: BTreeMap<Option<&Datum>, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
@@ -120,19 +122,20 @@ pub(crate) fn objects(recording: &Recording) -> Result<Vec<Object>, String> {
     by_key.into_iter().map(|(key, operations)| object(key, &operations, versioned)).collect()
 }
 
-/// Whether the numbers that the history calls versions can be some: they are not all the same.
+/// Returns true if the history has usable versions. Several versions that are all equal are not
+/// usable.
 fn has_versions(operations: &[RecordedOperation<'_>]) -> bool {
     let mut versions = operations.iter().filter_map(version);
     let Some(first) = versions.next() else { return false };
     versions.next().is_none_or(|second| second != first || versions.any(|version| version != first))
 }
 
-/// The version that an operation came back with.
+/// Returns the version in the completion of an operation that did not fail.
 fn version(operation: &RecordedOperation<'_>) -> Option<u64> {
     operation.completion.filter(|_| operation.outcome != Outcome::Fail)?.version
 }
 
-/// Whether operations with appends are on a list, not on a text.
+/// Returns true if the operations append to a list rather than a string.
 fn is_list(operations: &[&RecordedOperation<'_>]) -> bool {
     let is_element = |value: &Datum| !matches!(value, Datum::Str(_) | Datum::Nil);
     operations.iter().any(|operation| match operation.f() {
@@ -141,8 +144,8 @@ fn is_list(operations: &[&RecordedOperation<'_>]) -> bool {
     })
 }
 
-/// The text of a value, or that of the elements of a list. A get that found nothing says so in one of two ways.
-fn letters(value: &Datum, list: Option<&mut Letters>) -> Option<Box<str>> {
+/// Encodes a string or list as a string. Nil and the empty value both encode as the empty string.
+fn encode(value: &Datum, list: Option<&mut ListEncoder>) -> Option<Box<str>> {
     match (value.untagged(), list) {
         (Datum::Nil, _) => Some(Box::from("")),
         (Datum::Str(text), None) => Some(Box::from(&**text)),
@@ -151,26 +154,26 @@ fn letters(value: &Datum, list: Option<&mut Letters>) -> Option<Box<str>> {
     }
 }
 
-/// Elements of a list by number.
+/// Assigns a character to each distinct list element.
 #[derive(Default)]
-struct Letters {
+struct ListEncoder {
     elements: Vec<Datum>,
     numbers: BTreeMap<Datum, usize>,
 }
 
-impl Letters {
+impl ListEncoder {
     fn text<'d>(&mut self, items: impl IntoIterator<Item = &'d Datum>) -> Option<Box<str>> {
         let letter = |item: &Datum| {
-            let known = self.elements.len();
+            let next_number = self.elements.len();
             let number = match self.numbers.get(item) {
                 Some(number) => *number,
                 None => {
-                    self.numbers.insert(item.clone(), known);
+                    self.numbers.insert(item.clone(), next_number);
                     self.elements.push(item.clone());
-                    known
+                    next_number
                 }
             };
-            letter_of(number)
+            encode_index(number)
         };
         items.into_iter().map(letter).collect::<Option<String>>().map(String::into_boxed_str)
     }
@@ -180,7 +183,7 @@ fn is_read(operation: &Operation) -> bool {
     operation.f == Function::Read && operation.outcome == Outcome::Ok
 }
 
-/// The registers of a history, key by key.
+/// Splits the register operations of a history into one object per key.
 pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
     let mut by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for operation in history.operations.iter().filter(|operation| operation.f.is_of_register()) {
@@ -192,11 +195,11 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
         values.sort_unstable();
         values.dedup();
         let number = |value: Option<u64>| values.binary_search(&value).expect("every value is in") as u32;
-        let (mut calls, mut told, mut sessions) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut calls, mut labels, mut sessions) = (Vec::new(), Vec::new(), Vec::new());
         let mut read: Vec<Option<u64>> = operations.iter().filter(|op| is_read(op)).map(|op| op.value).collect();
         read.sort_unstable();
         for operation in operations {
-            // What may not have happened and nobody saw need not have happened.
+            // An indeterminate write that no read observed can be omitted.
             if operation.outcome == Outcome::Info && read.binary_search(&operation.value).is_err() {
                 continue;
             }
@@ -206,39 +209,48 @@ pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
                 (Function::Write | Function::Delete, _) => RegisterCall::Write(number(operation.value)),
                 (Function::Add | Function::Remove | Function::Scan, _) => continue,
             };
-            let did = match operation.f {
+            let description = match operation.f {
                 Function::Read => format!("read {}", text::format_value(operation.value)),
                 Function::Write => format!("wrote {}", text::format_value(operation.value)),
                 Function::Delete => "deleted the key".to_owned(),
                 other => unreachable!("{} is of no register", other.as_str()),
             };
-            told.push(OperationLabel { index: operation.index, process: operation.process.to_string(), action: did });
+            labels.push(OperationLabel {
+                index: operation.index,
+                process: operation.process.to_string(),
+                action: description,
+            });
             calls.push(Called { call, began: operation.invoked, ended: operation.completed, optional: false });
             sessions.push((operation.process.0, operation.invoked, operation.completed));
         }
         let values =
             values.into_iter().map(|value| value.map_or(Datum::Nil, |value| Datum::Exact(value.to_string().into())));
-        let touching = Touching::new(&sessions);
+        let touching = TiedCalls::new(&sessions);
         let calls = Calls::Register { calls, values: values.collect(), touching, versions: Vec::new() };
-        Object { key: Some(key.to_owned()), calls, labels: told }
+        Object { key: Some(key.to_owned()), calls, labels }
     };
     by_key.into_iter().map(object).collect()
 }
 
+/// Builds the object for the operations on one key.
 fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned: bool) -> Result<Object, String> {
     let is_text = operations.iter().any(|operation| operation.f() == "append");
-    let mut list = (is_text && is_list(operations)).then(Letters::default);
+    let mut list = (is_text && is_list(operations)).then(ListEncoder::default);
     let expected = if list.is_some() { "a list" } else { "a string" };
-    let (mut told, mut versions) = (Vec::new(), Vec::new());
-    let mut tell = |operation: &RecordedOperation<'_>, mut did: String| {
+    let (mut labels, mut versions) = (Vec::new(), Vec::new());
+    let mut add_label = |operation: &RecordedOperation<'_>, mut description: String| {
         if versioned {
             let version = version(operation);
             // `read 3 at version 7`, `wrote 3 as version 7`.
-            let how = if matches!(operation.f(), "read" | "r" | "get") { "at" } else { "as" };
-            did += &version.map_or_else(String::new, |version| format!(" {how} version {version}"));
+            let preposition = if matches!(operation.f(), "read" | "r" | "get") { "at" } else { "as" };
+            description += &version.map_or_else(String::new, |version| format!(" {preposition} version {version}"));
             versions.push(version);
         }
-        told.push(OperationLabel { index: operation.index(), process: operation.process().to_string(), action: did });
+        labels.push(OperationLabel {
+            index: operation.index(),
+            process: operation.process().to_string(),
+            action: description,
+        });
     };
     let mut register = Vec::new();
     let mut text = Vec::new();
@@ -255,9 +267,9 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
             ))
         };
         let mut number = |value: &Datum| {
-            let known = numbers.len() as u32;
-            let number = *numbers.entry(value.clone()).or_insert(known);
-            if number == known {
+            let next_number = numbers.len() as u32;
+            let number = *numbers.entry(value.clone()).or_insert(next_number);
+            if number == next_number {
                 values.push(value.clone());
             }
             number
@@ -265,10 +277,10 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
         match operation.f() {
             "read" | "r" | "get" => {
                 let Some(value) = operation.result() else { continue };
-                tell(operation, format!("read {}", brief(value)));
+                add_label(operation, format!("read {}", brief(value)));
                 if !is_text {
                     register.push(Called { call: RegisterCall::Read(number(value)), began, ended, optional: false });
-                } else if let Some(value) = letters(value, list.as_mut()) {
+                } else if let Some(value) = encode(value, list.as_mut()) {
                     text.push(Called { call: AppendCall::Get(value), began, ended, optional: false });
                 } else {
                     return problem(expected);
@@ -276,10 +288,10 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
             }
             "write" | "w" | "put" => {
                 let value = operation.argument();
-                tell(operation, format!("wrote {}", brief(value)));
+                add_label(operation, format!("wrote {}", brief(value)));
                 if !is_text {
                     register.push(Called { call: RegisterCall::Write(number(value)), began, ended, optional: false });
-                } else if let Some(value) = letters(value, list.as_mut()) {
+                } else if let Some(value) = encode(value, list.as_mut()) {
                     text.push(Called { call: AppendCall::Put(value), began, ended, optional: false });
                 } else {
                     return problem(expected);
@@ -288,22 +300,22 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
             "append" => {
                 let value = match &mut list {
                     Some(list) => list.text([operation.argument()]),
-                    None => letters(operation.argument(), None),
+                    None => encode(operation.argument(), None),
                 };
                 let Some(value) = value else { return problem(expected) };
-                tell(operation, format!("appended {}", brief(operation.argument())));
+                add_label(operation, format!("appended {}", brief(operation.argument())));
                 text.push(Called { call: AppendCall::Append(value), began, ended, optional: false });
             }
             "cas" | "compare-and-set" if !is_text => {
                 let Some([from, to]) = operation.argument().items() else {
                     return problem("a pair of the expected value and the new value");
                 };
-                tell(operation, format!("changed {from} to {to}"));
+                add_label(operation, format!("changed {from} to {to}"));
                 let call = RegisterCall::CompareAndSet(number(from), number(to));
                 register.push(Called { call, began, ended, optional: false });
             }
             "delete" | "d" if !is_text => {
-                tell(operation, "deleted the key".to_owned());
+                add_label(operation, "deleted the key".to_owned());
                 register.push(Called { call: RegisterCall::Write(0), began, ended, optional: false });
             }
             other => {
@@ -320,5 +332,5 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
     } else {
         Calls::Register { calls: register, values, touching: None, versions }
     };
-    Ok(Object { key: key.map(ToString::to_string), calls, labels: told })
+    Ok(Object { key: key.map(ToString::to_string), calls, labels })
 }

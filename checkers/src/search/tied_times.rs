@@ -1,10 +1,14 @@
-//! Operations of one session whose times touch: the first ended at the very time at which the next began.
+//! Enforces session order between calls with tied times, where one call starts at the instant at
+//! which the previous call of its session ended.
 //!
-//! The search orders two calls by their times only, and takes those that touch as overlapping, which they may be across
-//! sessions. Within a session the first comes first all the same. What the search says is therefore certain when it finds no
-//! order; when it finds one, it is asked again with times that put every such pair apart. These may order too much, since
-//! what touches both calls can overlap both. An order that is found so is an order; where none is, all orders are tried,
-//! as long as the calls are few; where they are many, it is not known.
+//! The search treats tied calls as concurrent, which is correct only across sessions. So the check
+//! has three stages:
+//!
+//! 1. Search with the recorded times. This allows too many orders, so a failure proves a violation.
+//! 2. Search with times that separate each tied pair. This allows too few orders, because a third
+//!    call may overlap both, so a success proves linearizability.
+//! 3. Enumerate all orders with the exact constraints. If there are too many calls, the result is
+//!    unknown.
 
 use std::collections::BTreeSet;
 
@@ -14,31 +18,34 @@ use super::shortcuts::two_atomic::Access;
 use crate::verdict::budget::{Budget, time_limit_reached};
 use crate::verdict::reason::{Inconclusive, Reason};
 
-/// Calls of which all orders are tried.
+/// The maximum number of calls for which all orders are enumerated.
 const CALLS_MAX: usize = 128;
-/// Places looked at in one try, and between two questions whether to stop.
-const PLACES_MAX: usize = 100_000;
-const PLACES_PER_QUESTION: usize = 16;
+/// The maximum number of search nodes in one enumeration.
+const NODES_MAX: usize = 100_000;
+/// The number of search nodes between deadline checks.
+const NODES_PER_BUDGET_CHECK: usize = 16;
 
-/// What sessions say about calls that touch.
+/// The session order of calls with tied times.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Touching {
-    /// Of each call: the one of its session that ended when it began.
+pub(crate) struct TiedCalls {
+    /// For each call, the previous call of its session if that call ended when this one began.
     before: Vec<Option<u32>>,
-    /// Of each call: beginning and end with such pairs apart.
+    /// For each call, an adjusted interval in which tied calls do not overlap.
     apart: Vec<(u64, Option<u64>)>,
 }
 
-impl Touching {
-    /// Of calls in the order of the history: session, beginning, end; `None`: no two calls of a session touch.
-    pub(crate) fn new(calls: &[(u64, u64, Option<u64>)]) -> Option<Touching> {
+impl TiedCalls {
+    /// Takes the session, invocation time and completion time of each call, in history order.
+    /// Returns `None` if no session has tied calls.
+    pub(crate) fn new(calls: &[(u64, u64, Option<u64>)]) -> Option<TiedCalls> {
         let mut last = std::collections::BTreeMap::<u64, (u32, u64, u64)>::new();
         let mut before = Vec::with_capacity(calls.len());
         let mut moments = Vec::with_capacity(calls.len());
         for (at, (session, began, ended)) in (0_u32..).zip(calls) {
             let touched = last.get(session).filter(|(_, end, _)| end == began);
             before.push(touched.map(|(call, ..)| *call));
-            // At one time: what begins afresh, its ends, what begins after those ends, and so on.
+            // Within one instant, order untied invocations first, then completions, then the
+            // invocations that follow those completions, and so on.
             let place = touched.map_or(0, |(.., place)| place + 1);
             let end_place = if *ended == Some(*began) { place } else { 0 };
             moments.push(((*began, 2 * place), ended.map(|ended| (ended, 2 * end_place + 1))));
@@ -57,10 +64,10 @@ impl Touching {
         all.dedup();
         let place = |moment: (u64, u64)| all.binary_search(&moment).expect("every moment is in") as u64;
         let apart = moments.iter().map(|(began, ended)| (place(*began), ended.map(place))).collect();
-        Some(Touching { before, apart })
+        Some(TiedCalls { before, apart })
     }
 
-    /// The same calls with such pairs apart.
+    /// Returns the calls with adjusted times that separate tied pairs.
     pub(crate) fn calls_apart<C: Clone>(&self, calls: &[Called<C>]) -> Vec<Called<C>> {
         let apart = |(call, (began, ended)): (&Called<C>, &(u64, Option<u64>))| Called {
             began: *began,
@@ -70,8 +77,8 @@ impl Touching {
         calls.iter().zip(&self.apart).map(apart).collect()
     }
 
-    /// The same accesses with such pairs apart.
-    pub(crate) fn put_apart(&self, accesses: &[Access]) -> Vec<Access> {
+    /// Returns the accesses with adjusted times that separate tied pairs.
+    pub(crate) fn separate_accesses(&self, accesses: &[Access]) -> Vec<Access> {
         let apart = |(access, (began, ended)): (&Access, &(u64, Option<u64>))| Access {
             began: *began,
             ended: *ended,
@@ -81,43 +88,43 @@ impl Touching {
     }
 }
 
-/// What is known of calls some of which touch.
-pub(crate) enum Touched {
-    /// As the search ended.
+/// The result of a search that respects session order.
+pub(crate) enum TiedResult {
+    /// The result of the frontier search or of the enumeration.
     Ended(Ended<Inconclusive>),
-    /// There is no order, by what sessions say.
+    /// A violation that exists only because of session order.
     Impossible { failed: usize, core: Core },
 }
 
-/// Whether the calls have an order that keeps sessions too.
-pub(crate) fn linearize_touching<M: SequentialModel>(
+/// Decides whether the calls have a linearization that also respects session order.
+pub(crate) fn linearize_with_ties<M: SequentialModel>(
     model: &M,
     initial: &[M::State],
     calls: &[Called<M::Call>],
-    touching: Option<&Touching>,
+    touching: Option<&TiedCalls>,
     limits: Limits<'_>,
-) -> Touched
+) -> TiedResult
 where
     M::Call: Clone,
 {
     let linearize = |calls: &[Called<M::Call>]| explore(model, initial, calls, limits, SearchHints::default()).ended;
     let ended = linearize(calls);
-    let Some(touching) = touching.filter(|_| ended == Ended::Linearizable) else { return Touched::Ended(ended) };
+    let Some(touching) = touching.filter(|_| ended == Ended::Linearizable) else { return TiedResult::Ended(ended) };
     match linearize(&touching.calls_apart(calls)) {
         Ended::Impossible(_) => {}
-        ended => return Touched::Ended(ended),
+        ended => return TiedResult::Ended(ended),
     }
-    let orders = Orders { model, initial, calls, before: &touching.before, budget: limits.budget };
+    let orders = ExhaustiveSearch { model, initial, calls, before: &touching.before, budget: limits.budget };
     let everything = vec![true; calls.len()];
     match orders.exist(&everything) {
-        Some(true) => Touched::Ended(Ended::Linearizable),
+        Some(true) => TiedResult::Ended(Ended::Linearizable),
         Some(false) => {
-            let (failed, needed) = orders.shortest(everything);
+            let (failed, needed) = orders.minimize(everything);
             let is_cut_short = limits.budget.is_over();
-            Touched::Impossible { failed, core: Core { needed, is_cut_short, ..Core::default() } }
+            TiedResult::Impossible { failed, core: Core { needed, is_cut_short, ..Core::default() } }
         }
-        None if limits.budget.is_over() => Touched::Ended(Ended::Unknown(time_limit_reached())),
-        None => Touched::Ended(Ended::Unknown(Inconclusive::new(
+        None if limits.budget.is_over() => TiedResult::Ended(Ended::Unknown(time_limit_reached())),
+        None => TiedResult::Ended(Ended::Unknown(Inconclusive::new(
             Reason::Undecided,
             "Operations of one session begin at the same moment as others end, and whether their order in the session \
              fits takes too long to find out.",
@@ -125,8 +132,8 @@ where
     }
 }
 
-/// All orders of some of the calls, tried one by one (Wing and Gong 1993).
-struct Orders<'o, M: SequentialModel> {
+/// An exhaustive search over the orders of a subset of the calls (Wing and Gong 1993).
+struct ExhaustiveSearch<'o, M: SequentialModel> {
     model: &'o M,
     initial: &'o [M::State],
     calls: &'o [Called<M::Call>],
@@ -134,30 +141,31 @@ struct Orders<'o, M: SequentialModel> {
     budget: &'o Budget,
 }
 
-impl<M: SequentialModel> Orders<'_, M> {
-    /// Whether the chosen calls have an order; `None`: that takes too long.
+impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
+    /// Returns whether the chosen calls have a valid order, or `None` if the search exceeds its
+    /// limits.
     fn exist(&self, chosen: &[bool]) -> Option<bool> {
         if self.calls.len() > CALLS_MAX || self.budget.is_over() {
             return None;
         }
         let bit = |at: usize| 1_u128 << at;
-        let of = |wanted: &dyn Fn(usize) -> bool| {
+        let mask_where = |wanted: &dyn Fn(usize) -> bool| {
             (0..self.calls.len()).filter(|at| wanted(*at)).map(bit).fold(0, |all, bit| all | bit)
         };
-        let out = of(&|at| !chosen[at]);
-        let required = of(&|at| chosen[at] && self.calls[at].ended.is_some());
+        let excluded = mask_where(&|at| !chosen[at]);
+        let required = mask_where(&|at| chosen[at] && self.calls[at].ended.is_some());
         let earlier: Vec<u128> = (0..self.calls.len())
             .map(|at| {
-                of(&|other| {
-                    let over = self.calls[other].ended.is_some_and(|ended| ended < self.calls[at].began);
-                    other != at && (over || self.before[at] == Some(other as u32))
+                mask_where(&|other| {
+                    let precedes = self.calls[other].ended.is_some_and(|ended| ended < self.calls[at].began);
+                    other != at && (precedes || self.before[at] == Some(other as u32))
                 })
             })
             .collect();
         let mut states: Vec<M::State> = Vec::new();
         let mut number = |state: M::State| {
-            let known = states.iter().position(|known| *known == state);
-            known.unwrap_or_else(|| {
+            let existing = states.iter().position(|existing| *existing == state);
+            existing.unwrap_or_else(|| {
                 states.push(state.clone());
                 states.len() - 1
             })
@@ -165,18 +173,18 @@ impl<M: SequentialModel> Orders<'_, M> {
         let mut seen: BTreeSet<(u128, usize)> = BTreeSet::new();
         let mut open: Vec<(u128, usize, M::State)> = Vec::new();
         for state in self.initial {
-            let place = (out, number(state.clone()));
+            let place = (excluded, number(state.clone()));
             if seen.insert(place) {
                 open.push((place.0, place.1, state.clone()));
             }
         }
-        let mut looked_at = 0_usize;
+        let mut visited = 0_usize;
         while let Some((done, _, state)) = open.pop() {
             if required & !done == 0 {
                 return Some(true);
             }
-            looked_at += 1;
-            if seen.len() > PLACES_MAX || (looked_at.is_multiple_of(PLACES_PER_QUESTION) && self.budget.is_over()) {
+            visited += 1;
+            if seen.len() > NODES_MAX || (visited.is_multiple_of(NODES_PER_BUDGET_CHECK) && self.budget.is_over()) {
                 return None;
             }
             for at in (0..self.calls.len()).filter(|at| done & bit(*at) == 0 && earlier[*at] & !done == 0) {
@@ -190,26 +198,29 @@ impl<M: SequentialModel> Orders<'_, M> {
         Some(false)
     }
 
-    /// Of calls without an order: the last one to end of a short beginning that has none, and what of it is needed.
-    fn shortest(&self, mut chosen: Vec<bool>) -> (usize, Vec<usize>) {
-        let has_none = |chosen: &[bool]| self.exist(chosen) == Some(false);
+    /// Minimizes a set of calls that has no valid order. Returns the last remaining call to
+    /// complete, and the completed calls that remain.
+    fn minimize(&self, mut chosen: Vec<bool>) -> (usize, Vec<usize>) {
+        let has_no_order = |chosen: &[bool]| self.exist(chosen) == Some(false);
         let mut by_end: Vec<usize> = (0..self.calls.len()).filter(|at| self.calls[*at].ended.is_some()).collect();
         by_end.sort_by_cached_key(|at| self.calls[*at].ended);
-        // A call that has not ended says nothing if it observes, and is kept if it changes, since it may have been seen.
+        // Observations can be removed freely. A change must stay if a remaining call may have
+        // observed it.
         let observes = |at: usize| self.model.effect(&self.calls[at].call) == Effect::Observes;
         for at in by_end.iter().rev().copied().filter(|at| observes(*at)) {
             chosen[at] = false;
-            chosen[at] = !has_none(&chosen);
+            chosen[at] = !has_no_order(&chosen);
         }
         for at in (0..self.calls.len()).filter(|at| !observes(*at)).rev() {
-            let follows = self.before.iter().zip(&chosen).any(|(before, kept)| *kept && *before == Some(at as u32));
-            // A change is left out where nobody can have seen it: nothing that is left could have begun before its end.
-            let kept_after = |other: usize| {
+            let follows =
+                self.before.iter().zip(&chosen).any(|(before, is_chosen)| *is_chosen && *before == Some(at as u32));
+            // Remove a change only if all remaining calls completed before it started.
+            let may_observe = |other: usize| {
                 chosen[other] && other != at && self.calls[at].began <= self.calls[other].ended.unwrap_or(u64::MAX)
             };
-            if !follows && !(0..self.calls.len()).any(kept_after) {
+            if !follows && !(0..self.calls.len()).any(may_observe) {
                 chosen[at] = false;
-                chosen[at] = !has_none(&chosen);
+                chosen[at] = !has_no_order(&chosen);
             }
         }
         let last = by_end.iter().rev().copied().find(|at| chosen[*at]).expect("what has no order has an end");

@@ -1,85 +1,86 @@
-//! How the search came to a way: the calls that it let take effect, from which an order of all calls is made.
+//! Records the calls that each configuration applied, and reconstructs a linearization from them.
 //!
-//! The search lets a call take effect only when it has to, and never those that are explained anyway: a call that observes
-//! a state that was there while it was under way, and one whose overwriting nobody saw. They are put in here: the first where
-//! the state fits, the second just before another call that overwrites everything. So each call gets a moment between its
-//! beginning and its end, and the order keeps real time.
+//! The search does not apply reads or unobserved overwrites explicitly, so a trail omits them.
+//! Reconstruction inserts a read where the state matches it, and an unobserved overwrite just
+//! before another overwrite. Each call thereby gets a point within its interval, so the order
+//! respects real time.
 //!
-//! Memory is linear in the calls: the ways of a frontier have nearly all of their trails in common, and the rest is
-//! forgotten from time to time.
+//! Memory use is linear in the number of calls. The configurations of a frontier share most of
+//! their trails, and unreachable steps are collected periodically.
 
 use super::frontier::{Called, Effect, SequentialModel};
 
-/// Steps kept before the first look at what can be forgotten.
-const KEPT_MIN: usize = 1 << 18;
-/// The end of a trail on which nothing has been taken.
-pub(crate) const NOTHING: u32 = u32::MAX;
+/// The number of steps below which no garbage is collected.
+const COLLECTION_THRESHOLD: usize = 1 << 18;
+/// The index that marks an empty trail.
+pub(crate) const EMPTY_TRAIL: u32 = u32::MAX;
 
 /// A call that took effect.
 #[derive(Clone, Copy, Debug)]
-struct Taken {
-    /// The one before it on the trail.
+struct Step {
+    /// The index of the previous step on the trail.
     before: u32,
     call: u32,
-    /// The moment of the history at which the search let it take effect.
+    /// The history time at which the search applied the call.
     now: u64,
 }
 
-/// The trails of all ways; each way knows its end.
+/// The trails of all configurations, stored as a tree. Each configuration refers to its last step.
 #[derive(Debug, Default)]
 pub(crate) struct Trails {
-    taken: Vec<Taken>,
-    kept: usize,
+    taken: Vec<Step>,
+    retained: usize,
 }
 
 impl Trails {
-    /// A trail that goes on from `before`.
+    /// Appends a step to the trail that ends at `before`, and returns the index of the new step.
     pub(crate) fn add(&mut self, before: u32, call: u32, now: u64) -> u32 {
-        self.taken.push(Taken { before, call, now });
+        self.taken.push(Step { before, call, now });
         self.taken.len() as u32 - 1
     }
 
-    /// Forgets what leads to none of these ends, if that is worth it; the ends are given their new numbers.
+    /// Drops the steps that are unreachable from `ends`, and renumbers `ends`. Does nothing until
+    /// the number of steps has doubled since the last collection.
     pub(crate) fn forget<'e>(&mut self, ends: impl Iterator<Item = &'e mut u32>) {
-        if self.taken.len() < KEPT_MIN.max(2 * self.kept) {
+        if self.taken.len() < COLLECTION_THRESHOLD.max(2 * self.retained) {
             return;
         }
         let ends: Vec<&mut u32> = ends.collect();
-        let mut number = vec![NOTHING; self.taken.len()];
+        let mut number = vec![EMPTY_TRAIL; self.taken.len()];
         for end in &ends {
             let mut at = **end;
-            while at != NOTHING && number[at as usize] == NOTHING {
+            while at != EMPTY_TRAIL && number[at as usize] == EMPTY_TRAIL {
                 number[at as usize] = 0;
                 at = self.taken[at as usize].before;
             }
         }
-        // What leads to a step stands before it.
-        let mut kept = 0;
+        // A step's predecessor has a lower index, so it is already renumbered.
+        let mut retained = 0;
         for at in 0..self.taken.len() {
-            if number[at] == NOTHING {
+            if number[at] == EMPTY_TRAIL {
                 continue;
             }
             let mut taken = self.taken[at];
-            if taken.before != NOTHING {
+            if taken.before != EMPTY_TRAIL {
                 taken.before = number[taken.before as usize];
             }
-            self.taken[kept] = taken;
-            number[at] = kept as u32;
-            kept += 1;
+            self.taken[retained] = taken;
+            number[at] = retained as u32;
+            retained += 1;
         }
-        self.taken.truncate(kept);
-        self.kept = kept;
-        for end in ends.into_iter().filter(|end| **end != NOTHING) {
+        self.taken.truncate(retained);
+        self.retained = retained;
+        for end in ends.into_iter().filter(|end| **end != EMPTY_TRAIL) {
             *end = number[*end as usize];
         }
     }
 
-    /// The calls that took effect on the trail that ends there, the first one first, and when.
+    /// Returns the calls of the trail that ends at `end`, oldest first, with their times.
     pub(crate) fn to(&self, end: u32) -> Vec<(u32, u64)> {
         let mut trail = Vec::new();
         let mut at = end;
-        while at != NOTHING {
-            let Taken { before, call, now } = self.taken[at as usize];
+        while at != EMPTY_TRAIL {
+            let Step { before, call, now } = self.taken[at as usize];
             trail.push((call, now));
             at = before;
         }
@@ -88,18 +89,18 @@ impl Trails {
     }
 }
 
-/// The order of all calls that a trail stands for. Calls that may never have been, and those of `left_out`, are in it only
-/// if they took effect.
+/// Expands a trail to an order of all calls. Optional, indeterminate and `skipped` calls are
+/// included only if they are on the trail.
 pub(crate) fn order<M: SequentialModel>(
     model: &M,
     initial: &M::State,
     calls: &[Called<M::Call>],
     trail: &[(u32, u64)],
-    left_out: &[u32],
+    skipped: &[u32],
 ) -> Vec<u32> {
     let mut is_placed: Vec<bool> = calls.iter().map(|call| call.optional || call.ended.is_none()).collect();
-    trail.iter().map(|(call, _)| call).chain(left_out).for_each(|call| is_placed[*call as usize] = true);
-    // Calls stand in the order of their beginnings.
+    trail.iter().map(|(call, _)| call).chain(skipped).for_each(|call| is_placed[*call as usize] = true);
+    // The calls are sorted by invocation time.
     let mut others = (0..calls.len() as u32).filter(|call| !is_placed[*call as usize]).peekable();
     let mut waiting: Vec<u32> = Vec::new();
     let mut state = initial.clone();

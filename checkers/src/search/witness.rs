@@ -5,12 +5,12 @@ use super::objects::Object;
 use crate::verdict::budget::Budget;
 use crate::verdict::witness::{Linearization, Orders};
 
-/// Changes that are tried in place of a call that does not fit.
+/// The maximum number of changes to try omitting in place of one impossible call.
 const TRIED_MAX: usize = 8;
-/// Calls gone through for that, in all.
+/// The maximum total number of calls that those attempts may process.
 const TRIED_CALLS_MAX: usize = 500_000;
 
-/// Positions of calls.
+/// A linearization and the calls that it omits, as call indices.
 pub(crate) struct Order {
     pub(crate) order: Vec<u32>,
     pub(crate) left_out: Vec<u32>,
@@ -23,29 +23,33 @@ impl Order {
         Linearization { key: object.key.clone(), order: index(self.order), left_out: index(self.left_out) }
     }
 
-    /// Goes through it with the model.
+    /// Validates the order by replaying it on the model.
     ///
     /// # Panics
-    /// It is no such order.
+    /// Panics if the order is not a valid linearization.
     pub(crate) fn confirm<M: SequentialModel>(&self, model: &M, initial: &M::State, calls: &[Called<M::Call>]) {
         let mut state = initial.clone();
         let mut latest = 0;
-        let mut is_there = vec![false; calls.len()];
+        let mut is_included = vec![false; calls.len()];
         for at in &self.order {
             let Called { call, began, ended, .. } = &calls[*at as usize];
             state = model.step(&state, call).expect("the order found explains each result");
             assert!(ended.is_none_or(|ended| ended >= latest), "the order found respects real time");
             latest = latest.max(*began);
-            assert!(!std::mem::replace(&mut is_there[*at as usize], true), "the order found has each operation once");
+            assert!(
+                !std::mem::replace(&mut is_included[*at as usize], true),
+                "the order found has each operation once"
+            );
         }
-        self.left_out.iter().for_each(|at| is_there[*at as usize] = true);
+        self.left_out.iter().for_each(|at| is_included[*at as usize] = true);
         let is_missing =
-            |(call, is_there): (&Called<M::Call>, &bool)| !is_there && call.ended.is_some() && !call.optional;
-        assert!(!calls.iter().zip(&is_there).any(is_missing), "the order found lacks a completed operation");
+            |(call, is_included): (&Called<M::Call>, &bool)| !is_included && call.ended.is_some() && !call.optional;
+        assert!(!calls.iter().zip(&is_included).any(is_missing), "the order found lacks a completed operation");
     }
 }
 
-/// A long part that has an order.
+/// Finds a large linearizable subset of the calls. The search is greedy, so the subset may not be
+/// the largest.
 pub(crate) fn longest<M: SequentialModel>(
     model: &M,
     initial: &M::State,
@@ -55,24 +59,25 @@ pub(crate) fn longest<M: SequentialModel>(
 where
     M::Call: Clone,
 {
-    // Calls that are left out from the beginning, beside those that turn out not to fit.
-    let without = |out: &[u32]| -> Option<Order> {
-        let is_in = |at: &u32| !out.contains(at);
+    // Searches without the `excluded` calls, and also skips calls that turn out to be impossible.
+    let without = |excluded: &[u32]| -> Option<Order> {
+        let is_in = |at: &u32| !excluded.contains(at);
         let positions: Vec<u32> = (0..calls.len() as u32).filter(is_in).collect();
         let chosen: Vec<Called<M::Call>> = positions.iter().map(|at| calls[*at as usize].clone()).collect();
-        let guide = SearchHints { width: WIDTH, records_order: true, skips_misfits: true, ..SearchHints::default() };
-        let found = explore(model, std::slice::from_ref(initial), &chosen, Limits { budget }, guide);
-        let of = |at: &u32| positions[*at as usize];
-        let left_out = found.left_out.iter().map(of).chain(out.iter().copied()).collect();
-        (found.ended == Ended::Linearizable).then(|| Order { order: found.order.iter().map(of).collect(), left_out })
+        let hints = SearchHints { width: WIDTH, records_order: true, skips_misfits: true, ..SearchHints::default() };
+        let found = explore(model, std::slice::from_ref(initial), &chosen, Limits { budget }, hints);
+        let original_index = |at: &u32| positions[*at as usize];
+        let left_out = found.left_out.iter().map(original_index).chain(excluded.iter().copied()).collect();
+        (found.ended == Ended::Linearizable)
+            .then(|| Order { order: found.order.iter().map(original_index).collect(), left_out })
     };
-    let mut out: Vec<u32> = Vec::new();
-    let mut best = without(&out)?;
+    let mut excluded: Vec<u32> = Vec::new();
+    let mut best = without(&excluded)?;
     let mut tried_calls = 0;
-    // Of those that turned out not to fit, the first one; the others may follow from the same mistake.
-    while best.left_out.len() > out.len() + 1
+    // Focus on the first impossible call, because the later ones may have the same cause.
+    while best.left_out.len() > excluded.len() + 1
         && let Some(first) =
-            best.left_out.iter().copied().filter(|at| !out.contains(at)).min_by_key(|at| calls[*at as usize].ended)
+            best.left_out.iter().copied().filter(|at| !excluded.contains(at)).min_by_key(|at| calls[*at as usize].ended)
     {
         let end = calls[first as usize].ended;
         let is_change = |at: &u32| {
@@ -83,28 +88,30 @@ where
                 && model.effect(&call.call) != Effect::Observes
         };
         let mut better = None;
-        for change in (0..calls.len() as u32).rev().filter(is_change).filter(|at| !out.contains(at)).take(TRIED_MAX) {
+        for change in
+            (0..calls.len() as u32).rev().filter(is_change).filter(|at| !excluded.contains(at)).take(TRIED_MAX)
+        {
             tried_calls += calls.len();
             if tried_calls > TRIED_CALLS_MAX || budget.is_over() {
                 break;
             }
-            let tried: Vec<u32> = out.iter().copied().chain([change]).collect();
+            let tried: Vec<u32> = excluded.iter().copied().chain([change]).collect();
             let fewest = better.as_ref().map_or(best.left_out.len(), |(_, order): &(_, Order)| order.left_out.len());
             if let Some(order) = without(&tried).filter(|order| order.left_out.len() < fewest) {
                 better = Some((tried, order));
             }
         }
         let Some(found) = better else { break };
-        (out, best) = found;
+        (excluded, best) = found;
     }
     Some(best)
 }
 
-/// Ways kept while a long part is looked for: what is left out is a matter of luck already.
+/// The frontier width of the search for a linearizable subset, which is heuristic anyway.
 const WIDTH: usize = 1_024;
 
 impl Orders {
-    /// Adds what the search found of an object.
+    /// Validates and records the linearization of an object.
     pub(crate) fn add<M: SequentialModel>(
         &self,
         model: &M,
@@ -117,7 +124,7 @@ impl Orders {
         self.push(order.of(object));
     }
 
-    /// Adds a long part of an object that has no order.
+    /// Records a large linearizable subset of an object that is not linearizable.
     pub(crate) fn add_longest<M: SequentialModel>(
         &self,
         model: &M,

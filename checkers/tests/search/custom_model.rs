@@ -1,5 +1,5 @@
-//! Models of one's own, and the orders found: against every order (Wing and Gong) on small histories, and in time on large
-//! ones.
+//! Tests custom models and the linearizations that the search returns. Small histories are compared
+//! with brute force (Wing and Gong), and large histories must finish within a step budget.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use hearsay_checkers::{Budget, Case, CheckOptions, EventType, Judgement, Lineari
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
-/// A register, a queue, a stack and a set in one: what an operation does depends on its name alone.
+/// A combined register, queue, stack and set. The function name selects the behavior.
 struct Anything;
 
 impl Model for Anything {
@@ -59,11 +59,11 @@ struct Step {
     argument: Datum,
     result: Datum,
     kind: EventType,
-    /// Records of other processes between its beginning and its end.
-    long: u64,
+    /// The number of other operations that may start before this one completes.
+    overlap: u64,
 }
 
-/// The steps as a recording: each begins when its process is free, and ends after some others have begun.
+/// Converts the steps to a recording in which operations of different processes overlap.
 fn recording(steps: &[Step]) -> Recording {
     let mut records: Vec<Record> = Vec::new();
     let mut open: BTreeMap<u64, (Step, u64)> = BTreeMap::new();
@@ -76,27 +76,27 @@ fn recording(steps: &[Step]) -> Recording {
         let mut step = step.clone();
         let ending: Vec<u64> = open
             .iter()
-            .filter(|(process, (_, left))| **process == step.process || *left == 0)
+            .filter(|(process, (_, remaining))| **process == step.process || *remaining == 0)
             .map(|(at, _)| *at)
             .collect();
         for process in ending {
             end(&open.remove(&process).expect("it is open").0, &mut records);
         }
         if step.kind == EventType::Info {
-            // Who does not know how it ended begins as another process.
+            // An indeterminate operation gets a fresh process.
             step.process = next_process;
             next_process += 1;
         }
-        open.values_mut().for_each(|(_, left)| *left = left.saturating_sub(1));
+        open.values_mut().for_each(|(_, remaining)| *remaining = remaining.saturating_sub(1));
         records.push(Record::new(EventType::Invoke, Process::Client(step.process), step.f, step.argument.clone()));
-        open.insert(step.process, (step.clone(), step.long));
+        open.insert(step.process, (step.clone(), step.overlap));
     }
     open.values().for_each(|(step, _)| end(step, &mut records));
     (0..).zip(&mut records).for_each(|(index, record)| record.index = index);
     Recording { records, ..Recording::default() }
 }
 
-/// Whether any order explains all, trying each.
+/// Decides linearizability by trying every order.
 fn has_order(recording: &Recording) -> bool {
     let operations = recording.operations().expect("it was made well").all;
     let mut open = vec![(0_u32, Anything.initial())];
@@ -105,13 +105,13 @@ fn has_order(recording: &Recording) -> bool {
         if !seen.insert((done, state.clone())) {
             continue;
         }
-        let left: Vec<usize> = (0..operations.len()).filter(|at| done >> at & 1 == 0).collect();
-        if left.iter().all(|at| operations[*at].ended.is_none()) {
+        let remaining: Vec<usize> = (0..operations.len()).filter(|at| done >> at & 1 == 0).collect();
+        if remaining.iter().all(|at| operations[*at].ended.is_none()) {
             return true;
         }
-        for at in &left {
+        for at in &remaining {
             let is_late = |other: &usize| operations[*other].ended.is_some_and(|ended| ended < operations[*at].began);
-            if !left.iter().any(is_late)
+            if !remaining.iter().any(is_late)
                 && let Some(after) = Anything.step(&state, &Call::of(&operations[*at]))
             {
                 open.push((done | 1 << at, after));
@@ -121,7 +121,7 @@ fn has_order(recording: &Recording) -> bool {
     false
 }
 
-/// Goes through an order; gives whether every completed operation is in it.
+/// Validates a linearization, and returns true if it omits no completed operation.
 fn explains(recording: &Recording, found: &Linearization) -> bool {
     let operations = recording.operations().expect("it was made well").all;
     let by_index: BTreeMap<OpIndex, _> = operations.iter().map(|operation| (operation.index(), operation)).collect();
@@ -136,8 +136,8 @@ fn explains(recording: &Recording, found: &Linearization) -> bool {
     let completed = operations.iter().filter(|operation| operation.ended.is_some());
     let places: Vec<usize> = completed
         .map(|operation| {
-            let is_it = |index: &&OpIndex| **index == operation.index();
-            found.order.iter().chain(&found.left_out).filter(is_it).count()
+            let is_match = |index: &&OpIndex| **index == operation.index();
+            found.order.iter().chain(&found.left_out).filter(is_match).count()
         })
         .collect();
     assert!(places.iter().all(|count| *count == 1), "{found:?} has each completed operation once");
@@ -148,7 +148,7 @@ fn steps(functions: &'static [&'static str], unique: bool) -> impl Strategy<Valu
     let step = (0..4_u64, 0..functions.len(), 1..4_i64, 0..4_i64, 0..10_u8, 0..4_u64);
     proptest::collection::vec(step, 1..9).prop_map(move |steps| {
         let mut made = 0;
-        let step = |(process, f, argument, result, kind, long): (u64, usize, i64, i64, u8, u64)| {
+        let step = |(process, f, argument, result, kind, overlap): (u64, usize, i64, i64, u8, u64)| {
             made += 1;
             let f = functions[f];
             let number = |value: i64| if value == 0 { Datum::Nil } else { Datum::Int(value) };
@@ -161,7 +161,7 @@ fn steps(functions: &'static [&'static str], unique: bool) -> impl Strategy<Valu
             };
             let result = if f == "cas" { argument.clone() } else { result };
             let kind = if kind == 0 { EventType::Info } else { EventType::Ok };
-            Step { process, f, argument, result, kind, long }
+            Step { process, f, argument, result, kind, overlap }
         };
         steps.into_iter().map(step).collect()
     })
@@ -173,7 +173,7 @@ fn compare(functions: &'static [&'static str], unique: bool, find: impl Fn(&Case
         proptest::test_runner::TestRng::deterministic_rng(proptest::test_runner::RngAlgorithm::ChaCha),
     );
     let (mut with, mut without) = (std::cell::Cell::new(0), std::cell::Cell::new(0));
-    let judged = runner.run(&steps(functions, unique), |steps| {
+    let outcome = runner.run(&steps(functions, unique), |steps| {
         let recording = recording(&steps);
         let case = Case { recording: Some(recording), ..Case::default() };
         let recording = case.recording.as_ref().expect("it was put in");
@@ -185,52 +185,52 @@ fn compare(functions: &'static [&'static str], unique: bool, find: impl Fn(&Case
         count.set(count.get() + 1);
         Ok(())
     });
-    judged.unwrap_or_else(|error| panic!("{error}"));
+    outcome.unwrap_or_else(|error| panic!("{error}"));
     assert!(*with.get_mut() > 50 && *without.get_mut() > 50, "both kinds were tried: {with:?}, {without:?}");
 }
 
-fn by_model(case: &Case) -> Vec<Linearization> {
+fn model_linearizations(case: &Case) -> Vec<Linearization> {
     let orders = Orders::default();
     let options = CheckOptions { orders: Some(orders.clone()), ..CheckOptions::default() };
     judge_model("anything", &Anything, case, &options);
     orders.take()
 }
 
-fn of_registers(case: &Case) -> Vec<Linearization> {
+fn register_linearizations(case: &Case) -> Vec<Linearization> {
     linearizations(case, "linearizable", &CheckOptions::default())
 }
 
 #[test]
-fn an_order_of_a_register_is_found_exactly_when_there_is_one() {
-    compare(&["read", "write"], true, of_registers);
-    compare(&["read", "read", "write", "cas"], false, of_registers);
+fn register_linearizations_match_brute_force() {
+    compare(&["read", "write"], true, register_linearizations);
+    compare(&["read", "read", "write", "cas"], false, register_linearizations);
 }
 
 #[test]
-fn an_order_by_a_model_is_found_exactly_when_there_is_one() {
-    compare(&["enqueue", "dequeue"], true, by_model);
-    compare(&["push", "pop"], false, by_model);
-    compare(&["add", "contains"], false, by_model);
+fn model_linearizations_match_brute_force() {
+    compare(&["enqueue", "dequeue"], true, model_linearizations);
+    compare(&["push", "pop"], false, model_linearizations);
+    compare(&["add", "contains"], false, model_linearizations);
 }
 
-/// A history of clients that are busy all the time, of an object that works.
+/// Simulates constantly busy clients of a correct object.
 fn busy(clients: u64, operations: u64, mut next: impl FnMut(u64, u64) -> (&'static str, Datum)) -> Recording {
     let mut state = Anything.initial();
-    let mut drawn = 1_u64;
-    let mut draw = |below: u64| {
-        drawn = drawn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (drawn >> 33) % below
+    let mut rng_state = 1_u64;
+    let mut random_below = |below: u64| {
+        rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (rng_state >> 33) % below
     };
     let mut records = Vec::new();
-    let mut of_client: Vec<Option<(Call, bool)>> = vec![None; clients as usize];
+    let mut in_flight: Vec<Option<(Call, bool)>> = vec![None; clients as usize];
     let mut begun = 0;
-    while begun < operations || of_client.iter().any(Option::is_some) {
-        let client = draw(clients);
+    while begun < operations || in_flight.iter().any(Option::is_some) {
+        let client = random_below(clients);
         let process = Process::Client(client);
-        match &mut of_client[client as usize] {
+        match &mut in_flight[client as usize] {
             idle @ None if begun < operations => {
                 begun += 1;
-                let (f, argument) = next(begun, draw(100));
+                let (f, argument) = next(begun, random_below(100));
                 records.push(Record::new(EventType::Invoke, process.clone(), f, argument.clone()));
                 *idle = Some((Call { process, f: f.into(), key: None, argument, result: None }, false));
             }
@@ -254,7 +254,7 @@ fn busy(clients: u64, operations: u64, mut next: impl FnMut(u64, u64) -> (&'stat
                     call.result.as_ref().expect("it is done")
                 };
                 records.push(Record::new(EventType::Ok, process, &call.f, result.clone()));
-                of_client[client as usize] = None;
+                in_flight[client as usize] = None;
             }
         }
     }
@@ -262,7 +262,7 @@ fn busy(clients: u64, operations: u64, mut next: impl FnMut(u64, u64) -> (&'stat
     Recording { records, ..Recording::default() }
 }
 
-fn judge_busy(recording: Recording) -> Judgement {
+fn check_busy(recording: Recording) -> Judgement {
     let case = Case { recording: Some(recording), ..Case::default() };
     let budget = Budget { steps_max: 30_000_000, ..Budget::default() };
     let verdict = judge_model("anything", &Anything, &case, &CheckOptions { budget, ..CheckOptions::default() });
@@ -271,32 +271,28 @@ fn judge_busy(recording: Recording) -> Judgement {
 }
 
 #[test]
-fn thousands_of_operations_of_busy_clients_are_judged() {
+fn long_concurrent_histories_finish_within_budget() {
     let number = |value: u64| Datum::Int(value as i64);
-    let queue =
-        busy(5, 3_000, |at, chance| if chance < 45 { ("enqueue", number(at)) } else { ("dequeue", Datum::Nil) });
-    assert_eq!(judge_busy(queue), Judgement::Holds);
-    let set = busy(5, 3_000, |at, chance| (if chance < 50 { "add" } else { "contains" }, number(at % 100)));
-    assert_eq!(judge_busy(set), Judgement::Holds);
-    let stack = busy(5, 3_000, |at, chance| if chance < 35 { ("push", number(at)) } else { ("pop", Datum::Nil) });
-    assert_eq!(judge_busy(stack), Judgement::Holds);
+    let queue = busy(5, 3_000, |at, roll| if roll < 45 { ("enqueue", number(at)) } else { ("dequeue", Datum::Nil) });
+    assert_eq!(check_busy(queue), Judgement::Holds);
+    let set = busy(5, 3_000, |at, roll| (if roll < 50 { "add" } else { "contains" }, number(at % 100)));
+    assert_eq!(check_busy(set), Judgement::Holds);
+    let stack = busy(5, 3_000, |at, roll| if roll < 35 { ("push", number(at)) } else { ("pop", Datum::Nil) });
+    assert_eq!(check_busy(stack), Judgement::Holds);
 }
 
 #[test]
 fn a_hundred_thousand_operations_on_one_register_have_an_order() {
-    let register = busy(
-        20,
-        100_000,
-        |at, chance| if chance < 50 { ("write", Datum::Int(at as i64)) } else { ("read", Datum::Nil) },
-    );
+    let register =
+        busy(20, 100_000, |at, roll| if roll < 50 { ("write", Datum::Int(at as i64)) } else { ("read", Datum::Nil) });
     let case = Case { recording: Some(register), ..Case::default() };
     let found = linearizations(&case, "linearizable", &CheckOptions::default());
     assert_eq!((found.len(), found[0].order.len(), found[0].left_out.len()), (1, 100_000, 0));
 }
 
 #[test]
-fn one_lost_write_leaves_out_one_write() {
-    let step = |process, f, argument, result| Step { process, f, argument, result, kind: EventType::Ok, long: 0 };
+fn partial_linearization_omits_only_the_lost_write() {
+    let step = |process, f, argument, result| Step { process, f, argument, result, kind: EventType::Ok, overlap: 0 };
     let mut steps =
         vec![step(0, "write", Datum::Int(1), Datum::Int(1)), step(1, "write", Datum::Int(2), Datum::Int(2))];
     steps.extend((0..10).map(|_| step(2, "read", Datum::Nil, Datum::Int(1))));
@@ -305,7 +301,7 @@ fn one_lost_write_leaves_out_one_write() {
     assert_eq!((found[0].order.len(), found[0].left_out.as_slice()), (11, &[OpIndex(2)][..]));
 }
 
-/// A coin that shows either side after each toss.
+/// A coin that may show either side after a toss.
 struct Coin;
 
 impl NondeterministicModel for Coin {
@@ -329,29 +325,29 @@ impl NondeterministicModel for Coin {
 }
 
 #[test]
-fn several_next_states_are_possible_until_one_is_seen() {
-    let judge = |seen: [&str; 2]| {
+fn nondeterministic_state_is_fixed_by_an_observation() {
+    let check = |seen: [&str; 2]| {
         let mut steps = vec![Step {
             process: 0,
             f: "toss",
             argument: Datum::Nil,
             result: Datum::Nil,
             kind: EventType::Ok,
-            long: 0,
+            overlap: 0,
         }];
         steps.extend(seen.map(|side| Step { f: "look", result: Datum::text(side), ..steps[0].clone() }));
         let case = Case { recording: Some(recording(&steps)), ..Case::default() };
         judge_model("coin", &AnyOf(Coin), &case, &CheckOptions::default())
     };
-    assert_eq!(judge(["tails", "tails"]).judgement, Judgement::Holds);
-    let verdict = judge(["tails", "heads"]);
+    assert_eq!(check(["tails", "tails"]).judgement, Judgement::Holds);
+    let verdict = check(["tails", "heads"]);
     assert_eq!(verdict.judgement, Judgement::Violated);
     assert!(verdict.explanation.concat().contains("saw \"heads\""), "{:?}", verdict.explanation);
 }
 
-/// One client pops what another one pushes only later, by a clock of its own.
+/// One client pops a value that another pushes later, according to a different clock.
 #[test]
-fn clocks_that_differ_decide_over_a_model_of_ones_own() {
+fn clock_error_applies_to_custom_models() {
     let at = |time: u64, kind: EventType, client: u64, f: &str, value: Datum| Record {
         time: Some(time),
         ..Record::new(kind, Process::Client(client), f, value)
@@ -365,14 +361,14 @@ fn clocks_that_differ_decide_over_a_model_of_ones_own() {
         at(30, EventType::Invoke, 2, "push", one()),
         at(31, EventType::Ok, 2, "push", one()),
     ];
-    let judged = |clock_error: u64, records: &[Record]| {
+    let check = |clock_error: u64, records: &[Record]| {
         let recording = Recording { records: records.to_vec(), ..Recording::default() };
         let case = Case { recording: Some(recording), ..Case::default() };
         judge_model("anything", &Anything, &case, &CheckOptions { clock_error, ..CheckOptions::default() })
     };
-    let judgements = [0, 5, 9, 10].map(|clock_error| judged(clock_error, &records).judgement);
+    let judgements = [0, 5, 9, 10].map(|clock_error| check(clock_error, &records).judgement);
     assert_eq!(judgements, [Judgement::Violated, Judgement::Violated, Judgement::Holds, Judgement::Holds]);
-    assert!(judged(10, &records).assumptions.iter().any(|it| it.contains("differ by at most 10 ns")));
+    assert!(check(10, &records).assumptions.iter().any(|assumption| assumption.contains("differ by at most 10 ns")));
     let untimed: Vec<Record> = records.into_iter().map(|record| Record { time: None, ..record }).collect();
-    assert_eq!(judged(10, &untimed).judgement, Judgement::Unknown);
+    assert_eq!(check(10, &untimed).judgement, Judgement::Unknown);
 }

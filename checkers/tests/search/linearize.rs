@@ -1,4 +1,5 @@
-//! The search for an order of operations against trying every order (Wing and Gong), and the labelled histories of others.
+//! Compares the linearizability search with brute force (Wing and Gong) and with labeled external
+//! histories.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -14,7 +15,7 @@ use proptest::test_runner::{Config, TestRunner};
 
 use crate::soak;
 
-/// Whether some order explains all calls, trying each that real time allows.
+/// Decides linearizability by trying every order that real time allows.
 fn some_order<M: SequentialModel>(model: &M, initial: M::State, calls: &[Called<M::Call>]) -> bool
 where
     M::State: Ord,
@@ -24,54 +25,55 @@ where
         calls: &[Called<M::Call>],
         done: u32,
         state: M::State,
-        vain: &mut BTreeSet<(u32, M::State)>,
+        dead_ends: &mut BTreeSet<(u32, M::State)>,
     ) -> bool
     where
         M::State: Ord,
     {
-        let left: Vec<usize> = (0..calls.len()).filter(|at| done & (1 << at) == 0).collect();
+        let remaining: Vec<usize> = (0..calls.len()).filter(|at| done & (1 << at) == 0).collect();
         let may_never_be = |at: &usize| calls[*at].ended.is_none() || calls[*at].optional;
-        if left.iter().all(may_never_be) {
+        if remaining.iter().all(may_never_be) {
             return true;
         }
-        if vain.contains(&(done, state.clone())) {
+        if dead_ends.contains(&(done, state.clone())) {
             return false;
         }
-        for at in &left {
+        for at in &remaining {
             let late = |other: &usize| {
                 !calls[*other].optional && calls[*other].ended.is_some_and(|ended| ended < calls[*at].began)
             };
             let too_late = calls[*at].ended.is_some_and(|ended| {
-                // Optional calls have their time too: none that began after it may have been before.
+                // An optional call also has an interval: it cannot follow a call that started after
+                // it ended.
                 (0..calls.len()).any(|other| done & (1 << other) != 0 && calls[other].began > ended)
             });
-            if left.iter().any(late) || too_late {
+            if remaining.iter().any(late) || too_late {
                 continue;
             }
             if let Some(after) = model.step(&state, &calls[*at].call)
-                && next(model, calls, done | (1 << at), after, vain)
+                && next(model, calls, done | (1 << at), after, dead_ends)
             {
                 return true;
             }
         }
-        vain.insert((done, state));
+        dead_ends.insert((done, state));
         false
     }
     next(model, calls, 0, initial, &mut BTreeSet::new())
 }
 
-/// A call: what, two values, client, pause before, length, and how it ends.
+/// A generated call: function selector, two values, client, pause, duration and outcome selector.
 type Step = (u8, u32, u32, usize, u64, u64, u8);
 
 fn steps(clients: usize, length: usize) -> impl Strategy<Value = Vec<Step>> {
     let step = (0..10_u8, 0..3_u32, 0..3_u32, 0..clients, 0..5_u64, 0..14_u64, 0..12_u8);
     (proptest::collection::vec(step, 2..length), 0..4_u8).prop_map(|(mut steps, shape)| {
         for step in &mut steps {
-            // One of four: next to no time passes, so that ends and beginnings touch.
+            // In one of four histories, times are compressed so that they tie.
             if shape == 1 {
                 (step.4, step.5) = (step.4 / 4, step.5 / 9);
             }
-            // One of four: a third is indeterminate.
+            // In one of four histories, at least a third of the calls are indeterminate.
             if shape == 2 {
                 step.6 = if step.6 < 4 { 0 } else { step.6 };
             }
@@ -113,7 +115,7 @@ fn append_call(step: &Step) -> AppendCall {
     }
 }
 
-/// Gives observations what they would have returned if every call took effect in the middle of its time.
+/// Sets the result of each observation as if every call took effect at the middle of its interval.
 fn observe<M: SequentialModel>(
     model: &M,
     mut state: M::State,
@@ -129,7 +131,7 @@ fn observe<M: SequentialModel>(
         } else if let Some(after) = model.step(&state, &calls[at].call) {
             state = after;
         } else {
-            // It did not find what it expected, so it is a read.
+            // Turn a compare-and-set that would fail into a read.
             calls[at].call = observed(&state);
         }
     }
@@ -145,7 +147,7 @@ where
     let holds = some_order(model, initial.clone(), calls);
     prop_assert_eq!(ended == Ended::Linearizable, holds, "{:?} of {:#?}", ended, calls);
     if let Ended::Impossible(failed) = ended {
-        // What began after the end of that call has nothing to do with it.
+        // Calls that started after the failed call ended are irrelevant.
         let end = calls[failed].ended.unwrap();
         let before: Vec<usize> = (0..calls.len()).filter(|at| calls[*at].began <= end).collect();
         prop_assert!(before.contains(&failed));
@@ -163,7 +165,7 @@ fn run<S: Strategy>(cases: u32, strategy: &S, mut property: impl FnMut(S::Value)
 }
 
 #[test]
-fn registers_with_compare_and_set_agree() {
+fn cas_register_search_matches_brute_force() {
     let mut seen = [0_u32; 2];
     run(25_000, &steps(5, 12), |steps| {
         let calls = calls(&steps, register_call);
@@ -174,7 +176,7 @@ fn registers_with_compare_and_set_agree() {
 }
 
 #[test]
-fn registers_that_work_hold_and_a_changed_result_is_found_where_it_matters() {
+fn correct_registers_hold_and_mutations_match_brute_force() {
     let mut broken = 0;
     let strategy = (steps(6, 18), any::<prop::sample::Index>(), 0..3_u32);
     run(8_000, &strategy, |(steps, victim, value)| {
@@ -185,7 +187,7 @@ fn registers_that_work_hold_and_a_changed_result_is_found_where_it_matters() {
         if let RegisterCall::Read(returned) = &mut calls[at].call {
             *returned = value;
         } else {
-            // The change did not happen.
+            // Drop the change from the history.
             calls.remove(at);
         }
         broken += u32::from(!agrees(&CasRegister, &0, &calls)?);
@@ -195,7 +197,7 @@ fn registers_that_work_hold_and_a_changed_result_is_found_where_it_matters() {
 }
 
 #[test]
-fn texts_with_append_agree() {
+fn append_search_matches_brute_force() {
     let mut seen = [0_u32; 2];
     run(15_000, &steps(4, 10), |steps| {
         let mut plain = calls(&steps, append_call);
@@ -208,7 +210,7 @@ fn texts_with_append_agree() {
 }
 
 #[test]
-fn registers_of_the_last_two_versions_agree() {
+fn two_atomic_search_matches_brute_force() {
     let mut seen = [0_u32; 2];
     run(15_000, &steps(4, 11), |steps| {
         let calls =
@@ -219,16 +221,16 @@ fn registers_of_the_last_two_versions_agree() {
     assert!(soak::is_quick() || seen.iter().all(|count| *count > 500), "both answers must be common: {seen:?}");
 }
 
-/// A register that overwrites as a whole, in the words of the format for tests.
+/// Formats register calls in the test DSL.
 fn text(calls: &[Called<RegisterCall>]) -> String {
     let line = |(at, call): (usize, &Called<RegisterCall>)| {
-        let (what, value) = match call.call {
+        let (function, value) = match call.call {
             RegisterCall::Read(0) => ("r", "null".to_owned()),
             RegisterCall::Read(value) => ("r", value.to_string()),
             RegisterCall::Write(value) | RegisterCall::CompareAndSet(_, value) => ("w", value.to_string()),
         };
         let end = call.ended.map_or("] info".to_owned(), |end| format!("{end}]"));
-        format!("p{at} {what} x={value} [{}..{end}\n", call.began)
+        format!("p{at} {function} x={value} [{}..{end}\n", call.began)
     };
     calls.iter().enumerate().map(line).collect()
 }
@@ -257,9 +259,9 @@ fn delta_is_the_smallest_shift_that_makes_a_register_linearizable() {
         if verdict.judgement != Judgement::Holds {
             return Ok(());
         }
-        let by_trying = (0..100_u64).find(|shift| {
+        let brute_force_delta = (0..100_u64).find(|shift| {
             let mut shifted = calls.clone();
-            // A read that begins earlier is one that begins at 0 at the earliest.
+            // Shifted invocation times stop at 0.
             shifted.iter_mut().filter(|call| matches!(call.call, RegisterCall::Read(_))).for_each(|call| {
                 call.began = call.began.saturating_sub(*shift);
             });
@@ -267,19 +269,19 @@ fn delta_is_the_smallest_shift_that_makes_a_register_linearizable() {
             linearize(&CasRegister, &[0], &shifted, Limits { budget: &Budget::default() }) == Ended::Linearizable
         });
         prop_assert_eq!(
-            by_trying.map(|shift| shift as f64),
+            brute_force_delta.map(|shift| shift as f64),
             verdict.evidence.get("delta_ms").map(|delta| delta.round()),
             "{}",
             text(&calls)
         );
-        shifted += u32::from(by_trying != Some(0));
+        shifted += u32::from(brute_force_delta != Some(0));
         Ok(())
     });
     assert!(soak::is_quick() || shifted > 300, "shifts must be common: {shifted}");
 }
 
 #[test]
-fn a_budget_that_ends_is_unknown_and_says_why() {
+fn exhausted_budget_gives_unknown_with_reason() {
     let calls: Vec<Called<RegisterCall>> = (0..60)
         .map(|at| {
             let call =
@@ -289,12 +291,13 @@ fn a_budget_that_ends_is_unknown_and_says_why() {
         .collect();
     let ended = |budget: &Budget| linearize(&CasRegister, &[0], &calls, Limits { budget });
     let steps = Budget { steps_max: 1_000, ..Budget::default() };
-    let says = |budget: &Budget, text: &str| matches!(ended(budget), Ended::Unknown(why) if why.contains(text));
-    assert!(says(&steps, "its limit of 1000 steps. Raise `budget.steps_max`"));
+    let reason_contains =
+        |budget: &Budget, text: &str| matches!(ended(budget), Ended::Unknown(why) if why.contains(text));
+    assert!(reason_contains(&steps, "its limit of 1000 steps. Raise `budget.steps_max`"));
     let memory = Budget { memory_bytes_max: 1_000, ..Budget::default() };
-    assert!(says(&memory, "its memory limit of 0 MB. Raise `--memory`"));
+    assert!(reason_contains(&memory, "its memory limit of 0 MB. Raise `--memory`"));
     let stopped = Budget { stop: Some(hearsay_checkers::StopFn::new(|| true)), ..Budget::default() };
-    assert!(says(&stopped, "its time limit. Allow more time with `--budget`"));
+    assert!(reason_contains(&stopped, "its time limit. Allow more time with `--budget`"));
 }
 
 #[test]
@@ -303,20 +306,20 @@ fn too_many_indeterminate_operations_never_give_a_wrong_verdict() {
         .map(|at| Called { call: RegisterCall::Write(at + 1), began: u64::from(at), ended: None, optional: false })
         .collect();
     let read = |value, at| Called { call: RegisterCall::Read(value), began: at, ended: Some(at + 1), optional: false };
-    let judged =
+    let search =
         |calls: &[Called<RegisterCall>]| linearize(&CasRegister, &[0], calls, Limits { budget: &Budget::default() });
     calls.push(read(7, 400));
-    assert_eq!(judged(&calls), Ended::Linearizable);
-    // The write of 250 found no room, so it is not known whether it was there.
+    assert_eq!(search(&calls), Ended::Linearizable);
+    // The write of 250 got no slot, so the search cannot decide.
     calls.push(read(250, 500));
-    assert!(matches!(judged(&calls), Ended::Unknown(_)));
+    assert!(matches!(search(&calls), Ended::Unknown(_)));
 }
 
 #[test]
-fn histories_of_others_have_their_labels() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/foreign");
-    let mut judged = 0;
-    for entry in std::fs::read_dir(folder).unwrap() {
+fn external_histories_get_their_labeled_verdicts() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/foreign");
+    let mut checked = 0;
+    for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_str().unwrap().to_owned();
         let is_other = ["set", "counter", "long-fork", "README"].iter().any(|part| name.contains(part));
@@ -331,7 +334,7 @@ fn histories_of_others_have_their_labels() {
         println!("{name}: {} {:#?}", verdict.judgement, verdict.explanation);
         assert_eq!(verdict.judgement, expected, "{name}: {verdict:#?}");
         assert!(verdict.operations.len() <= 9, "a handful: {verdict:#?}");
-        judged += 1;
+        checked += 1;
     }
-    assert!(judged >= 10, "{judged} histories judged");
+    assert!(checked >= 10, "{checked} histories judged");
 }

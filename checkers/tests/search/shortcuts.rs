@@ -1,5 +1,5 @@
-//! Appends and registers with versions: what is decided without a search, against trying every order (Wing and Gong), and how
-//! long that takes. The reference shares nothing with the checkers but the file that both get.
+//! Compares the shortcuts for appends and versioned registers with brute force (Wing and Gong), and
+//! tests their budgets. The reference shares no code with the checkers.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -14,12 +14,12 @@ use proptest::test_runner::{Config, TestRunner};
 
 use crate::soak;
 
-/// How the reason begins where there was too little to see.
+/// The prefixes of the messages for a history with too little evidence.
 const NOTHING_SEEN: [&str; 2] = ["No operation could", "No read could"];
 
-/// What an operation did, with what it returned.
+/// An operation with its result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Did {
+enum Action {
     Read(Vec<u8>),
     Put(Vec<u8>),
     Append(Vec<u8>),
@@ -29,14 +29,14 @@ enum Did {
 #[derive(Clone, Debug)]
 struct Op {
     process: usize,
-    did: Did,
+    action: Action,
     version: Option<u64>,
     began: u64,
-    /// `None`: indeterminate.
+    /// The completion time, or `None` if the operation is indeterminate.
     ended: Option<u64>,
 }
 
-/// An object with the least version that it can have.
+/// The value of an object and the lowest version that it can have.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct State {
     version: u64,
@@ -44,15 +44,15 @@ struct State {
 }
 
 fn step(state: &State, op: &Op, with_versions: bool) -> Option<State> {
-    let value = match &op.did {
-        Did::Read(value) if *value == state.value => value.clone(),
-        Did::Read(_) => return None,
-        Did::Put(value) => value.clone(),
-        Did::Append(part) => [&state.value[..], part].concat(),
-        Did::CompareAndSet(from, to) if state.value == [*from] => vec![*to],
-        Did::CompareAndSet(..) => return None,
+    let value = match &op.action {
+        Action::Read(value) if *value == state.value => value.clone(),
+        Action::Read(_) => return None,
+        Action::Put(value) => value.clone(),
+        Action::Append(part) => [&state.value[..], part].concat(),
+        Action::CompareAndSet(from, to) if state.value == [*from] => vec![*to],
+        Action::CompareAndSet(..) => return None,
     };
-    let is_read = matches!(op.did, Did::Read(_));
+    let is_read = matches!(op.action, Action::Read(_));
     let version = match op.version.filter(|_| with_versions) {
         Some(version) if version >= state.version + u64::from(!is_read) => version,
         Some(_) => return None,
@@ -61,17 +61,17 @@ fn step(state: &State, op: &Op, with_versions: bool) -> Option<State> {
     Some(State { version, value })
 }
 
-/// Whether some order of the operations, each within its time, explains all of them.
+/// Decides linearizability by trying every order that real time allows.
 fn some_order(ops: &[Op], with_versions: bool) -> bool {
     let mut seen = BTreeSet::new();
     let mut open = vec![(0_u32, State::default())];
     while let Some((done, state)) = open.pop() {
-        let left = || (0..ops.len()).filter(|at| done >> at & 1 == 0);
-        if left().all(|at| ops[at].ended.is_none()) {
+        let remaining = || (0..ops.len()).filter(|at| done >> at & 1 == 0);
+        if remaining().all(|at| ops[at].ended.is_none()) {
             return true;
         }
-        let first_end = left().filter_map(|at| ops[at].ended).min().unwrap_or(u64::MAX);
-        for at in left().filter(|at| ops[*at].began <= first_end) {
+        let first_end = remaining().filter_map(|at| ops[at].ended).min().unwrap_or(u64::MAX);
+        for at in remaining().filter(|at| ops[*at].began <= first_end) {
             if let Some(after) = step(&state, &ops[at], with_versions) {
                 let next = (done | 1 << at, after);
                 if seen.insert(next.clone()) {
@@ -83,7 +83,8 @@ fn some_order(ops: &[Op], with_versions: bool) -> bool {
     false
 }
 
-/// Client, what, a value, another one, pause, length, when it takes effect, how it ends.
+/// A generated operation: client, function selector, two values, pause, duration, effect time and
+/// outcome selector.
 type Step = (usize, u8, u8, u8, u64, u64, u64, u8);
 
 fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
@@ -91,18 +92,19 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
     proptest::collection::vec(step, 2..length)
 }
 
-/// Runs the steps on an object that works; `gap`: how much each write adds to the version.
-fn run(steps: &[Step], first: impl Fn(usize, &Step) -> Did, gap: impl Fn(&Step) -> u64) -> Vec<Op> {
+/// Simulates the steps on a correct object. `gap` gives the amount by which a write raises the
+/// version.
+fn run(steps: &[Step], first: impl Fn(usize, &Step) -> Action, gap: impl Fn(&Step) -> u64) -> Vec<Op> {
     let mut clocks = [0_u64; 4];
     let mut ops: Vec<(u64, Op)> = Vec::new();
     for (at, step) in steps.iter().enumerate() {
-        // Every moment is one event's.
+        // Give each event a distinct time.
         let began = (clocks[step.0] + step.4 + 1) * 64 + at as u64 * 2;
         clocks[step.0] += step.4 + 1 + step.5;
         let end = clocks[step.0] * 64 + at as u64 * 2 + 1;
-        let did = first(at, step);
-        let is_open = step.7 == 0 && !matches!(did, Did::Read(_));
-        let op = Op { process: step.0, did, version: None, began, ended: Some(end).filter(|_| !is_open) };
+        let action = first(at, step);
+        let is_open = step.7 == 0 && !matches!(action, Action::Read(_));
+        let op = Op { process: step.0, action, version: None, began, ended: Some(end).filter(|_| !is_open) };
         ops.push((began + (end - began) * step.6 / 100, op));
     }
     let mut order: Vec<usize> = (0..ops.len()).collect();
@@ -110,13 +112,13 @@ fn run(steps: &[Step], first: impl Fn(usize, &Step) -> Did, gap: impl Fn(&Step) 
     let mut state = State::default();
     for at in order {
         let op = &mut ops[at].1;
-        if matches!(op.did, Did::Read(_)) || step_value(&state, op).is_none() {
-            op.did = Did::Read(state.value.clone());
+        if matches!(op.action, Action::Read(_)) || step_value(&state, op).is_none() {
+            op.action = Action::Read(state.value.clone());
             op.ended.get_or_insert(u64::MAX / 2 + at as u64);
             op.version = Some(state.version).filter(|version| *version > 0);
         } else if let Some(value) = step_value(&state, op) {
             state = State { version: state.version + gap(&steps[at]), value };
-            // The first write of a key often comes back without one.
+            // Omit some versions, as systems often do for the first write of a key.
             op.version = Some(state.version).filter(|_| op.ended.is_some() && steps[at].7 != 1);
         }
     }
@@ -127,17 +129,17 @@ fn step_value(state: &State, op: &Op) -> Option<Vec<u8>> {
     step(state, op, false).map(|after| after.value)
 }
 
-/// How values are written.
+/// The notation of values in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Shape {
     Text,
     List,
     Register,
-    /// Pairs of a version and a value, as Jepsen's tests of etcd have them.
+    /// Pairs of a version and a value, as in Jepsen's etcd tests.
     Pairs,
 }
 
-/// The operations as a file of another system.
+/// Formats the operations as Jepsen EDN.
 fn file(ops: &[Op], shape: Shape) -> String {
     let datum = |value: &[u8]| match shape {
         Shape::Text => format!("{:?}", String::from_utf8(value.to_vec()).unwrap()),
@@ -146,14 +148,14 @@ fn file(ops: &[Op], shape: Shape) -> String {
     };
     let mut lines: Vec<(u64, String)> = Vec::new();
     for (at, op) in ops.iter().enumerate() {
-        let (f, asked, returned) = match &op.did {
-            Did::Read(value) => ("read", "nil".to_owned(), datum(value)),
-            Did::Put(value) => ("write", datum(value), datum(value)),
-            Did::Append(part) if shape == Shape::List => ("append", part[0].to_string(), part[0].to_string()),
-            Did::Append(part) => ("append", datum(part), datum(part)),
-            Did::CompareAndSet(from, to) => ("cas", format!("[{from} {to}]"), format!("[{from} {to}]")),
+        let (f, asked, returned) = match &op.action {
+            Action::Read(value) => ("read", "nil".to_owned(), datum(value)),
+            Action::Put(value) => ("write", datum(value), datum(value)),
+            Action::Append(part) if shape == Shape::List => ("append", part[0].to_string(), part[0].to_string()),
+            Action::Append(part) => ("append", datum(part), datum(part)),
+            Action::CompareAndSet(from, to) => ("cas", format!("[{from} {to}]"), format!("[{from} {to}]")),
         };
-        // Clients whose operation stays open are not used again.
+        // An operation that stays open gets its own process.
         let process = if op.ended.is_some_and(|end| end < u64::MAX / 2) { op.process } else { 10 + at };
         let version = op.version.map_or("nil".to_owned(), |version| version.to_string());
         let (asked, returned, version) = match shape {
@@ -177,7 +179,7 @@ fn verdict(file: &str, options: &CheckOptions) -> Verdict {
     judge(&case, &["linearizable"], options).unwrap().remove(0)
 }
 
-fn said(verdict: &Verdict, file: &str) -> String {
+fn describe(verdict: &Verdict, file: &str) -> String {
     format!("{}: {:#?}\n{file}", verdict.judgement, verdict.explanation)
 }
 
@@ -191,12 +193,12 @@ fn try_all<S: Strategy>(cases: u32, strategy: &S, mut property: impl FnMut(S::Va
 }
 
 #[test]
-fn appends_are_linearizable_where_some_order_is() {
+fn append_verdicts_match_brute_force() {
     let (mut seen, mut without_search) = ([0_u32; 3], 0);
     let strategy = (steps(9), 0..6_u8, any::<prop::sample::Index>(), any::<bool>());
-    try_all(6_000, &strategy, |(steps, harm, victim, is_list)| {
+    try_all(6_000, &strategy, |(steps, mutation, victim, is_list)| {
         let shape = if is_list { Shape::List } else { Shape::Text };
-        // Parts that can be told apart, that can't always (a, ab, b), and that are equal.
+        // Generate unique parts, ambiguous parts (a, ab, b) and equal parts.
         let part = |at: usize, step: &Step| match (is_list, step.3) {
             (true, 0) => vec![1],
             (true, _) => vec![at as u8 + 2],
@@ -206,36 +208,36 @@ fn appends_are_linearizable_where_some_order_is() {
         let mut ops = run(
             &steps,
             |at, step| match step.1 {
-                0..4 => Did::Read(Vec::new()),
-                4 if step.3 == 1 => Did::Put(part(at, step)),
-                _ => Did::Append(part(at, step)),
+                0..4 => Action::Read(Vec::new()),
+                4 if step.3 == 1 => Action::Put(part(at, step)),
+                _ => Action::Append(part(at, step)),
             },
             |_| 1,
         );
         let at = victim.index(ops.len());
-        match (&mut ops[at].did, harm) {
-            (Did::Read(value), 1) if !value.is_empty() => drop(value.pop()),
-            (Did::Read(value), 2) if !value.is_empty() => drop(value.remove(0)),
-            (Did::Read(value), 3) => value.push(if is_list { 1 } else { b'a' }),
-            (Did::Read(value), 4) => value.reverse(),
+        match (&mut ops[at].action, mutation) {
+            (Action::Read(value), 1) if !value.is_empty() => drop(value.pop()),
+            (Action::Read(value), 2) if !value.is_empty() => drop(value.remove(0)),
+            (Action::Read(value), 3) => value.push(if is_list { 1 } else { b'a' }),
+            (Action::Read(value), 4) => value.reverse(),
             _ => {}
         }
-        if !ops.iter().any(|op| matches!(op.did, Did::Append(_))) {
-            // That is a register.
+        if !ops.iter().any(|op| matches!(op.action, Action::Append(_))) {
+            // Without appends, the history is a register.
             return Ok(());
         }
         let file = file(&ops, shape);
         let expected = some_order(&ops, false);
         let verdict = verdict(&file, &CheckOptions::default());
-        let said = said(&verdict, &file);
+        let message = describe(&verdict, &file);
         match verdict.judgement {
-            Judgement::Holds => prop_assert!(expected, "no order, but {said}"),
-            Judgement::Violated => prop_assert!(!expected, "there is an order, but {said}"),
+            Judgement::Holds => prop_assert!(expected, "no order, but {message}"),
+            Judgement::Violated => prop_assert!(!expected, "there is an order, but {message}"),
             Judgement::Unknown => {
-                prop_assert!(expected && NOTHING_SEEN.iter().any(|words| said.contains(words)), "{said}")
+                prop_assert!(expected && NOTHING_SEEN.iter().any(|prefix| message.contains(prefix)), "{message}")
             }
         }
-        prop_assert!(verdict.operations.len() <= 9, "{said}");
+        prop_assert!(verdict.operations.len() <= 9, "{message}");
         without_search += u32::from(verdict.kinds.iter().any(|kind| kind.kind != "not-linearizable"));
         seen[verdict.judgement as usize] += 1;
         Ok(())
@@ -245,25 +247,25 @@ fn appends_are_linearizable_where_some_order_is() {
 }
 
 #[test]
-fn registers_with_versions_are_judged_as_their_versions_say() {
+fn versioned_register_verdicts_match_brute_force() {
     let (mut seen, mut by_version) = ([0_u32; 3], 0);
     let strategy = (steps(11), 0..5_u8, any::<prop::sample::Index>(), any::<bool>(), any::<bool>());
-    try_all(8_000, &strategy, |(steps, harm, victim, pairs, gaps)| {
+    try_all(8_000, &strategy, |(steps, mutation, victim, pairs, gaps)| {
         let shape = if pairs { Shape::Pairs } else { Shape::Register };
         let mut ops = run(
             &steps,
             |_, step| match step.1 {
-                0..5 => Did::Read(Vec::new()),
-                5..9 => Did::Put(vec![step.2 + 1]),
-                _ => Did::CompareAndSet(step.2 + 1, step.3 + 1),
+                0..5 => Action::Read(Vec::new()),
+                5..9 => Action::Put(vec![step.2 + 1]),
+                _ => Action::CompareAndSet(step.2 + 1, step.3 + 1),
             },
             |step| if gaps { 1 + u64::from(step.2) } else { 1 },
         );
         let at = victim.index(ops.len());
-        match harm {
+        match mutation {
             1 if ops[at].version > Some(1) => ops[at].version = ops[at].version.map(|version| version - 1),
-            2 if matches!(&ops[at].did, Did::Read(value) if !value.is_empty()) => {
-                ops[at].did = Did::Read(vec![steps[0].3 + 1])
+            2 if matches!(&ops[at].action, Action::Read(value) if !value.is_empty()) => {
+                ops[at].action = Action::Read(vec![steps[0].3 + 1])
             }
             3 => ops[at].version = None,
             _ => {}
@@ -271,15 +273,15 @@ fn registers_with_versions_are_judged_as_their_versions_say() {
         let file = file(&ops, shape);
         let (with_versions, by_value) = (some_order(&ops, true), some_order(&ops, false));
         let verdict = verdict(&file, &CheckOptions::default());
-        let said = said(&verdict, &file);
+        let message = describe(&verdict, &file);
         match verdict.judgement {
-            Judgement::Holds => prop_assert!(by_value, "no order, but {said}"),
-            Judgement::Violated => prop_assert!(!with_versions, "there is an order, but {said}"),
+            Judgement::Holds => prop_assert!(by_value, "no order, but {message}"),
+            Judgement::Violated => prop_assert!(!with_versions, "there is an order, but {message}"),
             Judgement::Unknown => {
-                prop_assert!(by_value && NOTHING_SEEN.iter().any(|words| said.contains(words)), "{said}")
+                prop_assert!(by_value && NOTHING_SEEN.iter().any(|prefix| message.contains(prefix)), "{message}")
             }
         }
-        prop_assert!(harm != 0 || verdict.judgement != Judgement::Violated, "{said}");
+        prop_assert!(mutation != 0 || verdict.judgement != Judgement::Violated, "{message}");
         by_version += u32::from(verdict.evidence.get("keys_by_version") == Some(&1.0));
         seen[verdict.judgement as usize] += 1;
         Ok(())
@@ -288,7 +290,7 @@ fn registers_with_versions_are_judged_as_their_versions_say() {
     assert!(soak::is_quick() || seen[0] > 1_000 && seen[1] > 300 && by_version > 3_000, "{seen:?}, {by_version}");
 }
 
-/// Appends all at once, then a read that lacks the last of them.
+/// Builds concurrent appends, followed by a read that lacks the last of them.
 fn lost_append(appends: usize, list: bool) -> String {
     let mut file = String::new();
     let part = |at: usize| if list { at.to_string() } else { format!("\"a{at}\"") };
@@ -305,7 +307,7 @@ fn lost_append(appends: usize, list: bool) -> String {
 }
 
 #[test]
-fn an_acknowledged_append_that_a_read_lacks_is_named_at_once() {
+fn lost_append_is_explained_by_two_operations() {
     for (appends, is_list) in [(10, false), (12, false), (40, false), (12, true), (2_000, true)] {
         let verdict = verdict(&lost_append(appends, is_list), &CheckOptions::default());
         assert_eq!(verdict.judgement, Judgement::Violated, "{verdict:#?}");
@@ -317,8 +319,8 @@ fn an_acknowledged_append_that_a_read_lacks_is_named_at_once() {
 }
 
 #[test]
-fn the_verdict_stands_when_the_time_for_explaining_it_ends() {
-    // Compare-and-sets at once, and a read of what none of their orders leaves.
+fn violation_stands_when_minimization_times_out() {
+    // Concurrent compare-and-sets, followed by a read that no order of them explains.
     let mut file = String::new();
     for kind in ["invoke", "ok"] {
         for at in 0..9 {
@@ -329,33 +331,33 @@ fn the_verdict_stands_when_the_time_for_explaining_it_ends() {
         .to_owned()
         + &file
         + "{:process 0, :type :invoke, :f :read, :value nil}\n{:process 0, :type :ok, :f :read, :value 3}\n";
-    let judged = |questions: u64| {
+    let check = |deadline_checks: u64| {
         let asked = AtomicU64::new(0);
-        let stop = StopFn::new(move || asked.fetch_add(1, Ordering::Relaxed) >= questions);
+        let stop = StopFn::new(move || asked.fetch_add(1, Ordering::Relaxed) >= deadline_checks);
         verdict(
             &file,
             &CheckOptions { budget: Budget { stop: Some(stop), ..Budget::default() }, ..CheckOptions::default() },
         )
     };
-    let (mut was_violated, mut said_so) = (false, 0);
-    for questions in 0..200 {
-        let verdict = judged(questions);
+    let (mut was_violated, mut cut_short_count) = (false, 0);
+    for deadline_checks in 0..200 {
+        let verdict = check(deadline_checks);
         let text = verdict.explanation.join(" ");
         if verdict.judgement == Judgement::Unknown {
             assert!(!was_violated && text.contains("time"), "{text}");
         } else {
             assert_eq!(verdict.judgement, Judgement::Violated, "{text}");
             was_violated = true;
-            said_so += u32::from(text.contains("exceeded its budget"));
+            cut_short_count += u32::from(text.contains("exceeded its budget"));
         }
     }
-    assert!(was_violated && said_so > 0, "{said_so}");
-    assert!(!judged(u64::MAX).explanation.join(" ").contains("budget"));
+    assert!(was_violated && cut_short_count > 0, "{cut_short_count}");
+    assert!(!check(u64::MAX).explanation.join(" ").contains("budget"));
 }
 
 #[test]
-fn large_states_keep_time_and_memory() {
-    // Puts and appends of long texts at once, which only the search can put in order.
+fn large_states_respect_time_and_memory_limits() {
+    // Concurrent puts and appends of long strings, which only the search can order.
     let mut file = String::new();
     for kind in ["invoke", "ok"] {
         for at in 0..12 {
@@ -370,9 +372,9 @@ fn large_states_keep_time_and_memory() {
         )
     };
     file += &read(&all[..all.len() - 50_000]);
-    let within = |memory: u64, questions: u64| {
+    let within = |memory: u64, deadline_checks: u64| {
         let asked = AtomicU64::new(0);
-        let stop = StopFn::new(move || asked.fetch_add(1, Ordering::Relaxed) >= questions);
+        let stop = StopFn::new(move || asked.fetch_add(1, Ordering::Relaxed) >= deadline_checks);
         let budget = Budget { memory_bytes_max: memory, stop: Some(stop), ..Budget::default() };
         verdict(&file, &CheckOptions { budget, ..CheckOptions::default() })
     };
@@ -382,7 +384,7 @@ fn large_states_keep_time_and_memory() {
     assert!(verdict.explanation.join(" ").contains("reached its memory limit of 4 MB"), "{:?}", verdict.judgement);
 }
 
-/// A text that counts how often it is asked.
+/// The append model, with a counter of its steps.
 struct Counting(Arc<AtomicU64>);
 
 impl SequentialModel for Counting {
@@ -404,7 +406,7 @@ impl SequentialModel for Counting {
 }
 
 #[test]
-fn the_search_asks_for_the_time_more_often_the_larger_its_states_are() {
+fn larger_states_cause_more_frequent_deadline_checks() {
     for (letters, steps_max) in [(1, 200), (100_000, 8)] {
         let append = |at: u64| Called {
             call: AppendCall::Append(format!("{at}").repeat(letters).into()),
@@ -415,11 +417,11 @@ fn the_search_asks_for_the_time_more_often_the_larger_its_states_are() {
         let calls: Vec<Called<AppendCall>> = (0..9).map(append).collect();
         let (steps, longest, last) = (Arc::new(AtomicU64::new(0)), Arc::new(AtomicU64::new(0)), AtomicU64::new(0));
         let (counted, most) = (Arc::clone(&steps), Arc::clone(&longest));
-        let questions = AtomicU64::new(0);
+        let deadline_checks = AtomicU64::new(0);
         let stop = StopFn::new(move || {
             let now = counted.load(Ordering::Relaxed);
             most.fetch_max(now - last.swap(now, Ordering::Relaxed), Ordering::Relaxed);
-            questions.fetch_add(1, Ordering::Relaxed) > 100
+            deadline_checks.fetch_add(1, Ordering::Relaxed) > 100
         });
         let budget = Budget { stop: Some(stop), ..Budget::default() };
         let ended = linearize(&Counting(steps), &["".into()], &calls, Limits { budget: &budget });
@@ -430,8 +432,9 @@ fn the_search_asks_for_the_time_more_often_the_larger_its_states_are() {
 }
 
 #[test]
-fn big_histories_with_versions_are_judged_without_a_search() {
-    // 200,000 operations on one key: 20 clients at once, five values, a tenth of the writes indeterminate.
+fn large_versioned_histories_need_no_search() {
+    // The history has 200,000 operations on one key, 20 concurrent clients and five values. 10% of
+    // the writes are indeterminate.
     let mut random = 7_u64;
     let mut next = |below: u64| {
         random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -447,7 +450,7 @@ fn big_histories_with_versions_are_judged_without_a_search() {
             let f = if is_read { "read" } else { "write" };
             writeln!(file, "{{:process {client}, :type :invoke, :f :{f}, :value {asked}}}").unwrap();
             if !is_read && next(10) == 0 {
-                // Half of them took effect, and nobody knows.
+                // Half of the indeterminate writes take effect.
                 if next(2) == 0 {
                     (value, version) = (new, version + 1);
                 }
@@ -470,7 +473,7 @@ fn big_histories_with_versions_are_judged_without_a_search() {
     let good = verdict(&file, &CheckOptions::default());
     assert_eq!(good.judgement, Judgement::Holds, "{good:#?}");
     assert_eq!(good.evidence["keys_by_version"], 1.0);
-    // A read at the end that is one version behind, with the value of that version or not.
+    // Add a final read that reports an old version.
     file += "{:process 1000000, :type :invoke, :f :read, :value nil}\n";
     file += &format!("{{:process 1000000, :type :ok, :f :read, :value {value}, :mod_revision {}}}\n", version - 9);
     let bad = verdict(&file, &CheckOptions::default());
@@ -479,22 +482,22 @@ fn big_histories_with_versions_are_judged_without_a_search() {
 }
 
 #[test]
-fn sessions_are_judged_by_the_values_that_were_written_once() {
+fn session_models_check_the_unique_values_of_a_key() {
     let repeated = "p1 w x=5 [0..1]\np2 w x=5 [0..1]\np1 w x=6 [2..3]\np1 w x=7 [4..5]\np3 r x=5 [8..9]\n";
-    let judged = |reads: &str| {
+    let check = |reads: &str| {
         let case = hearsay_checkers::dsl::case(&format!("{repeated}{reads}")).unwrap();
         judge(&case, &["monotonic-reads"], &CheckOptions::default()).unwrap().remove(0)
     };
-    let stale = judged("p3 r x=7 [10..11]\np3 r x=6 [12..13]");
+    let stale = check("p3 r x=7 [10..11]\np3 r x=6 [12..13]");
     assert_eq!((stale.judgement, stale.kinds[0].kind.as_str()), (Judgement::Violated, "stale-read"), "{stale:#?}");
-    // Which 5 was read nobody knows.
-    let unsure = judged("p3 r x=7 [10..11]\np3 r x=5 [12..13]");
+    // It is unknown which write of 5 the read observed.
+    let unsure = check("p3 r x=7 [10..11]\np3 r x=5 [12..13]");
     assert_eq!(unsure.judgement, Judgement::Unknown, "{unsure:#?}");
     assert!(unsure.explanation[0].contains("written twice"), "{unsure:#?}");
 }
 
 #[test]
-fn the_register_workload_of_jepsens_etcd_tests_is_recognised() {
+fn jepsen_etcd_register_workload_is_recognized() {
     let file = |last: &str| {
         let lines = [
             (0, "write", "[7 [nil 3]]", "[7 [1 3]]"),
@@ -509,18 +512,18 @@ fn the_register_workload_of_jepsens_etcd_tests_is_recognised() {
         };
         lines.into_iter().map(line).collect::<String>()
     };
-    let judged = |last: &str| {
+    let check = |last: &str| {
         let recording = read_recording(file(last).as_bytes(), &ImportOptions::default()).unwrap();
         let case = Case { recording: Some(recording), ..Case::default() };
         judge(&case, &["linearizable"], &CheckOptions::default()).unwrap().remove(0)
     };
-    let good = judged("[7 [3 3]]");
+    let good = check("[7 [3 3]]");
     assert_eq!(good.judgement, Judgement::Holds, "{good:#?}");
-    // The value is that of the newest version, and still it is an old one that was read.
-    let stale = judged("[7 [1 3]]");
+    // The value matches the newest version, but the version number shows that the read is stale.
+    let stale = check("[7 [1 3]]");
     assert_eq!((stale.judgement, stale.kinds[0].kind.as_str()), (Judgement::Violated, "stale-read"), "{stale:#?}");
     assert_eq!(stale.operations.len(), 2);
     assert!(stale.explanation[0].starts_with("Key 7: process 1 changed 3 to 4 as version 2"), "{stale:#?}");
-    let wrong = judged("[7 [2 3]]");
+    let wrong = check("[7 [2 3]]");
     assert_eq!(wrong.kinds[0].kind, "version-of-two-values", "{wrong:#?}");
 }

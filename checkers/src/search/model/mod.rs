@@ -1,11 +1,13 @@
-//! A model of one's own: a data type as a pure step function, judged for linearizability by the search of [`crate::search`].
+//! Checks linearizability against a custom model, using the search in [`crate::search`].
 //!
-//! A model says what the object is at first and what each operation makes of it. Each key is judged by itself. The models of
-//! locks and of containers are written with it, too, and `examples/stack.rs` is one to copy.
+//! A [`Model`] gives the initial state of an object and the effect of each operation. Each key is
+//! checked separately. The built-in lock and container models use the same trait, and
+//! `examples/stack.rs` is a template.
 //!
-//! [`AnyOf`] takes models of which several next states are possible. [`crate::CheckOptions::orders`] gets the order found.
-//! What can't be ordered within the budget is `unknown`: of a stack or queue in which much lies at once the search looks at
-//! likely orders first (`likely`), and then at all of them, which may be too many.
+//! [`AnyOf`] adapts a model that has several possible next states. [`crate::CheckOptions::orders`]
+//! receives the linearization. If the search exceeds its budget, the verdict is `unknown`. For a
+//! stack or queue, the search tries likely orders first and then all orders, which may be too many
+//! if the container holds many elements.
 //!
 //! ```
 //! use hearsay_checkers::import::{ImportOptions, read_recording};
@@ -63,64 +65,69 @@ use crate::verdict::witness::Orders;
 
 pub use nondeterministic::{AnyOf, NondeterministicModel};
 
-/// Ways that the search keeps at first, then. Many histories need no more, and one whose order is found so is explained.
+/// The frontier widths to try before an exhaustive search. A narrow search is enough for many
+/// histories, and any order that it finds is valid.
 const WIDTHS: [usize; 3] = [16, 64, 256];
-/// Calls up to the one that has no place, of which the few are looked for that a violation rests on.
+/// The maximum number of completed calls, up to the failed call, for which a counterexample is
+/// minimized.
 const EXPLAINED_CALLS_MAX: usize = 1_000;
 
-/// What a model sees of an operation.
+/// An operation, as it is passed to a model.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Call {
-    /// Who did it.
+    /// The process that invoked the operation.
     pub process: Process,
-    /// What was done, such as `push`.
+    /// The function name, such as `push`.
     pub f: Text,
-    /// The key, where the history has keys.
+    /// The key, if the history has keys.
     pub key: Option<Datum>,
-    /// What was asked for: the value of the invocation.
+    /// The value of the invocation.
     pub argument: Datum,
-    /// What was returned: the value of the completion. `None`: not known, since the operation is indeterminate.
+    /// The value of the completion, or `None` if the operation is indeterminate.
     pub result: Option<Datum>,
 }
 
-/// A data type: a pure step function.
+/// A data type, specified by a pure step function.
 pub trait Model: Sync {
-    /// All that matters of what happened before.
+    /// The state of the object.
     type State: Clone + Eq + Hash;
 
-    /// The object before the first operation.
+    /// Returns the state before the first operation.
     fn initial(&self) -> Self::State;
 
-    /// The object after an operation; `None` if it can't have returned what it did. An operation whose result is not known
-    /// may have returned anything.
+    /// Returns the state after `call`, or `None` if the call's result is impossible in `state`. An
+    /// indeterminate call may have had any result.
     fn step(&self, state: &Self::State, call: &Call) -> Option<Self::State>;
 
-    /// The object that an operation is about; each is judged by itself. By default the key of the history.
+    /// Returns the object that the call applies to. Each object is checked separately. The default
+    /// is the key in the history.
     fn key(&self, call: &Call) -> Option<Datum> {
         call.key.clone()
     }
 
-    /// Whether the operation leaves every state as it is, such as a `peek`. The search need not try when it took effect, then,
-    /// and is faster. By default nothing is known.
+    /// Returns true if the call never changes the state, such as a `peek`. The search is faster for
+    /// such calls because it need not try each position. The default is false.
     fn only_reads(&self, call: &Call) -> bool {
         let _ = call;
         false
     }
 
-    /// Why the model can't answer any more, if so: what its steps say counts no more then, and the verdict is `unknown`. For
-    /// models that ask somebody else.
+    /// Returns an error message if the model has stopped working. The results of its steps are then
+    /// discarded and the verdict is `unknown`. This is meant for models that call an external
+    /// program.
     fn failure(&self) -> Option<String> {
         None
     }
 
-    /// What an explanation says after the name of the process, such as `pushed 3`.
+    /// Describes the call for an explanation, such as `pushed 3`. The text follows the process
+    /// name.
     fn describe(&self, call: &Call) -> String {
         call.to_string()
     }
 }
 
 impl Call {
-    /// What a model sees of this operation.
+    /// Converts a recorded operation to a call.
     pub fn of(operation: &RecordedOperation<'_>) -> Call {
         Call {
             process: operation.process().clone(),
@@ -132,7 +139,7 @@ impl Call {
     }
 }
 
-/// Such as `did cas [1 2], which returned true`.
+/// Formats a call such as `called cas [1 2], which returned true`.
 impl fmt::Display for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "called {}", self.f)?;
@@ -146,10 +153,10 @@ impl fmt::Display for Call {
     }
 }
 
-/// A model as the search asks for it: nothing is known of a call but what its step says.
-struct Stepped<'m, M>(&'m M);
+/// Adapts a `Model` to the `SequentialModel` trait of the search.
+struct ModelAdapter<'m, M>(&'m M);
 
-impl<M: Model> SequentialModel for Stepped<'_, M> {
+impl<M: Model> SequentialModel for ModelAdapter<'_, M> {
     type State = M::State;
     type Call = Call;
 
@@ -173,13 +180,16 @@ impl<M: Model> SequentialModel for Stepped<'_, M> {
     }
 }
 
-/// Judges whether the recording of a case is linearizable by a model; `name` is what the verdict calls it. Beyond the budget,
-/// or without a recording, it is unknown; so is what breaks the model only if clocks differ by less than they may.
+/// Checks whether the recording of `case` is linearizable under `model`. `name` is the model's name
+/// in the verdict.
+///
+/// The verdict is `unknown` if the case has no recording, if the budget runs out, or if the allowed
+/// clock error could explain the violation.
 pub fn judge_model<M: Model>(name: &str, model: &M, case: &Case, options: &CheckOptions) -> Verdict {
     clock_error::check_with_clock_error(name, case, options, |case| check_as_recorded(name, model, case, options))
 }
 
-/// The same, with intervals as they are.
+/// Checks the model against the recorded intervals, without allowing for clock error.
 pub(crate) fn check_as_recorded<M: Model>(name: &str, model: &M, case: &Case, options: &CheckOptions) -> Verdict {
     let verdict = Verdict::new(name);
     let Some(recording) = &case.recording else {
@@ -211,30 +221,30 @@ pub(crate) fn check_as_recorded<M: Model>(name: &str, model: &M, case: &Case, op
     }
     let objects: Vec<_> = objects.into_values().collect();
     check_objects(&objects, verdict, options, "not-linearizable", PriorCounts::default(), |object| {
-        (judge_calls(model, object, &options.budget, options.orders.as_ref()), returned_later(&object.calls), None)
+        (check_calls(model, object, &options.budget, options.orders.as_ref()), count_observations(&object.calls), None)
     })
 }
 
-/// Judges one object: with few ways first, those that are likely, and with all of them where that finds no order.
-fn judge_calls<M: Model>(
+/// Checks one object with increasingly wide searches, and finally with an exhaustive search.
+fn check_calls<M: Model>(
     model: &M,
     object: &Object<Vec<Called<Call>>>,
     budget: &Budget,
     orders: Option<&Orders>,
 ) -> ObjectResult {
-    let (stepped, initial, calls) = (Stepped(model), [model.initial()], &object.calls);
-    let turns = heuristic::turns(&stepped, &initial[0], calls);
-    let given_up = || model.failure().map(|why| ObjectResult::Unknown(Inconclusive::new(Reason::GaveUp, why)));
+    let (adapter, initial, calls) = (ModelAdapter(model), [model.initial()], &object.calls);
+    let turns = heuristic::turns(&adapter, &initial[0], calls);
+    let model_failure = || model.failure().map(|why| ObjectResult::Unknown(Inconclusive::new(Reason::GaveUp, why)));
     let mut found = Ended::Linearizable;
     for width in WIDTHS.into_iter().chain([usize::MAX]) {
-        let guide = SearchHints { width, turns: &turns, records_order: orders.is_some(), ..SearchHints::default() };
-        let explored = explore(&stepped, &initial, calls, Limits { budget }, guide);
-        if let Some(unknown) = given_up() {
+        let hints = SearchHints { width, turns: &turns, records_order: orders.is_some(), ..SearchHints::default() };
+        let explored = explore(&adapter, &initial, calls, Limits { budget }, hints);
+        if let Some(unknown) = model_failure() {
             return unknown;
         }
         if explored.ended == Ended::Linearizable {
             if let Some(orders) = orders {
-                orders.add(&stepped, &initial[0], object, &explored);
+                orders.add(&adapter, &initial[0], object, &explored);
             }
             return ObjectResult::Holds;
         }
@@ -249,23 +259,24 @@ fn judge_calls<M: Model>(
         Ended::Linearizable => unreachable!("a linearizable result was returned above"),
     };
     if let Some(orders) = orders {
-        orders.add_longest(&stepped, &initial[0], object, budget);
+        orders.add_longest(&adapter, &initial[0], object, budget);
     }
     let end = calls[failed].ended.expect("an operation that cannot be linearized has completed");
     let (needed, others): (Vec<usize>, Vec<usize>) = (0..calls.len())
         .filter(|at| calls[*at].began <= end)
         .partition(|at| calls[*at].ended.is_some_and(|ended| ended <= end));
     if needed.len() <= EXPLAINED_CALLS_MAX
-        && let judged @ ObjectResult::Violated { .. } = check_object(&stepped, &initial, None, calls, None, budget)
-        && given_up().is_none()
+        && let result @ ObjectResult::Violated { .. } = check_object(&adapter, &initial, None, calls, None, budget)
+        && model_failure().is_none()
     {
-        return judged;
+        return result;
     }
     ObjectResult::Violated { failed, core: Core { needed, others, is_cut_short: true, ..Core::default() } }
 }
 
-/// Calls that returned, and began after another had: what they returned could have been wrong.
-fn returned_later(calls: &[Called<Call>]) -> u64 {
+/// Counts the completed calls that started after another call had completed. Only their results are
+/// evidence.
+fn count_observations(calls: &[Called<Call>]) -> u64 {
     let Some(first) = calls.iter().filter_map(|call| call.ended).min() else { return 0 };
     calls.iter().filter(|call| call.ended.is_some() && call.began > first).count() as u64
 }

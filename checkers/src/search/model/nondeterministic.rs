@@ -1,8 +1,8 @@
-//! Models of which several next states are possible: a cache that may evict, a queue that may deliver twice, a system of
-//! which the documentation leaves something open.
+//! Models with several possible next states, such as a cache that may evict, a queue that may
+//! deliver twice, or an underspecified system.
 //!
-//! All states that are possible at one moment are taken together as one state (the power set). So the search stays as it
-//! is, and its answer is exact.
+//! The power set construction treats the set of all possible states as one state. The deterministic
+//! search therefore applies unchanged, and its answer is exact.
 
 use std::collections::BTreeSet;
 use std::hash::Hash;
@@ -10,34 +10,36 @@ use std::hash::Hash;
 use super::{Call, Model};
 use crate::history::recording::datum::Datum;
 
-/// A data type whose operations may lead to several states. [`AnyOf`] makes a [`Model`] of it.
+/// A data type whose operations may lead to several states. [`AnyOf`] turns it into a [`Model`].
 pub trait NondeterministicModel: Sync {
-    /// All that matters of what happened before.
+    /// The state of the object.
     type State: Clone + Ord + Hash;
 
-    /// What the object may be before the first operation.
+    /// Returns the possible states before the first operation.
     fn initial(&self) -> Vec<Self::State>;
 
-    /// What the object may be after an operation; none if it can't have returned what it did.
+    /// Returns the possible states after `call`. The result is empty if the call's result is
+    /// impossible in `state`.
     fn step(&self, state: &Self::State, call: &Call) -> Vec<Self::State>;
 
-    /// As [`Model::key`].
+    /// Returns the object that the call applies to. See [`Model::key`].
     fn key(&self, call: &Call) -> Option<Datum> {
         call.key.clone()
     }
 
-    /// As [`Model::failure`].
+    /// Returns an error message if the model has stopped working. See [`Model::failure`].
     fn failure(&self) -> Option<String> {
         None
     }
 
-    /// As [`Model::describe`].
+    /// Describes the call for an explanation. See [`Model::describe`].
     fn describe(&self, call: &Call) -> String {
         call.to_string()
     }
 }
 
-/// A nondeterministic model as a deterministic one, whose state is all that is possible.
+/// Adapts a nondeterministic model to a deterministic one whose state is the set of possible
+/// states.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AnyOf<M>(pub M);
 

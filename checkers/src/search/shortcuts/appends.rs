@@ -1,14 +1,17 @@
-//! Lists and texts that are built by appends, decided without a search where the reads themselves show the order.
+//! Decides append-only lists and strings without a search when the reads reveal the order.
 //!
-//! What is only ever appended to grows: each read is the beginning of every longer one. So the longest read shows the order
-//! of the appends, if it can be taken apart in one way only (`a1` and `a10` may or may not be told apart), and each shorter
-//! read shows its place in that order. What was appended and is not in the longest read comes after all reads. The rest is
-//! real time ([`crate::search::shortcuts::known_order`]).
+//! An append-only value only grows, so every read is a prefix of every longer read. If the longest
+//! read can be split into appended parts in exactly one way (`a1` and `a10` can make this
+//! ambiguous), it gives the order of the appends. Each shorter read gives its own position in that
+//! order. Appends that are missing from the longest read come after all reads. It remains to check
+//! this order against real time ([`crate::search::shortcuts::known_order`]).
 //!
-//! Where something else was put in place of the object, the order of what was put is not known. Then only what is wrong
-//! whatever that order is counts: a read that holds what nobody appended, or that lacks what was appended and acknowledged
-//! before it began and can't have been replaced. The search decides the rest. All conclusions on a text are on its letters,
-//! so parts that can't be told apart never make a violation. Left out: which of two equal appends a read holds.
+//! If a put replaces the value, the order is unknown. Then only violations that hold for every
+//! order are reported: a read that contains data that was never written, or that lacks an
+//! acknowledged append that no put can have replaced. The search decides the remaining cases.
+//!
+//! Ambiguous splits never cause a violation, because the fallback reasons only about substrings and
+//! lengths. This module does not determine which of two equal appends a read contains.
 
 use std::collections::BTreeMap;
 
@@ -18,96 +21,102 @@ use crate::search::specs::append::AppendCall;
 use crate::util::text;
 use crate::verdict::budget::Budget;
 
-/// Places of texts looked at between two questions whether to stop.
-const WORK_PER_QUESTION: u64 = 1 << 14;
-/// Letters looked at where reads have to be looked at one by one.
-const LETTERS_MAX: u64 = 200_000_000;
+/// The units of work between deadline checks.
+const WORK_PER_BUDGET_CHECK: u64 = 1 << 14;
+/// The maximum number of bytes to scan when reads are examined one by one.
+const SCANNED_BYTES_MAX: u64 = 200_000_000;
 
-/// An ok read: its position, and what it returned.
-type ReadOf<'c> = (usize, &'c str);
+/// The call index and the result of a successful read.
+type IndexedRead<'c> = (usize, &'c str);
 
-/// Decides what can be decided without a search. `show` writes a part of the object as the history does.
+/// Decides the object if that is possible without a search. `show` formats a part of the value.
 pub(crate) fn decide(calls: &[Called<AppendCall>], show: &dyn Fn(&str) -> String, budget: &Budget) -> Decided {
     let reads = calls.iter().enumerate().filter(|(_, call)| call.ended.is_some() && !call.optional);
-    let reads: Vec<ReadOf<'_>> = reads
+    let reads: Vec<IndexedRead<'_>> = reads
         .filter_map(|(at, call)| if let AppendCall::Get(text) = &call.call { Some((at, &**text)) } else { None })
         .collect();
     let Some(last_end) = reads.iter().filter_map(|(at, _)| calls[*at].ended).max() else {
-        // Nobody looked, so nothing can be wrong.
+        // Without reads, every order is valid.
         return Decided::Holds;
     };
-    let mut work = Work { done: 0, asked: 0, budget };
+    let mut work = Work { done: 0, last_checked: 0, budget };
     let parts = Parts::new(calls);
     let appended = Appended { calls, reads, parts, show };
     let is_put = |call: &Called<AppendCall>| matches!(call.call, AppendCall::Put(_)) && call.began <= last_end;
-    let decided = if calls.iter().any(is_put) { appended.locally(&mut work) } else { appended.by_order(&mut work) };
+    let decided = if calls.iter().any(is_put) {
+        appended.check_each_read(&mut work)
+    } else {
+        appended.decide_by_order(&mut work)
+    };
     decided.unwrap_or(Decided::Open)
 }
 
-/// Work done, against the budget.
+/// Counts work and periodically checks the deadline.
 struct Work<'b> {
     done: u64,
-    asked: u64,
+    last_checked: u64,
     budget: &'b Budget,
 }
 
 impl Work<'_> {
-    /// Counts; `None`: it has to end.
+    /// Adds work, and returns `None` if the deadline has passed.
     fn spend(&mut self, work: u64) -> Option<()> {
         self.done += work;
-        if self.done - self.asked < WORK_PER_QUESTION {
+        if self.done - self.last_checked < WORK_PER_BUDGET_CHECK {
             return Some(());
         }
-        self.asked = self.done;
+        self.last_checked = self.done;
         (!self.budget.is_over()).then_some(())
     }
 }
 
-/// What was appended.
+/// The appended strings.
 struct Parts<'c> {
-    /// The calls that appended it.
+    /// The indices of the calls that appended each string.
     calls: BTreeMap<&'c str, Vec<usize>>,
-    /// Different lengths in bytes.
+    /// The distinct lengths of the strings, in bytes.
     lengths: Vec<usize>,
 }
 
-/// A text taken apart.
+/// The ways to split a string into appended parts, computed by dynamic programming.
 struct Parsed {
-    /// Of each place in it: in how many ways the text up to there can be taken apart, 2 for more.
-    ways: Vec<u8>,
-    /// Where the last part before each place begins.
+    /// The number of ways to split the prefix that ends at each offset, capped at 2.
+    split_counts: Vec<u8>,
+    /// The start of the last part that ends at each offset.
     from: Vec<u32>,
 }
 
 impl<'c> Parts<'c> {
     fn new(calls: &'c [Called<AppendCall>]) -> Parts<'c> {
-        let mut of: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        let mut calls_by_text: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         for (at, call) in calls.iter().enumerate() {
             if let AppendCall::Append(text) = &call.call
                 && !text.is_empty()
             {
-                of.entry(text).or_default().push(at);
+                calls_by_text.entry(text).or_default().push(at);
             }
         }
-        let mut lengths: Vec<usize> = of.keys().map(|text| text.len()).collect();
+        let mut lengths: Vec<usize> = calls_by_text.keys().map(|text| text.len()).collect();
         lengths.sort_unstable();
         lengths.dedup();
-        Parts { calls: of, lengths }
+        Parts { calls: calls_by_text, lengths }
     }
 
-    /// Takes a text apart that may begin with what ends at any of `starts`. `None`: the budget ended.
+    /// Splits `text` into appended parts, starting at any of the offsets in `starts`. Returns
+    /// `None` if the deadline passes.
     fn parse(&self, text: &str, starts: &[usize], work: &mut Work<'_>) -> Option<Parsed> {
-        let mut parsed = Parsed { ways: vec![0; text.len() + 1], from: vec![0; text.len() + 1] };
-        starts.iter().for_each(|start| parsed.ways[*start] = 1);
+        let mut parsed = Parsed { split_counts: vec![0; text.len() + 1], from: vec![0; text.len() + 1] };
+        starts.iter().for_each(|start| parsed.split_counts[*start] = 1);
         for from in 0..text.len() {
-            if parsed.ways[from] == 0 {
+            if parsed.split_counts[from] == 0 {
                 continue;
             }
             work.spend(1 + self.lengths.len() as u64)?;
             for length in &self.lengths {
                 let Some(part) = text.get(from..from + length) else { continue };
                 if self.calls.contains_key(part) {
-                    parsed.ways[from + length] = (parsed.ways[from + length] + parsed.ways[from]).min(2);
+                    parsed.split_counts[from + length] =
+                        (parsed.split_counts[from + length] + parsed.split_counts[from]).min(2);
                     parsed.from[from + length] = from as u32;
                 }
             }
@@ -117,15 +126,15 @@ impl<'c> Parts<'c> {
 }
 
 impl Parsed {
-    /// The farthest place up to which the text can be taken apart.
+    /// Returns the length of the longest prefix that can be split.
     fn farthest(&self) -> usize {
-        self.ways.iter().rposition(|ways| *ways > 0).unwrap_or(0)
+        self.split_counts.iter().rposition(|split_counts| *split_counts > 0).unwrap_or(0)
     }
 
-    /// Where its parts end, from the first on, if there is one way only.
+    /// Returns the end offset of each part, if the split is unique.
     fn ends(&self) -> Option<Vec<usize>> {
-        let mut at = self.ways.len() - 1;
-        if self.ways[at] != 1 {
+        let mut at = self.split_counts.len() - 1;
+        if self.split_counts[at] != 1 {
             return None;
         }
         let mut ends = Vec::new();
@@ -138,9 +147,10 @@ impl Parsed {
     }
 }
 
+/// The calls on one appendable object, indexed for checking.
 struct Appended<'c, 's> {
     calls: &'c [Called<AppendCall>],
-    reads: Vec<ReadOf<'c>>,
+    reads: Vec<IndexedRead<'c>>,
     parts: Parts<'c>,
     show: &'s dyn Fn(&str) -> String,
 }
@@ -150,30 +160,31 @@ impl Appended<'_, '_> {
         self.calls[call].ended.filter(|_| !self.calls[call].optional).unwrap_or(u64::MAX)
     }
 
-    /// Decides an object that was only appended to.
-    fn by_order(&self, work: &mut Work<'_>) -> Option<Decided> {
+    /// Decides an object that has no puts, using the order in the longest read.
+    fn decide_by_order(&self, work: &mut Work<'_>) -> Option<Decided> {
         let longest = *self.reads.iter().rev().max_by_key(|(_, text)| text.len())?;
         let parsed = self.parts.parse(longest.1, &[0], work)?;
-        if let Some(unknown) = self.thin_air(longest, &parsed) {
-            return Some(unknown);
+        if let Some(violation) = self.thin_air(longest, &parsed) {
+            return Some(violation);
         }
         for read in &self.reads {
             work.spend(1 + read.1.len() as u64 / 64)?;
             if !longest.1.starts_with(read.1) {
-                return self.strays(*read, longest, work);
+                return self.explain_divergent_reads(*read, longest, work);
             }
-            // The longest read can be taken apart, but not at the end of this one.
-            if parsed.ways[read.1.len()] == 0 {
+            // This read is a prefix of the longest read, but it ends in the middle of a part.
+            if parsed.split_counts[read.1.len()] == 0 {
                 let parsed = self.parts.parse(read.1, &[0], work)?;
                 return self.thin_air(*read, &parsed);
             }
         }
-        let Some(ends) = parsed.ends() else { return self.by_letters(work) };
+        let Some(ends) = parsed.ends() else { return self.check_contents_and_lengths(work) };
         let texts: Vec<&str> =
             std::iter::once(0).chain(ends.iter().copied()).zip(&ends).map(|(from, to)| &longest.1[from..*to]).collect();
-        // Equal appends are taken in the order of their ends: if that fits, it is an order; if not, another may be.
-        let mut left: BTreeMap<&str, std::vec::IntoIter<usize>> = BTreeMap::new();
-        let mut is_sure = true;
+        // Match equal appends in order of completion. Success gives a valid order, but failure
+        // proves nothing, because another matching may work.
+        let mut unmatched: BTreeMap<&str, std::vec::IntoIter<usize>> = BTreeMap::new();
+        let mut is_unambiguous = true;
         let mut all: Vec<Placed> = Vec::with_capacity(self.calls.len());
         let change = |place: usize, call: usize| Placed {
             place: 2 * place as u64,
@@ -183,19 +194,19 @@ impl Appended<'_, '_> {
             call,
         };
         for (at, text) in (1..).zip(&texts) {
-            let of_text = left.entry(text).or_insert_with(|| {
+            let appends = unmatched.entry(text).or_insert_with(|| {
                 let mut calls = self.parts.calls[text].clone();
                 calls.sort_by_cached_key(|call| (self.ended(*call), *call));
                 calls.into_iter()
             });
-            let Some(call) = of_text.next() else {
-                return Some(self.repeated(text, ends[at - 1]));
+            let Some(call) = appends.next() else {
+                return Some(self.duplicate_violation(text, ends[at - 1]));
             };
-            is_sure &= self.parts.calls[text].len() == 1;
+            is_unambiguous &= self.parts.calls[text].len() == 1;
             all.push(change(at, call));
         }
         for (text, calls) in &self.parts.calls {
-            let unseen: Vec<usize> = left.remove(text).map_or_else(|| calls.clone(), Iterator::collect);
+            let unseen: Vec<usize> = unmatched.remove(text).map_or_else(|| calls.clone(), Iterator::collect);
             all.extend(
                 unseen.into_iter().map(|call| change(texts.len() + 1, call)).filter(|call| call.ended != u64::MAX),
             );
@@ -214,14 +225,15 @@ impl Appended<'_, '_> {
             all.push(Placed { place: 2 * place as u64 + 1, is_read: true, began, ended: ended?, call: *at });
         }
         let Some((early, late)) = contradiction(&mut all) else { return Some(Decided::Holds) };
-        if !is_sure {
-            return self.by_letters(work);
+        if !is_unambiguous {
+            return self.check_contents_and_lengths(work);
         }
-        Some(self.tell(early, late, 2 * (texts.len() as u64 + 1)))
+        Some(self.explain_inversion(early, late, 2 * (texts.len() as u64 + 1)))
     }
 
-    /// A call and one behind it in the order of the reads, which was over before the first began.
-    fn tell(&self, early: Placed, late: Placed, unseen: u64) -> Decided {
+    /// Explains why `late`, which is ordered after `early`, cannot have completed before `early`
+    /// started. `unseen` is the position of appends that no read contains.
+    fn explain_inversion(&self, early: Placed, late: Placed, unseen: u64) -> Decided {
         let is_lost = late.place == unseen;
         match (early.is_read, late.is_read) {
             (true, false) => Decided::violated(
@@ -240,7 +252,7 @@ impl Appended<'_, '_> {
                 "The read contains the appended value, but it completed before the append started.",
             ),
             (false, false) => {
-                let shows = self.reads.iter().filter(|(_, text)| text.len() >= self.shown_from(early.place));
+                let shows = self.reads.iter().filter(|(_, text)| text.len() >= self.prefix_length_at(early.place));
                 let (shows, _) =
                     shows.min_by_key(|(_, text)| text.len()).expect("a read shows the place of each append");
                 Decided::violated(
@@ -253,56 +265,63 @@ impl Appended<'_, '_> {
         }
     }
 
-    /// Bytes of the shortest read that holds so many appends; counted again, since it is needed once.
-    fn shown_from(&self, place: u64) -> usize {
+    /// Returns the length of the shortest prefix that contains the append at position `place`. The
+    /// split is recomputed because only one explanation needs it.
+    fn prefix_length_at(&self, place: u64) -> usize {
         let longest = self.reads.iter().map(|(_, text)| *text).max_by_key(|text| text.len()).unwrap_or_default();
-        let endless = Budget::default();
-        let parsed = self.parts.parse(longest, &[0], &mut Work { done: 0, asked: 0, budget: &endless });
+        let default_budget = Budget::default();
+        let parsed = self.parts.parse(longest, &[0], &mut Work { done: 0, last_checked: 0, budget: &default_budget });
         let ends = parsed.and_then(|parsed| parsed.ends()).unwrap_or_default();
         ends.get((place / 2 - 1) as usize).copied().unwrap_or_default()
     }
 
-    /// A read that holds something that nobody appended, if it is one.
-    fn thin_air(&self, (read, text): ReadOf<'_>, parsed: &Parsed) -> Option<Decided> {
-        if parsed.ways[text.len()] > 0 {
+    /// Returns a violation if the read contains data that no appends produce.
+    fn thin_air(&self, (read, text): IndexedRead<'_>, parsed: &Parsed) -> Option<Decided> {
+        if parsed.split_counts[text.len()] > 0 {
             return None;
         }
         let from = parsed.farthest();
-        let what = (self.show)(&text[from..]);
+        let rest = (self.show)(&text[from..]);
         let after = if from == 0 {
             "The result starts with".to_owned()
         } else {
             "After the appends that can be identified, the result contains".to_owned()
         };
-        let sentence = format!("{after} {what}, which no sequence of appends produces.");
+        let sentence = format!("{after} {rest}, which no sequence of appends produces.");
         Some(Decided::violated("thin-air", vec![read], sentence))
     }
 
-    /// A text that is held more often than it was appended, at last by the part that ends at `end`.
-    fn repeated(&self, text: &str, end: usize) -> Decided {
-        let of_text = &self.parts.calls[text];
+    /// Reports a string that a read contains more often than it was appended. The surplus copy ends
+    /// at offset `end`.
+    fn duplicate_violation(&self, text: &str, end: usize) -> Decided {
+        let appends = &self.parts.calls[text];
         let (read, _) = self
             .reads
             .iter()
             .filter(|(_, text)| text.len() >= end)
             .min_by_key(|(_, text)| text.len())
             .expect("the longest does");
-        let appended = text::counted(of_text.len() as u64, "time");
+        let appended = text::counted(appends.len() as u64, "time");
         let sentence = format!("The read contains {} more often than it was appended: {appended}.", (self.show)(text));
-        Decided::violated("duplicate", of_text.iter().rev().take(3).rev().chain([read]).copied().collect(), sentence)
+        Decided::violated("duplicate", appends.iter().rev().take(3).rev().chain([read]).copied().collect(), sentence)
     }
 
-    /// Two reads of which neither begins as the other: the clearest reason for that.
-    fn strays(&self, one: ReadOf<'_>, other: ReadOf<'_>, work: &mut Work<'_>) -> Option<Decided> {
-        for read in [one, other] {
+    /// Returns the clearest violation for two reads of which neither is a prefix of the other.
+    fn explain_divergent_reads(
+        &self,
+        first: IndexedRead<'_>,
+        other: IndexedRead<'_>,
+        work: &mut Work<'_>,
+    ) -> Option<Decided> {
+        for read in [first, other] {
             let parsed = self.parts.parse(read.1, &[0], work)?;
-            if let Some(unknown) = self.thin_air(read, &parsed) {
-                return Some(unknown);
+            if let Some(violation) = self.thin_air(read, &parsed) {
+                return Some(violation);
             }
         }
-        let lacks = [one, other].into_iter().filter_map(|read| self.lacks(read, 0)).next();
-        Some(lacks.unwrap_or_else(|| {
-            let mut reads = [one.0, other.0];
+        let lost_append = [first, other].into_iter().filter_map(|read| self.lost_append(read, 0)).next();
+        Some(lost_append.unwrap_or_else(|| {
+            let mut reads = [first.0, other.0];
             reads.sort_by_cached_key(|read| (self.ended(*read), *read));
             Decided::violated(
                 "contradiction",
@@ -312,9 +331,10 @@ impl Appended<'_, '_> {
         }))
     }
 
-    /// An append that was acknowledged before a read began, and is nowhere in it. Only those count that began after `since`.
-    fn lacks(&self, (read, text): ReadOf<'_>, since: u64) -> Option<Decided> {
-        if text.len() as u64 * self.parts.calls.len() as u64 > LETTERS_MAX {
+    /// Returns a violation if the read lacks an append that was acknowledged before the read
+    /// started. Only appends that started at or after `since` count.
+    fn lost_append(&self, (read, text): IndexedRead<'_>, since: u64) -> Option<Decided> {
+        if text.len() as u64 * self.parts.calls.len() as u64 > SCANNED_BYTES_MAX {
             return None;
         }
         let began = self.calls[read].began;
@@ -328,18 +348,19 @@ impl Appended<'_, '_> {
         ))
     }
 
-    /// What the letters alone say, where parts can't be told apart: no read may lack an append that was acknowledged before
-    /// it, be shorter than all of those together, or longer than all that had begun.
-    fn by_letters(&self, work: &mut Work<'_>) -> Option<Decided> {
+    /// Checks necessary conditions when the split is ambiguous. A read must contain every append
+    /// that was acknowledged before it, and be at least as long as those appends together. It must
+    /// not be longer than all appends that had started.
+    fn check_contents_and_lengths(&self, work: &mut Work<'_>) -> Option<Decided> {
         let mut begun: Vec<(u64, u64)> = Vec::new();
-        let mut over: Vec<(u64, u64)> = Vec::new();
+        let mut completed: Vec<(u64, u64)> = Vec::new();
         for (text, calls) in &self.parts.calls {
             for call in calls {
                 begun.push((self.calls[*call].began, text.len() as u64));
-                over.push((self.ended(*call), text.len() as u64));
+                completed.push((self.ended(*call), text.len() as u64));
             }
         }
-        for list in [&mut begun, &mut over] {
+        for list in [&mut begun, &mut completed] {
             list.sort_unstable();
             let mut sum = 0;
             list.iter_mut().for_each(|(_, length)| {
@@ -348,17 +369,17 @@ impl Appended<'_, '_> {
             });
         }
         let up_to = |list: &[(u64, u64)], count: usize| if count == 0 { (0, 0) } else { (count, list[count - 1].1) };
-        let mut letters = 0;
+        let mut scanned_bytes = 0;
         for (read, text) in &self.reads {
             let call = &self.calls[*read];
-            let before = up_to(&over, over.partition_point(|(ended, _)| *ended < call.began));
+            let before = up_to(&completed, completed.partition_point(|(ended, _)| *ended < call.began));
             let until = up_to(&begun, begun.partition_point(|(began, _)| Some(*began) <= call.ended));
-            letters += text.len() as u64 * self.parts.calls.len() as u64;
+            scanned_bytes += text.len() as u64 * self.parts.calls.len() as u64;
             work.spend(1 + text.len() as u64 * self.parts.calls.len() as u64 / 16)?;
-            if letters < LETTERS_MAX
-                && let Some(lacks) = self.lacks((*read, text), 0)
+            if scanned_bytes < SCANNED_BYTES_MAX
+                && let Some(lost_append) = self.lost_append((*read, text), 0)
             {
-                return Some(lacks);
+                return Some(lost_append);
             }
             let appends = |count: usize| text::counted(count as u64, "append");
             if (text.len() as u64) < before.1 {
@@ -379,8 +400,8 @@ impl Appended<'_, '_> {
         None
     }
 
-    /// What is wrong with a read by itself, where something was put in place of the object.
-    fn locally(&self, work: &mut Work<'_>) -> Option<Decided> {
+    /// Checks each read in isolation, for objects that have puts.
+    fn check_each_read(&self, work: &mut Work<'_>) -> Option<Decided> {
         let mut puts: Vec<(u64, u64, &str)> = Vec::new();
         for (at, call) in self.calls.iter().enumerate() {
             if let AppendCall::Put(text) = &call.call {
@@ -388,37 +409,37 @@ impl Appended<'_, '_> {
             }
         }
         puts.sort_unstable();
-        // Of the puts up to each: until when the last of them may have taken effect.
+        // A running maximum: the latest time at which any put so far may have taken effect.
         let mut until: Vec<u64> = puts.iter().map(|(_, ended, _)| *ended).collect();
         for at in 1..until.len() {
             until[at] = until[at].max(until[at - 1]);
         }
         let texts: std::collections::BTreeSet<&str> = puts.iter().map(|(_, _, text)| *text).collect();
-        let mut letters = 0;
+        let mut scanned_bytes = 0;
         for (read, text) in &self.reads {
-            letters += text.len() as u64 + texts.len() as u64;
-            if letters > LETTERS_MAX {
+            scanned_bytes += text.len() as u64 + texts.len() as u64;
+            if scanned_bytes > SCANNED_BYTES_MAX {
                 return None;
             }
             let mut starts: Vec<usize> =
                 texts.iter().filter(|put| text.starts_with(**put)).map(|put| put.len()).collect();
             starts.push(0);
             let parsed = self.parts.parse(text, &starts, work)?;
-            if parsed.ways[text.len()] == 0 {
+            if parsed.split_counts[text.len()] == 0 {
                 let sentence = "No put followed by appends produces this result.";
                 return Some(Decided::violated("thin-air", vec![*read], sentence));
             }
             let call = &self.calls[*read];
             let begun = puts.partition_point(|(began, ..)| Some(*began) <= call.ended);
             let since = if begun == 0 { 0 } else { until[begun - 1].saturating_add(1) };
-            // Looking through all appends for each read is for short histories.
-            letters += (text.len() * self.parts.calls.len()) as u64;
+            // Scanning all appends for each read is quadratic, so it is limited to short histories.
+            scanned_bytes += (text.len() * self.parts.calls.len()) as u64;
             work.spend(1 + (text.len() * self.parts.calls.len()) as u64 / 16)?;
-            if letters <= LETTERS_MAX
+            if scanned_bytes <= SCANNED_BYTES_MAX
                 && since < call.began
-                && let Some(lacks) = self.lacks((*read, text), since)
+                && let Some(lost_append) = self.lost_append((*read, text), since)
             {
-                return Some(lacks);
+                return Some(lost_append);
             }
         }
         None

@@ -1,106 +1,120 @@
-//! Registers some of whose values were written more than once, decided by time where it says which write each read saw.
+//! Decides registers with repeated values when timing identifies the write that each read observed.
 //!
-//! A read can only have seen a write that had begun when it ended, and that was not surely overwritten before it began: by
-//! a write that began after that one was over, and was over before the read began. Mostly that leaves one. Then versions are
-//! known as with unique values, and no two of them may come before each other (Gibbons and Korach 1997; see [`crate::registers::zones`]).
+//! A read can observe only a write that started before the read completed and that was not
+//! certainly overwritten. A write is certainly overwritten if another write lies entirely between
+//! it and the read. Usually one candidate remains. Versions are then known, as with unique values,
+//! and the register is linearizable unless two versions must each precede the other (Gibbons and
+//! Korach 1997; see [`crate::registers::zones`]).
 //!
-//! - Where a read may be of several writes, one is taken. If all fits, that is an order, and the register is linearizable.
-//! - If not, only reads of which the write is certain count: what contradicts then is a violation.
-//! - Else the search has to find out ([`crate::search::frontier`]).
+//! - If a read has several candidates, one is guessed. If no conflict results, the guess gives a
+//!   valid linearization.
+//! - Otherwise, only reads with a single candidate are considered. A conflict among them is a
+//!   violation.
+//! - If they have no conflict, the search must decide ([`crate::search::frontier`]).
 //!
-//! O(n log n). An indeterminate write that nobody read need not have happened. Left out: compare-and-set.
+//! The algorithm takes O(n log n) time. An indeterminate write that no read observed may be
+//! omitted. Compare-and-set is not supported.
 
 use std::collections::BTreeMap;
 
 use super::two_atomic::{Access, Fit};
 
-/// Writes that one read is looked for among.
-const LOOKED_AT_MAX: usize = 32;
-/// The initial version: over before everything.
+/// The maximum number of candidate writes to examine for one read.
+const CANDIDATES_MAX: usize = 32;
+/// The index of the initial version, which precedes all operations.
 const INITIAL: usize = 0;
 
-/// A version: its write, and the reads of it.
+/// The earliest completion and the latest invocation among a write and its reads.
 #[derive(Clone, Copy, Debug)]
 struct Version {
     first_end: u64,
     last_begin: u64,
-    /// The accesses that these are of; `usize::MAX`: none.
-    ends: usize,
-    begins: usize,
+    /// The access that completes first, or `usize::MAX` if there is none.
+    first_end_access: usize,
+    /// The access that starts last, or `usize::MAX` if there is none.
+    last_begin_access: usize,
 }
 
 /// One write of a value.
 #[derive(Clone, Copy, Debug)]
 struct Write {
     began: u64,
-    /// `u64::MAX`: indeterminate.
+    /// The completion time, or `u64::MAX` if the write is indeterminate.
     ended: u64,
     version: usize,
 }
 
 /// The writes of one value.
 #[derive(Debug, Default)]
-struct OfValue {
-    /// By beginning; and the latest end up to each.
-    over: Vec<Write>,
+struct ValueWrites {
+    /// The completed writes, sorted by invocation time.
+    completed: Vec<Write>,
+    /// The running maximum of the completion times in `completed`.
     latest: Vec<u64>,
-    open: Vec<Write>,
+    /// The indeterminate writes, sorted by invocation time.
+    indeterminate: Vec<Write>,
 }
 
-/// Whether one order of all accesses keeps real time and has each read return what was written last. `initial`: what was there
-/// at first.
+/// Decides whether the accesses are linearizable, starting from the value `initial`.
 pub(crate) fn fit(accesses: &[Access], initial: Option<u64>) -> Fit {
-    // One later, so that 0 is before everything.
+    // Shift times by one, so that 0 precedes every operation.
     let begin = |access: &Access| access.began.saturating_add(1);
     let end = |access: &Access| access.ended.map_or(u64::MAX, |ended| ended.saturating_add(1));
-    let mut versions = vec![Version { first_end: 0, last_begin: 0, ends: usize::MAX, begins: usize::MAX }];
-    let mut of_value: BTreeMap<Option<u64>, OfValue> = BTreeMap::new();
-    of_value.entry(initial).or_default().over.push(Write { began: 0, ended: 0, version: INITIAL });
-    let mut over: Vec<(u64, u64)> = Vec::new();
+    let mut versions =
+        vec![Version { first_end: 0, last_begin: 0, first_end_access: usize::MAX, last_begin_access: usize::MAX }];
+    let mut value_writes: BTreeMap<Option<u64>, ValueWrites> = BTreeMap::new();
+    value_writes.entry(initial).or_default().completed.push(Write { began: 0, ended: 0, version: INITIAL });
+    let mut completed: Vec<(u64, u64)> = Vec::new();
     for (at, access) in accesses.iter().enumerate().filter(|(_, access)| !access.is_read) {
         let write = Write { began: begin(access), ended: end(access), version: versions.len() };
-        versions.push(Version { first_end: write.ended, last_begin: write.began, ends: at, begins: at });
-        let of_value = of_value.entry(access.value).or_default();
+        versions.push(Version {
+            first_end: write.ended,
+            last_begin: write.began,
+            first_end_access: at,
+            last_begin_access: at,
+        });
+        let value_writes = value_writes.entry(access.value).or_default();
         if write.ended == u64::MAX {
-            of_value.open.push(write);
+            value_writes.indeterminate.push(write);
         } else {
-            of_value.over.push(write);
-            over.push((write.ended, write.began));
+            value_writes.completed.push(write);
+            completed.push((write.ended, write.began));
         }
     }
-    for of_value in of_value.values_mut() {
-        of_value.over.sort_by_cached_key(|write| (write.began, write.version));
-        of_value.open.sort_by_cached_key(|write| (write.began, write.version));
-        let latest = of_value.over.iter().scan(0, |latest: &mut u64, write| {
+    for value_writes in value_writes.values_mut() {
+        value_writes.completed.sort_by_cached_key(|write| (write.began, write.version));
+        value_writes.indeterminate.sort_by_cached_key(|write| (write.began, write.version));
+        let latest = value_writes.completed.iter().scan(0, |latest: &mut u64, write| {
             *latest = write.ended.max(*latest);
             Some(*latest)
         });
-        of_value.latest = latest.collect();
+        value_writes.latest = latest.collect();
     }
-    // Of the writes that were over by some time: the latest beginning.
-    over.sort_unstable();
-    for at in 1..over.len() {
-        over[at].1 = over[at].1.max(over[at - 1].1);
+    // For each completion time, compute the latest invocation among the writes completed by then.
+    completed.sort_unstable();
+    for at in 1..completed.len() {
+        completed[at].1 = completed[at].1.max(completed[at - 1].1);
     }
     let mut certain = versions.clone();
     let mut all_certain = true;
     for (at, read) in accesses.iter().enumerate().filter(|(_, access)| access.is_read) {
         let (began, ended) = (begin(read), end(read));
-        let before = over.partition_point(|(ended, _)| *ended < began);
-        let overwritten = if before == 0 { 0 } else { over[before - 1].1 };
-        let (seen, is_certain) = match of_value.get(&read.value).map(|writes| writes.seen(began, ended, overwritten)) {
-            Some(Seen::One(version)) => (version, true),
-            Some(Seen::OneOf(version)) => (version, false),
-            // What exactly contradicts it is for the search to say, which needs the operations up to here.
-            None | Some(Seen::Nothing) => return Fit::Breaks(vec![at]),
-        };
+        let before = completed.partition_point(|(ended, _)| *ended < began);
+        let overwritten = if before == 0 { 0 } else { completed[before - 1].1 };
+        let (seen, is_certain) =
+            match value_writes.get(&read.value).map(|writes| writes.candidates(began, ended, overwritten)) {
+                Some(Candidates::One(version)) => (version, true),
+                Some(Candidates::OneOf(version)) => (version, false),
+                // No write explains this read. The search later finds the operations that show why.
+                None | Some(Candidates::Nothing) => return Fit::Breaks(vec![at]),
+            };
         all_certain &= is_certain;
         let see = |version: &mut Version| {
             if ended < version.first_end {
-                (version.first_end, version.ends) = (ended, at);
+                (version.first_end, version.first_end_access) = (ended, at);
             }
             if began > version.last_begin {
-                (version.last_begin, version.begins) = (began, at);
+                (version.last_begin, version.last_begin_access) = (began, at);
             }
         };
         see(&mut versions[seen]);
@@ -115,79 +129,85 @@ pub(crate) fn fit(accesses: &[Access], initial: Option<u64>) -> Fit {
     }
 }
 
-/// What a read can have seen.
-enum Seen {
+/// The writes that a read can have observed.
+enum Candidates {
     Nothing,
     One(usize),
-    /// Several writes; this is the one to try.
+    /// There may be several candidates, and this version is the guess.
     OneOf(usize),
 }
 
-impl OfValue {
-    fn seen(&self, began: u64, ended: u64, overwritten: u64) -> Seen {
-        let open = self.open.partition_point(|write| write.began <= ended);
-        let begun = self.over.partition_point(|write| write.began <= ended);
+impl ValueWrites {
+    /// Finds the candidates for a read. Writes that completed before `overwritten` are excluded.
+    fn candidates(&self, began: u64, ended: u64, overwritten: u64) -> Candidates {
+        let indeterminate = self.indeterminate.partition_point(|write| write.began <= ended);
+        let begun = self.completed.partition_point(|write| write.began <= ended);
         let mut possible = 0;
         let mut best: Option<Write> = None;
-        let mut looked_at = 0;
+        let mut examined = 0;
         for at in (0..begun).rev() {
             if self.latest[at] < overwritten {
                 break;
             }
-            looked_at += 1;
-            if looked_at > LOOKED_AT_MAX {
-                // There may be more.
+            examined += 1;
+            if examined > CANDIDATES_MAX {
+                // More candidates may exist, so the result is uncertain.
                 possible += 1;
                 break;
             }
-            let write = self.over[at];
+            let write = self.completed[at];
             if write.ended >= overwritten {
                 possible += 1;
-                // The last that was over before the read began, else the first that overlaps it.
+                // Prefer the last write that started before the read, and otherwise the latest
+                // candidate.
                 let is_better = |best: Write| best.began > began && write.began <= began;
                 if best.is_none_or(is_better) {
                     best = Some(write);
                 }
             }
         }
-        let best = best.or_else(|| self.open[..open].last().copied());
-        match (best, possible + open) {
-            (Some(write), 1) => Seen::One(write.version),
-            (Some(write), _) => Seen::OneOf(write.version),
-            // None was found among many.
-            (None, 0) => Seen::Nothing,
-            (None, _) => Seen::OneOf(self.over[begun - 1].version),
+        let best = best.or_else(|| self.indeterminate[..indeterminate].last().copied());
+        match (best, possible + indeterminate) {
+            (Some(write), 1) => Candidates::One(write.version),
+            (Some(write), _) => Candidates::OneOf(write.version),
+            (None, 0) => Candidates::Nothing,
+            (None, _) => Candidates::OneOf(self.completed[begun - 1].version),
         }
     }
 }
 
-/// Accesses of two versions of which each was there before the last operation on the other began.
+/// Finds two versions that must each precede the other, and returns the accesses that show it.
 fn contradiction(versions: &[Version]) -> Option<Vec<usize>> {
     let mut by_end: Vec<u32> = (0..versions.len() as u32).collect();
     by_end.sort_by_cached_key(|at| (versions[*at as usize].first_end, *at));
-    let of = |at: u32| &versions[at as usize];
-    // Up to each place: the version that begins last, and the next one to it.
+    let version_at = |at: u32| &versions[at as usize];
+    // For each prefix of `by_end`, the two versions with the latest invocations.
     let mut last: Vec<[u32; 2]> = Vec::with_capacity(by_end.len());
     for at in &by_end {
         let [first, second] = last.last().copied().unwrap_or([*at, *at]);
         last.push(if first == *at {
             [first, second]
-        } else if of(*at).last_begin > of(first).last_begin {
+        } else if version_at(*at).last_begin > version_at(first).last_begin {
             [*at, first]
-        } else if second == first || of(*at).last_begin > of(second).last_begin {
+        } else if second == first || version_at(*at).last_begin > version_at(second).last_begin {
             [first, *at]
         } else {
             [first, second]
         });
     }
     for at in &by_end {
-        let version = of(*at);
-        let before = by_end.partition_point(|other| of(*other).first_end < version.last_begin);
+        let version = version_at(*at);
+        let before = by_end.partition_point(|other| version_at(*other).first_end < version.last_begin);
         let Some([first, second]) = before.checked_sub(1).map(|place| last[place]) else { continue };
         let other = if first == *at { second } else { first };
-        if other != *at && of(other).last_begin > version.first_end {
-            let other = of(other);
-            let mut all = vec![version.ends, version.begins, other.ends, other.begins];
+        if other != *at && version_at(other).last_begin > version.first_end {
+            let other = version_at(other);
+            let mut all = vec![
+                version.first_end_access,
+                version.last_begin_access,
+                other.first_end_access,
+                other.last_begin_access,
+            ];
             all.retain(|access| *access != usize::MAX);
             all.sort_unstable();
             all.dedup();

@@ -1,66 +1,68 @@
-//! Operations whose order is known, against real time: none may be over before one begins that has its place before it.
+//! Checks a known order of operations against real time, in O(n log n).
 //!
-//! Used where a history says itself in which order its operations took effect: lists and texts built by appends
-//! ([`crate::search::shortcuts::appends`]), registers with versions ([`crate::search::shortcuts::versioned`]). If no two operations contradict each other, moments
-//! that rise with the places can be chosen, each within its operation. O(n log n).
+//! Some histories reveal their order: append-only values ([`crate::search::shortcuts::appends`])
+//! and registers with versions ([`crate::search::shortcuts::versioned`]). The order is valid unless
+//! an operation completed before an earlier-ordered operation started. Without such a pair,
+//! nondecreasing linearization points can be chosen within the operations' intervals.
 
 use crate::search::counterexample::{Core, Why};
 
-/// What a known order says of an object.
+/// The result of a shortcut for one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Decided {
-    /// There is an order of all operations.
+    /// A linearization exists.
     Holds,
     /// These operations contradict each other.
     Violated { failed: usize, core: Core },
-    /// Not known: the search has to find out.
+    /// The shortcut is inconclusive, so the search must decide.
     Open,
 }
 
 impl Decided {
-    /// A contradiction of a few calls, told in this order.
+    /// Creates a violation whose explanation lists `calls` in the given order, without duplicates.
     pub(crate) fn violated(kind: &'static str, mut calls: Vec<usize>, sentence: impl Into<String>) -> Decided {
-        let mut told = Vec::with_capacity(calls.len());
+        let mut distinct = Vec::with_capacity(calls.len());
         calls.drain(..).for_each(|call| {
-            if !told.contains(&call) {
-                told.push(call);
+            if !distinct.contains(&call) {
+                distinct.push(call);
             }
         });
-        let failed = *told.last().expect("a contradiction is one of something");
+        let failed = *distinct.last().expect("a contradiction is one of something");
         let why = Some(Why { kind, sentence: sentence.into() });
-        Decided::Violated { failed, core: Core { needed: told, why, ..Core::default() } }
+        Decided::Violated { failed, core: Core { needed: distinct, why, ..Core::default() } }
     }
 }
 
-/// A call with its place.
+/// A call with its position in the known order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Placed {
-    /// Equal places are in no order.
+    /// The position. Calls with equal positions are unordered.
     pub(crate) place: u64,
     pub(crate) is_read: bool,
     pub(crate) began: u64,
-    /// `u64::MAX`: it may take effect at any time from its beginning on.
+    /// The completion time, or `u64::MAX` if the call may take effect at any time after its
+    /// invocation.
     pub(crate) ended: u64,
-    /// Position of the call.
+    /// The index of the call.
     pub(crate) call: usize,
 }
 
-/// A call, and one with a later place that was over before it began: the clearest such pair, reads first, then those that
-/// were over first. Sorts the calls by place.
+/// Finds a pair `(early, late)` in which `late` is ordered after `early` but completed before
+/// `early` started. Returns the pair that is easiest to explain. Sorts `all` by position.
 pub(crate) fn contradiction(all: &mut [Placed]) -> Option<(Placed, Placed)> {
     all.sort_unstable_by_key(|call| (call.place, call.began, call.call));
-    // Of the later places: the read and the change that were over first.
+    // The change and the read that completed first among the later positions.
     let mut first: [Option<Placed>; 2] = [None; 2];
     let mut found: Option<(Placed, Placed)> = None;
-    let clearness = |(early, late): &(Placed, Placed)| {
+    let explanation_cost = |(early, late): &(Placed, Placed)| {
         let changes = u8::from(!early.is_read) + u8::from(!late.is_read);
-        // Two changes need a third operation that shows their order; a change and a read say most.
+        // A change and a read are clearest. Two changes need a third operation to show their order.
         (changes == 2, changes == 0, early.ended, early.call)
     };
     for group in all.chunk_by(|a, b| a.place == b.place).rev() {
         for early in group {
             let pairs = first.iter().flatten().filter(|late| late.ended < early.began).map(|late| (*early, *late));
-            found = pairs.chain(found).min_by_key(clearness);
+            found = pairs.chain(found).min_by_key(explanation_cost);
         }
         for call in group {
             let first = &mut first[usize::from(call.is_read)];
@@ -81,10 +83,10 @@ mod tests {
     }
 
     #[test]
-    fn what_was_over_before_it_comes_before_it() {
+    fn order_must_respect_real_time() {
         let fits = [call(0, 0, 10), call(1, 5, 7), call(2, 7, 9), call(2, 1, 6), call(4, 9, u64::MAX)];
         assert_eq!(contradiction(&mut fits.to_vec()), None);
-        // Touching is overlapping.
+        // Calls with tied times are concurrent.
         assert_eq!(contradiction(&mut [call(2, 10, 20), call(4, 0, 10)]), None);
         let (early, late) = contradiction(&mut [call(2, 11, 20), call(4, 0, 10)]).unwrap();
         assert_eq!((early.place, late.place), (2, 4));

@@ -1,55 +1,59 @@
-//! 2-atomicity of a register with unique values in O(n log n), after *forward zones first* (Golab, Hurwitz, Li, *On the
-//! k-atomicity-verification problem*, 2013).
+//! Decides 2-atomicity of a register with unique values in O(n log n). The algorithm follows
+//! *forward zones first* (Golab, Hurwitz and Li, *On the k-atomicity-verification problem*, 2013).
 //!
-//! The operations on one version are over for the first time at `first_end` and begin for the last time at `last_begin`.
-//! An order of the versions is *viable* if times can be chosen for the writes, each between the write's beginning and its
-//! first end, that rise with the order and such that the write of the second next version is not before the last beginning
-//! of a read: then each read has a time, too. So a may stand before b unless b's first end is before the beginning of a's
-//! write, and two or more places before it unless b's first end is before a's last beginning.
+//! The *zone* of a version is bounded by the earliest completion (`first_end`) and the latest
+//! invocation (`last_begin`) of its write and reads. An order of versions is *viable* if the writes
+//! can be given nondecreasing times such that each lies between the write's invocation and its
+//! `first_end`, and no read of a version starts after the write two positions later. Every read can
+//! then be given a time too. So `a` may precede `b` unless `b.first_end` is before the invocation
+//! of `a`'s write. It may precede `b` by two or more positions unless `b.first_end` is before
+//! `a.last_begin`.
 //!
-//! A zone is *forward* if its first end is before its last beginning. Two forward zones that overlap, and a forward zone
-//! and another one within it, each end before the other begins for the last time, and so must be neighbours. A *chunk* is
-//! a largest set of forward zones whose union has no gap, with all other zones within that union.
+//! A zone is *forward* if `first_end < last_begin`. Two overlapping forward zones must be adjacent
+//! in the order, because each ends before the other's last invocation. A *chunk* is a maximal set
+//! of forward zones whose union has no gap, together with the other zones inside that union.
 //!
-//! - In a viable order of a chunk its forward zones stand in a row, each beside all that overlap it: the overlaps are a
-//!   path, and the row is that path in one of its two directions. The zones that are not forward stand at its two ends, for
-//!   some forward zone ends before each of them begins, and must be its neighbour, if that is not before it, and one begins
-//!   after each of them. So there are two of them at most, and four orders at most.
-//! - What is viable stays so without one of its versions. Viable orders of all chunks, in the order of time, and every
-//!   zone beside them at a time of its own in no chunk, are a viable order of all: what ends in a later one of them ends no
-//!   earlier than all begins in an earlier one.
+//! - In a viable order of a chunk, each forward zone is adjacent to all forward zones that overlap
+//!   it. The overlap graph must therefore be a path, which the order follows in one of two
+//!   directions. The other zones can go only at the two ends. So there are at most two of them, and
+//!   at most four orders to try.
+//! - Removing a version from a viable order leaves it viable, so a chunk without a viable order
+//!   proves a violation.
+//! - Viable orders of the chunks, concatenated by time and with the remaining zones between them,
+//!   form a viable order of all versions. This holds because no completion in a later chunk
+//!   precedes an invocation in an earlier chunk.
 //!
-//! Times that touch overlap. The initial version was written before everything. A write that is indeterminate and was not
-//! read need not have happened. Left out: two writes of one value, one `null` of several that a read may have seen, and
-//! compare-and-set; those are searched for an order ([`crate::search`]).
+//! Operations with tied times are concurrent. The initial version precedes all operations. An
+//! indeterminate write that no read observed may be omitted. Duplicate values, ambiguous `null`
+//! reads and compare-and-set are left to the search ([`crate::search`]).
 
 use std::iter::once;
 
-/// One time after the beginning of everything.
-const FIRST: u64 = 1;
-/// The version that was there before any write.
+/// The offset added to all times, so that 0 precedes every operation.
+const TIME_OFFSET: u64 = 1;
+/// The index of the initial version.
 const INITIAL: usize = 0;
-/// Work for making a set of zones without an order small: zones looked at.
+/// The maximum number of zones to examine while minimizing a counterexample.
 const WORK_MAX: usize = 2_000_000;
 
-/// A read or a write, as it is seen from outside.
+/// A read or write with its time interval.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Access {
-    /// What it wrote or returned; `None`: absent.
+    /// The value written or returned, or `None` if the key is absent.
     pub(crate) value: Option<u64>,
     pub(crate) is_read: bool,
     pub(crate) began: u64,
-    /// `None`: it need not have happened (a write), and may at any time from its beginning on.
+    /// The completion time. `None` marks a write that may take effect at any later time, or never.
     pub(crate) ended: Option<u64>,
 }
 
-/// What is known of a version.
+/// The time bounds of one version.
 #[derive(Clone, Copy, Debug)]
 struct Zone {
-    /// Beginning of its write.
+    /// The invocation time of the write.
     written: u64,
     first_end: u64,
-    /// The last beginning of a read; 0 without one.
+    /// The latest invocation time of a read, or 0 if the version was not read.
     last_read: u64,
 }
 
@@ -63,40 +67,42 @@ impl Zone {
     }
 }
 
-/// Whether there is an order.
+/// The result of a timing-based check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Fit {
+    /// A valid order exists.
     Fits,
-    /// These accesses alone have none: positions, rising.
+    /// The accesses at these ascending indices have no valid order.
     Breaks(Vec<usize>),
-    /// It is not known which write some read saw.
+    /// The write that some read observed is ambiguous.
     Unsure,
 }
 
-/// Whether each read may be of one of the last two versions, in one order of all that keeps real time.
+/// Decides whether some real-time order makes every read return one of the last two versions.
 pub(crate) fn fit_last_two(accesses: &[Access]) -> Fit {
     match Versions::new(accesses) {
         None => Fit::Unsure,
         Some(Err(unwritten)) => Fit::Breaks(vec![unwritten]),
         Some(Ok(versions)) => match order(&versions.zones) {
             Ok(()) => Fit::Fits,
-            Err(zones) => Fit::Breaks(versions.bounds(accesses, &fewer(&versions.zones, zones))),
+            Err(zones) => Fit::Breaks(versions.bounds(accesses, &minimize(&versions.zones, zones))),
         },
     }
 }
 
 /// The versions of a register.
 struct Versions {
-    /// The initial one first.
+    /// The zone of each version, starting with the initial version.
     zones: Vec<Zone>,
-    /// Of each access; `None`: it need not have happened and nobody saw it.
+    /// The version that each access wrote or read.
     version_of: Vec<Option<u32>>,
 }
 
 impl Versions {
-    /// `None`: which write a read saw is not known. An error: the position of a read of what nobody wrote.
+    /// Assigns reads to writes. Returns `None` if that is ambiguous, or an error with the index of
+    /// a read whose value was never written.
     fn new(accesses: &[Access]) -> Option<Result<Versions, usize>> {
-        let time = |time: u64| time.saturating_add(FIRST);
+        let time = |time: u64| time.saturating_add(TIME_OFFSET);
         let mut zones = vec![Zone { written: 0, first_end: 0, last_read: 0 }];
         let mut version_of = vec![None; accesses.len()];
         let mut by_value: Vec<(u64, u32)> = Vec::new();
@@ -133,16 +139,17 @@ impl Versions {
         Some(Ok(Versions { zones, version_of }))
     }
 
-    /// Of some versions: the writes, and the reads that end first and that begin last.
+    /// Returns the accesses that bound the chosen versions: the write, the read that completes
+    /// first, and the read that starts last.
     fn bounds(&self, accesses: &[Access], chosen: &[u32]) -> Vec<usize> {
-        let mut of: Vec<[Option<usize>; 3]> = vec![[None; 3]; chosen.len()];
+        let mut bounding_accesses: Vec<[Option<usize>; 3]> = vec![[None; 3]; chosen.len()];
         let mut sorted = chosen.to_vec();
         sorted.sort_unstable();
         for (at, access) in accesses.iter().enumerate() {
             let Some(version) = self.version_of[at].and_then(|version| sorted.binary_search(&version).ok()) else {
                 continue;
             };
-            let [write, first, last] = &mut of[version];
+            let [write, first, last] = &mut bounding_accesses[version];
             if !access.is_read {
                 *write = Some(at);
                 continue;
@@ -154,41 +161,42 @@ impl Versions {
                 *last = Some(at);
             }
         }
-        let mut bounds: Vec<usize> = of.into_iter().flatten().flatten().collect();
+        let mut bounds: Vec<usize> = bounding_accesses.into_iter().flatten().flatten().collect();
         bounds.sort_unstable();
         bounds.dedup();
         bounds
     }
 }
 
-/// Whether there is a viable order of all versions; if not, some that alone have none.
+/// Checks that a viable order of all versions exists. The error is a subset of versions that has
+/// none.
 fn order(zones: &[Zone]) -> Result<(), Vec<u32>> {
-    let of = |at: u32| &zones[at as usize];
+    let zone_at = |at: u32| &zones[at as usize];
     let (mut forward, mut others) = (Vec::new(), Vec::new());
     for (at, zone) in (0_u32..).zip(zones) {
         if zone.first_end < zone.written {
             return Err(vec![at]);
         }
-        // What may not have happened and nobody saw is left out by this, since it never ends.
+        // An unobserved indeterminate write never ends, so it falls into no chunk.
         if zone.is_forward() { forward.push(at) } else { others.push(at) }
     }
-    forward.sort_by_cached_key(|at| (of(*at).first_end, *at));
-    others.sort_by_cached_key(|at| (of(*at).last_begin(), *at));
+    forward.sort_by_cached_key(|at| (zone_at(*at).first_end, *at));
+    others.sort_by_cached_key(|at| (zone_at(*at).last_begin(), *at));
     let (mut from, mut next_other) = (0, 0);
     while from < forward.len() {
-        let begin = of(forward[from]).first_end;
-        let mut end = of(forward[from]).last_begin();
+        let begin = zone_at(forward[from]).first_end;
+        let mut end = zone_at(forward[from]).last_begin();
         let mut to = from + 1;
-        while to < forward.len() && of(forward[to]).first_end < end {
-            end = end.max(of(forward[to]).last_begin());
+        while to < forward.len() && zone_at(forward[to]).first_end < end {
+            end = end.max(zone_at(forward[to]).last_begin());
             to += 1;
         }
-        while next_other < others.len() && of(others[next_other]).last_begin() <= begin {
+        while next_other < others.len() && zone_at(others[next_other]).last_begin() <= begin {
             next_other += 1;
         }
         let mut within = Vec::new();
-        while next_other < others.len() && of(others[next_other]).last_begin() < end {
-            within.extend(Some(others[next_other]).filter(|at| of(*at).first_end < end));
+        while next_other < others.len() && zone_at(others[next_other]).last_begin() < end {
+            within.extend(Some(others[next_other]).filter(|at| zone_at(*at).first_end < end));
             next_other += 1;
         }
         order_of_chunk(zones, &forward[from..to], &within)?;
@@ -197,18 +205,18 @@ fn order(zones: &[Zone]) -> Result<(), Vec<u32>> {
     Ok(())
 }
 
-/// Whether a chunk has a viable order. `forward` by first end.
+/// Checks that a chunk has a viable order. `forward` is sorted by `first_end`.
 fn order_of_chunk(zones: &[Zone], forward: &[u32], within: &[u32]) -> Result<(), Vec<u32>> {
-    let none = || Err(forward.iter().chain(within).copied().collect());
-    let there = path(zones, forward)?;
-    let back: Vec<u32> = there.iter().rev().copied().collect();
+    let no_order = || Err(forward.iter().chain(within).copied().collect());
+    let ascending = path(zones, forward)?;
+    let descending: Vec<u32> = ascending.iter().rev().copied().collect();
     let (first, second) = match *within {
         [] => (None, None),
         [one] => (Some(one), None),
         [one, other] => (Some(one), Some(other)),
-        _ => return none(),
+        _ => return no_order(),
     };
-    for row in [&there, &back] {
+    for row in [&ascending, &descending] {
         for (before, after) in [(first, second), (second, first)] {
             let order = before.into_iter().chain(row.iter().copied()).chain(after);
             if is_viable(order.map(|at| &zones[at as usize])) {
@@ -216,30 +224,31 @@ fn order_of_chunk(zones: &[Zone], forward: &[u32], within: &[u32]) -> Result<(),
             }
         }
     }
-    none()
+    no_order()
 }
 
-/// The forward zones of a chunk, each beside all that overlap it; if they are no path, some that are none.
+/// Orders the forward zones of a chunk along their overlap graph. If the graph is not a path, the
+/// error lists zones that show it.
 fn path(zones: &[Zone], forward: &[u32]) -> Result<Vec<u32>, Vec<u32>> {
-    let mut beside: Vec<Vec<usize>> = vec![Vec::new(); forward.len()];
+    let mut neighbors: Vec<Vec<usize>> = vec![Vec::new(); forward.len()];
     for at in 0..forward.len() {
         let end = zones[forward[at] as usize].last_begin();
         let overlapping = (at + 1..forward.len()).take_while(|next| zones[forward[*next] as usize].first_end < end);
         for next in overlapping {
-            beside[at].push(next);
-            beside[next].push(at);
-            if let Some(crowded) = [at, next].into_iter().find(|crowded| beside[*crowded].len() > 2) {
-                return Err(once(&crowded).chain(&beside[crowded]).map(|at| forward[*at]).collect());
+            neighbors[at].push(next);
+            neighbors[next].push(at);
+            if let Some(crowded) = [at, next].into_iter().find(|crowded| neighbors[*crowded].len() > 2) {
+                return Err(once(&crowded).chain(&neighbors[crowded]).map(|at| forward[*at]).collect());
             }
         }
     }
-    let Some(end) = (0..forward.len()).find(|at| beside[*at].len() < 2) else {
-        // All have two neighbours: what overlaps in a circle are three.
+    let Some(end) = (0..forward.len()).find(|at| neighbors[*at].len() < 2) else {
+        // Every zone has two neighbors, and an interval graph that is a cycle is a triangle.
         return Err(forward.to_vec());
     };
     let (mut before, mut at) = (usize::MAX, end);
     let mut path = vec![forward[end]];
-    while let Some(next) = beside[at].iter().copied().find(|next| *next != before) {
+    while let Some(next) = neighbors[at].iter().copied().find(|next| *next != before) {
         path.push(forward[next]);
         (before, at) = (at, next);
     }
@@ -247,7 +256,7 @@ fn path(zones: &[Zone], forward: &[u32]) -> Result<Vec<u32>, Vec<u32>> {
     Ok(path)
 }
 
-/// Whether times that rise can be chosen for the writes.
+/// Returns true if the writes can be given nondecreasing times in this order.
 fn is_viable<'z>(order: impl Iterator<Item = &'z Zone>) -> bool {
     let (mut now, mut reads_before, mut reads) = (0, 0, 0);
     for zone in order {
@@ -260,24 +269,24 @@ fn is_viable<'z>(order: impl Iterator<Item = &'z Zone>) -> bool {
     true
 }
 
-/// Fewer zones that have no order, of zones that have none.
-fn fewer(zones: &[Zone], mut chosen: Vec<u32>) -> Vec<u32> {
+/// Minimizes a set of zones that has no viable order, by delta debugging.
+fn minimize(zones: &[Zone], mut chosen: Vec<u32>) -> Vec<u32> {
     let mut work = 0;
     let mut step = chosen.len().div_ceil(2);
     while step > 0 && chosen.len() > 1 {
         let mut from = 0;
         while from < chosen.len() && work < WORK_MAX {
-            let left: Vec<u32> = chosen
+            let remaining: Vec<u32> = chosen
                 .iter()
                 .enumerate()
                 .filter(|(at, _)| !(from..from + step).contains(at))
                 .map(|(_, at)| *at)
                 .collect();
-            work += left.len();
-            let of_left: Vec<Zone> = left.iter().map(|at| zones[*at as usize]).collect();
-            match order(&of_left) {
+            work += remaining.len();
+            let remaining_zones: Vec<Zone> = remaining.iter().map(|at| zones[*at as usize]).collect();
+            match order(&remaining_zones) {
                 Ok(()) => from += step,
-                Err(none) => chosen = none.into_iter().map(|at| left[at as usize]).collect(),
+                Err(subset) => chosen = subset.into_iter().map(|at| remaining[at as usize]).collect(),
             }
         }
         step = if step == 1 { 0 } else { step.div_ceil(2).min(chosen.len()) };

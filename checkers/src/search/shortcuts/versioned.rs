@@ -1,20 +1,23 @@
-//! Registers whose versions are in the history: the system said itself in which order the writes took effect.
+//! Decides registers whose operations carry version numbers, in O(n log n).
 //!
-//! A version grows with each write of a key, with gaps where the system counts all keys (etcd's revisions). A read has the
-//! version of what it returned, or the state of the store at that moment: both stand behind the write of that version and
-//! before the next one. So the versions are an order of the operations, which is checked instead of searched for:
+//! The version increases with each write of a key. It has gaps if the system counts all keys
+//! together, as etcd's revisions do. A read reports either the version of its value or the store's
+//! current version. In both cases the read follows the write with that version and precedes the
+//! next write. Versions thus give an order, which only needs to be checked:
 //!
-//! - one version is one write and one value;
-//! - an operation that was over before another began has no higher version ([`crate::search::shortcuts::known_order`]);
-//! - a compare-and-set found the value of the version before.
+//! - Each version has at most one write and one value.
+//! - An operation that completed before another started does not have a higher version
+//!   ([`crate::search::shortcuts::known_order`]).
+//! - A compare-and-set found the value of the previous version.
 //!
-//! What breaks one of these is a finding of its own kind. An operation without a version (the first write of a key, an
-//! indeterminate one) is put where it fits: before the operation that needs its value, else where the next write hides it.
-//! The order that comes out is checked as a whole, and only then it holds; if it does not fit, another place might, and the
-//! search decides. O(n log n).
+//! A failed check is a violation. Operations without a version, such as the first write of a key or
+//! an indeterminate write, are placed greedily: before an operation that needs their value, or else
+//! just before an overwrite. The result is `Holds` only if the complete order passes validation.
+//! Otherwise another placement may work, and the search decides.
 //!
-//! Left out: versions of registers that are deleted without one, since some systems count from 1 again then, and versions
-//! that do not belong to the values beside them (all the same, or wrong more often than right).
+//! Versions are ignored if a delete has no version, because some systems then restart at 1. They
+//! are also ignored if they seem unrelated to the values: mostly equal, or wrong more often than
+//! right.
 
 use std::collections::BTreeMap;
 
@@ -22,16 +25,16 @@ use super::known_order::{Decided, Placed, contradiction};
 use crate::search::frontier::Called;
 use crate::search::specs::register::RegisterCall;
 
-/// Number of the value nil.
+/// The value index of nil.
 const NIL: u32 = 0;
-/// Candidates for one place that are looked at.
-const LOOKED_AT_MAX: usize = 16;
+/// The maximum number of candidate writes to examine for one position.
+const CANDIDATES_MAX: usize = 16;
 
-/// What of a register was there at first is not known better than this.
+/// The calls on a register, their versions, and the assumed initial value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Register<'c> {
     pub(crate) calls: &'c [Called<RegisterCall>],
-    /// Of each call; empty: the history has none.
+    /// The version of each call, or empty if the history has no versions.
     pub(crate) versions: &'c [Option<u64>],
     pub(crate) initial: u32,
 }
@@ -43,7 +46,7 @@ struct Versioned {
     call: usize,
 }
 
-/// What a call returned as the value that it found.
+/// Returns the value that a read or compare-and-set observed.
 fn found(call: RegisterCall) -> Option<u32> {
     match call {
         RegisterCall::Read(value) | RegisterCall::CompareAndSet(value, _) => Some(value),
@@ -51,8 +54,8 @@ fn found(call: RegisterCall) -> Option<u32> {
     }
 }
 
-/// What a call put there.
-fn put(call: RegisterCall) -> Option<u32> {
+/// Returns the value that a write or compare-and-set stored.
+fn stored_value(call: RegisterCall) -> Option<u32> {
     match call {
         RegisterCall::Read(_) => None,
         RegisterCall::Write(value) | RegisterCall::CompareAndSet(_, value) => Some(value),
@@ -60,62 +63,64 @@ fn put(call: RegisterCall) -> Option<u32> {
 }
 
 fn is_read(call: RegisterCall) -> bool {
-    put(call).is_none()
+    stored_value(call).is_none()
 }
 
-/// Decides by the versions, as far as they go.
+/// Decides the register from its versions, if they are sufficient.
 pub(crate) fn decide(register: Register<'_>) -> Decided {
     let Register { calls, versions, .. } = register;
     if versions.iter().flatten().next().is_none() {
         return Decided::Open;
     }
-    let deletes = |(at, call): (usize, &Called<RegisterCall>)| put(call.call) == Some(NIL) && versions[at].is_none();
+    let deletes =
+        |(at, call): (usize, &Called<RegisterCall>)| stored_value(call.call) == Some(NIL) && versions[at].is_none();
     if calls.iter().enumerate().any(deletes) {
         return Decided::Open;
     }
     let with_version =
         versions.iter().enumerate().filter_map(|(call, version)| Some(Versioned { version: (*version)?, call }));
-    let mut line: Vec<Versioned> = with_version.collect();
-    line.sort_unstable_by_key(|at| (at.version, is_read(calls[at.call].call), calls[at.call].began, at.call));
-    match values_of_versions(register, &line) {
+    let mut sorted: Vec<Versioned> = with_version.collect();
+    sorted.sort_unstable_by_key(|at| (at.version, is_read(calls[at.call].call), calls[at.call].began, at.call));
+    match check_version_values(register, &sorted) {
         Ok(()) => {}
         Err(decided) => return decided,
     }
-    if let Some(against_time) = against_time(register, &line) {
-        return against_time;
+    if let Some(real_time_violation) = real_time_violation(register, &sorted) {
+        return real_time_violation;
     }
-    match Line::new(register, &line).fill() {
-        Ok(order) if fits(register, &order) => Decided::Holds,
+    match VersionOrder::new(register, &sorted).fill() {
+        Ok(order) if is_valid(register, &order) => Decided::Holds,
         Ok(_) => Decided::Open,
         Err(decided) => decided,
     }
 }
 
-/// Whether each version is one write and one value; an error is what that says.
-fn values_of_versions(register: Register<'_>, line: &[Versioned]) -> Result<(), Decided> {
+/// Checks that each version has at most one write and one value. The error is a violation, or
+/// `Open` if the versions seem unrelated to the values.
+fn check_version_values(register: Register<'_>, sorted: &[Versioned]) -> Result<(), Decided> {
     let call = |at: &Versioned| register.calls[at.call].call;
     let (mut right, mut wrong) = (0, 0);
     let mut twice: Option<[usize; 2]> = None;
     let mut first: Option<[usize; 2]> = None;
     let mut written = 0;
-    for of_version in line.chunk_by(|a, b| a.version == b.version) {
-        let writes = of_version.iter().take_while(|at| !is_read(call(at))).count();
+    for group in sorted.chunk_by(|a, b| a.version == b.version) {
+        let writes = group.iter().take_while(|at| !is_read(call(at))).count();
         written += usize::from(writes > 0);
         if writes > 1 {
-            twice.get_or_insert([of_version[0].call, of_version[1].call]);
+            twice.get_or_insert([group[0].call, group[1].call]);
         }
-        let value = put(call(&of_version[0])).or(found(call(&of_version[0])));
-        for read in &of_version[writes.max(1).min(of_version.len())..] {
+        let value = stored_value(call(&group[0])).or(found(call(&group[0])));
+        for read in &group[writes.max(1).min(group.len())..] {
             if found(call(read)) == value {
                 right += 1;
             } else {
                 wrong += 1;
-                first.get_or_insert([of_version[0].call, read.call]);
+                first.get_or_insert([group[0].call, read.call]);
             }
         }
     }
-    let writes = line.iter().filter(|at| !is_read(call(at))).count();
-    // Then it is no version of what was written, but of something else.
+    let writes = sorted.iter().filter(|at| !is_read(call(at))).count();
+    // These numbers probably count something other than writes of this key.
     if (writes > 2 && written * 2 <= writes) || (wrong > right && wrong > 1) {
         return Err(Decided::Open);
     }
@@ -130,30 +135,30 @@ fn values_of_versions(register: Register<'_>, line: &[Versioned]) -> Result<(), 
     Ok(())
 }
 
-/// Versions that contradict real time.
-fn against_time(register: Register<'_>, line: &[Versioned]) -> Option<Decided> {
+/// Returns a violation if the version order contradicts real time.
+fn real_time_violation(register: Register<'_>, sorted: &[Versioned]) -> Option<Decided> {
     let Register { calls, versions, .. } = register;
     let place = |call: usize, version: u64| Placed {
-        // Reads of a version stand behind its write.
+        // Reads of a version follow its write.
         place: 2 * version.min(u64::MAX / 4) + u64::from(is_read(calls[call].call)),
         is_read: is_read(calls[call].call),
         began: calls[call].began,
         ended: calls[call].ended.unwrap_or(u64::MAX),
         call,
     };
-    let mut all: Vec<Placed> = line.iter().map(|at| place(at.call, at.version)).collect();
-    // Nobody deletes here, so a read of nothing is of the time before the first version.
-    let lowest = line.first().map_or(0, |at| at.version);
-    let of_nothing = |(at, call): &(usize, &Called<RegisterCall>)| {
+    let mut all: Vec<Placed> = sorted.iter().map(|at| place(at.call, at.version)).collect();
+    // If there are no deletes, a read of nil precedes the first version.
+    let lowest = sorted.first().map_or(0, |at| at.version);
+    let is_nil_read = |(at, call): &(usize, &Called<RegisterCall>)| {
         versions[*at].is_none() && call.call == RegisterCall::Read(NIL) && call.ended.is_some()
     };
-    if lowest > 0 && calls.iter().all(|call| put(call.call) != Some(NIL)) {
-        all.extend(calls.iter().enumerate().filter(of_nothing).map(|(at, _)| Placed { place: 0, ..place(at, 0) }));
+    if lowest > 0 && calls.iter().all(|call| stored_value(call.call) != Some(NIL)) {
+        all.extend(calls.iter().enumerate().filter(is_nil_read).map(|(at, _)| Placed { place: 0, ..place(at, 0) }));
     }
     let (early, late) = contradiction(&mut all)?;
-    let is_nothing = versions[early.call].is_none();
+    let is_nil = versions[early.call].is_none();
     let (kind, sentence) = match (early.is_read, late.is_read) {
-        (true, _) if is_nothing => (
+        (true, _) if is_nil => (
             "stale-read",
             "The first operation completed before the second started, but the second found no value, and no client deleted the key.",
         ),
@@ -173,79 +178,85 @@ fn against_time(register: Register<'_>, line: &[Versioned]) -> Option<Decided> {
     Some(Decided::violated(kind, vec![late.call, early.call], sentence))
 }
 
-/// The calls with versions in their order, and where those without one may stand between them.
-struct Line<'c> {
+/// The versioned calls in version order, with the time bounds for inserting unversioned calls.
+struct VersionOrder<'c> {
     register: Register<'c>,
-    line: &'c [Versioned],
-    /// Of each place: the latest beginning of those before it, and the earliest end from there on.
+    sorted: &'c [Versioned],
+    /// The latest invocation time among the calls before each position.
     begun: Vec<u64>,
-    over: Vec<u64>,
+    /// The earliest completion time among the calls from each position on.
+    earliest_end: Vec<u64>,
 }
 
-/// What stands at one place: reads of the value before, what the next write hides, what the next operation needs.
+/// The role of a call at one position of the order. The variants are listed in execution order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Put {
+enum Role {
+    /// An unversioned read of the previous value.
     Seen,
+    /// An unversioned write that the next write overwrites.
     Hidden,
+    /// An unversioned write whose value the versioned call observes.
     Needed,
+    /// The versioned call itself.
     Itself,
 }
 
-impl<'c> Line<'c> {
-    fn new(register: Register<'c>, line: &'c [Versioned]) -> Line<'c> {
+impl<'c> VersionOrder<'c> {
+    fn new(register: Register<'c>, sorted: &'c [Versioned]) -> VersionOrder<'c> {
         let call = |at: &Versioned| &register.calls[at.call];
-        let mut begun = vec![0; line.len() + 1];
-        let mut over = vec![u64::MAX; line.len() + 1];
-        for (at, versioned) in line.iter().enumerate() {
+        let mut begun = vec![0; sorted.len() + 1];
+        let mut earliest_end = vec![u64::MAX; sorted.len() + 1];
+        for (at, versioned) in sorted.iter().enumerate() {
             begun[at + 1] = begun[at].max(call(versioned).began);
         }
-        for (at, versioned) in line.iter().enumerate().rev() {
-            over[at] = over[at + 1].min(call(versioned).ended.unwrap_or(u64::MAX));
+        for (at, versioned) in sorted.iter().enumerate().rev() {
+            earliest_end[at] = earliest_end[at + 1].min(call(versioned).ended.unwrap_or(u64::MAX));
         }
-        Line { register, line, begun, over }
+        VersionOrder { register, sorted, begun, earliest_end }
     }
 
-    /// Puts those without a version between those that have one; an error is what is impossible however that is done, or not
-    /// known.
+    /// Inserts the unversioned calls and returns the complete order. The error is a violation if no
+    /// placement can work, and `Open` if the greedy placement fails.
     fn fill(&self) -> Result<Vec<usize>, Decided> {
         let Register { calls, versions, initial } = self.register;
         let ended = |call: usize| calls[call].ended.unwrap_or(u64::MAX);
-        // Changes without a version by what they put there, in the order of their beginnings.
+        // The unversioned changes, grouped by stored value and sorted by invocation time.
         let mut by_value: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
         for (at, call) in calls.iter().enumerate().filter(|(at, _)| versions[*at].is_none()) {
-            if let Some(value) = put(call.call) {
+            if let Some(value) = stored_value(call.call) {
                 by_value.entry(value).or_default().push(at);
             }
         }
         let mut next: BTreeMap<u32, usize> = BTreeMap::new();
         let mut used = vec![false; calls.len()];
-        let mut order: Vec<(usize, Put, u64, usize)> = Vec::with_capacity(calls.len());
-        // From which place on which value was there.
-        let mut there: BTreeMap<u32, Vec<(usize, usize)>> = BTreeMap::new();
+        let mut order: Vec<(usize, Role, u64, usize)> = Vec::with_capacity(calls.len());
+        // The ranges of positions during which the register held each value.
+        let mut value_spans: BTreeMap<u32, Vec<(usize, usize)>> = BTreeMap::new();
         let (mut value, mut since, mut written_by) = (initial, 0, None);
-        for (at, Versioned { call, version }) in self.line.iter().enumerate() {
-            // Another write needs a version of its own between this one and the one before.
+        for (at, Versioned { call, version }) in self.sorted.iter().enumerate() {
+            // An inserted write needs an unused version between this call and the previous one.
             let own = u64::from(!is_read(calls[*call].call));
-            let has_room = at == 0 || version - self.line[at - 1].version > own;
+            let has_version_gap = at == 0 || version - self.sorted[at - 1].version > own;
             if let Some(needed) = found(calls[*call].call).filter(|needed| *needed != value) {
                 let all = by_value.get(&needed).map_or(&[][..], Vec::as_slice);
                 let first = next.entry(needed).or_insert(0);
-                // What was over before something that stands before this place is too late for all that come.
+                // A write that completed before an earlier call started is too early for this
+                // position and all later ones.
                 while all.get(*first).is_some_and(|other| used[*other] || ended(*other) < self.begun[at]) {
                     *first += 1;
                 }
-                let may_be = |other: &usize| {
-                    let fits = found(calls[*other].call).is_none_or(|found| found == value);
-                    has_room
+                let is_candidate = |other: &usize| {
+                    let is_valid = found(calls[*other].call).is_none_or(|found| found == value);
+                    has_version_gap
                         && !used[*other]
-                        && fits
+                        && is_valid
                         && ended(*other) >= self.begun[at]
-                        && calls[*other].began <= self.over[at]
+                        && calls[*other].began <= self.earliest_end[at]
                 };
                 let source =
-                    all[*first..].iter().take(LOOKED_AT_MAX).copied().filter(may_be).min_by_key(|at| ended(*at));
+                    all[*first..].iter().take(CANDIDATES_MAX).copied().filter(is_candidate).min_by_key(|at| ended(*at));
                 let Some(source) = source else {
-                    let any = has_room && all.iter().any(|other| calls[*other].began <= self.over[at]);
+                    let any = has_version_gap && all.iter().any(|other| calls[*other].began <= self.earliest_end[at]);
                     return Err(match written_by {
                         Some(before) if !any => Decided::violated(
                             "version-of-two-values",
@@ -256,64 +267,66 @@ impl<'c> Line<'c> {
                     });
                 };
                 used[source] = true;
-                order.push((at, Put::Needed, calls[source].began, source));
-                there.entry(value).or_default().push((since, at));
-                // Reads are put before what is needed at the same place.
+                order.push((at, Role::Needed, calls[source].began, source));
+                value_spans.entry(value).or_default().push((since, at));
+                // At one position, reads sort before the needed write.
                 (value, since) = (needed, at + 1);
             }
-            order.push((at, Put::Itself, 0, *call));
-            if let Some(new) = put(calls[*call].call) {
+            order.push((at, Role::Itself, 0, *call));
+            if let Some(new) = stored_value(calls[*call].call) {
                 if since <= at {
-                    there.entry(value).or_default().push((since, at));
+                    value_spans.entry(value).or_default().push((since, at));
                 }
                 (value, since, written_by) = (new, at + 1, Some(*call));
             }
         }
-        there.entry(value).or_default().push((since, self.line.len()));
-        // Where the next operation overwrites what was there before.
-        let mut hides = vec![self.line.len(); self.line.len() + 1];
-        for (at, Versioned { call, .. }) in self.line.iter().enumerate().rev() {
-            hides[at] = if found(calls[*call].call).is_none() { at } else { hides[at + 1] };
+        value_spans.entry(value).or_default().push((since, self.sorted.len()));
+        // For each position, the next position whose call overwrites the value without observing
+        // it.
+        let mut next_overwrite = vec![self.sorted.len(); self.sorted.len() + 1];
+        for (at, Versioned { call, .. }) in self.sorted.iter().enumerate().rev() {
+            next_overwrite[at] = if found(calls[*call].call).is_none() { at } else { next_overwrite[at + 1] };
         }
         for (at, call) in calls.iter().enumerate().filter(|(at, _)| versions[*at].is_none() && !used[*at]) {
             if call.ended.is_none() || call.optional {
                 continue;
             }
-            let from = self.over.partition_point(|over| *over < call.began);
+            let from = self.earliest_end.partition_point(|earliest_end| *earliest_end < call.began);
             let to = self.begun.partition_point(|begun| *begun <= ended(at));
             let place = match call.call {
-                RegisterCall::Write(_) => Some((hides[from], Put::Hidden)).filter(|(place, _)| *place < to),
+                RegisterCall::Write(_) => Some((next_overwrite[from], Role::Hidden)).filter(|(place, _)| *place < to),
                 RegisterCall::Read(value) => {
-                    let spans = there.get(&value).map_or(&[][..], Vec::as_slice);
+                    let spans = value_spans.get(&value).map_or(&[][..], Vec::as_slice);
                     let span = spans.partition_point(|(_, until)| *until < from);
-                    spans.get(span).map(|(since, _)| (from.max(*since), Put::Seen)).filter(|(place, _)| *place < to)
+                    spans.get(span).map(|(since, _)| (from.max(*since), Role::Seen)).filter(|(place, _)| *place < to)
                 }
                 RegisterCall::CompareAndSet(..) => None,
             };
-            let (place, how) = place.ok_or(Decided::Open)?;
-            order.push((place, how, call.began, at));
+            let (place, role) = place.ok_or(Decided::Open)?;
+            order.push((place, role, call.began, at));
         }
         order.sort_unstable();
         Ok(order.into_iter().map(|(.., call)| call).collect())
     }
 }
 
-/// Whether this order of calls is one of a register, within the time of each, and with all that must have happened.
-fn fits(register: Register<'_>, order: &[usize]) -> bool {
+/// Returns true if the order is a valid linearization: it follows register semantics, respects real
+/// time, and contains every required call once.
+fn is_valid(register: Register<'_>, order: &[usize]) -> bool {
     let Register { calls, initial, .. } = register;
     let (mut value, mut begun) = (initial, 0);
-    let mut is_there = vec![false; calls.len()];
+    let mut is_included = vec![false; calls.len()];
     for at in order {
         let call = &calls[*at];
         begun = begun.max(call.began);
         let in_time = call.ended.is_none_or(|ended| begun <= ended);
         if !in_time
             || found(call.call).is_some_and(|found| found != value)
-            || std::mem::replace(&mut is_there[*at], true)
+            || std::mem::replace(&mut is_included[*at], true)
         {
             return false;
         }
-        value = put(call.call).unwrap_or(value);
+        value = stored_value(call.call).unwrap_or(value);
     }
-    calls.iter().zip(is_there).all(|(call, is_there)| is_there || call.ended.is_none() || call.optional)
+    calls.iter().zip(is_included).all(|(call, is_included)| is_included || call.ended.is_none() || call.optional)
 }

@@ -1,19 +1,19 @@
-//! A text with put, append and get.
+//! The sequential specification of a string with put, append and get.
 
 use crate::search::frontier::{Effect, SequentialModel};
 
-/// A call on a text.
+/// An operation on a string.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AppendCall {
-    /// It returned this.
+    /// A read that returned this value.
     Get(Box<str>),
-    /// It replaced the text.
+    /// A write that replaced the string with this value.
     Put(Box<str>),
-    /// It added to the end.
+    /// An append of this value.
     Append(Box<str>),
 }
 
-/// A text, empty at first.
+/// A string that is initially empty.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AppendModel;
 

@@ -1,15 +1,15 @@
-//! A register with compare-and-set.
+//! Sequential specifications of a compare-and-set register and a k-atomic register.
 
 use crate::search::frontier::{Effect, SequentialModel};
 
-/// A call on a register; values are numbers that the caller chose.
+/// An operation on a register. The caller maps values to numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RegisterCall {
-    /// It returned this.
+    /// A read that returned this value.
     Read(u32),
-    /// It wrote this.
+    /// A write of this value.
     Write(u32),
-    /// It found the first and put the second in its place.
+    /// A successful compare-and-set from the first value to the second.
     CompareAndSet(u32, u32),
 }
 
@@ -43,15 +43,15 @@ impl SequentialModel for CasRegister {
     }
 }
 
-/// A register of which a read may return any of the last versions written.
+/// A register whose reads may return any of the most recent versions.
 #[derive(Clone, Copy, Debug)]
 pub struct LastVersions {
-    /// How many versions: 1 for a register.
+    /// The number of recent versions that a read may return. 1 gives an atomic register.
     pub versions: usize,
 }
 
 impl SequentialModel for LastVersions {
-    /// The newest last.
+    /// The recent values, oldest first.
     type State = Vec<u32>;
     type Call = RegisterCall;
 
