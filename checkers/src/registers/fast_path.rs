@@ -1,7 +1,8 @@
-//! The short way to `holds`: registers that are linearizable fit every weaker model too.
+//! A fast path to `holds`: a linearizable register also satisfies every weaker model.
 //!
-//! Zones ([`crate::registers::zones`]) show it without an order of versions being built, for compact histories whose values are unique
-//! and of which nothing was deleted or impossible. Where they do not show it, the long way decides, and explains.
+//! Zones ([`crate::registers::zones`]) prove linearizability without building a version graph. This
+//! applies to compact histories with unique values and without ambiguous or impossible reads. If
+//! the proof fails, the full check decides and explains.
 
 use super::reads_from::{Graph, INITIAL, Node, UNKNOWN};
 use super::zones::zones_by_key;
@@ -12,8 +13,9 @@ use crate::util::hash::{Table, hash_pair};
 use crate::util::text::counted;
 use crate::verdict::{Judgement, Verdict};
 
-/// The verdict `holds`, if zones show it and there is evidence.
-pub(crate) fn holds(verdict: Verdict, promise: Guarantee, registers: &Registers) -> Option<Verdict> {
+/// Returns the verdict `holds` if the zones prove linearizability and some read could have been
+/// stale.
+pub(crate) fn holds(verdict: Verdict, guarantee: Guarantee, registers: &Registers) -> Option<Verdict> {
     if registers.clock == Clock::Nothing {
         return None;
     }
@@ -21,7 +23,7 @@ pub(crate) fn holds(verdict: Verdict, promise: Guarantee, registers: &Registers)
     if graph.unknown_reads > 0 || !has_one_order(&graph) {
         return None;
     }
-    let possibly_stale = possibly_stale(&graph, promise);
+    let possibly_stale = possibly_stale(&graph, guarantee);
     if possibly_stale == 0 {
         return None;
     }
@@ -30,17 +32,19 @@ pub(crate) fn holds(verdict: Verdict, promise: Guarantee, registers: &Registers)
     Some(holding_verdict(verdict, &counts))
 }
 
-/// Whether one order of all operations, each between its beginning and its end, has every read return the latest version.
-/// Deletes are versions that nobody read; reads of `null` that may be of one are left out, as causal models leave them out.
+/// Returns true if the zones prove that the history is linearizable. Deletes count as versions that
+/// were never read. Reads of `null` that may have observed a delete are ignored, as they are in the
+/// causal models.
 ///
-/// Where there is such an order every session can see all writes in it: then all models of sessions hold, however many
-/// sessions there are.
+/// A linearization is a valid view for every session, so all session models then hold, regardless
+/// of the number of sessions.
 pub(crate) fn has_one_order(graph: &Graph<'_>) -> bool {
     if graph.registers.clock == Clock::Nothing || graph.doubled.is_some() || !graph.impossible.is_empty() {
         return false;
     }
-    // Times that touch are taken as an order here, which sessions are: what fits that fits less. So a read must not end the
-    // moment its write begins.
+    // Tied times count as ordered here, because they are within a session. That is stricter than
+    // necessary and therefore sound. So a read must not complete at the instant at which its write
+    // starts.
     let touches_its_write = |(at, node): (usize, &Node)| {
         let is_of_write = node.is_read && node.version != INITIAL && node.version != UNKNOWN;
         is_of_write && graph.op(node.version).invoked >= graph.op(at as u32).completed
@@ -52,7 +56,7 @@ pub(crate) fn has_one_order(graph: &Graph<'_>) -> bool {
     zones.iter().all(|zones| zones.is_strictly_atomic())
 }
 
-/// What was judged.
+/// The evidence counts of a check.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Counts {
     pub(crate) keys: u64,
@@ -61,15 +65,15 @@ pub(crate) struct Counts {
     pub(crate) possibly_stale: u64,
 }
 
-/// The verdict `holds` of a promise, with its evidence.
+/// Completes a verdict as `holds`, with its evidence.
 pub(crate) fn holding_verdict(mut verdict: Verdict, counts: &Counts) -> Verdict {
     let Counts { keys, reads, changes, possibly_stale } = *counts;
     verdict.count("keys_judged", keys);
     verdict.count("operations_judged", reads + changes);
     verdict.count("reads_judged", reads);
     verdict.count("reads_possibly_stale", possibly_stale);
-    for none in ["reads_possibly_stale_near_faults", "reads_near_faults", "reads_stale", "reads_impossible"] {
-        verdict.count(none, 0);
+    for name in ["reads_possibly_stale_near_faults", "reads_near_faults", "reads_stale", "reads_impossible"] {
+        verdict.count(name, 0);
     }
     verdict.count("reads_of_some_delete", 0);
     let sentence = format!(
@@ -80,10 +84,11 @@ pub(crate) fn holding_verdict(mut verdict: Verdict, counts: &Counts) -> Verdict 
     verdict.because(Judgement::Holds, sentence)
 }
 
-/// Reads before which the session (in real time, anyone) had seen or made a version that was begun after another had been
-/// acknowledged: the older one could have been returned.
-fn possibly_stale(graph: &Graph<'_>, promise: Guarantee) -> u64 {
-    let binds = |is_read: bool| match promise.session {
+/// Counts the reads that could have been stale. Such a read follows an operation that saw or wrote
+/// a version that overwrote an acknowledged write. That operation must be in the same session,
+/// unless the guarantee uses real time.
+fn possibly_stale(graph: &Graph<'_>, guarantee: Guarantee) -> u64 {
+    let binds = |is_read: bool| match guarantee.session {
         SessionGuarantee::Reads => is_read,
         SessionGuarantee::OwnWrites => !is_read,
         SessionGuarantee::Everything => true,
@@ -100,36 +105,36 @@ fn possibly_stale(graph: &Graph<'_>, promise: Guarantee) -> u64 {
         let is_version = node.version != INITIAL && node.version != UNKNOWN;
         is_version && graph.op(node.version).invoked > first_acknowledged[node.key as usize]
     };
-    // From when on somebody had seen or made such a version, by key.
-    let mut shown = vec![OPEN; keys];
+    // For each key, the earliest completion of an operation that saw or wrote such a version.
+    let mut newer_seen_at = vec![OPEN; keys];
     let mut seen: Vec<(u32, u32)> = Vec::new();
     let mut table = Table::default();
-    let hash = |place: (u32, u32)| hash_pair(u64::from(place.0), u64::from(place.1));
-    if promise.real_time {
+    let hash = |session_key: (u32, u32)| hash_pair(u64::from(session_key.0), u64::from(session_key.1));
+    if guarantee.real_time {
         for (at, node) in graph.nodes.iter().enumerate() {
             if binds(node.is_read) && newer(at) {
-                let shown = &mut shown[node.key as usize];
-                *shown = (*shown).min(graph.op(at as u32).completed);
+                let newer_seen_at = &mut newer_seen_at[node.key as usize];
+                *newer_seen_at = (*newer_seen_at).min(graph.op(at as u32).completed);
             }
         }
     }
     let mut count = 0;
     for (at, node) in graph.nodes.iter().enumerate() {
-        let place = (node.session, node.key);
+        let session_key = (node.session, node.key);
         if node.is_read {
-            let in_session = || table.find(hash(place), |known| seen[known as usize] == place).is_some();
-            count += u64::from(graph.op(at as u32).invoked > shown[node.key as usize] || in_session());
+            let in_session = || table.find(hash(session_key), |entry| seen[entry as usize] == session_key).is_some();
+            count += u64::from(graph.op(at as u32).invoked > newer_seen_at[node.key as usize] || in_session());
         }
         if binds(node.is_read) && newer(at) && graph.op(at as u32).completed != OPEN {
             let new = seen.len() as u32;
-            let known = table.find_or_insert(
-                hash(place),
+            let entry = table.find_or_insert(
+                hash(session_key),
                 new,
-                |known| seen[known as usize] == place,
-                |known| hash(seen[known as usize]),
+                |entry| seen[entry as usize] == session_key,
+                |entry| hash(seen[entry as usize]),
             );
-            if known == new {
-                seen.push(place);
+            if entry == new {
+                seen.push(session_key);
             }
         }
     }

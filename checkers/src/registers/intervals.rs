@@ -1,8 +1,9 @@
-//! Regular and safe registers: each read by itself against the intervals of the writes, O(n log n).
+//! Checks regular and safe registers in O(n log n), by comparing each read with the intervals of
+//! the writes.
 //!
-//! A write may be what a read returned if it began before the read ended and no other write lies wholly between it and the
-//! read. So of all writes that were over before the read began, the latest beginning decides: a write that was over
-//! before that is overwritten.
+//! A read may return a write if the write started before the read completed and no other write lies
+//! entirely between them. So among the writes that completed before the read started, only the
+//! latest invocation time matters: every write that completed before that time is overwritten.
 
 use crate::history::event::Function;
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
@@ -11,24 +12,26 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// What a read is promised.
+/// The register semantics to check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Guarantee {
     Regular,
-    /// Nothing for a read that overlaps a write.
+    /// A read that overlaps a write may return anything.
     Safe,
 }
 
 /// The writes and deletes of a key.
 struct Changes<'h> {
     ops: &'h [RegisterOp],
-    /// By end; and the latest beginning up to each, with its operation.
+    /// The completion time and index of each change, sorted.
     by_end: Vec<(u64, u32)>,
+    /// For each prefix of `by_end`, the latest invocation time and its change.
     latest: Vec<(u64, u32)>,
     by_begin: Vec<u64>,
-    /// Sorted by value and beginning, with the latest end of that value up to each.
+    /// The value and invocation time of each change, sorted. The last two fields are the latest
+    /// completion among that value's changes so far, and the index of that change.
     by_value: Vec<(Option<u64>, u64, u64, u32)>,
-    /// Value, beginning, operation; sorted.
+    /// The value, invocation time and index of each change, sorted.
     touching: Vec<(Option<u64>, u64, u32)>,
 }
 
@@ -59,34 +62,39 @@ impl<'h> Changes<'h> {
         Changes { ops, by_end, latest, by_begin, by_value, touching }
     }
 
-    /// The write that was over before the read began and began last.
+    /// Returns the write that started last among those that completed before the read started.
     fn newest_before(&self, read: &RegisterOp) -> Option<&RegisterOp> {
-        let over = self.by_end.partition_point(|(end, _)| *end < read.invoked);
-        over.checked_sub(1).map(|last| &self.ops[self.latest[last].1 as usize])
+        let completed_count = self.by_end.partition_point(|(end, _)| *end < read.invoked);
+        completed_count.checked_sub(1).map(|last| &self.ops[self.latest[last].1 as usize])
     }
 
     fn overlaps(&self, read: &RegisterOp) -> bool {
         let begun = self.by_begin.partition_point(|begin| *begin <= read.completed);
-        let over = self.by_end.partition_point(|(end, _)| *end < read.invoked);
-        begun > over
+        let completed_count = self.by_end.partition_point(|(end, _)| *end < read.invoked);
+        begun > completed_count
     }
 
-    /// Of the writes of the value that began before the read ended, the one that ended last.
+    /// Returns the last write to complete among the writes of the read's value that started before
+    /// the read completed.
     fn candidate(&self, read: &RegisterOp) -> Option<&RegisterOp> {
         let value = read.value();
-        let before = self.by_value.partition_point(|(known, begin, _, _)| (*known, *begin) < (value, read.completed));
-        let earlier = self.by_value[..before].last().filter(|(known, ..)| *known == value);
-        // What begins at the moment of the read's end overlaps it, unless the reader itself begins it then.
+        let before = self
+            .by_value
+            .partition_point(|(written_value, begin, _, _)| (*written_value, *begin) < (value, read.completed));
+        let earlier = self.by_value[..before].last().filter(|(written_value, ..)| *written_value == value);
+        // A write that starts as the read completes is concurrent with it, unless it is a later
+        // operation of the same session.
         let touching = self.touching[self.touching.partition_point(|place| *place < (value, read.completed, 0))..]
             .iter()
-            .take_while(|(known, begin, _)| (*known, *begin) == (value, read.completed))
+            .take_while(|(written_value, begin, _)| (*written_value, *begin) == (value, read.completed))
             .map(|(_, _, at)| &self.ops[*at as usize])
             .filter(|write| write.session != read.session || write.index < read.index);
         earlier.map(|last| &self.ops[last.3 as usize]).into_iter().chain(touching).max_by_key(|write| write.completed)
     }
 
-    /// Whether the read may return what it did; else the write that it returned, if any, and the one that it missed.
-    fn judge(&self, read: &RegisterOp) -> Result<(), (Option<&RegisterOp>, Option<&RegisterOp>)> {
+    /// Checks one read. The error contains the write that the read returned and the write that it
+    /// missed, if they exist.
+    fn check_read(&self, read: &RegisterOp) -> Result<(), (Option<&RegisterOp>, Option<&RegisterOp>)> {
         let newest = self.newest_before(read);
         if read.absent && newest.is_none() {
             return Ok(());
@@ -101,10 +109,10 @@ impl<'h> Changes<'h> {
     }
 }
 
-/// Judges registers read by read.
+/// Checks every read against regular or safe semantics.
 pub(crate) fn check_intervals(
     checker: &str,
-    promise: Guarantee,
+    guarantee: Guarantee,
     registers: &Registers,
     options: &CheckOptions,
 ) -> Verdict {
@@ -118,31 +126,31 @@ pub(crate) fn check_intervals(
         changes[op.key as usize].push(at as u32);
     }
     let changes: Vec<Changes<'_>> = changes.iter().map(|changes| Changes::new(&registers.ops, changes)).collect();
-    let (mut reads, mut judged, mut possibly_stale) = (0_u64, 0_u64, 0_u64);
+    let (mut reads, mut checked, mut possibly_stale) = (0_u64, 0_u64, 0_u64);
     let (mut stale, mut thin_air) = (0_u64, 0_u64);
-    let mut clearest: Option<(&RegisterOp, Option<&RegisterOp>, Option<&RegisterOp>)> = None;
+    let mut first_violation: Option<(&RegisterOp, Option<&RegisterOp>, Option<&RegisterOp>)> = None;
     for read in registers.ops.iter().filter(|op| op.is_read()) {
         reads += 1;
         let changes = &changes[read.key as usize];
-        if promise == Guarantee::Safe && changes.overlaps(read) {
+        if guarantee == Guarantee::Safe && changes.overlaps(read) {
             continue;
         }
-        judged += 1;
+        checked += 1;
         possibly_stale += u64::from(changes.newest_before(read).is_some());
-        if let Err((returned, missed)) = changes.judge(read) {
+        if let Err((returned, missed)) = changes.check_read(read) {
             let is_known = returned.is_some() || read.absent;
             *if is_known { &mut stale } else { &mut thin_air } += 1;
-            if clearest.is_none() {
-                clearest = Some((read, returned, missed));
+            if first_violation.is_none() {
+                first_violation = Some((read, returned, missed));
             }
         }
     }
     verdict.count("operations_judged", registers.ops.iter().filter(|op| op.is_read() || op.is_change()).count() as u64);
-    verdict.count("reads_judged", judged);
+    verdict.count("reads_judged", checked);
     verdict.count("reads_possibly_stale", possibly_stale);
     verdict.count("reads_stale", stale);
     verdict.count("reads_impossible", thin_air);
-    if let Some((read, returned, missed)) = clearest {
+    if let Some((read, returned, missed)) = first_violation {
         let first = if returned.is_some() || read.absent { ("stale-read", stale) } else { ("thin-air", thin_air) };
         let second = if first.0 == "stale-read" { ("thin-air", thin_air) } else { ("stale-read", stale) };
         [first, second]
@@ -155,7 +163,7 @@ pub(crate) fn check_intervals(
         return verdict;
     }
     if possibly_stale == 0 {
-        let reason = match promise {
+        let reason = match guarantee {
             Guarantee::Regular => {
                 format!(
                     "No read could have been stale ({} checked): none began after a write had completed.",
@@ -174,7 +182,7 @@ pub(crate) fn check_intervals(
     }
     let sentence = format!(
         "Checked {} of {}: {possibly_stale} could have been stale, and none was.",
-        counted(judged, "read"),
+        counted(checked, "read"),
         counted(registers.keys.len() as u64, "key"),
     );
     verdict.because(Judgement::Holds, sentence)
@@ -196,13 +204,13 @@ fn explain(
             .push(format!("No write of {value} that could have taken effect had begun when that read completed."));
         return;
     }
-    let did = |op: &RegisterOp| match op.f {
+    let describe = |op: &RegisterOp| match op.f {
         Function::Delete => format!("deleted the key ({})", op.index),
         _ => format!("wrote {} ({})", registers.text_of(op.value()), op.index),
     };
     if let Some(returned) = returned {
         verdict.involve(returned.index);
-        verdict.explanation.push(text::capitalized(&format!("{} {}.", returned.process, did(returned))));
+        verdict.explanation.push(text::capitalized(&format!("{} {}.", returned.process, describe(returned))));
     }
     if let Some(missed) = missed {
         verdict.involve(missed.index);
@@ -215,7 +223,7 @@ fn explain(
         verdict.explanation.push(text::capitalized(&format!(
             "{} {}{after}. That operation completed before the read began, so the read of {value} is stale.",
             missed.process,
-            did(missed)
+            describe(missed)
         )));
     }
 }

@@ -1,30 +1,33 @@
-//! Operations as nodes: what each read returned, and what is impossible by itself.
+//! Builds the reads-from relation: matches each read to the write that it returned, and collects
+//! the reads that no write can explain.
 
 use crate::history::event::{Function, Outcome};
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
 use crate::util::hash::{Table, hash_pair};
 
-/// No node.
+/// Marks the absence of a node.
 pub(crate) const NONE: u32 = u32::MAX;
-/// What a read returned: the initial version.
+/// The version of a read that returned the initial value.
 pub(crate) const INITIAL: u32 = u32::MAX - 1;
-/// What a read returned: absent, from a delete or from the beginning.
+/// The version of a read whose source is unknown: an impossible read, or a `null` read of a key
+/// that has deletes.
 pub(crate) const UNKNOWN: u32 = u32::MAX - 2;
 
-/// An operation that counts: a read that is ok, a write or delete that may have happened.
+/// A successful read, or a write or delete that may have taken effect.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Node {
-    /// Position in [`Registers::ops`].
+    /// The index in [`Registers::ops`].
     pub(crate) op: u32,
     pub(crate) key: u32,
-    /// Number of the session.
+    /// The index of the session.
     pub(crate) session: u32,
-    /// The node whose version it returned or made (itself for a change), [`INITIAL`] or [`UNKNOWN`].
+    /// The node that wrote the version (the node itself for a change), or [`INITIAL`] or
+    /// [`UNKNOWN`].
     pub(crate) version: u32,
     pub(crate) is_read: bool,
 }
 
-/// A read that is wrong by itself. Positions in [`Registers::ops`].
+/// A read that is invalid regardless of order. The fields are indices in [`Registers::ops`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Impossible {
     ThinAir { read: u32 },
@@ -33,7 +36,7 @@ pub(crate) enum Impossible {
 }
 
 impl Impossible {
-    /// Position of the read.
+    /// Returns the index of the read.
     pub(crate) fn read(self) -> u32 {
         let (Impossible::ThinAir { read } | Impossible::FailedWrite { read, .. } | Impossible::LaterWrite { read, .. }) =
             self;
@@ -47,9 +50,10 @@ pub(crate) struct Graph<'h> {
     pub(crate) registers: &'h Registers,
     pub(crate) nodes: Vec<Node>,
     pub(crate) impossible: Vec<Impossible>,
-    /// Two writes of one value to one key, as positions: reads-from is not known.
+    /// The indices of two writes of the same value to the same key, which make reads-from
+    /// ambiguous.
     pub(crate) doubled: Option<(u32, u32)>,
-    /// Reads of `null` that are not judged.
+    /// The number of `null` reads that are not checked.
     pub(crate) unknown_reads: u64,
     pub(crate) reads: u64,
 }
@@ -128,20 +132,21 @@ impl<'h> Graph<'h> {
     }
 }
 
-/// Whether the write began only after the read was over, so the read can't have returned it.
+/// Returns true if the write started after the read, in real time or in session order.
 fn begun_later(registers: &Registers, write: &RegisterOp, read: &RegisterOp) -> bool {
     let in_time = registers.clock != Clock::Nothing && read.completed != OPEN && write.invoked > read.completed;
     in_time || (write.session == read.session && write.index > read.index)
 }
 
-/// Writes by key and value.
+/// An index of writes by key and value.
 pub(crate) struct Writes<'h> {
     registers: &'h Registers,
     table: Table,
 }
 
 impl<'h> Writes<'h> {
-    /// Indexes the writes; one that may have happened goes before one that failed.
+    /// Indexes the writes, preferring a write that may have taken effect over one that failed.
+    /// Stores the first duplicate pair in `doubled`.
     pub(crate) fn new(registers: &'h Registers, doubled: &mut Option<(u32, u32)>) -> Writes<'h> {
         let ops = &registers.ops;
         let is_write = |op: &&RegisterOp| op.f == Function::Write;
@@ -151,18 +156,18 @@ impl<'h> Writes<'h> {
                 if op.f != Function::Write || (op.outcome == Outcome::Fail) != failed {
                     continue;
                 }
-                let is_it = |other: u32| (ops[other as usize].key, ops[other as usize].value) == (op.key, op.value);
+                let is_match = |other: u32| (ops[other as usize].key, ops[other as usize].value) == (op.key, op.value);
                 let hash_of = |other: u32| hash(&ops[other as usize]);
-                let known = table.find_or_insert(hash(op), position as u32, is_it, hash_of);
-                if known != position as u32 && !failed && doubled.is_none() {
-                    *doubled = Some((known, position as u32));
+                let existing = table.find_or_insert(hash(op), position as u32, is_match, hash_of);
+                if existing != position as u32 && !failed && doubled.is_none() {
+                    *doubled = Some((existing, position as u32));
                 }
             }
         }
         Writes { registers, table }
     }
 
-    /// Position of the write of what this operation read or wrote.
+    /// Returns the index of the write that has the same key and value as `op`.
     pub(crate) fn of(&self, op: &RegisterOp) -> Option<u32> {
         let ops = &self.registers.ops;
         self.table.find(hash(op), |other| (ops[other as usize].key, ops[other as usize].value) == (op.key, op.value))

@@ -1,8 +1,10 @@
-//! The fast checkers against the definitions: small random histories, every order of the versions tried one by one.
+//! Compares the register checkers with brute-force implementations of their definitions, on small
+//! random histories.
 //!
-//! The reference shares nothing with the checkers but the types. It is exponential, so histories have at most six writes
-//! and deletes. Where nothing is deleted both must agree, and for linearizability always; with deletes the checkers of
-//! sessions may not know (which delete a `null` came from is not always known), but never say what is not so.
+//! The reference shares only types with the checkers. It tries every version order, so histories
+//! have at most six writes and deletes. Without deletes, the verdicts must agree. With deletes, a
+//! session checker may return `unknown` because a `null` read is ambiguous, but it must never be
+//! wrong. Linearizability must always agree.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +19,8 @@ use crate::soak;
 
 const CHANGES_MAX: usize = 6;
 
-/// Tries every order of the changes; `accept` gets the place of each change, from 1 (0 is the initial version).
+/// Returns true if `accept` accepts some order of the changes. It receives the one-based position
+/// of each change; 0 is the initial version.
 fn some_order(changes: &[&Operation], real_time: bool, accept: &mut dyn FnMut(&[usize]) -> bool) -> bool {
     fn place_next(
         changes: &[&Operation],
@@ -30,7 +33,8 @@ fn some_order(changes: &[&Operation], real_time: bool, accept: &mut dyn FnMut(&[
             return accept(places);
         }
         for at in 0..changes.len() {
-            let early = |other: usize| places[other] == 0 && other != at && over_before(changes[other], changes[at]);
+            let early =
+                |other: usize| places[other] == 0 && other != at && completed_before(changes[other], changes[at]);
             if places[at] != 0 || (real_time && (0..changes.len()).any(early)) {
                 continue;
             }
@@ -45,11 +49,12 @@ fn some_order(changes: &[&Operation], real_time: bool, accept: &mut dyn FnMut(&[
     place_next(changes, real_time, &mut vec![0; changes.len()], 1, accept)
 }
 
-fn over_before(a: &Operation, b: &Operation) -> bool {
+fn completed_before(a: &Operation, b: &Operation) -> bool {
     a.outcome == Outcome::Ok && a.completed.unwrap() < b.invoked
 }
 
-/// Whether the read can have seen the change: it had begun, and the reader itself did not begin it later.
+/// Returns true if the change started before the read completed and is not a later operation of the
+/// reader.
 fn had_begun(change: &Operation, read: &Operation) -> bool {
     change.invoked <= read.completed.unwrap() && !(change.process == read.process && change.index > read.index)
 }
@@ -59,39 +64,40 @@ fn changes(history: &History) -> Vec<&Operation> {
     operations.filter(|op| op.f != Function::Read && op.outcome != Outcome::Fail).collect()
 }
 
-/// Whether the operations can take effect one after the other: every order is tried (Wing and Gong), remembering which
-/// operations with which value have been tried in vain. What is indeterminate takes effect after it began, or never.
+/// Decides linearizability by trying every order (Wing and Gong), with memoization of dead ends. An
+/// indeterminate operation takes effect after its invocation or never.
 fn is_linearizable(history: &History) -> bool {
     fn take_next(
         operations: &[&Operation],
         done: u32,
         held: Option<u64>,
-        vain: &mut BTreeSet<(u32, Option<u64>)>,
+        dead_ends: &mut BTreeSet<(u32, Option<u64>)>,
     ) -> bool {
-        let is_left = |at: &usize| done & (1 << at) == 0;
-        let left: Vec<usize> = (0..operations.len()).filter(is_left).collect();
-        if left.iter().all(|at| operations[*at].outcome == Outcome::Info) {
+        let is_remaining = |at: &usize| done & (1 << at) == 0;
+        let remaining: Vec<usize> = (0..operations.len()).filter(is_remaining).collect();
+        if remaining.iter().all(|at| operations[*at].outcome == Outcome::Info) {
             return true;
         }
-        if vain.contains(&(done, held)) {
+        if dead_ends.contains(&(done, held)) {
             return false;
         }
-        for at in &left {
+        for at in &remaining {
             let next = operations[*at];
             let earlier = |other: &Operation| {
                 let in_session = other.process == next.process && other.index < next.index;
-                in_session || over_before(other, next)
+                in_session || completed_before(other, next)
             };
-            if left.iter().any(|other| earlier(operations[*other])) || (next.f == Function::Read && next.value != held)
+            if remaining.iter().any(|other| earlier(operations[*other]))
+                || (next.f == Function::Read && next.value != held)
             {
                 continue;
             }
             let held = if next.f == Function::Read { held } else { next.value };
-            if take_next(operations, done | (1 << at), held, vain) {
+            if take_next(operations, done | (1 << at), held, dead_ends) {
                 return true;
             }
         }
-        vain.insert((done, held));
+        dead_ends.insert((done, held));
         false
     }
     let operations = history.operations.iter().filter(|op| match op.f {
@@ -101,12 +107,12 @@ fn is_linearizable(history: &History) -> bool {
     take_next(&operations.collect::<Vec<_>>(), 0, None, &mut BTreeSet::new())
 }
 
-/// With and without real time between writes; linearizability has no meaning without.
+/// Returns the values of `real_time_writes` to test. Linearizability requires true.
 fn real_times(model: &str) -> &'static [bool] {
     if model == "linearizable" { &[true] } else { &[true, false] }
 }
 
-/// Whether the reads fit one order of the versions, by the words of the models' definitions.
+/// Returns true if some version order satisfies the model's definition.
 fn model_holds(model: &str, history: &History, real_time: bool) -> bool {
     if model == "linearizable" {
         return is_linearizable(history);
@@ -122,23 +128,23 @@ fn model_holds(model: &str, history: &History, real_time: bool) -> bool {
                 seen.push((visit, places[at]));
                 continue;
             }
-            let must_not_be_behind = |other: &Operation| {
+            let constrains_read = |other: &Operation| {
                 let before = other.process == visit.process && other.index < visit.index;
                 match model {
                     "monotonic-reads" => before && other.f == Function::Read,
-                    "monotonic-quorum-reads" => other.f == Function::Read && (before || over_before(other, visit)),
+                    "monotonic-quorum-reads" => other.f == Function::Read && (before || completed_before(other, visit)),
                     "read-your-writes" => before && other.f != Function::Read,
                     _ => panic!("no reference for {model}"),
                 }
             };
-            let floor = seen.iter().filter(|(other, _)| must_not_be_behind(other)).map(|(_, place)| *place).max();
+            let floor = seen.iter().filter(|(other, _)| constrains_read(other)).map(|(_, place)| *place).max();
             let floor = floor.unwrap_or(0);
             let possible = |change: &Operation, place: usize| {
                 let begun = had_begun(change, visit);
                 let in_time = changes
                     .iter()
                     .zip(places)
-                    .all(|(other, other_place)| !real_time || !over_before(visit, other) || place < *other_place);
+                    .all(|(other, other_place)| !real_time || !completed_before(visit, other) || place < *other_place);
                 begun && in_time && place >= floor
             };
             let place = match visit.value {
@@ -147,7 +153,7 @@ fn model_holds(model: &str, history: &History, real_time: bool) -> bool {
                     written.filter(|(change, place)| possible(change, **place)).map(|(_, place)| *place)
                 }
                 None if floor == 0 => Some(0),
-                // The oldest that is possible: it leaves the most room for what is read later.
+                // Take the oldest possible delete, which constrains later reads least.
                 None => {
                     let deletes = changes.iter().zip(places).filter(|(change, _)| change.f == Function::Delete);
                     deletes.filter(|(change, place)| possible(change, **place)).map(|(_, place)| *place).min()
@@ -160,7 +166,7 @@ fn model_holds(model: &str, history: &History, real_time: bool) -> bool {
     })
 }
 
-/// Whether some order of what happened ends with `held`.
+/// Returns true if some valid order of the changes leaves the value `held`.
 fn can_end_with(history: &History, held: Option<u64>, real_time: bool) -> bool {
     let all = changes(history);
     let (certain, maybe): (Vec<&Operation>, Vec<&Operation>) =
@@ -173,11 +179,11 @@ fn can_end_with(history: &History, held: Option<u64>, real_time: bool) -> bool {
             history.operations.iter().filter(|op| op.f == Function::Read && op.outcome == Outcome::Ok).collect();
         some_order(&happened, real_time, &mut |places| {
             let in_time = reads.iter().all(|read| {
-                // What was read before it was written says nothing about the order; other checkers name it.
+                // A read that precedes its write implies no order. Other checkers report it.
                 let saw = |op: &&Operation| op.value == read.value && had_begun(op, read);
                 let seen = happened.iter().position(|op| read.value.is_some() && saw(op));
                 seen.is_none_or(|seen| {
-                    let later = happened.iter().zip(places).filter(|(op, _)| over_before(read, op));
+                    let later = happened.iter().zip(places).filter(|(op, _)| completed_before(read, op));
                     !real_time || later.into_iter().all(|(_, place)| places[seen] < *place)
                 })
             });
@@ -187,22 +193,24 @@ fn can_end_with(history: &History, held: Option<u64>, real_time: bool) -> bool {
     })
 }
 
-/// One step of a client: process, what, how long before and during, outcome, what a read returns.
+/// A generated operation: process, function selector, pause, duration, outcome selector and read
+/// selector.
 type Step = (u64, u8, u64, u64, u8, usize);
 
 fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
     let step = (0..3_u64, 0..10_u8, 0..6_u64, 0..12_u64, 0..20_u8, 0..8_usize);
     (proptest::collection::vec(step, 2..length), 0..6_u8).prop_map(|(mut steps, shape)| {
         for step in &mut steps {
-            // Two of six: next to no time passes, so that ends and beginnings touch within and across sessions.
+            // In two of six histories, times are compressed so that they tie within and across
+            // sessions.
             if shape == 1 || shape == 2 {
                 (step.2, step.3) = (step.2 / 5, step.3 / 8);
             }
-            // Two of six: a third is indeterminate.
+            // In two of six histories, a third of the operations are indeterminate.
             if shape == 2 || shape == 3 {
                 step.4 %= 6;
             }
-            // One of six: every session does one thing.
+            // In one of six histories, each session has a single operation.
             if shape == 4 {
                 step.0 += SINGLE;
                 (step.2, step.3) = (step.2 / 2, step.3 / 3);
@@ -212,13 +220,13 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
     })
 }
 
-/// Builds a history of one key. Without `deletes`, they become reads. What a read returns is chosen among null, the
-/// values written so far or a little later and, rarely, one that nobody wrote.
+/// Builds a single-key history. Without `deletes`, deletes become reads. A read returns null, an
+/// earlier value or the next value, which may never be written.
 fn history(steps: &[Step], deletes: bool) -> History {
     let mut clients = Clients::new(3);
     let (mut written, mut changes) = (0_u64, 0);
-    for (client, what, pause, length, outcome, returned) in steps.iter().copied() {
-        let f = match what {
+    for (client, selector, pause, length, outcome, returned) in steps.iter().copied() {
+        let f = match selector {
             0..4 if changes < CHANGES_MAX => Function::Write,
             4 if changes < CHANGES_MAX && deletes => Function::Delete,
             _ => Function::Read,
@@ -243,7 +251,7 @@ fn history(steps: &[Step], deletes: bool) -> History {
     History::from_events(clients.events()).expect("a generated history is well formed")
 }
 
-fn says_violated(model: &str, history: &History, real_time: bool) -> Option<Vec<hearsay_checkers::OpIndex>> {
+fn violation_operations(model: &str, history: &History, real_time: bool) -> Option<Vec<hearsay_checkers::OpIndex>> {
     let case = Case { history: history.clone(), ..Case::default() };
     let options = CheckOptions { real_time_writes: real_time, ..CheckOptions::default() };
     let verdict = judge(&case, &[model], &options).unwrap().remove(0);
@@ -251,15 +259,16 @@ fn says_violated(model: &str, history: &History, real_time: bool) -> Option<Vec<
     (verdict.judgement == Judgement::Violated).then_some(verdict.operations)
 }
 
-/// Whether nothing contradicts the model, and no order of the versions was found either.
+/// Returns true if the verdict is `unknown` because of ambiguous `null` reads.
 fn is_unsure(model: &str, history: &History, real_time: bool) -> bool {
     let case = Case { history: history.clone(), ..Case::default() };
     let options = CheckOptions { real_time_writes: real_time, ..CheckOptions::default() };
     let verdict = judge(&case, &[model], &options).unwrap().remove(0);
-    verdict.judgement == Judgement::Unknown && verdict.explanation.iter().any(|said| said.contains("several deletes"))
+    verdict.judgement == Judgement::Unknown
+        && verdict.explanation.iter().any(|sentence| sentence.contains("several deletes"))
 }
 
-/// Runs a property over many histories; proptest prints the failing one shrunk.
+/// Checks a property on random histories. Proptest shrinks and prints a failing history.
 fn for_histories(
     cases: u32,
     length: usize,
@@ -280,11 +289,11 @@ fn agrees_without_deletes(model: &str) {
     for_histories(6_000, 14, false, |history| {
         for real_time in real_times(model).iter().copied() {
             let holds = model_holds(model, history, real_time);
-            let violated = says_violated(model, history, real_time);
+            let violated = violation_operations(model, history, real_time);
             prop_assert_eq!(violated.is_none(), holds, "real time {}: \n{}", real_time, text(history));
             seen[usize::from(holds)] += 1;
             if let Some(operations) = violated {
-                // What the explanation names is enough for the contradiction, whatever the other reads returned.
+                // The reads in the explanation must be enough to violate the model.
                 let mut named = history.clone();
                 named.operations.retain(|op| op.f != Function::Read || operations.contains(&op.index));
                 prop_assert!(!model_holds(model, &named, real_time), "{:?} of \n{}", operations, text(history));
@@ -300,7 +309,7 @@ fn is_sound_with_deletes(model: &str) {
     for_histories(6_000, 14, true, |history| {
         for real_time in real_times(model).iter().copied() {
             let holds = model_holds(model, history, real_time);
-            match says_violated(model, history, real_time) {
+            match violation_operations(model, history, real_time) {
                 Some(operations) => {
                     prop_assert!(!holds, "real time {}: \n{}", real_time, text(history));
                     found += 1;
@@ -308,7 +317,7 @@ fn is_sound_with_deletes(model: &str) {
                     named.operations.retain(|op| op.f != Function::Read || operations.contains(&op.index));
                     prop_assert!(!model_holds(model, &named, real_time), "{:?} of \n{}", operations, text(history));
                 }
-                // What is not found is not known: never `holds`.
+                // A violation that is not found must give `unknown`, never `holds`.
                 None if is_unsure(model, history, real_time) => {
                     unsure += u32::from(holds);
                     missed += u32::from(!holds);
@@ -327,22 +336,22 @@ fn is_sound_with_deletes(model: &str) {
 }
 
 #[test]
-fn monotonic_reads_agree() {
+fn monotonic_reads_matches_reference() {
     agrees_without_deletes("monotonic-reads");
 }
 
 #[test]
-fn monotonic_quorum_reads_agree() {
+fn monotonic_quorum_reads_matches_reference() {
     agrees_without_deletes("monotonic-quorum-reads");
 }
 
 #[test]
-fn linearizable_agrees() {
+fn linearizable_matches_reference() {
     agrees_without_deletes("linearizable");
 }
 
 #[test]
-fn read_your_writes_agree() {
+fn read_your_writes_matches_reference() {
     agrees_without_deletes("read-your-writes");
 }
 
@@ -366,7 +375,8 @@ fn read_your_writes_are_sound_with_deletes() {
     is_sound_with_deletes("read-your-writes");
 }
 
-/// An atomic register: every operation takes effect at one moment between its ends.
+/// Builds the history of an atomic register, in which each operation takes effect at the middle of
+/// its interval.
 fn atomic(steps: &[Step], deletes: bool) -> History {
     let mut history = history(steps, deletes);
     let mut moments: Vec<(u64, usize)> = history
@@ -390,7 +400,7 @@ fn atomic(steps: &[Step], deletes: bool) -> History {
 }
 
 #[test]
-fn an_atomic_register_holds_and_swapped_reads_are_found() {
+fn atomic_register_holds_and_corrupted_reads_are_detected() {
     let mut runner =
         TestRunner::new(Config { cases: soak::cases(4_000), failure_persistence: None, ..Config::default() });
     let swapped_and_found = std::cell::Cell::new(0_u32);
@@ -399,7 +409,7 @@ fn an_atomic_register_holds_and_swapped_reads_are_found() {
     let ended = runner.run(&strategy, |(steps, deletes, victim, value)| {
         let mut history = atomic(&steps, deletes);
         for model in models {
-            prop_assert!(says_violated(model, &history, true).is_none(), "{}: \n{}", model, text(&history));
+            prop_assert!(violation_operations(model, &history, true).is_none(), "{}: \n{}", model, text(&history));
         }
         let mut reads: Vec<&mut Operation> = history.operations.iter_mut().collect();
         reads.retain(|op| op.f == Function::Read && op.outcome == Outcome::Ok);
@@ -410,7 +420,7 @@ fn an_atomic_register_holds_and_swapped_reads_are_found() {
         reads[read].value = Some(value).filter(|value| *value > 0);
         for model in models {
             let holds = model_holds(model, &history, true);
-            let found = says_violated(model, &history, true).is_some();
+            let found = violation_operations(model, &history, true).is_some();
             if !deletes {
                 prop_assert_eq!(found, !holds, "{}: \n{}", model, text(&history));
             }
@@ -430,7 +440,7 @@ fn an_atomic_register_holds_and_swapped_reads_are_found() {
 }
 
 #[test]
-fn acknowledged_writes_agree() {
+fn acknowledged_writes_matches_reference() {
     let mut seen = [0_u32; 2];
     for_histories(3_000, 12, true, |history| {
         for real_time in [true, false] {
@@ -469,12 +479,13 @@ fn acknowledged_writes_agree() {
     assert!(soak::is_quick() || seen.iter().all(|count| *count > 1_000), "both answers must be common: {seen:?}");
 }
 
-/// Only the session says that the second write came after the first: it began the moment the first one ended.
+/// The second write starts at the instant at which the first completes, so only session order ranks
+/// them.
 #[test]
-fn the_last_indeterminate_write_of_a_session_is_newer_than_the_one_before_it() {
+fn indeterminate_write_follows_tied_write_of_its_session() {
     let history =
         hearsay_checkers::dsl::history("p2 r k=2 [2..11]\np1 w k=1 [4..11]\np1 w k=2 [11..] info\np4 r k=1 [12..12]\n");
     let history = history.unwrap();
     assert!(!is_linearizable(&history));
-    assert!(says_violated("linearizable", &history, true).is_some());
+    assert!(violation_operations("linearizable", &history, true).is_some());
 }

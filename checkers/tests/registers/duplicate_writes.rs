@@ -1,6 +1,9 @@
-//! Registers whose writes repeat values, and 2-atomicity, against trying every order (Wing and Gong): own histories with
-//! times that touch, sessions, deletes and many indeterminate operations, and foreign recordings with compare-and-set in
-//! three formats. The reference shares nothing with the checkers but the types.
+//! Compares linearizability and 2-atomicity with a brute-force search (Wing and Gong), on registers
+//! with repeated values.
+//!
+//! The native histories have tied times, deletes and many indeterminate operations. The imported
+//! histories have compare-and-set and come in three formats. The reference shares only types with
+//! the checkers.
 
 use std::collections::BTreeSet;
 
@@ -20,34 +23,34 @@ enum Call {
     CompareAndSet(u64, u64),
 }
 
-/// An operation, times as they are in the history.
+/// An operation with its recorded times.
 #[derive(Clone, Copy, Debug)]
 struct Op {
     process: u64,
     call: Call,
     began: u64,
-    /// `None`: it may happen at any time from its beginning on, or never.
+    /// The completion time, or `None` if the operation may take effect at any later time or never.
     ended: Option<u64>,
 }
 
-/// Whether some order explains all: each read returns one of the last `versions` values, sessions and real time are kept.
-/// Operations stand in the order of their invocations.
+/// Returns true if some order respects sessions and real time, and has each read return one of the
+/// last `versions` values. `ops` must be sorted by invocation.
 fn some_order(ops: &[Op], versions: usize, initial: u64) -> bool {
-    fn next(ops: &[Op], versions: usize, done: u32, last: &[u64], vain: &mut BTreeSet<(u32, Vec<u64>)>) -> bool {
-        let is_left = |at: &usize| done & (1 << at) == 0;
-        if (0..ops.len()).filter(is_left).all(|at| ops[at].ended.is_none()) {
+    fn next(ops: &[Op], versions: usize, done: u32, last: &[u64], dead_ends: &mut BTreeSet<(u32, Vec<u64>)>) -> bool {
+        let is_remaining = |at: &usize| done & (1 << at) == 0;
+        if (0..ops.len()).filter(is_remaining).all(|at| ops[at].ended.is_none()) {
             return true;
         }
-        if !vain.insert((done, last.to_vec())) {
+        if !dead_ends.insert((done, last.to_vec())) {
             return false;
         }
-        (0..ops.len()).filter(is_left).any(|at| {
+        (0..ops.len()).filter(is_remaining).any(|at| {
             let op = &ops[at];
             let must_be_first = |other: usize| {
                 let in_session = ops[other].process == op.process && other < at;
                 ops[other].ended.is_some_and(|ended| ended < op.began || in_session)
             };
-            if (0..ops.len()).filter(is_left).any(must_be_first) {
+            if (0..ops.len()).filter(is_remaining).any(must_be_first) {
                 return false;
             }
             let mut last = last.to_vec();
@@ -62,13 +65,14 @@ fn some_order(ops: &[Op], versions: usize, initial: u64) -> bool {
                     }
                 }
             }
-            next(ops, versions, done | (1 << at), &last, vain)
+            next(ops, versions, done | (1 << at), &last, dead_ends)
         })
     }
     next(ops, versions, 0, &[initial], &mut BTreeSet::new())
 }
 
-/// One step of a client: client, what, a value, another, pause, length, outcome.
+/// A generated operation: client, function selector, two values, pause, duration and outcome
+/// selector.
 type Step = (u64, u8, u64, u64, u64, u64, u8);
 
 fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
@@ -76,7 +80,7 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
     (proptest::collection::vec(step, 2..length), 0..6_u8).prop_map(|(mut steps, shape)| {
         for step in &mut steps {
             if shape < 3 {
-                // Next to no time passes, so that ends and beginnings touch within and across sessions.
+                // Compress times so that they tie within and across sessions.
                 (step.4, step.5) = (step.4 / 3, step.5 / 5);
             }
             if shape % 3 == 1 {
@@ -90,13 +94,14 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
     })
 }
 
-/// The events of a history of one key; with `unique`, no two writes are of one value. Value 0 is null, writing it deleting.
+/// Builds the events of a single-key history. With `unique`, written values do not repeat. Value 0
+/// is null, and writing it is a delete.
 fn events(steps: &[Step], unique: bool) -> Vec<Event> {
     let mut clients = Clients::new(4);
     let mut written = 0;
-    for (client, what, value, _, pause, length, outcome) in steps.iter().copied() {
+    for (client, selector, value, _, pause, length, outcome) in steps.iter().copied() {
         let mut value = value;
-        let f = if what < 5 { Function::Write } else { Function::Read };
+        let f = if selector < 5 { Function::Write } else { Function::Read };
         if unique && f == Function::Write {
             written += 1;
             value = written;
@@ -137,22 +142,23 @@ fn run<S: Strategy>(cases: u32, strategy: &S, mut property: impl FnMut(S::Value)
     }
 }
 
-/// The named and the compact form give the verdict of the reference; counts violated, held, unknown.
+/// Asserts that the full and the compact history both get the reference verdict. `seen` counts
+/// violated, holding and unknown verdicts.
 fn agree(model: &str, versions: usize, history: &History, seen: &mut [u32; 3]) -> Result<(), TestCaseError> {
     let expected = some_order(&ops(history), versions, 0);
     let compact = Case { registers: Some(Registers::from_history(history)), ..Case::default() };
     let named = Case { history: history.clone(), ..Case::default() };
     for case in [named, compact] {
         let verdict = judge(&case, &[model], &CheckOptions::default()).unwrap().remove(0);
-        let said = format!("{model} {}: {:#?}\n{}", verdict.judgement, verdict.explanation, text(history));
+        let message = format!("{model} {}: {:#?}\n{}", verdict.judgement, verdict.explanation, text(history));
         match verdict.judgement {
-            Judgement::Holds => prop_assert!(expected, "no order, but {said}"),
-            Judgement::Violated => prop_assert!(!expected, "there is an order, but {said}"),
+            Judgement::Holds => prop_assert!(expected, "no order, but {message}"),
+            Judgement::Violated => prop_assert!(!expected, "there is an order, but {message}"),
             Judgement::Unknown => {
                 let reason = verdict.explanation.join(" ");
                 let no_evidence = ["No operation could have", "none began after", "same moment"];
-                prop_assert!(no_evidence.iter().any(|words| reason.contains(words)), "{said}");
-                prop_assert!(expected || reason.contains("same moment"), "a violation is unknown: {said}");
+                prop_assert!(no_evidence.iter().any(|phrase| reason.contains(phrase)), "{message}");
+                prop_assert!(expected || reason.contains("same moment"), "a violation is unknown: {message}");
             }
         }
         seen[match verdict.judgement {
@@ -165,7 +171,7 @@ fn agree(model: &str, versions: usize, history: &History, seen: &mut [u32; 3]) -
 }
 
 #[test]
-fn registers_with_equal_values_are_linearizable_where_some_order_is() {
+fn linearizability_with_repeated_values_matches_reference() {
     let mut seen = [0; 3];
     run(4_000, &(steps(12), any::<bool>()), |(steps, unique)| {
         agree("linearizable", 1, &History::from_events(events(&steps, unique)).unwrap(), &mut seen)
@@ -175,7 +181,7 @@ fn registers_with_equal_values_are_linearizable_where_some_order_is() {
 }
 
 #[test]
-fn registers_are_two_atomic_where_some_order_is() {
+fn two_atomicity_matches_reference() {
     let mut seen = [0; 3];
     run(4_000, &(steps(12), any::<bool>()), |(steps, unique)| {
         agree("two-atomic", 2, &History::from_events(events(&steps, unique)).unwrap(), &mut seen)
@@ -184,15 +190,16 @@ fn registers_are_two_atomic_where_some_order_is() {
     assert!(soak::is_quick() || seen[0] > 300 && seen[1] > 300, "{seen:?}");
 }
 
-/// A file of another system: its text, and what happened by position.
-struct Foreign {
+/// A history file in an external format, with its operations timed by line position.
+struct ImportedFile {
     text: String,
     ops: Vec<Op>,
-    began_as: u64,
+    initial_value: u64,
 }
 
-/// `format`: 0 maps of EDN a line, 1 one vector of them, 2 Jepsen's log lines. `zero`: it holds 0 at first, and no nil.
-fn foreign(steps: &[Step], format: u8, zero: bool) -> Foreign {
+/// Generates a file. `format` is 0 for one EDN map per line, 1 for an EDN vector, and 2 for a
+/// Jepsen log. With `zero`, the register starts at 0 and nil never appears.
+fn imported(steps: &[Step], format: u8, zero: bool) -> ImportedFile {
     let mut open: Vec<Option<(usize, Step)>> = vec![None; 4];
     let mut processes = [0_u64, 1, 2, 3];
     let (mut lines, mut ops): (Vec<String>, Vec<Option<Op>>) = (Vec::new(), Vec::new());
@@ -224,7 +231,7 @@ fn foreign(steps: &[Step], format: u8, zero: bool) -> Foreign {
                 line(processes[client], "invoke", f, &value, &mut lines);
                 open[client] = Some((ops.len(), *step));
                 let is_read = matches!(call, Call::Read(_));
-                // A read that never ends says nothing.
+                // A read that never completes constrains nothing.
                 ops.push((!is_read).then_some(Op { process: processes[client], call, began, ended: None }));
             }
             Some((at, begun)) => {
@@ -248,7 +255,7 @@ fn foreign(steps: &[Step], format: u8, zero: bool) -> Foreign {
                         let begun_at = ops[at].map_or(0, |op| op.began);
                         let op = Op { process, call: Call::Read(step.2), began: begun_at, ended: Some(began) };
                         ops[at] = Some(match ops[at] {
-                            Some(known) => Op { ended: Some(began), ..known },
+                            Some(pending) => Op { ended: Some(began), ..pending },
                             None => op,
                         });
                     }
@@ -256,7 +263,7 @@ fn foreign(steps: &[Step], format: u8, zero: bool) -> Foreign {
             }
         }
     }
-    // Reads were not kept at their beginning: that is found again.
+    // Recover the invocation positions, which were not stored for reads.
     let mut begun = BTreeSet::new();
     for (at, text) in lines.iter().enumerate() {
         if text.contains("invoke") {
@@ -269,32 +276,32 @@ fn foreign(steps: &[Step], format: u8, zero: bool) -> Foreign {
         1 => format!("[{}]\n", lines.join("\n ; a comment\n")),
         _ => lines.join("\n") + "\n",
     };
-    Foreign { text, ops: all, began_as: 0 }
+    ImportedFile { text, ops: all, initial_value: 0 }
 }
 
 #[test]
-fn recordings_of_others_are_linearizable_where_some_order_is() {
+fn linearizability_of_imported_histories_matches_reference() {
     let mut seen = [0; 3];
     run(6_000, &(steps(22), 0..3_u8, any::<bool>()), |(steps, format, zero)| {
-        let foreign = foreign(&steps, format, zero);
-        // Without nil anywhere the register may have begun as nil, which no read returned, or as 0.
-        let expected = some_order(&foreign.ops, 1, if zero { u64::MAX } else { foreign.began_as })
-            || (zero && some_order(&foreign.ops, 1, 0));
+        let imported = imported(&steps, format, zero);
+        // If nil never appears, the register may have started as nil or as 0.
+        let expected = some_order(&imported.ops, 1, if zero { u64::MAX } else { imported.initial_value })
+            || (zero && some_order(&imported.ops, 1, 0));
         let recording =
-            read_recording(foreign.text.as_bytes(), &ImportOptions { keyed: Some(false), ..ImportOptions::default() });
+            read_recording(imported.text.as_bytes(), &ImportOptions { keyed: Some(false), ..ImportOptions::default() });
         let Ok(recording) = recording else {
-            prop_assert!(foreign.text.lines().count() < 2, "{:?}\n{}", recording.err(), foreign.text);
+            prop_assert!(imported.text.lines().count() < 2, "{:?}\n{}", recording.err(), imported.text);
             return Ok(());
         };
         let case = Case { recording: Some(recording), ..Case::default() };
-        // The order that is looked for has reads of nil where nothing was there.
+        // The reference treats a nil read as a read of an absent value.
         let options = CheckOptions { nil_reads: Some(NilReads::Absent), ..CheckOptions::default() };
         let verdict = judge(&case, &["linearizable"], &options).unwrap().remove(0);
-        let said = format!("{}: {:#?}\n{}", verdict.judgement, verdict.explanation, foreign.text);
+        let message = format!("{}: {:#?}\n{}", verdict.judgement, verdict.explanation, imported.text);
         match verdict.judgement {
-            Judgement::Holds => prop_assert!(expected, "no order, but {said}"),
-            Judgement::Violated => prop_assert!(!expected, "there is an order, but {said}"),
-            Judgement::Unknown => prop_assert!(expected, "a violation is unknown: {said}"),
+            Judgement::Holds => prop_assert!(expected, "no order, but {message}"),
+            Judgement::Violated => prop_assert!(!expected, "there is an order, but {message}"),
+            Judgement::Unknown => prop_assert!(expected, "a violation is unknown: {message}"),
         }
         seen[match verdict.judgement {
             Judgement::Violated => 0,

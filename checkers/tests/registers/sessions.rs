@@ -1,5 +1,6 @@
-//! The models of sessions, and regular and safe registers, against their definitions: small random histories of two keys, every order tried
-//! one by one. The reference shares nothing with the checkers but the types.
+//! Compares the session, causal, regular and safe checkers with brute-force implementations of
+//! their definitions, on small random histories of two keys. The reference shares only types with
+//! the checkers.
 
 use crate::support::clients::{self, Clients, SINGLE, text};
 use hearsay_checkers::registers::Registers;
@@ -23,20 +24,22 @@ const MODELS: [&str; 9] = [
     "regular",
     "safe",
 ];
-/// Models of registers whose references are elsewhere: in `definitions.rs`, `duplicate_writes.rs` and `search/linearize.rs`.
+/// The register models that are tested in `definitions.rs`, `duplicate_writes.rs` and
+/// `search/linearize.rs`.
 const ELSEWHERE: [&str; 6] =
     ["read-your-writes", "monotonic-reads", "monotonic-quorum-reads", "linearizable", "two-atomic", "staleness"];
 const WRITES_MAX: usize = 5;
 
-/// What happened, with reads resolved: positions in `ops` of the writes they returned.
+/// A history in which each read is matched to its write.
 struct Reference<'h> {
     ops: Vec<&'h Operation>,
-    /// Of each read: the write it returned; `None`: the initial version (or no read).
+    /// For each read, the index in `ops` of its write. `None` for reads of the initial version and
+    /// for writes.
     from: Vec<Option<usize>>,
 }
 
 impl<'h> Reference<'h> {
-    /// `None` when a read returned what nobody had written by then.
+    /// Returns `None` if a read returned a value that had not been written.
     fn new(history: &'h History) -> Option<Reference<'h>> {
         let counts = |op: &&Operation| match op.f {
             Function::Read => op.outcome == Outcome::Ok,
@@ -81,63 +84,65 @@ impl<'h> Reference<'h> {
         reach
     }
 
-    /// Whether some order of `chosen` that keeps `before` is legal: each read in `judged` returns the latest write of its key.
+    /// Returns true if some order of `chosen` respects `before` and has each `checked` read return
+    /// the latest write of its key.
     fn some_order(
         &self,
         chosen: &[usize],
         before: &dyn Fn(usize, usize) -> bool,
-        judged: &dyn Fn(usize) -> bool,
+        checked: &dyn Fn(usize) -> bool,
     ) -> bool {
         fn next(
-            of: &Reference<'_>,
-            left: &mut Vec<usize>,
+            reference: &Reference<'_>,
+            remaining: &mut Vec<usize>,
             latest: &mut Vec<(String, usize)>,
             before: &dyn Fn(usize, usize) -> bool,
-            judged: &dyn Fn(usize) -> bool,
+            checked: &dyn Fn(usize) -> bool,
         ) -> bool {
-            if left.is_empty() {
+            if remaining.is_empty() {
                 return true;
             }
-            for place in 0..left.len() {
-                let at = left[place];
-                if left.iter().any(|other| *other != at && before(*other, at)) {
+            for place in 0..remaining.len() {
+                let at = remaining[place];
+                if remaining.iter().any(|other| *other != at && before(*other, at)) {
                     continue;
                 }
-                let key = &of.ops[at].key;
-                let held = latest.iter().rev().find(|(known, _)| known == key).map(|(_, write)| *write);
-                if of.is_read(at) && judged(at) && held != of.from[at] {
+                let key = &reference.ops[at].key;
+                let held = latest.iter().rev().find(|(other_key, _)| other_key == key).map(|(_, write)| *write);
+                if reference.is_read(at) && checked(at) && held != reference.from[at] {
                     continue;
                 }
-                left.remove(place);
-                if !of.is_read(at) {
+                remaining.remove(place);
+                if !reference.is_read(at) {
                     latest.push((key.clone(), at));
                 }
-                let found = next(of, left, latest, before, judged);
-                if !of.is_read(at) {
+                let found = next(reference, remaining, latest, before, checked);
+                if !reference.is_read(at) {
                     latest.pop();
                 }
-                left.insert(place, at);
+                remaining.insert(place, at);
                 if found {
                     return true;
                 }
             }
             false
         }
-        next(self, &mut chosen.to_vec(), &mut Vec::new(), before, judged)
+        next(self, &mut chosen.to_vec(), &mut Vec::new(), before, checked)
     }
 
-    /// Whether one order of all writes that keeps `kept` explains every read by what is visible to it.
-    fn converges(&self, kept: &dyn Fn(usize, usize) -> bool, visible: &dyn Fn(usize, usize) -> bool) -> bool {
+    /// Returns true if some order of all writes respects `must_precede` and has each read return
+    /// its latest visible write.
+    fn converges(&self, must_precede: &dyn Fn(usize, usize) -> bool, visible: &dyn Fn(usize, usize) -> bool) -> bool {
         let writes: Vec<usize> = (0..self.ops.len()).filter(|at| !self.is_read(*at)).collect();
         let mut order = Vec::new();
-        self.some_arbitration(&writes, &mut order, kept, visible)
+        self.some_arbitration(&writes, &mut order, must_precede, visible)
     }
 
     fn some_arbitration(
         &self,
         writes: &[usize],
         order: &mut Vec<usize>,
-        kept: &dyn Fn(usize, usize) -> bool,
+        must_precede: &dyn Fn(usize, usize) -> bool,
         visible: &dyn Fn(usize, usize) -> bool,
     ) -> bool {
         if order.len() == writes.len() {
@@ -147,12 +152,12 @@ impl<'h> Reference<'h> {
             });
         }
         for write in writes {
-            let early = |other: &usize| !order.contains(other) && other != write && kept(*other, *write);
+            let early = |other: &usize| !order.contains(other) && other != write && must_precede(*other, *write);
             if order.contains(write) || writes.iter().any(early) {
                 continue;
             }
             order.push(*write);
-            if self.some_arbitration(writes, order, kept, visible) {
+            if self.some_arbitration(writes, order, must_precede, visible) {
                 return true;
             }
             order.pop();
@@ -182,7 +187,7 @@ impl<'h> Reference<'h> {
                     && last_of_sessions().all(|last| {
                         let mut past: Vec<usize> = all.iter().filter(|other| causal[**other][*last]).copied().collect();
                         past.push(*last);
-                        // Reads of others are not judged; they only pass on order, which is in `causal` already.
+                        // Reads of other sessions only add order, which `causal` already contains.
                         past.retain(|at| !self.is_read(*at) || self.ops[*at].process == self.ops[*last].process);
                         self.some_order(&past, &|a, b| causal[a][b], &|_| true)
                     })
@@ -212,38 +217,40 @@ impl<'h> Reference<'h> {
         }
     }
 
-    /// Every order of the writes of the key and the read that real time allows is looked at.
+    /// Checks one read by trying every real-time order of it and the writes of its key.
     fn is_fresh(&self, model: &str, read: usize) -> bool {
         let writes: Vec<usize> =
             (0..self.ops.len()).filter(|at| !self.is_read(*at) && self.ops[*at].key == self.ops[read].key).collect();
-        let over = |a: usize, b: usize| {
+        let precedes = |a: usize, b: usize| {
             self.ops[a].outcome == Outcome::Ok && self.ops[a].completed.unwrap() < self.ops[b].invoked
         };
-        if model == "safe" && writes.iter().any(|write| !over(*write, read) && !over(read, *write)) {
+        if model == "safe" && writes.iter().any(|write| !precedes(*write, read) && !precedes(read, *write)) {
             return true;
         }
         let mut chosen = writes;
         chosen.push(read);
-        self.some_order(&chosen, &over, &|_| true)
+        self.some_order(&chosen, &precedes, &|_| true)
     }
 }
 
-/// One step of a client: process, key, what, how long before and during, outcome, what a read returns.
+/// A generated operation: process, key, function selector, pause, duration, outcome selector and
+/// read selector.
 type Step = (u64, u8, u8, u64, u64, u8, usize);
 
 fn steps(length: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Step>> {
     let step = (0..3_u64, 0..2_u8, 0..10_u8, 0..4_u64, 0..8_u64, 0..24_u8, 0..8_usize);
     (proptest::collection::vec(step, length), 0..6_u8).prop_map(|(mut steps, shape)| {
         for step in &mut steps {
-            // Two of six: next to no time passes, so that ends and beginnings touch within and across sessions.
+            // In two of six histories, times are compressed so that they tie within and across
+            // sessions.
             if shape == 1 || shape == 2 {
                 (step.3, step.4) = (step.3 / 3, step.4 / 5);
             }
-            // Two of six: a fifth is indeterminate.
+            // In two of six histories, a fifth of the operations are indeterminate.
             if (shape == 2 || shape == 3) && step.5 % 5 == 0 {
                 step.5 = 0;
             }
-            // One of six: every session does one thing.
+            // In one of six histories, each session has a single operation.
             if shape == 4 {
                 step.0 += SINGLE;
             }
@@ -252,8 +259,8 @@ fn steps(length: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Step>> {
     })
 }
 
-/// Builds a history of the keys x and y. What a read returns is chosen among null and the values written so far, of its key
-/// or rarely of the other.
+/// Builds a history of the keys x and y. A read returns null or an earlier value of its key, or
+/// rarely a value that may belong to the other key.
 fn history(steps: &[Step]) -> History {
     History::from_events(events(steps)).expect("a generated history is well formed")
 }
@@ -261,8 +268,8 @@ fn history(steps: &[Step]) -> History {
 fn events(steps: &[Step]) -> Vec<Event> {
     let mut clients = Clients::new(3);
     let mut written: Vec<(u8, u64)> = Vec::new();
-    for (client, key, what, pause, length, outcome, returned) in steps.iter().copied() {
-        let f = if what < 4 && written.len() < WRITES_MAX { Function::Write } else { Function::Read };
+    for (client, key, selector, pause, length, outcome, returned) in steps.iter().copied() {
+        let f = if selector < 4 && written.len() < WRITES_MAX { Function::Write } else { Function::Read };
         let kind = match outcome {
             0 => EventType::Info,
             1 => EventType::Fail,
@@ -274,7 +281,8 @@ fn events(steps: &[Step]) -> Vec<Event> {
                 Some(written.len() as u64)
             }
             _ => {
-                let own: Vec<u64> = written.iter().filter(|(of, _)| *of == key).map(|(_, value)| *value).collect();
+                let own: Vec<u64> =
+                    written.iter().filter(|(written_key, _)| *written_key == key).map(|(_, value)| *value).collect();
                 own.len().checked_sub(returned / 2 + 1).map(|at| own[at]).or((outcome == 23).then_some(3))
             }
         };
@@ -284,7 +292,8 @@ fn events(steps: &[Step]) -> Vec<Event> {
     clients.events()
 }
 
-/// Two registers of one copy: every operation takes effect at one moment between its ends.
+/// Builds the history of two atomic registers, in which each operation takes effect at the middle
+/// of its interval.
 fn atomic(steps: &[Step]) -> History {
     let mut history = history(steps);
     let mut moments: Vec<(u64, usize)> = history
@@ -309,10 +318,10 @@ fn atomic(steps: &[Step]) -> History {
     history
 }
 
-/// Each session has a copy of its own, to which the writes of others come late, in the order of each writer: PRAM, and often
-/// no more than that. The pauses of the steps say how much comes before each step.
+/// Simulates one replica per session, to which the writes of other sessions are delivered late but
+/// in FIFO order. The history satisfies PRAM and often nothing stronger.
 fn delivered_in_order(steps: &[Step]) -> History {
-    // With sessions of one operation the reference takes too long, and nothing comes late.
+    // Single-operation sessions would make the reference too slow and would see no delayed writes.
     let steps: Vec<Step> = steps
         .iter()
         .map(|step| {
@@ -325,22 +334,23 @@ fn delivered_in_order(steps: &[Step]) -> History {
     history.operations.retain(|op| op.f == Function::Read || op.outcome == Outcome::Ok);
     let processes: Vec<u64> = history.operations.iter().map(|op| op.process.0).collect();
     let mut copies = std::collections::BTreeMap::<(u64, String), u64>::new();
-    let mut came = std::collections::BTreeMap::<(u64, u64), usize>::new();
+    let mut delivered = std::collections::BTreeMap::<(u64, u64), usize>::new();
     let mut written = std::collections::BTreeMap::<u64, Vec<(String, u64)>>::new();
     for (at, step) in (0..history.operations.len()).zip(steps.iter().cycle()) {
         let process = history.operations[at].process.0;
         for from in processes.iter().filter(|from| **from != process) {
-            // Some ways are slow, so that news comes by a third session first.
+            // Some links are slow, so that a write can first become visible through a third
+            // session.
             let slow = (process * 2 + from) % 3 == 1;
             let wanted = if slow { usize::from(step.6 == 7) * 3 } else { 2 };
-            let came = came.entry((process, *from)).or_default();
-            for (key, value) in written.get(from).into_iter().flatten().skip(*came).take(wanted) {
+            let delivered = delivered.entry((process, *from)).or_default();
+            for (key, value) in written.get(from).into_iter().flatten().skip(*delivered).take(wanted) {
                 copies.insert((process, key.clone()), *value);
-                *came += 1;
+                *delivered += 1;
             }
         }
         let operation = &mut history.operations[at];
-        // Nothing takes time, so that nobody reads what is written later.
+        // Operations do not overlap, so no read returns a later write.
         operation.invoked = operation.index.0 * 10;
         operation.completed = operation.completed.map(|_| operation.index.0 * 10 + 1);
         let place = (process, operation.key.clone());
@@ -357,11 +367,11 @@ fn delivered_in_order(steps: &[Step]) -> History {
 }
 
 #[test]
-fn copies_that_are_late_are_pram_and_what_more_they_are_agrees() {
+fn fifo_replication_satisfies_pram_and_matches_reference() {
     let mut seen = [[0; 2]; MODELS.len()];
     run(1_500, &steps(14..26), |steps| {
         let history = delivered_in_order(&steps);
-        let verdict = judged("pram", &history);
+        let verdict = verdict_of("pram", &history);
         prop_assert!(verdict.judgement != Judgement::Violated, "{:#?}\n{}", verdict, text(&history));
         MODELS.into_iter().zip(&mut seen).try_for_each(|(model, seen)| agree(model, &history, seen))
     });
@@ -371,7 +381,7 @@ fn copies_that_are_late_are_pram_and_what_more_they_are_agrees() {
 }
 
 #[test]
-fn the_compact_form_gives_the_same_verdicts_as_the_one_with_names() {
+fn compact_and_full_histories_get_the_same_verdicts() {
     let mut fast = 0_u32;
     run(2_000, &(steps(2..22), any::<bool>()), |(steps, is_atomic)| {
         let events = events(&steps);
@@ -405,7 +415,7 @@ fn the_compact_form_gives_the_same_verdicts_as_the_one_with_names() {
     });
     assert!(soak::is_quick() || fast > 1_600, "many must hold: {fast}");
 }
-fn judged(model: &str, history: &History) -> hearsay_checkers::Verdict {
+fn verdict_of(model: &str, history: &History) -> hearsay_checkers::Verdict {
     let case = Case { history: history.clone(), ..Case::default() };
     let verdict = judge(&case, &[model], &CheckOptions::default()).unwrap().remove(0);
     assert_eq!(verdict.judgement == Judgement::Violated, verdict.violations > 0, "{verdict:?}");
@@ -417,30 +427,32 @@ fn model_holds(model: &str, history: &History) -> bool {
         .map_or(model == "safe" && safe_without_thin_air(history), |reference| reference.holds(model))
 }
 
-/// Safe allows values from nowhere while something is written; elsewhere they are wrong.
+/// Decides the safe model for a history with reads of unwritten values, which are allowed only
+/// during a write.
 fn safe_without_thin_air(history: &History) -> bool {
-    let mut known = history.clone();
-    let is_odd = |op: &Operation| {
+    let mut valid_part = history.clone();
+    let is_impossible = |op: &Operation| {
         let mut alone = history.clone();
         alone.operations.retain(|other| other.f != Function::Read || other.index == op.index);
         op.f == Function::Read && Reference::new(&alone).is_none()
     };
-    let odd: Vec<Operation> = history.operations.iter().filter(|op| is_odd(op)).cloned().collect();
-    let overlapped = odd.iter().all(|read| {
+    let impossible_reads: Vec<Operation> = history.operations.iter().filter(|op| is_impossible(op)).cloned().collect();
+    let overlapped = impossible_reads.iter().all(|read| {
         history.operations.iter().any(|write| {
-            let over = |a: &Operation, b: &Operation| a.outcome == Outcome::Ok && a.completed.unwrap() < b.invoked;
+            let precedes = |a: &Operation, b: &Operation| a.outcome == Outcome::Ok && a.completed.unwrap() < b.invoked;
             let is_write = write.f == Function::Write && write.outcome != Outcome::Fail && write.key == read.key;
-            is_write && !over(write, read) && !over(read, write)
+            is_write && !precedes(write, read) && !precedes(read, write)
         })
     });
-    known.operations.retain(|op| !odd.iter().any(|read| read.index == op.index));
-    overlapped && Reference::new(&known).is_none_or(|reference| reference.holds("safe"))
+    valid_part.operations.retain(|op| !impossible_reads.iter().any(|read| read.index == op.index));
+    overlapped && Reference::new(&valid_part).is_none_or(|reference| reference.holds("safe"))
 }
 
-/// The checker says what the definition says, and what it names is enough for it.
+/// Asserts that the checker matches the reference, and that the reads in its explanation are enough
+/// to violate the model.
 fn agree(model: &str, history: &History, seen: &mut [u32; 2]) -> Result<(), TestCaseError> {
     let holds = model_holds(model, history);
-    let verdict = judged(model, history);
+    let verdict = verdict_of(model, history);
     prop_assert_eq!(
         verdict.judgement != Judgement::Violated,
         holds,
@@ -481,13 +493,13 @@ fn every_model_agrees_with_its_definition() {
     );
 }
 
-/// What is done to a valid history.
+/// Applies a random mutation to a valid history.
 fn mutate(history: &mut History, kind: u8, at: prop::sample::Index, other: prop::sample::Index) {
-    let of = |f: Function| -> Vec<usize> {
+    let indices_of = |f: Function| -> Vec<usize> {
         let all = history.operations.iter().enumerate();
         all.filter(|(_, op)| op.f == f && op.outcome == Outcome::Ok).map(|(at, _)| at).collect()
     };
-    let (reads, writes) = (of(Function::Read), of(Function::Write));
+    let (reads, writes) = (indices_of(Function::Read), indices_of(Function::Write));
     match kind {
         // Swap the values of two reads of one key.
         0 if !reads.is_empty() => {
@@ -498,9 +510,9 @@ fn mutate(history: &mut History, kind: u8, at: prop::sample::Index, other: prop:
                 history.operations[b].value = value;
             }
         }
-        // A write did not happen.
+        // Turn a write into a failed write.
         1 if !writes.is_empty() => history.operations[writes[at.index(writes.len())]].outcome = Outcome::Fail,
-        // A session does two things in the other order.
+        // Swap two consecutive operations of a session.
         _ if !reads.is_empty() => {
             let a = reads[at.index(reads.len())];
             let process = history.operations[a].process;
@@ -518,13 +530,13 @@ fn mutate(history: &mut History, kind: u8, at: prop::sample::Index, other: prop:
 }
 
 #[test]
-fn a_register_of_one_copy_fits_every_model_and_mutations_that_break_one_are_found() {
+fn atomic_registers_satisfy_every_model_and_mutations_are_detected() {
     let strategy = (steps(2..16), 0..3_u8, any::<prop::sample::Index>(), any::<prop::sample::Index>());
     let mut broken = [0_u32; MODELS.len()];
     run(2_000, &strategy, |(steps, kind, at, other)| {
         let mut history = atomic(&steps);
         for model in MODELS {
-            let verdict = judged(model, &history);
+            let verdict = verdict_of(model, &history);
             prop_assert!(verdict.judgement != Judgement::Violated, "{}: {:#?}\n{}", model, verdict, text(&history));
         }
         mutate(&mut history, kind, at, other);
@@ -542,7 +554,8 @@ fn a_register_of_one_copy_fits_every_model_and_mutations_that_break_one_are_foun
     );
 }
 
-/// Each register by itself can be put in order where the read of 3 ends the moment its write begins; both together can't.
+/// The read of 3 completes at the instant at which its write starts. Each register alone has a
+/// valid order, but both together do not.
 #[test]
 fn a_read_that_ends_when_its_write_begins_may_close_a_cycle_over_two_registers() {
     let history =
@@ -550,16 +563,16 @@ fn a_read_that_ends_when_its_write_begins_may_close_a_cycle_over_two_registers()
     let history = hearsay_checkers::dsl::history(history).unwrap();
     for model in ["causal", "causal-convergence", "causal-memory"] {
         assert!(!model_holds(model, &history), "{model}");
-        assert_eq!(judged(model, &history).judgement, Judgement::Violated, "{model}");
+        assert_eq!(verdict_of(model, &history).judgement, Judgement::Violated, "{model}");
     }
 }
 
 #[test]
-fn every_model_of_registers_is_a_checker_with_a_reference() {
-    let mut known: Vec<&str> = REGISTER_MODELS.iter().map(|model| model.name).collect();
-    assert!(known.iter().all(|name| find(name).is_some()), "{known:?}");
+fn every_register_model_has_a_checker_and_a_reference() {
+    let mut registered: Vec<&str> = REGISTER_MODELS.iter().map(|model| model.name).collect();
+    assert!(registered.iter().all(|name| find(name).is_some()), "{registered:?}");
     let mut with_reference = [&MODELS[..], &ELSEWHERE].concat();
-    known.sort_unstable();
+    registered.sort_unstable();
     with_reference.sort_unstable();
-    assert_eq!(known, with_reference);
+    assert_eq!(registered, with_reference);
 }

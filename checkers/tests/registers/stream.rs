@@ -1,4 +1,5 @@
-//! Files judged as they are read give the verdicts that histories in memory give, whatever memory is allowed.
+//! Checks that streaming gives the same verdicts as checking in memory, or `unknown` if memory is
+//! too small.
 
 use std::fmt::Write as _;
 
@@ -12,7 +13,7 @@ use proptest::prelude::*;
 
 use crate::soak;
 
-/// The models of registers.
+/// Returns the register models that support streaming, except for staleness.
 fn models() -> Vec<&'static str> {
     checkers().iter().map(|checker| checker.name).filter(|name| can_judge(name) && *name != "staleness").collect()
 }
@@ -28,8 +29,9 @@ fn text(mut events: Vec<Event>) -> Vec<u8> {
     text
 }
 
-/// Three clients on registers that work, each operation at its end; where `stale` says so a read returns an older value.
-/// That many events in a row have one time.
+/// Simulates three clients on atomic registers, where each operation takes effect at its
+/// completion. The reads numbered in `stale` return an older value. Each group of `at_once`
+/// consecutive events shares a timestamp.
 fn history(steps: &[(usize, u8)], stale: &[usize], at_once: u64) -> Vec<Event> {
     let mut open: [Option<(Function, usize, Option<u64>)>; 3] = [None; 3];
     let mut versions: [Vec<Option<u64>>; 3] = Default::default();
@@ -84,11 +86,12 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: soak::cases(1_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn with_room_the_verdicts_are_the_same(steps in steps(80), stale in proptest::collection::vec(1..20_usize, 0..2), at_once in 1..6_u64) {
+    fn streaming_with_enough_memory_matches_in_memory_verdicts(steps in steps(80), stale in proptest::collection::vec(1..20_usize, 0..2), at_once in 1..6_u64) {
         let text = text(history(&steps, &stale, at_once));
         let streamed = judge_jsonl(|| Ok(text.as_slice()), &models(), &CheckOptions::default()).unwrap();
         for (streamed, expected) in streamed.verdicts.iter().zip(in_memory(&text)) {
-            // One pass counts no evidence within a session that only its order, and not its times, gives.
+            // With tied times, the single pass counts less evidence, because it does not use
+            // session order.
             if at_once == 1 {
                 prop_assert_eq!(streamed, &expected, "{}", String::from_utf8_lossy(&text));
             }
@@ -98,7 +101,7 @@ proptest! {
     }
 
     #[test]
-    fn without_room_a_verdict_is_the_same_or_unknown(steps in steps(80), stale in proptest::collection::vec(1..20_usize, 0..2), at_once in 1..6_u64, memory in 0..40_000_u64) {
+    fn streaming_with_little_memory_matches_or_is_unknown(steps in steps(80), stale in proptest::collection::vec(1..20_usize, 0..2), at_once in 1..6_u64, memory in 0..40_000_u64) {
         let text = text(history(&steps, &stale, at_once));
         let streamed = judge_jsonl(|| Ok(text.as_slice()), &models(), &options(memory)).unwrap();
         for (streamed, expected) in streamed.verdicts.iter().zip(in_memory(&text)) {
@@ -109,13 +112,14 @@ proptest! {
     }
 }
 
-/// The same history as another system would write it: with a nemesis, comments, processes that go on after an indeterminate
-/// operation, pairs of key and value or none, values that are words, or registers that begin as 0.
-fn edn(events: &[Event], pairs: bool, words: bool, zero: bool) -> String {
+/// Formats a history as Jepsen EDN, with a nemesis, comments, and processes that continue after an
+/// indeterminate operation. The flags select key-value pairs, string values, and registers that
+/// start at 0.
+fn edn(events: &[Event], pairs: bool, strings: bool, zero: bool) -> String {
     let mut text = "; a recording\n{:process :nemesis, :type :info, :f :start, :value [:cut 1]}\n".to_owned();
     for event in events {
         let value = match event.value {
-            Some(value) if words => format!("\"v{value}\""),
+            Some(value) if strings => format!("\"v{value}\""),
             Some(value) => (value - u64::from(zero)).to_string(),
             None if zero && event.f == Function::Read && event.kind == EventType::Ok => "0".to_owned(),
             None => "nil".to_owned(),
@@ -131,7 +135,7 @@ fn edn(events: &[Event], pairs: bool, words: bool, zero: bool) -> String {
     text
 }
 
-fn judge_edn(text: &str, import: ImportOptions, memory_bytes_max: u64) -> JudgedForeign {
+fn check_edn(text: &str, import: ImportOptions, memory_bytes_max: u64) -> JudgedForeign {
     let file = ForeignFile { open: || Ok(text.as_bytes()), import, bytes: text.len() as u64 };
     judge_records(file, &models(), &options(memory_bytes_max)).unwrap()
 }
@@ -140,35 +144,35 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: soak::cases(1_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn other_systems_are_judged_as_in_memory(steps in steps(80), stale in proptest::collection::vec(1..20_usize, 0..2), form in (any::<bool>(), any::<bool>(), any::<bool>()), memory in 0..40_000_u64) {
-        let (pairs, words, zero) = form;
-        let text = edn(&history(&steps, &stale, 1), pairs, words, zero && !words);
+    fn streaming_imported_histories_matches_in_memory_verdicts(steps in steps(80), stale in proptest::collection::vec(1..20_usize, 0..2), form in (any::<bool>(), any::<bool>(), any::<bool>()), memory in 0..40_000_u64) {
+        let (pairs, strings, zero) = form;
+        let text = edn(&history(&steps, &stale, 1), pairs, strings, zero && !strings);
         let import = ImportOptions { format: Some(Format::Edn), keyed: pairs.then_some(true) };
         let recording = read_recording(text.as_bytes(), &import).unwrap();
         let notes = recording.notes.clone();
         let case = Case { recording: Some(recording), ..Case::default() };
-        let whole = judge(&case, &models(), &CheckOptions::default()).unwrap();
-        let streamed = judge_edn(&text, import, 2 << 30);
+        let unlimited = judge(&case, &models(), &CheckOptions::default()).unwrap();
+        let streamed = check_edn(&text, import, 2 << 30);
         prop_assert!(notes.iter().all(|note| streamed.judged.notes.contains(note)), "{:?} {:?}", notes, streamed.judged.notes);
-        for (streamed, whole) in streamed.judged.verdicts.iter().zip(&whole) {
-            let both = (streamed.judgement, whole.judgement);
-            // Words are ordered by their operations in memory, by one pass here: either may know more.
-            let may_differ = words || whole.checker == "linearizable";
+        for (streamed, unlimited) in streamed.judged.verdicts.iter().zip(&unlimited) {
+            let both = (streamed.judgement, unlimited.judgement);
+            // The two modes use different algorithms here, so either may be the only one to decide.
+            let may_differ = strings || unlimited.checker == "linearizable";
             let is_one_unknown = may_differ && (both.0 == Judgement::Unknown || both.1 == Judgement::Unknown);
-            prop_assert!(both.0 == both.1 || is_one_unknown, "{streamed:#?}\n{whole:#?}\n{text}");
-            if both == (Judgement::Violated, Judgement::Violated) && whole.checker != "linearizable" {
-                prop_assert_eq!(&streamed.assumptions, &whole.assumptions, "{}", text);
+            prop_assert!(both.0 == both.1 || is_one_unknown, "{streamed:#?}\n{unlimited:#?}\n{text}");
+            if both == (Judgement::Violated, Judgement::Violated) && unlimited.checker != "linearizable" {
+                prop_assert_eq!(&streamed.assumptions, &unlimited.assumptions, "{}", text);
             }
         }
-        for (little, whole) in judge_edn(&text, import, memory).judged.verdicts.iter().zip(&streamed.judged.verdicts) {
-            let is_fine = little.judgement == whole.judgement || little.judgement == Judgement::Unknown;
-            prop_assert!(is_fine, "{little:#?}\n{whole:#?}\n{text}");
+        for (limited, unlimited) in check_edn(&text, import, memory).judged.verdicts.iter().zip(&streamed.judged.verdicts) {
+            let is_fine = limited.judgement == unlimited.judgement || limited.judgement == Judgement::Unknown;
+            prop_assert!(is_fine, "{limited:#?}\n{unlimited:#?}\n{text}");
         }
     }
 }
 
 #[test]
-fn what_is_no_stream_of_registers_is_unknown_with_the_reason_and_the_fix() {
+fn unsupported_records_give_unknown_with_reason_and_help() {
     let record = |process: &str, kind: &str, f: &str| format!("{{:process {process}, :type :{kind}, :f :{f}}}\n");
     for (text, why) in [
         (record("0", "invoke", "cas"), "Line 1: `cas` is not a register operation"),
@@ -179,17 +183,20 @@ fn what_is_no_stream_of_registers_is_unknown_with_the_reason_and_the_fix() {
         (record("0", "invoke", "read") + &record("0", "invoke", "read"), "Line 2: process 0 starts read while"),
         (record("0", "invoke", "read") + &record("0", "ok", "write"), "Line 2: process 0 completes write, but"),
     ] {
-        let judged = judge_edn(&text, ImportOptions::default(), 1_000_000).judged;
+        let judged = check_edn(&text, ImportOptions::default(), 1_000_000).judged;
         for verdict in &judged.verdicts {
-            let told = verdict.explanation.join(" ");
+            let explanation = verdict.explanation.join(" ");
             assert_eq!(verdict.judgement, Judgement::Unknown);
-            assert!(told.contains(why) && told.contains("the limit is 1000 kB. Raise --memory"), "{told}");
+            assert!(
+                explanation.contains(why) && explanation.contains("the limit is 1000 kB. Raise --memory"),
+                "{explanation}"
+            );
         }
         assert_eq!(judged.verdicts.len(), models().len());
     }
 }
 
-/// A history of one key with a stale read in its middle; it is what a million operations look like, only smaller.
+/// Builds a history of 3,000 operations on `keys` keys, with one stale read in the middle.
 fn with_a_stale_read(keys: usize) -> Vec<u8> {
     let mut events = Vec::new();
     let mut last = [None; 3];
@@ -218,33 +225,36 @@ fn with_a_stale_read(keys: usize) -> Vec<u8> {
 }
 
 #[test]
-fn a_contradiction_is_told_in_less_memory_than_its_key_takes() {
+fn violation_is_explained_when_its_key_exceeds_memory() {
     let text = with_a_stale_read(1);
-    let judged = judge_jsonl(|| Ok(text.as_slice()), &["linearizable", "regular"], &options(100_000)).unwrap();
-    let [linearizable, regular] = judged.verdicts.as_slice() else { panic!("two verdicts") };
+    let streamed = judge_jsonl(|| Ok(text.as_slice()), &["linearizable", "regular"], &options(100_000)).unwrap();
+    let [linearizable, regular] = streamed.verdicts.as_slice() else { panic!("two verdicts") };
     assert_eq!(linearizable.judgement, Judgement::Violated);
-    let told = linearizable.explanation.join("\n");
-    assert!(told.contains("read 0") && told.contains("(op 3002)") && told.contains("first violation"), "{told}");
+    let explanation = linearizable.explanation.join("\n");
+    assert!(
+        explanation.contains("read 0") && explanation.contains("(op 3002)") && explanation.contains("first violation"),
+        "{explanation}"
+    );
     assert_eq!(linearizable.evidence["operations_judged"], 3_000.0);
     assert_eq!(regular.judgement, Judgement::Unknown);
-    let told = regular.explanation.join("\n");
-    assert!(told.contains("needs 2100 kB for 3000 operations, but the limit is 100 kB"), "{told}");
-    assert_eq!(judged.operations, 3_000);
+    let explanation = regular.explanation.join("\n");
+    assert!(explanation.contains("needs 2100 kB for 3000 operations, but the limit is 100 kB"), "{explanation}");
+    assert_eq!(streamed.operations, 3_000);
 }
 
 #[test]
-fn keys_are_judged_in_parts_where_all_do_not_fit() {
+fn keys_are_checked_in_batches_when_memory_is_short() {
     let text = with_a_stale_read(3);
     let models = ["linearizable", "regular", "causal"];
-    let judged = judge_jsonl(|| Ok(text.as_slice()), &models, &options(1_000 * 700)).unwrap();
-    let whole = judge_jsonl(|| Ok(text.as_slice()), &models, &CheckOptions::default()).unwrap();
-    assert_eq!((judged.passes, whole.passes), (4, 2));
-    for (in_parts, whole) in judged.verdicts.iter().zip(&whole.verdicts).take(2) {
-        assert_eq!(in_parts, whole);
+    let streamed = judge_jsonl(|| Ok(text.as_slice()), &models, &options(1_000 * 700)).unwrap();
+    let unlimited = judge_jsonl(|| Ok(text.as_slice()), &models, &CheckOptions::default()).unwrap();
+    assert_eq!((streamed.passes, unlimited.passes), (4, 2));
+    for (in_parts, unlimited) in streamed.verdicts.iter().zip(&unlimited.verdicts).take(2) {
+        assert_eq!(in_parts, unlimited);
         assert_eq!(in_parts.judgement, Judgement::Violated);
     }
-    let causal = &judged.verdicts[2];
-    assert_eq!((causal.judgement, whole.verdicts[2].judgement), (Judgement::Unknown, Judgement::Violated));
+    let causal = &streamed.verdicts[2];
+    assert_eq!((causal.judgement, unlimited.verdicts[2].judgement), (Judgement::Unknown, Judgement::Violated));
     assert!(
         causal.explanation.join(" ").contains("the complete history needs 2100 kB for 3000 operations"),
         "{causal:?}"
@@ -252,11 +262,11 @@ fn keys_are_judged_in_parts_where_all_do_not_fit() {
 }
 
 #[test]
-fn what_needs_a_whole_run_is_said_so_and_mistakes_have_a_line() {
+fn unsupported_models_and_malformed_input_are_reported() {
     let text = with_a_stale_read(1);
-    let judged = judge_jsonl(|| Ok(text.as_slice()), &["convergence"], &CheckOptions::default()).unwrap();
-    assert_eq!(judged.verdicts[0].judgement, Judgement::Unknown);
-    let wrong = judge_jsonl(|| Ok(&b"{}\n"[..]), &["linearizable"], &CheckOptions::default()).unwrap_err();
-    assert!(wrong.to_string().starts_with("line 1, column"), "{wrong}");
+    let streamed = judge_jsonl(|| Ok(text.as_slice()), &["convergence"], &CheckOptions::default()).unwrap();
+    assert_eq!(streamed.verdicts[0].judgement, Judgement::Unknown);
+    let error = judge_jsonl(|| Ok(&b"{}\n"[..]), &["linearizable"], &CheckOptions::default()).unwrap_err();
+    assert!(error.to_string().starts_with("line 1, column"), "{error}");
     assert!(judge_jsonl(|| Ok(text.as_slice()), &["strong"], &CheckOptions::default()).is_err());
 }

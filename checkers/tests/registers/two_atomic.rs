@@ -1,6 +1,6 @@
-//! 2-atomicity by zones against the search for an order, which is tested against trying every order: registers whose reads
-//! go back by some versions, with many clients at once, times that touch, writes of which the outcome is not known, and
-//! more operations than every order could be tried of.
+//! Compares the zone algorithm for 2-atomicity with the search, which is itself tested against
+//! brute force. The histories have stale reads, many concurrent clients, tied times and
+//! indeterminate writes, and are too long for brute force.
 
 #[allow(dead_code, reason = "each test uses a part of it")]
 use crate::support::clients::text;
@@ -14,26 +14,27 @@ use proptest::test_runner::{Config, TestRunner};
 
 use crate::soak;
 
-/// Client, what, pause, length, when in between it takes effect, versions that a read goes back, outcome.
+/// A generated operation: client, function selector, pause, duration, effect time, staleness
+/// selector and outcome selector.
 type Step = (usize, u8, u64, u64, u64, usize, u8);
 
 #[derive(Clone, Copy, Debug)]
 struct Shape {
     clients: usize,
-    /// The longest pause and the longest operation.
+    /// The exclusive upper bound of a pause. `length` bounds the duration of an operation.
     pause: u64,
     length: u64,
-    /// Of 20 operations.
+    /// The number of writes per 20 operations.
     writes: u8,
-    /// Reads go back by more than nothing in one of so many.
+    /// One in this many reads may be stale.
     old_one_in: usize,
-    /// Of 20 writes.
+    /// The number of indeterminate writes per 20 writes.
     lost: u8,
 }
 
 fn shapes() -> impl Strategy<Value = Shape> {
-    let of = (2..7_usize, 1..12_u64, 1..40_u64, 2..19_u8, 1..6_usize, prop_oneof![2 => Just(0_u8), 1 => 1..12_u8]);
-    of.prop_map(|(clients, pause, length, writes, old_one_in, lost)| Shape {
+    let fields = (2..7_usize, 1..12_u64, 1..40_u64, 2..19_u8, 1..6_usize, prop_oneof![2 => Just(0_u8), 1 => 1..12_u8]);
+    fields.prop_map(|(clients, pause, length, writes, old_one_in, lost)| Shape {
         clients,
         pause,
         length,
@@ -48,10 +49,11 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
     proptest::collection::vec(step, 2..length)
 }
 
-/// A history of one key; each operation is a session of its own, so that only times order them.
+/// Builds a single-key history. Each operation has its own session, so only times order the
+/// operations.
 fn history(shape: Shape, steps: &[Step]) -> History {
     let mut clocks = vec![0; shape.clients];
-    // Effect, beginning, end, position of the step.
+    // The effect time, invocation time, completion time and index of each step.
     let mut spans = Vec::new();
     for (at, (client, _, pause, length, place, ..)) in steps.iter().copied().enumerate() {
         let clock = &mut clocks[client % shape.clients];
@@ -64,8 +66,8 @@ fn history(shape: Shape, steps: &[Step]) -> History {
     let mut versions: Vec<Option<u64>> = vec![None];
     let mut events = Vec::new();
     for (_, begin, end, at) in spans {
-        let (_, what, .., back, outcome) = steps[at];
-        let is_write = what < shape.writes;
+        let (_, selector, .., back, outcome) = steps[at];
+        let is_write = selector < shape.writes;
         let (f, kind, value) = if is_write {
             let value = Some(at as u64 + 1);
             let kind = match outcome {
@@ -73,7 +75,7 @@ fn history(shape: Shape, steps: &[Step]) -> History {
                 lost if lost < shape.lost => EventType::Info,
                 _ => EventType::Ok,
             };
-            // Half of what is not known happened.
+            // Half of the indeterminate writes take effect.
             if kind == EventType::Ok || (kind == EventType::Info && back % 2 == 0) {
                 versions.push(value);
             }
@@ -116,7 +118,8 @@ fn calls(history: &History) -> Vec<Called<RegisterCall>> {
     happened.map(call).collect()
 }
 
-/// Counts violated, held, and what was not found out.
+/// Asserts that the checker matches the search. `seen` counts violated, holding and inconclusive
+/// searches.
 fn agree(shape: Shape, steps: &[Step], seen: &mut [u32; 3]) -> Result<(), TestCaseError> {
     let history = history(shape, steps);
     let calls = calls(&history);
@@ -134,12 +137,12 @@ fn agree(shape: Shape, steps: &[Step], seen: &mut [u32; 3]) -> Result<(), TestCa
     let named = Case { history: history.clone(), ..Case::default() };
     for case in [compact, named] {
         let verdict = judge(&case, &["two-atomic"], &CheckOptions::default()).unwrap().remove(0);
-        let said = format!("{}: {:#?}\n{}", verdict.judgement, verdict.explanation, text(&history));
+        let message = format!("{}: {:#?}\n{}", verdict.judgement, verdict.explanation, text(&history));
         match verdict.judgement {
-            Judgement::Holds => prop_assert!(expected, "no order, but {said}"),
-            Judgement::Violated => prop_assert!(!expected && !verdict.operations.is_empty(), "an order, but {said}"),
+            Judgement::Holds => prop_assert!(expected, "no order, but {message}"),
+            Judgement::Violated => prop_assert!(!expected && !verdict.operations.is_empty(), "an order, but {message}"),
             Judgement::Unknown => {
-                prop_assert!(expected && verdict.explanation[0].starts_with("No operation could"), "{said}");
+                prop_assert!(expected && verdict.explanation[0].starts_with("No operation could"), "{message}");
             }
         }
     }
@@ -167,50 +170,50 @@ fn zones_agree_with_the_search_on_short_histories() {
 }
 
 #[test]
-fn zones_agree_with_the_search_on_histories_that_are_told_by_zones() {
+fn zones_agree_with_the_search_on_longer_histories() {
     let seen = run(800, 90);
     assert!(soak::is_quick() || seen[0] > 80 && seen[1] > 30, "{seen:?}");
 }
 
-/// With twenty clients the search does not end; what has no order is still told by a few operations.
+/// With twenty clients the search is infeasible, but the zones still give a small counterexample.
 #[test]
-fn long_histories_of_many_clients_are_judged_and_told() {
-    let mut spread = 7_u64;
+fn long_concurrent_histories_get_small_counterexamples() {
+    let mut rng_state = 7_u64;
     let mut below = |bound: u64| {
-        spread = spread.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (spread >> 33) % bound
+        rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (rng_state >> 33) % bound
     };
     let shape = Shape { clients: 20, pause: 200, length: 900, writes: 10, old_one_in: 1, lost: 1 };
     let mut steps: Vec<Step> = (0..20_000)
         .map(|at| (at % 20, below(20) as u8, below(1_000), below(1_000), below(1_000), 7, below(19) as u8))
         .collect();
-    let judged = |steps: &[Step]| {
+    let check = |steps: &[Step]| {
         let registers = Registers::from_history(&history(shape, steps));
         let case = Case { registers: Some(registers), ..Case::default() };
         judge(&case, &["two-atomic"], &CheckOptions::default()).unwrap().remove(0)
     };
-    let verdict = judged(&steps);
+    let verdict = check(&steps);
     assert_eq!(verdict.judgement, Judgement::Holds, "{:?}", verdict.explanation);
-    // Now and then a read goes back by three versions.
+    // Make every 50th read three versions stale.
     (0..20_000).step_by(50).for_each(|at| steps[at].5 = 5);
-    let verdict = judged(&steps);
+    let verdict = check(&steps);
     assert_eq!(verdict.judgement, Judgement::Violated, "{:?}", verdict.explanation);
     assert!((2..=9).contains(&verdict.operations.len()), "{:#?}", verdict.explanation);
 }
 
 #[test]
-fn a_budget_that_ends_is_unknown_and_says_why() {
+fn exhausted_budget_gives_unknown_with_reason() {
     let case = hearsay_checkers::dsl::case("p1 w x=1 [0..10]\np1 w x=2 [20..30]\np2 r x=1 [40..50]").unwrap();
-    let judged = |budget: Budget| {
+    let check = |budget: Budget| {
         let options = CheckOptions { budget, ..CheckOptions::default() };
         let verdict = judge(&case, &["two-atomic"], &options).unwrap().remove(0);
         (verdict.judgement, verdict.explanation.join(" "))
     };
-    assert_eq!(judged(Budget { steps_max: 3, ..Budget::default() }).0, Judgement::Holds);
+    assert_eq!(check(Budget { steps_max: 3, ..Budget::default() }).0, Judgement::Holds);
     let unknown = |why: &str| (Judgement::Unknown, format!("Key x: {why}"));
     let steps = Budget { steps_max: 2, ..Budget::default() };
     assert_eq!(
-        judged(steps),
+        check(steps),
         unknown(
             "The search reached its limit of 2 steps. Raise `budget.steps_max` with `--options` (`--budget` only limits \
          the time), or set a shorter `key_life` in the campaign so that each key has fewer operations."
@@ -218,7 +221,7 @@ fn a_budget_that_ends_is_unknown_and_says_why() {
     );
     let stop = Budget { stop: Some(StopFn::new(|| true)), ..Budget::default() };
     assert_eq!(
-        judged(stop),
+        check(stop),
         unknown(
             "The check reached its time limit. Allow more time with `--budget`, or set a shorter `key_life` in the \
          campaign so that each key has fewer operations."

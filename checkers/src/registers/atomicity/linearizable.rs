@@ -1,23 +1,24 @@
-//! Linearizability of each register (Herlihy and Wing, 1990): all operations on a key fit one order in which every read
-//! returns the newest version, and an operation that was over before another began comes first. Registers are
-//! independent: a history is linearizable if and only if it is for every key.
+//! Linearizability of registers (Herlihy and Wing, 1990). The operations on each key must have a
+//! total order that respects real time and in which every read returns the latest write. A history
+//! is linearizable if and only if each key is.
 //!
-//! With unique values it is known which write a read saw, and versions are ordered instead of operations (Gibbons and
-//! Korach, *Testing shared memories*, 1997): one version comes before another when any operation on it, its write or a
-//! read, was over before any operation on the other began. The register is linearizable if and only if that order has no
-//! cycle and no read was over before its write began. A write that is indeterminate counts from its invocation on, and
-//! only if it was read; that it was acknowledged counts as an observation of its own version. So an acknowledged write
-//! that a crash loses is found by the first read after it, also when it is overwritten soon.
+//! With unique values, each read identifies its write, so versions are ordered instead of
+//! operations (Gibbons and Korach, *Testing shared memories*, 1997). One version precedes another
+//! if any operation on it completed before any operation on the other started. The register is
+//! linearizable if and only if this relation is acyclic and no read completed before its write
+//! started. An indeterminate write counts only if it was read. An acknowledgment counts as an
+//! observation of the written version, so the first read after a crash detects a lost write, even
+//! if that write is overwritten soon afterward.
 //!
-//! Where values are equal, time mostly says which write a read saw, and versions in the history say it of registers with
-//! compare-and-set, too; lists and texts built by appends show their order themselves. What is left is ordered by a search
-//! with a budget ([`crate::search`]); beyond the budget it is `unknown`. The verdict says which of them it was.
+//! Repeated values, compare-and-set and appends are handled by [`crate::search`], which tries its
+//! shortcuts and then a search. If the search exceeds its budget, the verdict is `unknown`. The
+//! verdict states which algorithm decided.
 //!
-//! Deletes have no value of their own, so versions alone do not say which one a read of `null` saw
-//! ([`crate::registers::versions::graph`]). Where the versions of such a key show no violation, an order of them in which each of these
-//! reads has its delete shows that it holds: by version, then its change before its reads, the operations are in an order
-//! that keeps real time. Where none of the orders tried does, the operations are ordered by the search too, and what that
-//! finds counts.
+//! A read of `null` does not identify the delete that it observed
+//! ([`crate::registers::versions::graph`]). If the version graph of such a key shows no violation,
+//! the checker looks for a version order that matches each such read to a delete. That order proves
+//! linearizability: sorting the operations by version, with each write before its reads, respects
+//! real time. If no such order is found, the search decides.
 
 use std::collections::BTreeSet;
 
@@ -41,7 +42,7 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "linearizable",
     meaning: "Each register behaves like a single copy: every operation takes effect at one instant between its start and its end.",
@@ -55,27 +56,28 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// The operations that the register models understand. Only this model can check `cas` and `append`; the others say so.
+/// The operations that the register models understand. Only this model can check `cas` and
+/// `append`; the other models report that they cannot.
 pub(crate) static OPERATIONS: Vocabulary = Vocabulary {
     conflicts,
     ..Vocabulary::of(&[
-        Signature { matches: |it| is_register_read(it.f()), argument: Shape::Nothing, result: Shape::Any },
+        Signature { matches: |op| is_register_read(op.f()), argument: Shape::Nothing, result: Shape::Any },
         Signature {
-            matches: |it| register_function(it.f()) == Some(Function::Write) || it.f() == "append",
+            matches: |op| register_function(op.f()) == Some(Function::Write) || op.f() == "append",
             argument: Shape::Any,
             result: Shape::Acknowledgement,
         },
         Signature {
-            matches: |it| matches!(it.f(), "cas" | "compare-and-set"),
+            matches: |op| matches!(op.f(), "cas" | "compare-and-set"),
             argument: Shape::Custom("a pair of the expected value and the new value", |value, _| {
                 matches!(value.items(), Some([_, _]))
             }),
-            result: Shape::Custom("an acknowledgment, and the type `fail` if the comparison failed", |value, it| {
-                is_acknowledgement(value, it) || it.argument().items().and_then(<[Datum]>::last) == Some(value)
+            result: Shape::Custom("an acknowledgment, and the type `fail` if the comparison failed", |value, op| {
+                is_acknowledgement(value, op) || op.argument().items().and_then(<[Datum]>::last) == Some(value)
             }),
         },
         Signature {
-            matches: |it| register_function(it.f()) == Some(Function::Delete),
+            matches: |op| register_function(op.f()) == Some(Function::Delete),
             argument: Shape::Nothing,
             result: Shape::Acknowledgement,
         },
@@ -111,13 +113,12 @@ fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
         (false, true) if scalar_reads => (is_scalar, "clients only write collections to the register"),
         _ => return Vec::new(),
     };
-    let conflicts = |it: &RecordedOperation<'_>| is_register_read(it.f()) && it.result().is_some_and(is_other_kind);
-    operations.iter().enumerate().filter(|(_, it)| conflicts(it)).map(|(at, _)| (at, clause)).collect()
+    let conflicts = |op: &RecordedOperation<'_>| is_register_read(op.f()) && op.result().is_some_and(is_other_kind);
+    operations.iter().enumerate().filter(|(_, op)| conflicts(op)).map(|(at, _)| (at, clause)).collect()
 }
 
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Everything, real_time: true };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     if !options.real_time_writes {
         let reason = "Linearizability requires real-time order, but the option `real_time_writes` is false.";
@@ -127,21 +128,22 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         && case.history.operations.is_empty()
         && case.registers.is_none()
     {
-        // Histories of others repeat their values as a rule; those that do not are ordered fast. Versions say the order
-        // themselves, and have to be checked.
+        // Use the fast version graph only if values are unique, which is rare in imported
+        // histories. Recorded versions must be validated, which `check_recording` does.
         let has_versions = recording.records.iter().any(|record| record.version.is_some());
         return match case.named_history() {
             Ok(history) if !has_versions && by_key(&history).iter().all(|key| key.duplicate.is_none()) => {
                 let case = Case { history: history.into_owned(), ..Case::default() };
                 let verdict = check_guarantee(CHECKER.name, GUARANTEE, &case, options);
                 if verdict.judgement == Judgement::Violated && begins_as_zero(recording) {
-                    // The 0 that was there at first may be read beside one that was written.
+                    // A read of 0 may have observed the initial value rather than a write of 0.
                     check_recording(CHECKER.name, recording, options).unwrap_or(verdict)
                 } else if verdict.judgement == Judgement::Violated {
                     verdict
                 } else {
-                    let verdict = with_deletes(&case.history, options, verdict);
-                    // A read after the first write could have been stale, too, though no version had replaced another.
+                    let verdict = confirm_null_reads(&case.history, options, verdict);
+                    // The search also counts a read after the first write as evidence, even if no
+                    // version was overwritten.
                     let by_operations = || check_recording(CHECKER.name, recording, options).ok();
                     let holds = |found: &Verdict| found.judgement == Judgement::Holds;
                     match verdict.judgement {
@@ -169,50 +171,50 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let Ok(history) = case.named_history() else {
         return check_guarantee(CHECKER.name, GUARANTEE, case, options);
     };
-    let doubled: BTreeSet<String> =
+    let duplicate_keys: BTreeSet<String> =
         by_key(&history).iter().filter(|key| key.duplicate.is_some()).map(|key| key.key.to_owned()).collect();
-    if doubled.is_empty() {
+    if duplicate_keys.is_empty() {
         let verdict = check_guarantee(CHECKER.name, GUARANTEE, case, options);
         return if verdict.judgement == Judgement::Violated {
             verdict
         } else {
-            with_deletes(&history, options, verdict)
+            confirm_null_reads(&history, options, verdict)
         };
     }
-    let (mut unique, mut equal) = (history.clone().into_owned(), history.into_owned());
-    unique.operations.retain(|operation| !doubled.contains(&operation.key));
-    equal.operations.retain(|operation| doubled.contains(&operation.key));
+    let (mut unique, mut duplicated) = (history.clone().into_owned(), history.into_owned());
+    unique.operations.retain(|operation| !duplicate_keys.contains(&operation.key));
+    duplicated.operations.retain(|operation| duplicate_keys.contains(&operation.key));
     let case = Case { history: unique, faults: case.faults.clone(), ..Case::default() };
     let fast = check_guarantee(CHECKER.name, GUARANTEE, &case, options);
     if fast.judgement == Judgement::Violated {
         return fast;
     }
-    let fast = with_deletes(&case.history, options, fast);
+    let fast = confirm_null_reads(&case.history, options, fast);
     if fast.judgement == Judgement::Violated {
         return fast;
     }
-    check_duplicate_writes(&equal, options, fast)
+    check_duplicate_writes(&duplicated, options, fast)
 }
 
-/// The verdict on a history whose versions show no violation, after the operations on keys of which `null` may have been
-/// read after a delete were put in order.
-fn with_deletes(history: &History, options: &CheckOptions, verdict: Verdict) -> Verdict {
+/// Confirms a verdict without violations by searching the keys whose `null` reads could not be
+/// matched to deletes.
+fn confirm_null_reads(history: &History, options: &CheckOptions, verdict: Verdict) -> Verdict {
     let keys = by_key(history);
-    let unsure = keys.iter().filter(|key| {
+    let ambiguous_keys = keys.iter().filter(|key| {
         let first = key.deletes.iter().map(|delete| key.operation(*delete).invoked).min();
-        let may_be_of_one = |read: &u32| {
+        let may_follow_delete = |read: &u32| {
             let read = key.operation(*read);
             read.value.is_none() && first <= read.completed
         };
         first.is_some()
-            && key.reads.iter().any(may_be_of_one)
+            && key.reads.iter().any(may_follow_delete)
             && !are_explained(&VersionGraph::new(key, GUARANTEE, true), GUARANTEE, true)
     });
-    let unsure: BTreeSet<&str> = unsure.map(|key| key.key).collect();
-    if unsure.is_empty() {
+    let ambiguous_keys: BTreeSet<&str> = ambiguous_keys.map(|key| key.key).collect();
+    if ambiguous_keys.is_empty() {
         return verdict;
     }
-    let of_them = history.operations.iter().filter(|operation| unsure.contains(operation.key.as_str()));
-    let of_them = History { operations: of_them.cloned().collect(), has_collections: false, notes: Vec::new() };
-    confirm_by_search(&of_them, options, verdict)
+    let unresolved = history.operations.iter().filter(|operation| ambiguous_keys.contains(operation.key.as_str()));
+    let unresolved = History { operations: unresolved.cloned().collect(), has_collections: false, notes: Vec::new() };
+    confirm_by_search(&unresolved, options, verdict)
 }

@@ -1,8 +1,9 @@
-//! Regular register, for many writers: a read returns a version that was being written while it ran, or one that was not
-//! overwritten before it began (Lamport 1986; Shao, Welch, Pierce, Lee 2011, MWRegWeak).
+//! The multi-writer regular register (Lamport 1986; MWRegWeak in Shao, Welch, Pierce and Lee 2011).
+//! A read returns the value of a concurrent write, or a value that was not overwritten before the
+//! read started.
 //!
-//! Weaker than linearizable: two reads one after the other may return a new version and then an older one while the newer
-//! is still being written. Times that touch count as overlapping. Equal values are allowed.
+//! This is weaker than linearizability: during a write, one read may return the new value and a
+//! later read the old value. Operations with tied times are concurrent. Values may repeat.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -10,7 +11,7 @@ use crate::registers::intervals::{Guarantee, check_intervals};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "regular",
     meaning: "Regular register: a read returns the value of a concurrent write, or a value that had not been \
@@ -21,7 +22,6 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
         Ok(registers) => check_intervals(CHECKER.name, Guarantee::Regular, &registers, options),

@@ -1,8 +1,9 @@
-//! Safe register, for many writers: a read that overlaps no write returns a version that was not overwritten before the read
-//! began; one that overlaps a write may return anything (Lamport 1986).
+//! The multi-writer safe register (Lamport 1986). A read that overlaps no write returns a value
+//! that was not overwritten before the read started. A read that overlaps a write may return
+//! anything.
 //!
-//! An indeterminate write overlaps every later read of its key. Times that touch count as overlapping. Equal values are
-//! allowed.
+//! An indeterminate write overlaps every later read of its key. Operations with tied times are
+//! concurrent. Values may repeat.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -10,7 +11,7 @@ use crate::registers::intervals::{Guarantee, check_intervals};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "safe",
     meaning: "Safe register: a read that overlaps no write returns a value that had not been overwritten when \
@@ -21,7 +22,6 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
         Ok(registers) => check_intervals(CHECKER.name, Guarantee::Safe, &registers, options),

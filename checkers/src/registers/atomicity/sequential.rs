@@ -1,9 +1,10 @@
-//! Sequential consistency of each register by itself (Lamport 1979; also called coherence): one order of all operations of a
-//! key keeps the order of every session and has each read return the latest write. Real time does not count.
+//! Per-key sequential consistency, also called coherence (Lamport 1979). The operations on each key
+//! must have a total order that respects every session and in which each read returns the latest
+//! write. Real time is ignored.
 //!
-//! With unique values this is decidable fast: a write and its reads stand together in such an order, so it exists exactly
-//! when the versions have an order that fits all sessions. Sequential consistency over all keys together is more than
-//! that, and is not judged.
+//! In such an order a write and its reads are contiguous. With unique values, the order therefore
+//! exists exactly if some order of the versions fits all sessions, which is fast to decide.
+//! Sequential consistency across keys is stronger and is not checked.
 
 use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
@@ -12,7 +13,7 @@ use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "sequential",
     meaning: "Per-key sequential consistency: the operations on each key have a total order that respects the \
@@ -29,7 +30,6 @@ pub(crate) const CHECKER: Checker = Checker {
 
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Everything, real_time: false };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let options = CheckOptions { real_time_writes: false, ..options.clone() };
     check_guarantee(CHECKER.name, GUARANTEE, case, &options)

@@ -1,10 +1,11 @@
-//! Staleness: how old what was read is, in time and in versions, and Delta, the smallest time by which reads would have to
-//! begin earlier for every register to be linearizable (Golab, Li, Shah 2011; Golab et al., *Client-centric benchmarking
-//! of eventual consistency*, 2014).
+//! Measures how stale reads are, in time and in versions. Also computes Delta, the smallest time by
+//! which all reads would have to start earlier for the history to be linearizable (Golab, Li and
+//! Shah 2011; Golab et al., *Client-centric benchmarking of eventual consistency*, 2014).
 //!
-//! A version is stale at a read by the time since the end of the first write that began after the version's own write was
-//! over; and by the number of such writes that were over before the read began. It is a measurement: it `holds` unless
-//! more than [`CheckOptions::staleness_ms_max`] was found. Keys that were deleted are not measured.
+//! A write overwrites a version if it started after that version's write completed. The staleness
+//! of a read is the time since the first such write completed, and the number of such writes that
+//! completed before the read started. The verdict is `holds` unless Delta exceeds
+//! [`CheckOptions::staleness_ms_max`] or a read is impossible. Keys with deletes are not measured.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -17,7 +18,7 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "staleness",
     meaning: "Bounded staleness: Delta, the time by which reads would have to begin earlier for the history to \
@@ -32,20 +33,19 @@ pub(crate) const CHECKER: Checker = Checker {
 /// A read of a version that had been overwritten.
 struct Stale<'h> {
     read: &'h RegisterOp,
-    /// Nanoseconds since the first overwriting was over.
+    /// The nanoseconds from the completion of the first overwrite to the start of the read.
     time: u64,
     versions: u64,
 }
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
-        Ok(registers) => judge(&registers, options),
+        Ok(registers) => check_registers(&registers, options),
         Err(unknown) => unknown.verdict(CHECKER.name),
     }
 }
 
-fn judge(registers: &Registers, options: &CheckOptions) -> Verdict {
+fn check_registers(registers: &Registers, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     verdict.assumptions.push("Written values are unique per key.".to_owned());
     verdict.assume_one_clock(options);
@@ -57,8 +57,8 @@ fn judge(registers: &Registers, options: &CheckOptions) -> Verdict {
     if let Some(message) = graph.duplicate_write_message() {
         return verdict.unknown(Reason::Ambiguous, message);
     }
-    if let Some(wrong) = graph.impossible.first() {
-        let read = &registers.ops[wrong.read() as usize];
+    if let Some(impossible_read) = graph.impossible.first() {
+        let read = &registers.ops[impossible_read.read() as usize];
         verdict.judgement = Judgement::Violated;
         verdict.violations = graph.impossible.len() as u64;
         verdict.found("thin-air", graph.impossible.len() as u64);
@@ -89,7 +89,7 @@ fn judge(registers: &Registers, options: &CheckOptions) -> Verdict {
     versions.sort_unstable();
     let share = |share: f64| (reads as f64 * (1.0 - share)).floor() as usize;
     for (name, part) in [("p50", 0.5), ("p99", 0.99), ("max", 1.0)] {
-        // Reads that are not stale come before all that are.
+        // The percentiles include fresh reads, which sort before all stale reads.
         let at = |count: usize| count.checked_sub(share(part) + 1);
         let time = at(stale.len()).map_or(0, |at| stale[at].time);
         verdict.measure(format!("stale_ms_{name}"), time as f64 / 1e6);
@@ -126,7 +126,7 @@ fn judge(registers: &Registers, options: &CheckOptions) -> Verdict {
     }
 }
 
-/// How many reads could have been stale, and those that were.
+/// Returns the number of reads that could have been stale, and the reads that were stale.
 fn measure<'h>(graph: &Graph<'h>) -> (u64, Vec<Stale<'h>>) {
     let registers = graph.registers;
     let mut writes = vec![Vec::new(); registers.keys.len()];
@@ -149,13 +149,13 @@ fn measure<'h>(graph: &Graph<'h>) -> (u64, Vec<Stale<'h>>) {
         }
         let mut by_end: Vec<(u64, usize)> = by_begin.iter().enumerate().map(|(at, write)| (write.1, at)).collect();
         by_end.sort_unstable();
-        let mut over = Counts::new(by_begin.len());
+        let mut completed_writes = FenwickTree::new(by_begin.len());
         let mut next = 0;
         reads[key].sort_by_cached_key(|read| graph.op(*read).invoked);
         for read in &reads[key] {
             let (op, version) = (graph.op(*read), graph.nodes[*read as usize].version);
             while next < by_end.len() && by_end[next].0 < op.invoked {
-                over.add(by_end[next].1);
+                completed_writes.add(by_end[next].1);
                 next += 1;
             }
             possible += u64::from(next > 0);
@@ -165,19 +165,23 @@ fn measure<'h>(graph: &Graph<'h>) -> (u64, Vec<Stale<'h>>) {
                 write => by_begin.partition_point(|(begin, _)| *begin <= graph.op(write).completed),
             };
             if earliest_end[newer] < op.invoked {
-                stale.push(Stale { read: op, time: op.invoked - earliest_end[newer], versions: over.from(newer) });
+                stale.push(Stale {
+                    read: op,
+                    time: op.invoked - earliest_end[newer],
+                    versions: completed_writes.count_from(newer),
+                });
             }
         }
     }
     (possible, stale)
 }
 
-/// Counts by position, summed from a position on (a Fenwick tree).
-struct Counts(Vec<u64>);
+/// A Fenwick tree that counts the entries at or after a position.
+struct FenwickTree(Vec<u64>);
 
-impl Counts {
-    fn new(positions: usize) -> Counts {
-        Counts(vec![0; positions + 1])
+impl FenwickTree {
+    fn new(positions: usize) -> FenwickTree {
+        FenwickTree(vec![0; positions + 1])
     }
 
     fn add(&mut self, position: usize) {
@@ -188,7 +192,7 @@ impl Counts {
         }
     }
 
-    fn from(&self, position: usize) -> u64 {
+    fn count_from(&self, position: usize) -> u64 {
         let mut at = self.0.len() - 1 - position;
         let mut sum = 0;
         while at > 0 {

@@ -1,11 +1,13 @@
-//! 2-atomicity: one order of all operations keeps real time and has each read return one of the last two versions written
-//! before it (Aiyer, Alvisi, Bazzi 2005; Golab, Hurwitz, Li, *On the k-atomicity-verification problem*, 2013). 1-atomicity
-//! is linearizability.
+//! 2-atomicity (Aiyer, Alvisi and Bazzi 2005; Golab, Hurwitz and Li, *On the
+//! k-atomicity-verification problem*, 2013). The operations must have a total order that respects
+//! real time and in which each read returns one of the last two versions. 1-atomicity is
+//! linearizability.
 //!
-//! Where it is known which write each read saw, decided by zones in O(n log n) ([`crate::search::shortcuts::two_atomic`]). Where values are equal,
-//! and where operations of one session touch, decided by search ([`crate::search`]) over registers that remember two
-//! versions; memory does not grow with the length of the history, work may explode with many operations under way at
-//! once: then `unknown`.
+//! If each read identifies its write, the zone algorithm decides in O(n log n)
+//! ([`crate::search::shortcuts::two_atomic`]). Keys with repeated values or tied times within a
+//! session may need a search ([`crate::search`]) over a register that remembers two versions. That
+//! search can be exponential in the number of concurrent operations, and gives `unknown` if it
+//! exceeds its budget.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +22,7 @@ use crate::search::shortcuts::two_atomic::{Access, Fit, fit_last_two};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "two-atomic",
     meaning: "2-atomicity: the operations on each key have a total order that respects real time, in which each \
@@ -31,7 +33,6 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let (mut held, mut counted) = (BTreeSet::new(), PriorCounts::default());
     if let Ok(registers) = case.registers()
@@ -42,7 +43,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             return check_two_atomic(CHECKER.name, &History::default(), options, counted);
         }
     }
-    // What is left is told with names.
+    // The remaining keys need the full history, which has the names for an explanation.
     match case.named_history() {
         Ok(mut history) => {
             if !held.is_empty() {
@@ -54,28 +55,28 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     }
 }
 
-/// Keys that hold by their zones.
+/// Returns the keys that the zone algorithm proves 2-atomic, with their evidence counts.
 fn keys_that_hold(registers: &Registers, options: &CheckOptions) -> (BTreeSet<String>, PriorCounts) {
-    let mut of_key: Vec<Vec<u32>> = vec![Vec::new(); registers.keys.len()];
-    // Whether operations of a session touch, so that times do not tell their order.
-    let mut touch = vec![false; registers.keys.len()];
+    let mut ops_by_key: Vec<Vec<u32>> = vec![Vec::new(); registers.keys.len()];
+    // Whether a key has tied times within a session, so that times alone do not give the order.
+    let mut has_ties = vec![false; registers.keys.len()];
     let mut session_end = vec![None; registers.sessions as usize];
     for (at, op) in (0_u32..).zip(&registers.ops) {
-        touch[op.key as usize] |= session_end[op.session as usize] == Some(op.invoked);
+        has_ties[op.key as usize] |= session_end[op.session as usize] == Some(op.invoked);
         session_end[op.session as usize] = Some(op.completed);
         if op.is_read() || op.is_change() {
-            of_key[op.key as usize].push(at);
+            ops_by_key[op.key as usize].push(at);
         }
     }
-    let keys: Vec<usize> = (0..of_key.len()).filter(|key| !touch[*key]).collect();
-    let judged = parallel::map(&keys, options.threads, |key| {
-        let ops = of_key[*key].iter().map(|at| &registers.ops[*at as usize]);
+    let keys: Vec<usize> = (0..ops_by_key.len()).filter(|key| !has_ties[*key]).collect();
+    let results = parallel::map(&keys, options.threads, |key| {
+        let ops = ops_by_key[*key].iter().map(|at| &registers.ops[*at as usize]);
         let accesses: Vec<Access> = ops.map(access).collect();
         let is_over = accesses.len() as u64 > options.budget.steps_max || options.budget.is_over();
         (!is_over && fit_last_two(&accesses) == Fit::Fits).then(|| count(&accesses))
     });
     let mut held = (BTreeSet::new(), PriorCounts::default());
-    for (key, counted) in keys.into_iter().zip(judged) {
+    for (key, counted) in keys.into_iter().zip(results) {
         let Some(counted) = counted else { continue };
         held.0.insert(registers.keys[key].to_string());
         held.1.keys += counted.keys;
@@ -94,7 +95,7 @@ fn access(op: &RegisterOp) -> Access {
     }
 }
 
-/// What counts as judged of a key.
+/// Counts the checked operations and observations of one key.
 fn count(accesses: &[Access]) -> PriorCounts {
     let reads = || accesses.iter().filter(|access| access.is_read);
     let first = accesses.iter().filter(|access| !access.is_read).filter_map(|access| access.ended).min();

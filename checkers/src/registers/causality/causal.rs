@@ -1,8 +1,10 @@
-//! Causal consistency (CC, also called weak causal consistency): an operation that knew of another, through its session or
-//! through what was read, comes after it, and no read returns a version when it knew of one that follows it. Each read by
-//! itself: sessions may disagree about versions that do not know of each other.
+//! Causal consistency (CC, also called weak causal consistency). The causal order is the transitive
+//! closure of session order and reads-from. No read may return a version that a write in its causal
+//! past has overwritten. Each read is checked separately, so sessions may order concurrent writes
+//! differently.
 //!
-//! Bouajjani et al. 2017: none of CyclicCO, WriteCOInitRead, ThinAirRead, WriteCORead.
+//! The history must have none of the bad patterns CyclicCO, WriteCOInitRead, ThinAirRead and
+//! WriteCORead (Bouajjani et al. 2017).
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -10,7 +12,7 @@ use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "causal",
     meaning: "Causal consistency (CC): a read never returns a version that was overwritten by another write in \
@@ -21,7 +23,6 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
         Ok(registers) => check_visibility(CHECKER.name, Model::Causal, &registers, options),

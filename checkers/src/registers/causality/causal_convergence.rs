@@ -1,7 +1,7 @@
-//! Causal convergence (CCv, also called causal+): causal consistency, and all sessions order the versions that do not know
-//! of each other in the same way, as last-write-wins does.
+//! Causal convergence (CCv, also called causal+). The history is causally consistent, and all
+//! sessions order concurrent writes in the same way, as with last-write-wins.
 //!
-//! Bouajjani et al. 2017: none of the bad patterns of CC, nor CyclicCF.
+//! The history must have neither the bad patterns of CC nor CyclicCF (Bouajjani et al. 2017).
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -9,7 +9,7 @@ use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "causal-convergence",
     meaning: "Causal convergence (CCv, causal+): the history is causally consistent, and all sessions order \
@@ -20,7 +20,6 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
         Ok(registers) => check_visibility(CHECKER.name, Model::Convergent, &registers, options),

@@ -1,7 +1,8 @@
-//! Causal memory (CM; Ahamad et al. 1995): causal consistency, and each session's reads fit one order of all that it knows
-//! of. Sessions may differ in that order.
+//! Causal memory (CM; Ahamad et al. 1995). The history is causally consistent, and one order of a
+//! session's causal past explains all of its reads. Different sessions may use different orders.
 //!
-//! Bouajjani et al. 2017: none of the bad patterns of CC, nor WriteHBInitRead and CyclicHB.
+//! The history must have neither the bad patterns of CC nor WriteHBInitRead or CyclicHB (Bouajjani
+//! et al. 2017).
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -9,7 +10,7 @@ use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "causal-memory",
     meaning: "Causal memory (CM): the history is causally consistent, and all reads of a session are explained \
@@ -20,7 +21,6 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
         Ok(registers) => check_visibility(CHECKER.name, Model::Memory, &registers, options),

@@ -1,7 +1,8 @@
-//! PRAM, or FIFO consistency (Lipton and Sandberg 1988): each session's reads fit one order of its own operations and of the
-//! writes of all others in which the writes of each session stand in its order.
+//! PRAM or FIFO consistency (Lipton and Sandberg 1988). For each session, one order of its own
+//! operations and of all other writes must explain its reads and respect the write order of every
+//! session.
 //!
-//! What a session read passes nothing on to others: that is what causal memory adds.
+//! Unlike in causal memory, the reads of one session do not constrain other sessions.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -9,7 +10,7 @@ use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "pram",
     meaning: "PRAM (FIFO) consistency: each session sees its own writes immediately, and sees the writes of \
@@ -20,7 +21,6 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
         Ok(registers) => check_visibility(CHECKER.name, Model::Pram, &registers, options),

@@ -1,7 +1,9 @@
-//! Monotonic quorum reads: a read that begins after another one has ended, in whatever session, returns no older version.
-//! What blocking read repair promises when reads and writes overlap in a replica (*Database Internals*, chapter 12).
+//! Monotonic quorum reads: a read that starts after another read completed, in any session, does
+//! not return an older version. Blocking read repair provides this guarantee when read and write
+//! quorums overlap (*Database Internals*, chapter 12).
 //!
-//! Weaker than linearizability: a write that was acknowledged need not be visible until some read has returned it.
+//! This is weaker than linearizability: an acknowledged write need not be visible until some read
+//! has returned it.
 
 use super::monotonic_reads;
 use crate::checker::case::Case;
@@ -11,7 +13,7 @@ use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "monotonic-quorum-reads",
     meaning: "A read that begins after another read has completed, in any session, never returns an older \
@@ -29,7 +31,6 @@ pub(crate) const CHECKER: Checker = Checker {
 
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Reads, real_time: true };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     check_guarantee(CHECKER.name, GUARANTEE, case, options)
 }

@@ -1,8 +1,9 @@
-//! Monotonic reads: no session reads a version older than one it has read before (Terry et al., *Session guarantees for
-//! weakly consistent replicated data*, 1994).
+//! Monotonic reads: no session reads a version older than one it has read before (Terry et al.,
+//! *Session guarantees for weakly consistent replicated data*, 1994).
 //!
-//! A session is a process. Every key has one order of versions for all sessions, so two sessions that read two versions
-//! in opposite orders break the model too. A value that nobody wrote breaks it as well.
+//! A session is a process. Each key has one version order for all sessions, so two sessions that
+//! read two versions in opposite orders also violate the model. So does a read of a value that was
+//! never written.
 
 use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
@@ -11,7 +12,7 @@ use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "monotonic-reads",
     meaning: "Within a session, a read never returns an older version of a key than an earlier read did.",
@@ -27,7 +28,6 @@ pub(crate) const CHECKER: Checker = Checker {
 
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Reads, real_time: false };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     check_guarantee(CHECKER.name, GUARANTEE, case, options)
 }

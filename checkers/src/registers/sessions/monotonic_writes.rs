@@ -1,9 +1,10 @@
-//! Monotonic writes (Terry et al. 1994): who sees a write of a session also sees the writes before it of that session, in
-//! that order.
+//! Monotonic writes (Terry et al. 1994): a session that sees a write also sees the earlier writes
+//! of the writer's session, in order.
 //!
-//! With registers that shows only to a session that goes on reading, so the sessions that read are taken to read
-//! monotonically: one order of the versions must keep the writes of each session in order and never go backward for a
-//! reader, over all keys. Viotti and Vukolic 2016, with visibility closed under session order among writes.
+//! With registers, only a sequence of reads can reveal a violation, so readers are assumed to read
+//! monotonically. Across all keys, one version order must respect the write order of each session
+//! and never go backward for a reader. This follows Viotti and Vukolic 2016, with visibility closed
+//! under session order among writes.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -12,7 +13,7 @@ use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "monotonic-writes",
     meaning: "A session that sees a write also sees all earlier writes of the writer's session, in the order in \
@@ -26,7 +27,6 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
         Ok(registers) => {

@@ -1,5 +1,5 @@
-//! Read your writes: after its own acknowledged write or delete, a session reads that version or a newer one (Terry et
-//! al., *Session guarantees for weakly consistent replicated data*, 1994).
+//! Read your writes: after its own acknowledged write or delete, a session reads that version or a
+//! newer one (Terry et al., *Session guarantees for weakly consistent replicated data*, 1994).
 
 use crate::checker::case::Case;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
@@ -8,7 +8,7 @@ use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "read-your-writes",
     meaning: "After a session's write or delete is acknowledged, that session's reads of the key return that \
@@ -25,7 +25,6 @@ pub(crate) const CHECKER: Checker = Checker {
 
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::OwnWrites, real_time: false };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     check_guarantee(CHECKER.name, GUARANTEE, case, options)
 }

@@ -1,9 +1,9 @@
-//! Writes follow reads (Terry et al. 1994): who sees a write also sees the versions that its session had read before it, and
-//! the write is newer than those.
+//! Writes follow reads (Terry et al. 1994): a write is newer than the versions that its session had
+//! read, and a session that sees the write also sees those versions.
 //!
-//! With registers that shows only to a session that goes on reading, so the sessions that read are taken to read
-//! monotonically: one order of the versions must put each write after what its session had read, and never go backward
-//! for a reader, over all keys. Viotti and Vukolic 2016.
+//! With registers, only a sequence of reads can reveal a violation, so readers are assumed to read
+//! monotonically. Across all keys, one version order must put each write after the earlier reads of
+//! its session and never go backward for a reader. This follows Viotti and Vukolic 2016.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, RegisterProperties, TimeOrder};
@@ -12,7 +12,7 @@ use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "writes-follow-reads",
     meaning: "A write is ordered after the versions that its session had already read, and any session that sees \
@@ -26,7 +26,6 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     match case.registers() {
         Ok(registers) => check_visibility(CHECKER.name, Model::Session(SessionEdges::AfterReads), &registers, options),

@@ -1,7 +1,10 @@
-//! Judges what reads may return: one order of versions per key must fit all that is known ([`crate::registers::versions::graph`]).
+//! Checks a guarantee by looking for a cycle in the version graph of each key
+//! ([`crate::registers::versions::graph`]).
 //!
-//! Shared by monotonic reads, monotonic quorum reads, read-your-writes and linearizability, which differ in what they
-//! promise.
+//! Every edge is a constraint on the version order, so a cycle proves a violation. An acyclic graph
+//! proves the guarantee once ambiguous `null` reads have been matched to deletes. Monotonic reads,
+//! monotonic quorum reads, read-your-writes, sequential consistency and linearizability share this
+//! code and differ only in their edges.
 
 use hearsay_support::parallel;
 
@@ -20,19 +23,19 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, KindCount, Verdict};
 
-/// Stale reads of a key that a shortest contradiction is looked for through.
+/// The maximum number of stale reads per key from which to search for a shortest cycle.
 const HINTS_MAX: usize = 8;
 
-/// Kind of a read that returned an older version than it may.
+/// The violation kind for a read that returned a version that is too old.
 const STALE_READ: &str = "stale-read";
-/// Kind of reads of which each is possible, but that no one order of the versions explains.
+/// The violation kind for reads that are individually valid but have no common version order.
 const CONTRADICTION: &str = "contradiction";
 
-/// A verdict by a promise that says what is assumed, and nothing else yet.
-pub(crate) fn initial_verdict(checker: &str, promise: Guarantee, options: &CheckOptions) -> Verdict {
+/// Creates a verdict that contains only the assumptions of the guarantee.
+pub(crate) fn initial_verdict(checker: &str, guarantee: Guarantee, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(checker);
     verdict.assumptions.push("Written values are unique per key.".to_owned());
-    let is_linearizable = promise.session == SessionGuarantee::Everything && promise.real_time;
+    let is_linearizable = guarantee.session == SessionGuarantee::Everything && guarantee.real_time;
     if !is_linearizable {
         verdict.assume(if options.real_time_writes {
             "A write that was acknowledged or read before another write began is the older of the two (node \
@@ -42,67 +45,67 @@ pub(crate) fn initial_verdict(checker: &str, promise: Guarantee, options: &Check
              observed."
         });
     }
-    if promise.real_time {
+    if guarantee.real_time {
         verdict.assume_one_clock(options);
     }
     verdict
 }
 
-/// Judges a case by a promise.
-pub(crate) fn check_guarantee(checker: &str, promise: Guarantee, case: &Case, options: &CheckOptions) -> Verdict {
-    let mut verdict = initial_verdict(checker, promise, options);
+/// Checks every key of a case against a guarantee.
+pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, options: &CheckOptions) -> Verdict {
+    let mut verdict = initial_verdict(checker, guarantee, options);
     if let Some(registers) = &case.registers
         && case.history.operations.is_empty()
         && case.faults.is_empty()
-        && let Some(held) = fast_path::holds(verdict.clone(), promise, registers)
+        && let Some(held) = fast_path::holds(verdict.clone(), guarantee, registers)
     {
         return held;
     }
     let near_faults = NearFaults::new(&case.faults, options.fault_aftermath);
     let mut counts = Counts::default();
-    let mut clearest: Option<(usize, Explanation)> = None;
+    let mut best: Option<(usize, Explanation)> = None;
     let mut found: Vec<(&'static str, u64)> = Vec::new();
-    let mut not_judged = Vec::new();
+    let mut unknown_reasons = Vec::new();
     let history = match case.named_history() {
         Ok(history) => history,
         Err(unknown) => return unknown.verdict(checker),
     };
     let keys = by_key(&history);
-    let judged = parallel::map(&keys, options.threads, |key| judge_key(key, promise, options, &near_faults));
-    for key in judged {
-        let OfKey { counts: of_key, violations, kinds, clearest: told, unsure } = match key {
-            Ok(of_key) => of_key,
-            Err(doubled) => {
-                not_judged.push(doubled);
+    let results = parallel::map(&keys, options.threads, |key| check_key(key, guarantee, options, &near_faults));
+    for key in results {
+        let KeyResult { counts: key_result, violations, kinds, best: violation, unproven } = match key {
+            Ok(key_result) => key_result,
+            Err(duplicate_message) => {
+                unknown_reasons.push(duplicate_message);
                 continue;
             }
         };
-        counts.add(&of_key);
-        not_judged.extend(unsure);
+        counts.add(&key_result);
+        unknown_reasons.extend(unproven);
         verdict.violations += violations;
         found.extend(kinds);
-        if let Some((length, kind, story)) = told
-            && clearest.as_ref().is_none_or(|(shortest, _)| length < *shortest)
+        if let Some((length, kind, explanation)) = violation
+            && best.as_ref().is_none_or(|(shortest, _)| length < *shortest)
         {
             verdict.kinds = vec![KindCount { kind: kind.to_owned(), count: 0 }];
-            clearest = Some((length, story));
+            best = Some((length, explanation));
         }
     }
     counts.write(&mut verdict);
     found.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
-    if let Some((_, story)) = clearest {
+    if let Some((_, explanation)) = best {
         verdict.judgement = Judgement::Violated;
-        verdict.explanation = story.sentences;
-        story.operations.into_iter().for_each(|operation| verdict.involve(operation));
+        verdict.explanation = explanation.sentences;
+        explanation.operations.into_iter().for_each(|operation| verdict.involve(operation));
         return verdict;
     }
-    let seen = match (promise.session, promise.real_time) {
+    let seen = match (guarantee.session, guarantee.real_time) {
         (SessionGuarantee::Reads, false) => "its session had read",
         (SessionGuarantee::Reads, true) => "another read had returned",
         (SessionGuarantee::OwnWrites, _) => "its session had written",
         (SessionGuarantee::Everything, _) => "any client had written or read",
     };
-    if let Some(sentence) = not_judged.into_iter().next() {
+    if let Some(sentence) = unknown_reasons.into_iter().next() {
         return verdict.unknown(Reason::Ambiguous, sentence);
     }
     if counts.possibly_stale == 0 {
@@ -123,33 +126,33 @@ pub(crate) fn check_guarantee(checker: &str, promise: Guarantee, case: &Case, op
     verdict.because(Judgement::Holds, sentence)
 }
 
-/// What was found on one key.
-struct OfKey {
+/// The result for one key.
+struct KeyResult {
     counts: Counts,
     violations: u64,
     kinds: Vec<(&'static str, u64)>,
-    /// Length, kind and words of its clearest contradiction.
-    clearest: Option<(usize, &'static str, Explanation)>,
-    /// Why it may not hold although nothing contradicts it, as a sentence.
-    unsure: Option<String>,
+    /// The length, kind and explanation of the shortest violation.
+    best: Option<(usize, &'static str, Explanation)>,
+    /// The reason why the guarantee is unproven although no violation was found.
+    unproven: Option<String>,
 }
 
-/// Judges one key; an error says why it can't be judged.
-fn judge_key(
+/// Checks one key. The error explains why the key cannot be checked.
+fn check_key(
     key: &KeyHistory<'_>,
-    promise: Guarantee,
+    guarantee: Guarantee,
     options: &CheckOptions,
     near_faults: &NearFaults,
-) -> Result<OfKey, String> {
+) -> Result<KeyResult, String> {
     let real_time_writes = options.real_time_writes;
     if let Some(sentence) = key.duplicate_message() {
-        // Who puts all operations in order looks at such keys himself.
-        let is_searched = promise.session == SessionGuarantee::Everything && promise.real_time;
+        // The linearizability checker passes such keys to the search itself.
+        let is_searched = guarantee.session == SessionGuarantee::Everything && guarantee.real_time;
         let unique = if is_searched { History::default() } else { without_repeated(key) };
-        let of_unique = by_key(&unique).first().map(|key| judge_key(key, promise, options, near_faults));
-        return of_unique.and_then(Result::ok).filter(|of_key| of_key.violations > 0).ok_or(sentence);
+        let unique_result = by_key(&unique).first().map(|key| check_key(key, guarantee, options, near_faults));
+        return unique_result.and_then(Result::ok).filter(|key_result| key_result.violations > 0).ok_or(sentence);
     }
-    let graph = VersionGraph::new(key, promise, real_time_writes);
+    let graph = VersionGraph::new(key, guarantee, real_time_writes);
     let mut hints: Vec<u32> = graph.stale.iter().map(|(_, node)| *node).take(HINTS_MAX).collect();
     hints.dedup();
     let cycle = find_cycle(graph.nodes.len(), &graph.families, &hints);
@@ -161,7 +164,7 @@ fn judge_key(
         (0, Some(_)) => kinds.push((CONTRADICTION, 1)),
         (stale, _) => kinds.push((STALE_READ, stale)),
     }
-    let clearest = match (graph.findings.first(), &cycle) {
+    let best = match (graph.findings.first(), &cycle) {
         (Some(finding), _) => Some((1, finding.kind(), explain_finding(&graph, *finding))),
         (None, Some(cycle)) => {
             let kind = if graph.stale.is_empty() { CONTRADICTION } else { STALE_READ };
@@ -170,15 +173,15 @@ fn judge_key(
         (None, None) => None,
     };
     let counts = Counts::of(&graph, near_faults);
-    // Where all operations are put in order the search decides that. What fits one order of all operations keeps every
-    // promise made here.
-    let is_searched = promise.session == SessionGuarantee::Everything && promise.real_time;
-    let is_sure = clearest.is_some()
+    // For linearizability, the search resolves ambiguous reads later. For weaker guarantees, a
+    // linearization is one way to prove them.
+    let is_searched = guarantee.session == SessionGuarantee::Everything && guarantee.real_time;
+    let is_decided = best.is_some()
         || is_searched
-        || are_explained(&graph, promise, real_time_writes)
-        || is_linearizable(&of_key(key), &options.budget)
-        || are_explained_by_moves(&graph, promise, real_time_writes);
-    let unsure = (!is_sure).then(|| {
+        || are_explained(&graph, guarantee, real_time_writes)
+        || is_linearizable(&key_history(key), &options.budget)
+        || are_explained_by_moves(&graph, guarantee, real_time_writes);
+    let unproven = (!is_decided).then(|| {
         format!(
             "Key {}: {} of null could have observed any of several deletes. No violation was found, but neither \
              was a version order that matches each such read to a delete.",
@@ -186,15 +189,15 @@ fn judge_key(
             counted(counts.some_delete, "read"),
         )
     });
-    Ok(OfKey { counts, violations, kinds, clearest, unsure })
+    Ok(KeyResult { counts, violations, kinds, best, unproven })
 }
 
-/// The operations on one key without those on values that were written more than once: what contradicts without them does
-/// so with them, too.
+/// Returns the operations on a key without those on repeated values. A violation in this subset is
+/// also a violation in the full history.
 fn without_repeated(key: &KeyHistory<'_>) -> History {
     let value = |write: &u32| key.operation(*write).value;
     let pairs = key.writes.windows(2).filter(|pair| value(&pair[0]) == value(&pair[1]));
-    // Writes stand by value.
+    // The writes are sorted by value.
     let repeated: Vec<Option<u64>> = pairs.map(|pair| value(&pair[0])).collect();
     let all = [&key.writes, &key.failed_writes, &key.deletes, &key.reads].into_iter().flatten().copied();
     let is_unique = |position: &u32| {
@@ -207,8 +210,8 @@ fn without_repeated(key: &KeyHistory<'_>) -> History {
     History { operations, has_collections: false, notes: Vec::new() }
 }
 
-/// The operations on one key that may have happened, in the order of the history.
-fn of_key(key: &KeyHistory<'_>) -> History {
+/// Returns the operations on a key that may have taken effect, in history order.
+fn key_history(key: &KeyHistory<'_>) -> History {
     let mut positions: Vec<u32> = [&key.writes, &key.deletes, &key.reads].into_iter().flatten().copied().collect();
     positions.sort_unstable();
     let operations = positions.into_iter().map(|position| key.operation(position).clone()).collect();
@@ -231,7 +234,7 @@ struct Counts {
 impl Counts {
     fn of(graph: &VersionGraph<'_>, near_faults: &NearFaults) -> Counts {
         let history = graph.history;
-        let is_near = |position: &u32| near_faults.touches(history.operation(*position));
+        let is_near = |position: &u32| near_faults.overlaps(history.operation(*position));
         let some_delete = |node: &&Node| matches!(node.version, Version::SomeDelete(_));
         Counts {
             keys: 1,
@@ -271,9 +274,9 @@ impl Counts {
     }
 }
 
-/// Times in which a fault was in force, or had been shortly before.
+/// The periods during or shortly after a fault.
 struct NearFaults {
-    /// Disjoint, in order.
+    /// Disjoint time ranges in ascending order.
     spans: Vec<(u64, u64)>,
 }
 
@@ -292,7 +295,7 @@ impl NearFaults {
         NearFaults { spans }
     }
 
-    fn touches(&self, operation: &Operation) -> bool {
+    fn overlaps(&self, operation: &Operation) -> bool {
         let next = self.spans.partition_point(|span| span.1 < operation.invoked);
         let end = operation.completed.unwrap_or(u64::MAX);
         self.spans.get(next).is_some_and(|span| span.0 <= end)

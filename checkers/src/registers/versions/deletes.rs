@@ -1,14 +1,14 @@
-//! Reads of `null` that several deletes could explain: an order of the versions in which each of them saw one.
+//! Looks for a version order that matches each ambiguous `null` read to a delete.
 //!
-//! The version graph ([`crate::registers::versions::graph`]) takes such a read as a version of its own, which keeps every violation
-//! certain and misses those that follow from several such reads together. So where the graph shows none, an order of the
-//! versions that fits it is made, and the reads are gone through once more with it: each read of `null` takes the oldest
-//! delete (or the initial version) that it may be of, which leaves the most room for what comes later. If all fit, the
-//! model holds. A few orders by time are tried; if none fits, another one might: what is linearizable ([`crate::search`]) has one.
-//! Where clocks were off, time says little of a delete that nobody saw for certain. So at last an order is repaired: a delete is
-//! moved to where a read lacks one, again and again.
+//! The version graph ([`crate::registers::versions::graph`]) gives each such read its own version.
+//! That never causes a false violation, but it misses violations that involve several such reads.
+//! So if the graph is acyclic, this module picks a topological order and replays the reads against
+//! it. Each `null` read takes the oldest possible delete or the initial version, which constrains
+//! later reads least. If every read is valid, the order proves the guarantee.
 //!
-//! O(n log n) for each order. Left out: the search through all orders, which has no such bound.
+//! A failure proves nothing, because only a few time-based orders are tried. Under clock skew,
+//! times say little about the position of an unobserved delete. A last attempt therefore repairs an
+//! order by repeatedly moving a delete to where a read needs one. Each order costs O(n log n).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,38 +17,41 @@ use crate::checker::guarantee::Guarantee;
 use crate::history::event::{Function, OpIndex, Operation};
 use crate::util::partial_order::some_order;
 
-/// Deletes that are moved, at most, before a key is given up.
+/// The maximum number of delete moves per key.
 const MOVES_MAX: usize = 200;
-/// The same in operations that are gone through again: each move is a pass over the key.
+/// The maximum number of operations to replay during moves. Each move replays the whole key.
 const MOVE_VISITS_MAX: usize = 2_000_000;
 
-/// Whether an order of the versions was found in which every read has a version. True without such reads.
-pub(crate) fn are_explained(graph: &VersionGraph<'_>, promise: Guarantee, real_time_writes: bool) -> bool {
+/// Returns true if a time-based version order explains every read, or if no read is ambiguous.
+pub(crate) fn are_explained(graph: &VersionGraph<'_>, guarantee: Guarantee, real_time_writes: bool) -> bool {
     let is_some_delete = |node: &Node| matches!(node.version, Version::SomeDelete(_));
     if !graph.nodes.iter().any(is_some_delete) {
         return true;
     }
-    let firsts: [&dyn Fn(&Node) -> u64; 4] =
-        [&or_begun, &|node| node.begun, &|node| node.settled, &|node| u64::midpoint(node.begun, or_begun(node))];
-    firsts.iter().any(|first| {
-        let first: Vec<u64> = graph.nodes.iter().map(first).collect();
-        Ordered::by(&first, graph, promise, real_time_writes).is_some_and(|ordered| ordered.explain().is_ok())
+    let priorities: [&dyn Fn(&Node) -> u64; 4] =
+        [&settled_or_begun, &|node| node.begun, &|node| node.settled, &|node| {
+            u64::midpoint(node.begun, settled_or_begun(node))
+        }];
+    priorities.iter().any(|priority| {
+        let priority: Vec<u64> = graph.nodes.iter().map(priority).collect();
+        OrderedGraph::by(&priority, graph, guarantee, real_time_writes).is_some_and(|ordered| ordered.explain().is_ok())
     })
 }
 
-/// The same where no order by time will do.
-pub(crate) fn are_explained_by_moves(graph: &VersionGraph<'_>, promise: Guarantee, real_time_writes: bool) -> bool {
-    let mut first: Vec<u64> = graph.nodes.iter().map(or_begun).collect();
-    // How often each delete was moved for each read: taking turns keeps two reads from pulling at one delete for ever.
+/// Returns true if moving deletes produces a version order that explains every read.
+pub(crate) fn are_explained_by_moves(graph: &VersionGraph<'_>, guarantee: Guarantee, real_time_writes: bool) -> bool {
+    let mut priority: Vec<u64> = graph.nodes.iter().map(settled_or_begun).collect();
+    // Count the moves per read and delete. Rotating through the deletes stops two reads from
+    // competing for the same one forever.
     let mut moves = BTreeMap::<(OpIndex, u32), u32>::new();
     for _ in 0..MOVES_MAX.min(MOVE_VISITS_MAX / graph.visits.len().max(1)) {
-        let Some(ordered) = Ordered::by(&first, graph, promise, real_time_writes) else { return false };
-        let Lack { read, floor, seen } = match ordered.explain() {
+        let Some(ordered) = OrderedGraph::by(&priority, graph, guarantee, real_time_writes) else { return false };
+        let MissingDelete { read, floor, seen } = match ordered.explain() {
             Ok(()) => return true,
-            Err(Some(lack)) => lack,
+            Err(Some(missing)) => missing,
             Err(None) => return false,
         };
-        let possible = ordered.deletes.iter().filter(|delete| may_be_of(read, delete.operation));
+        let possible = ordered.deletes.iter().filter(|delete| may_observe(read, delete.operation));
         let Some(delete) = possible.min_by_key(|delete| {
             let moved = moves.get(&(read.index, delete.node)).copied().unwrap_or(0);
             (moved, seen.contains(&delete.place), std::cmp::Reverse(delete.operation.invoked))
@@ -56,28 +59,28 @@ pub(crate) fn are_explained_by_moves(graph: &VersionGraph<'_>, promise: Guarante
             return false;
         };
         *moves.entry((read.index, delete.node)).or_insert(0) += 1;
-        first = ordered.place.iter().map(|place| 2 * place).collect();
-        first[delete.node as usize] = 2 * floor + 1;
+        priority = ordered.place.iter().map(|place| 2 * place).collect();
+        priority[delete.node as usize] = 2 * floor + 1;
     }
     false
 }
 
-fn or_begun(node: &Node) -> u64 {
+fn settled_or_begun(node: &Node) -> u64 {
     if node.settled == u64::MAX { node.begun } else { node.settled }
 }
 
-/// Whether a read of `null` can have seen this delete, whatever the order of the versions.
-fn may_be_of(read: &Operation, delete: &Operation) -> bool {
+/// Returns true if timing and session order allow a `null` read to have observed this delete.
+fn may_observe(read: &Operation, delete: &Operation) -> bool {
     let is_own_later = delete.process == read.process && delete.index > read.index;
     delete.invoked <= read.completed.expect("reads that are ok are complete") && !is_own_later
 }
 
-/// A read of `null` that finds no delete, or none early enough for what follows it.
-struct Lack<'g> {
+/// A `null` read for which no delete exists, or none that is early enough for later reads.
+struct MissingDelete<'g> {
     read: &'g Operation,
-    /// The place behind which it needs one.
+    /// The position after which the read needs a delete.
     floor: u64,
-    /// Places of the deletes that other such reads have taken.
+    /// The positions of the deletes that other `null` reads observed.
     seen: BTreeSet<u64>,
 }
 
@@ -87,27 +90,29 @@ struct Delete<'g> {
     operation: &'g Operation,
 }
 
-/// A graph whose versions have places.
-struct Ordered<'g> {
+/// A version graph with a total order of its versions.
+struct OrderedGraph<'g> {
     graph: &'g VersionGraph<'g>,
-    promise: Guarantee,
-    /// Of each node; the initial version has 0.
+    guarantee: Guarantee,
+    /// The position of each node. The initial version has position 0.
     place: Vec<u64>,
-    /// By place.
+    /// The deletes, sorted by position.
     deletes: Vec<Delete<'g>>,
-    /// Changes by beginning: when each began, and the lowest place of those from there on. Empty where that orders nothing.
+    /// The sorted invocation times of the changes, each with the lowest position among the changes
+    /// from that time on. Empty if writes are not ordered by real time.
     begun: Vec<(u64, u64)>,
 }
 
-impl<'g> Ordered<'g> {
-    /// Of the versions that may come next always the one whose `first` is lowest. `None`: the graph has a cycle.
+impl<'g> OrderedGraph<'g> {
+    /// Sorts the graph topologically, preferring nodes with a low `priority`. Returns `None` if the
+    /// graph has a cycle.
     fn by(
-        first: &[u64],
+        priority: &[u64],
         graph: &'g VersionGraph<'g>,
-        promise: Guarantee,
+        guarantee: Guarantee,
         real_time_writes: bool,
-    ) -> Option<Ordered<'g>> {
-        let order = some_order(graph.nodes.len(), &graph.families, first)?;
+    ) -> Option<OrderedGraph<'g>> {
+        let order = some_order(graph.nodes.len(), &graph.families, priority)?;
         let mut place = vec![0; graph.nodes.len()];
         for (at, node) in (1..).zip(order) {
             place[node as usize] = at;
@@ -130,46 +135,51 @@ impl<'g> Ordered<'g> {
         for at in (1..begun.len()).rev() {
             begun[at - 1].1 = begun[at - 1].1.min(begun[at].1);
         }
-        Some(Ordered { graph, promise, place, deletes, begun })
+        Some(OrderedGraph { graph, guarantee, place, deletes, begun })
     }
 
-    /// Finds each read a version that is not behind what it must not be behind. The error names the read of `null` that is to blame, if one is.
-    fn explain(&self) -> Result<(), Option<Lack<'g>>> {
+    /// Replays the operations, and checks that none observes a version older than the guarantee
+    /// allows. The error names the `null` read that is responsible, if any.
+    fn explain(&self) -> Result<(), Option<MissingDelete<'g>>> {
         let mut visits: Vec<&Visit> = self.graph.visits.iter().collect();
         let operation = |visit: &Visit| self.graph.history.operation(visit.operation);
-        if self.promise.real_time {
+        if self.guarantee.real_time {
             visits.sort_by_cached_key(|visit| (operation(visit).invoked, visit.operation));
         }
-        // What is over, by its end, and the newest place of what was over before the visit that is looked at.
+        // `ends` maps completion times to positions. `completed_floor` is the newest position among
+        // the operations that completed before the current one.
         let mut ends = BTreeMap::<u64, u64>::new();
-        let mut over = 0;
-        let mut of_session = BTreeMap::new();
-        // By the place of a delete: the first read that went forward to it, and from where.
+        let mut completed_floor = 0;
+        let mut session_floors = BTreeMap::new();
+        // For each delete position, the first read that advanced to it and that read's floor.
         let mut taken = BTreeMap::<u64, (&Operation, u64)>::new();
-        let lack =
-            |(read, floor), taken: &BTreeMap<u64, _>| Lack { read, floor, seen: taken.keys().copied().collect() };
+        let missing = |(read, floor), taken: &BTreeMap<u64, _>| MissingDelete {
+            read,
+            floor,
+            seen: taken.keys().copied().collect(),
+        };
         for visit in visits {
             let op = operation(visit);
             let is_read = op.f == Function::Read;
             while let Some(first) = ends.first_entry().filter(|first| *first.key() < op.invoked) {
-                over = over.max(first.remove());
+                completed_floor = completed_floor.max(first.remove());
             }
-            let floor_of_session = of_session.entry(visit.process).or_insert(0);
-            let floor = over.max(*floor_of_session);
+            let session_floor = session_floors.entry(visit.process).or_insert(0);
+            let floor = completed_floor.max(*session_floor);
             let place = match self.graph.nodes[visit.node as usize].version {
                 Version::SomeDelete(_) => {
-                    let place = self.oldest(op, floor).ok_or_else(|| Some(lack((op, floor), &taken)))?;
+                    let place = self.oldest(op, floor).ok_or_else(|| Some(missing((op, floor), &taken)))?;
                     taken.entry(place).or_insert((op, floor));
                     place
                 }
                 _ => self.place[visit.node as usize],
             };
-            if self.promise.session.is_bound(is_read) && place < floor {
-                return Err(taken.get(&floor).map(|blamed| lack(*blamed, &taken)));
+            if self.guarantee.session.is_bound(is_read) && place < floor {
+                return Err(taken.get(&floor).map(|blamed| missing(*blamed, &taken)));
             }
-            if self.promise.session.binds(is_read) {
-                *floor_of_session = (*floor_of_session).max(place);
-                if let Some(end) = op.completed.filter(|_| self.promise.real_time) {
+            if self.guarantee.session.binds(is_read) {
+                *session_floor = (*session_floor).max(place);
+                if let Some(end) = op.completed.filter(|_| self.guarantee.real_time) {
                     let newest = ends.entry(end).or_insert(0);
                     *newest = place.max(*newest);
                 }
@@ -178,17 +188,18 @@ impl<'g> Ordered<'g> {
         Ok(())
     }
 
-    /// The place of the oldest version that a read of `null` may be of.
+    /// Returns the position of the oldest version at or after `floor` that a `null` read can have
+    /// observed.
     fn oldest(&self, read: &Operation, floor: u64) -> Option<u64> {
         if floor == 0 {
             return Some(0);
         }
         let done = read.completed.expect("reads that are ok are complete");
-        // A version that was seen is older than all that began after that.
+        // An observed version is older than every change that started after the observation.
         let later = self.begun.partition_point(|(begun, _)| *begun <= done);
         let limit = self.begun.get(later).map_or(u64::MAX, |(_, place)| *place);
         let from = self.deletes.partition_point(|delete| delete.place < floor);
         let mut found = self.deletes[from..].iter().take_while(|delete| delete.place < limit);
-        found.find(|delete| may_be_of(read, delete.operation)).map(|delete| delete.place)
+        found.find(|delete| may_observe(read, delete.operation)).map(|delete| delete.place)
     }
 }

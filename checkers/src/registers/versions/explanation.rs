@@ -1,11 +1,11 @@
-//! Contradictions between versions, told in sentences: which operations say what.
+//! Explains violations in the version graph in sentences that name the operations involved.
 
 use super::graph::{Finding, Knowledge, Version, VersionGraph};
 use crate::history::event::{Function, OpIndex, Operation, Outcome};
 use crate::util::partial_order::Edge;
 use crate::util::text::{self, capitalized, format_seconds, format_value};
 
-/// A contradiction in words.
+/// The sentences that explain a violation, and the operations that they mention.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Explanation {
     pub(crate) sentences: Vec<String>,
@@ -19,9 +19,9 @@ impl Explanation {
     }
 }
 
-/// Tells why a read is wrong by itself.
+/// Explains a read that is invalid regardless of the version order.
 pub(crate) fn explain_finding(graph: &VersionGraph<'_>, finding: Finding) -> Explanation {
-    let mut story = Explanation::default();
+    let mut explanation = Explanation::default();
     let key = graph.history.key;
     let (Finding::ThinAir { read }
     | Finding::FailedWrite { read, .. }
@@ -30,82 +30,84 @@ pub(crate) fn explain_finding(graph: &VersionGraph<'_>, finding: Finding) -> Exp
     let read = graph.history.operation(read);
     if let Finding::Vanished { seen, .. } = finding {
         let seen = graph.history.operation(seen);
-        let (before, seen_index) = (did(graph, seen), story.mention(seen));
+        let (before, seen_index) = (describe(graph, seen), explanation.mention(seen));
         let (seen_by, read_by) = (seen.process, read.process);
         let again = if seen_by == read_by { "later".to_owned() } else { format!("{read_by} later") };
         let (first, second) = (
             format_seconds(seen.completed.unwrap_or(seen.invoked)),
             format_seconds(read.completed.unwrap_or_default()),
         );
-        let index = story.mention(read);
-        story.sentences.push(format!(
+        let index = explanation.mention(read);
+        explanation.sentences.push(format!(
             "Key {key}: {seen_by} {before} at {first} ({seen_index}), and {again} read null at {second} \
              ({index})."
         ));
         let gone = format_value(seen.value);
-        story.sentences.push(format!(
+        explanation.sentences.push(format!(
             "No delete of {key} can explain the null: every delete either was acknowledged before the write of \
              {gone} began, or began after the read of null had completed."
         ));
-        return story;
+        return explanation;
     }
-    let (what, when) = (format_value(read.value), format_seconds(read.completed.unwrap_or(read.invoked)));
-    let index = story.mention(read);
-    story.sentences.push(format!("Key {key}: {} read {what} at {when} ({index}).", read.process));
+    let (value, time) = (format_value(read.value), format_seconds(read.completed.unwrap_or(read.invoked)));
+    let index = explanation.mention(read);
+    explanation.sentences.push(format!("Key {key}: {} read {value} at {time} ({index}).", read.process));
     let reason = match finding {
         Finding::FailedWrite { write, .. } => {
             let write = graph.history.operation(write);
-            let index = story.mention(write);
-            format!("The only write of {what}, by {} ({index}), definitely failed.", write.process)
+            let index = explanation.mention(write);
+            format!("The only write of {value}, by {} ({index}), definitely failed.", write.process)
         }
         Finding::LaterWrite { write, .. } => {
             let write = graph.history.operation(write);
-            let index = story.mention(write);
+            let index = explanation.mention(write);
             let begun = format_seconds(write.invoked);
             format!(
-                "The only write of {what}, by {} ({index}), began at {begun}, after that read had completed.",
+                "The only write of {value}, by {} ({index}), began at {begun}, after that read had completed.",
                 write.process
             )
         }
-        _ => format!("No client wrote {what} to {key}."),
+        _ => format!("No client wrote {value} to {key}."),
     };
-    story.sentences.push(reason);
-    story
+    explanation.sentences.push(reason);
+    explanation
 }
 
-/// Tells a cycle: each edge with the operations that it comes from, the contradiction last.
+/// Explains a cycle with one sentence per edge, followed by the contradiction.
 pub(crate) fn explain_cycle(graph: &VersionGraph<'_>, cycle: &[Edge]) -> Explanation {
-    let saw = |edge: &Edge| {
+    let is_observed = |edge: &Edge| {
         let knowledge = graph.knowledge[edge.family as usize];
         matches!(knowledge, Knowledge::Session { .. } | Knowledge::RealTimeVisits)
     };
-    let mut told: Vec<(Edge, Explanation)> = cycle.iter().map(|edge| (*edge, tell_edge(graph, edge))).collect();
-    // Begin with what a reader saw, and end with what stands against it; where readers saw it all, with the first.
-    let turns = (0..told.len()).filter(|at| saw(&told[*at].0) && !saw(&told[(at + told.len() - 1) % told.len()].0));
-    let begin = turns.min().or_else(|| (0..told.len()).min_by_key(|at| told[*at].1.operations.first().copied()));
-    told.rotate_left(begin.unwrap_or_default());
-    let pairs: Vec<String> = told
+    let mut parts: Vec<(Edge, Explanation)> = cycle.iter().map(|edge| (*edge, explain_edge(graph, edge))).collect();
+    // Start with an edge that a reader observed, and end with the edges that contradict it. If all
+    // edges were observed, start with the earliest.
+    let turns = (0..parts.len())
+        .filter(|at| is_observed(&parts[*at].0) && !is_observed(&parts[(at + parts.len() - 1) % parts.len()].0));
+    let begin = turns.min().or_else(|| (0..parts.len()).min_by_key(|at| parts[*at].1.operations.first().copied()));
+    parts.rotate_left(begin.unwrap_or_default());
+    let pairs: Vec<String> = parts
         .iter()
         .map(|(edge, _)| format!("{} must precede {}", version_name(graph, edge.from), version_name(graph, edge.to)))
         .collect();
-    let mut story = Explanation::default();
-    for (_, part) in told {
+    let mut explanation = Explanation::default();
+    for (_, part) in parts {
         let text = part.sentences.concat();
-        let first = story.sentences.is_empty();
+        let first = explanation.sentences.is_empty();
         let text = if first { format!("Key {}: {text}", graph.history.key) } else { capitalized(&text) };
-        story.sentences.push(format!("{text}."));
-        story.operations.extend(part.operations);
+        explanation.sentences.push(format!("{text}."));
+        explanation.operations.extend(part.operations);
     }
-    tell_inferred(graph, &mut story);
-    story
+    explain_inferred_reads(graph, &mut explanation);
+    explanation
         .sentences
         .push(format!("These constraints form a cycle: {}. No valid version order exists.", text::listed(&pairs)));
-    story
+    explanation
 }
 
-/// Tells one edge, as a sentence without its capital and its end.
-fn tell_edge(graph: &VersionGraph<'_>, edge: &Edge) -> Explanation {
-    let mut story = Explanation::default();
+/// Explains one edge. The text has no initial capital and no final period.
+fn explain_edge(graph: &VersionGraph<'_>, edge: &Edge) -> Explanation {
+    let mut explanation = Explanation::default();
     let text = match graph.knowledge[edge.family as usize] {
         Knowledge::Initial => {
             let (key, newer) = (graph.history.key, version_name(graph, edge.to));
@@ -114,39 +116,39 @@ fn tell_edge(graph: &VersionGraph<'_>, edge: &Edge) -> Explanation {
                  the null was read"
             )
         }
-        Knowledge::Session { from, to } => tell_session(graph, &mut story, edge, from, to),
-        Knowledge::RealTimeVisits => tell_real_time_visits(graph, &mut story, edge),
-        Knowledge::RealTimeWrites => tell_real_time_writes(graph, &mut story, edge),
+        Knowledge::Session { from, to } => explain_session_edge(graph, &mut explanation, edge, from, to),
+        Knowledge::RealTimeVisits => explain_real_time_visits(graph, &mut explanation, edge),
+        Knowledge::RealTimeWrites => explain_real_time_writes(graph, &mut explanation, edge),
     };
-    story.sentences.push(text);
-    story
+    explanation.sentences.push(text);
+    explanation
 }
 
-/// Tells how the version of a `null` is known, for each one mentioned.
-fn tell_inferred(graph: &VersionGraph<'_>, story: &mut Explanation) {
+/// Explains how the version of each mentioned `null` read was inferred.
+fn explain_inferred_reads(graph: &VersionGraph<'_>, explanation: &mut Explanation) {
     let history = graph.history;
     let mut next = 0;
-    // What is told here may mention more of them.
-    while let Some(mentioned) = story.operations.get(next).copied() {
+    // These sentences may mention further `null` reads, so the list can grow.
+    while let Some(mentioned) = explanation.operations.get(next).copied() {
         next += 1;
-        if story.operations[..next - 1].contains(&mentioned) {
+        if explanation.operations[..next - 1].contains(&mentioned) {
             continue;
         }
         let inferred = graph.inferred.iter().find(|(read, ..)| history.operation(*read).index == mentioned);
         let Some((_, node, seen)) = inferred else { continue };
         let seen = history.operation(*seen);
-        let did = past(story, seen, history.key);
+        let action = describe_and_mention(explanation, seen, history.key);
         let comes_from = match graph.nodes[*node as usize].version {
             Version::Deleted(delete) => {
                 let delete = history.operation(delete);
-                let index = story.mention(delete);
+                let index = explanation.mention(delete);
                 format!("the delete by {} ({index})", delete.process)
             }
             _ => "a delete that is not older than that version".to_owned(),
         };
         let process = seen.process;
-        story.sentences.push(format!(
-            "{} {did} before {mentioned} read null, so that null can only come from {comes_from}.",
+        explanation.sentences.push(format!(
+            "{} {action} before {mentioned} read null, so that null can only come from {comes_from}.",
             capitalized(&process.to_string())
         ));
     }
@@ -160,19 +162,25 @@ fn version_name(graph: &VersionGraph<'_>, node: u32) -> String {
     }
 }
 
-/// `read 5 (op 880)`, `wrote 5 (op 870)`, `deleted k1 (op 871)`.
-fn past(story: &mut Explanation, operation: &Operation, key: &str) -> String {
-    let index = story.mention(operation);
-    let what = format_value(operation.value);
+/// Describes an operation with its index, such as `read 5 (op 880)`, and records it as mentioned.
+fn describe_and_mention(explanation: &mut Explanation, operation: &Operation, key: &str) -> String {
+    let index = explanation.mention(operation);
+    let value = format_value(operation.value);
     match operation.f {
-        Function::Read => format!("read {what} ({index})"),
-        Function::Write => format!("wrote {what} ({index})"),
+        Function::Read => format!("read {value} ({index})"),
+        Function::Write => format!("wrote {value} ({index})"),
         Function::Delete => format!("deleted {key} ({index})"),
         other => unreachable!("{} is not a register operation", other.as_str()),
     }
 }
 
-fn tell_session(graph: &VersionGraph<'_>, story: &mut Explanation, edge: &Edge, from: usize, to: usize) -> String {
+fn explain_session_edge(
+    graph: &VersionGraph<'_>,
+    explanation: &mut Explanation,
+    edge: &Edge,
+    from: usize,
+    to: usize,
+) -> String {
     let mut before = None;
     for visit in &graph.visits[from..to] {
         let operation = graph.history.operation(visit.operation);
@@ -185,8 +193,8 @@ fn tell_session(graph: &VersionGraph<'_>, story: &mut Explanation, edge: &Edge, 
                 format_seconds(first.completed.unwrap_or(first.invoked)),
                 format_seconds(operation.completed.unwrap_or_default()),
             );
-            let (first_index, index) = (story.mention(first), story.mention(operation));
-            let (first_did, did) = (did(graph, first), did(graph, operation));
+            let (first_index, index) = (explanation.mention(first), explanation.mention(operation));
+            let (first_did, did) = (describe(graph, first), describe(graph, operation));
             let process = first.process;
             return format!("{process} {first_did} at {began} ({first_index}), and later {did} at {done} ({index})");
         }
@@ -194,8 +202,9 @@ fn tell_session(graph: &VersionGraph<'_>, story: &mut Explanation, edge: &Edge, 
     panic!("a session edge has two visits");
 }
 
-/// An order in time between two operations: by the latest one on the older version and the next one on the newer.
-fn tell_real_time_visits(graph: &VersionGraph<'_>, story: &mut Explanation, edge: &Edge) -> String {
+/// Explains a real-time edge by the earliest later operation on the newer version and the last
+/// operation on the older version before it.
+fn explain_real_time_visits(graph: &VersionGraph<'_>, explanation: &mut Explanation, edge: &Edge) -> String {
     let operations = |node: u32| {
         let visits = graph.visits.iter().filter(move |visit| visit.node == node);
         visits.map(|visit| graph.history.operation(visit.operation))
@@ -204,23 +213,28 @@ fn tell_real_time_visits(graph: &VersionGraph<'_>, story: &mut Explanation, edge
     let first_end = first_end.expect("an operation was on the version");
     let after = operations(edge.to).filter(|operation| operation.invoked > first_end);
     let after = after.min_by_key(|operation| operation.invoked).expect("a real-time edge has a later operation");
-    let over = operations(edge.from).filter(|operation| operation.completed < Some(after.invoked));
-    let over = over.max_by_key(|operation| operation.completed).expect("a real-time edge has an earlier operation");
-    let (end, begin) = (format_seconds(over.completed.unwrap_or(over.invoked)), format_seconds(after.invoked));
-    let (over_index, after_index) = (story.mention(over), story.mention(after));
-    let who = if over.process == after.process { "the same process".to_owned() } else { after.process.to_string() };
-    let over_did = match over.f {
-        Function::Read => format!("had read {} by {end}", format_value(over.value)),
-        Function::Write => format!("wrote {}, acknowledged at {end}", format_value(over.value)),
+    let earlier = operations(edge.from).filter(|operation| operation.completed < Some(after.invoked));
+    let earlier =
+        earlier.max_by_key(|operation| operation.completed).expect("a real-time edge has an earlier operation");
+    let (end, begin) = (format_seconds(earlier.completed.unwrap_or(earlier.invoked)), format_seconds(after.invoked));
+    let (earlier_index, after_index) = (explanation.mention(earlier), explanation.mention(after));
+    let actor =
+        if earlier.process == after.process { "the same process".to_owned() } else { after.process.to_string() };
+    let earlier_action = match earlier.f {
+        Function::Read => format!("had read {} by {end}", format_value(earlier.value)),
+        Function::Write => format!("wrote {}, acknowledged at {end}", format_value(earlier.value)),
         Function::Delete => format!("deleted {}, acknowledged at {end}", graph.history.key),
         other => unreachable!("{} is not a register operation", other.as_str()),
     };
-    let did = did(graph, after);
-    format!("{} {over_did} ({over_index}); then {who} {did}, starting at {begin} ({after_index})", over.process)
+    let did = describe(graph, after);
+    format!(
+        "{} {earlier_action} ({earlier_index}); then {actor} {did}, starting at {begin} ({after_index})",
+        earlier.process
+    )
 }
 
-/// `read 5`, `wrote 5`, `deleted k1`.
-fn did(graph: &VersionGraph<'_>, operation: &Operation) -> String {
+/// Describes an operation, such as `read 5`, `wrote 5` or `deleted k1`.
+fn describe(graph: &VersionGraph<'_>, operation: &Operation) -> String {
     match operation.f {
         Function::Read => format!("read {}", format_value(operation.value)),
         Function::Write => format!("wrote {}", format_value(operation.value)),
@@ -229,23 +243,23 @@ fn did(graph: &VersionGraph<'_>, operation: &Operation) -> String {
     }
 }
 
-fn tell_real_time_writes(graph: &VersionGraph<'_>, story: &mut Explanation, edge: &Edge) -> String {
+fn explain_real_time_writes(graph: &VersionGraph<'_>, explanation: &mut Explanation, edge: &Edge) -> String {
     let history = graph.history;
     let (older, newer) = (graph.nodes[edge.from as usize], graph.nodes[edge.to as usize]);
     let claim = format!("{} is older than {}", version_name(graph, edge.from), version_name(graph, edge.to));
     let (Version::Written(change) | Version::Deleted(change)) = newer.version else {
         let cause = history.operation(older.settled_by);
-        let over = format_seconds(older.settled);
-        let did = past(story, cause, history.key);
+        let completed_at = format_seconds(older.settled);
+        let action = describe_and_mention(explanation, cause, history.key);
         let begun = format_seconds(newer.begun);
         return format!(
-            "{claim}: every delete that could explain this null began at {begun} or later, and {} {did}, which \
-             completed at {over}",
+            "{claim}: every delete that could explain this null began at {begun} or later, and {} {action}, which \
+             completed at {completed_at}",
             cause.process
         );
     };
     let change = history.operation(change);
-    // The clearest witness is the writer itself.
+    // The clearest witness is an earlier operation of the same writer.
     let saw_older = |operation: &&Operation| {
         let (Version::Written(write) | Version::Deleted(write)) = older.version else { return false };
         let write = history.operation(write);
@@ -253,19 +267,22 @@ fn tell_real_time_writes(graph: &VersionGraph<'_>, story: &mut Explanation, edge
             || (operation.f == Function::Read && operation.value == write.value && write.value.is_some());
         same && operation.outcome == Outcome::Ok && operation.completed < Some(change.invoked)
     };
-    let of_writer = history.reads.iter().chain(&history.writes).chain(&history.deletes);
-    let of_writer = of_writer.map(|position| history.operation(*position));
-    let of_writer = of_writer.filter(|operation| operation.process == change.process);
-    let witness = of_writer.filter(saw_older).max_by_key(|operation| operation.index);
+    let writer_ops = history.reads.iter().chain(&history.writes).chain(&history.deletes);
+    let writer_ops = writer_ops.map(|position| history.operation(*position));
+    let writer_ops = writer_ops.filter(|operation| operation.process == change.process);
+    let witness = writer_ops.filter(saw_older).max_by_key(|operation| operation.index);
     let witness = witness.unwrap_or_else(|| history.operation(older.settled_by));
-    let (witness_did, change_did) = (past(story, witness, history.key), past(story, change, history.key));
+    let (witness_did, change_did) = (
+        describe_and_mention(explanation, witness, history.key),
+        describe_and_mention(explanation, change, history.key),
+    );
     if witness.process == change.process {
         format!("{claim}: {} {witness_did} and then {change_did}", change.process)
     } else {
-        let (over, begun) =
+        let (completed_at, begun) =
             (format_seconds(witness.completed.unwrap_or(witness.invoked)), format_seconds(change.invoked));
         format!(
-            "{claim}: {} {witness_did}, which completed at {over}; then {} {change_did}, starting at {begun}",
+            "{claim}: {} {witness_did}, which completed at {completed_at}; then {} {change_did}, starting at {begun}",
             witness.process, change.process
         )
     }

@@ -1,37 +1,38 @@
-//! What a history says about the order of the versions of one key.
+//! The version graph: the constraints that a history puts on the order of one key's versions.
 //!
-//! Nodes are versions: the initial one (absent), one per write and delete that may have happened, and one per read of
-//! `null` that several deletes could explain. Edges come in threshold families ([`crate::util::partial_order`]):
+//! The nodes are the initial (absent) version, one version for each write or delete that may have
+//! taken effect, and one for each ambiguous `null` read. Edges are stored compactly as threshold
+//! families ([`crate::util::partial_order`]):
 //!
-//! - *initial*: nothing comes before the initial version. Sure for every system;
-//! - *session*: a process read one version and later another (or, for read-your-writes, wrote one and later read another).
-//!   That is what the model promises;
-//! - *real-time visits*: an operation was over before another began, in any process. Promised for reads by monotonic
-//!   quorum reads, and for reads, writes and deletes by linearizability;
-//! - *real-time writes*: a version was acknowledged or read before another one was begun to be written. An assumption
-//!   about the system, which a caller can switch off.
+//! - *Initial*: the initial version precedes all others. This holds for every system.
+//! - *Session*: a process read or wrote one version and later another. The guarantee determines
+//!   which operations count.
+//! - *Real-time visits*: an operation completed before another started, in any process. Monotonic
+//!   quorum reads require this for reads, and linearizability for all operations.
+//! - *Real-time writes*: a version was acknowledged or read before the write of another started.
+//!   This is an assumption about the system, which the caller can disable.
 //!
-//! The model holds if and only if the versions have an order that fits all of them, when nothing is deleted. Deletes
-//! write no value of their own, so a read of `null` does not say which one it saw. Such a read is *the initial version*
-//! while no delete had begun before it ended; *one delete* when only that one is possible; else *some delete*, a version
-//! of its own, which takes part in the order but is not identified with any delete. That keeps every violation certain,
-//! and may miss violations that follow only from several such reads together: whether there is an order of the versions in
-//! which each of them saw a delete is looked for apart ([`crate::registers::versions::deletes`]).
+//! Without deletes, the guarantee holds if and only if the graph is acyclic.
 //!
-//! A delete is possible for a read of `null` when it began before the read ended and is not certainly older than what the
-//! session had seen (in real time, what any operation over before had seen).
+//! A `null` read does not identify the delete that it observed. A delete is a candidate if it
+//! started before the read completed and is not certainly older than a version that the reader must
+//! already know. The read observes the initial version if no delete had started, and a specific
+//! delete if that is the only candidate. Otherwise it gets its own node, *some delete*. This never
+//! causes a false violation, but it can miss violations that involve several such reads.
+//! [`crate::registers::versions::deletes`] closes that gap.
 //!
-//! *Some delete* may be the same version as a delete or the initial one. So an order in time between the operations that
-//! saw the two says no more than "not after", and must not become part of a cycle: where deletes are visits themselves
-//! (linearizability), families keep *some delete* apart from deletes and the initial version. Nothing is lost by that: a
-//! node with one operation adds no path between others that their own times do not give.
+//! *Some delete* may be the same version as a delete or the initial version. Timing between their
+//! operations then means only "not after" and must not form a cycle. So if deletes count as visits
+//! (linearizability), no family contains both kinds of node. This loses nothing, because a node
+//! with one operation adds no path that the times of the other nodes do not already imply.
 
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::history::by_key::{KeyHistory, Origin};
 use crate::history::event::{Function, ProcessId};
 use crate::util::partial_order::{Member, NEVER_ENTERS, NEVER_EXITS};
 
-/// Deletes that are looked at one by one to find out whether only one is possible.
+/// The maximum number of deletes to examine when testing whether a `null` read has only one
+/// candidate.
 const CANDIDATES_MAX: usize = 16;
 
 /// The node of the initial version.
@@ -40,29 +41,30 @@ const INITIAL: u32 = 0;
 /// A version of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Version {
-    /// Absent, before everything.
+    /// The absent value that precedes all writes.
     Initial,
-    /// Of this write.
+    /// The version created by the write at this position.
     Written(u32),
-    /// Of this delete.
+    /// The version created by the delete at this position.
     Deleted(u32),
-    /// Of one of several deletes (or the initial one), as seen by this read.
+    /// The unidentified delete or initial version that the read at this position observed.
     SomeDelete(u32),
 }
 
-/// A version, and when it was made.
+/// A version with bounds on the time at which it took effect.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Node {
     pub(crate) version: Version,
-    /// It did not exist before, nanoseconds.
+    /// The earliest time at which the version can have existed, in nanoseconds.
     pub(crate) begun: u64,
-    /// It had taken effect by then, nanoseconds; `u64::MAX`: not known.
+    /// The time by which the version had taken effect, in nanoseconds, or `u64::MAX` if unknown.
     pub(crate) settled: u64,
-    /// The operation that shows it.
+    /// The operation that proves `settled`.
     pub(crate) settled_by: u32,
 }
 
-/// An operation of a session on a version: a read, or, unless only reads count, an acknowledged write or delete.
+/// An operation of a session on a version: a read or, if the guarantee covers writes, a write or
+/// delete.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Visit {
     pub(crate) process: ProcessId,
@@ -70,34 +72,34 @@ pub(crate) struct Visit {
     pub(crate) node: u32,
 }
 
-/// Where a family comes from.
+/// The reason for the edges of a family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Knowledge {
     Initial,
     RealTimeWrites,
     RealTimeVisits,
-    /// The visits of a process: a range of [`VersionGraph::visits`].
+    /// The session order of one process, whose visits are this range of [`VersionGraph::visits`].
     Session {
         from: usize,
         to: usize,
     },
 }
 
-/// A read that is wrong by itself. Operations are positions.
+/// A read that is invalid regardless of the version order. The fields are operation positions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Finding {
-    /// Nobody wrote the value.
+    /// No operation wrote the value.
     ThinAir { read: u32 },
-    /// The write of the value certainly did not happen.
+    /// The write of the value definitely failed.
     FailedWrite { read: u32, write: u32 },
-    /// The write of the value began after the read was over.
+    /// The write of the value started after the read completed.
     LaterWrite { read: u32, write: u32 },
-    /// Absent, after `seen` of a value that no delete can have removed.
+    /// The read returned `null` after `seen` observed a value that no delete can have removed.
     Vanished { read: u32, seen: u32 },
 }
 
 impl Finding {
-    /// The kind of violation that it is.
+    /// Returns the name of the violation kind.
     pub(crate) fn kind(self) -> &'static str {
         match self {
             Finding::ThinAir { .. } => "thin-air",
@@ -108,38 +110,40 @@ impl Finding {
     }
 }
 
-/// What is known about the versions of a key.
+/// The versions of one key and the constraints on their order.
 #[derive(Debug)]
 pub(crate) struct VersionGraph<'k> {
     pub(crate) history: &'k KeyHistory<'k>,
-    /// What sessions are promised.
+    /// The guarantee within a session.
     pub(crate) guarantee: SessionGuarantee,
     pub(crate) nodes: Vec<Node>,
-    /// By process, then in the order of the session.
+    /// The visits, sorted by process and then in session order.
     pub(crate) visits: Vec<Visit>,
     pub(crate) families: Vec<Vec<Member>>,
-    /// Of each family.
+    /// The reason for each family.
     pub(crate) knowledge: Vec<Knowledge>,
     pub(crate) findings: Vec<Finding>,
-    /// Reads of `null` about which more is known from what had been seen before: the read, its node, the operation that
-    /// saw it. In the order of `visits`.
+    /// The `null` reads whose candidates an earlier observation narrowed, in the order of `visits`.
+    /// Each entry is the read, its node and the earlier operation.
     pub(crate) inferred: Vec<(u32, u32, u32)>,
-    /// Reads that contradict the session or the operations over before them directly, and the version they saw.
+    /// The reads that directly contradict their session or an earlier completed operation, each
+    /// with its node.
     pub(crate) stale: Vec<(u32, u32)>,
-    /// Reads before which the session (in real time, anyone) had seen or made a version that another acknowledged one was
-    /// older than: the older one could have been returned.
+    /// The reads that could have been stale, because the reader already had to know a version that
+    /// overwrote an acknowledged write.
     pub(crate) possibly_stale: Vec<u32>,
 }
 
-/// The newest version that a reader must not fall behind: when it was begun, and the operation that saw or made it.
+/// The newest version that a reader must know: the time at which its write started, and the
+/// operation that saw or wrote it.
 type Floor = Option<(u64, u32)>;
 
 impl<'k> VersionGraph<'k> {
     /// Builds the graph of a key.
-    pub(crate) fn new(history: &'k KeyHistory<'k>, promise: Guarantee, real_time_writes: bool) -> VersionGraph<'k> {
+    pub(crate) fn new(history: &'k KeyHistory<'k>, required: Guarantee, real_time_writes: bool) -> VersionGraph<'k> {
         let mut graph = VersionGraph {
             history,
-            guarantee: promise.session,
+            guarantee: required.session,
             nodes: first_nodes(history),
             visits: Vec::new(),
             families: Vec::new(),
@@ -149,33 +153,34 @@ impl<'k> VersionGraph<'k> {
             stale: Vec::new(),
             possibly_stale: Vec::new(),
         };
-        let finished = if promise.real_time { Finished::new(history, promise.session) } else { Finished::default() };
-        graph.add_visits(promise, real_time_writes, &finished);
+        let finished = if required.real_time { Finished::new(history, required.session) } else { Finished::default() };
+        graph.add_visits(required, real_time_writes, &finished);
         graph.add_initial_family();
-        // What the first family says is told. Where writes are visits, visits repeat what is known of writes, in words
-        // that are less clear.
-        let writes_first = promise.session == SessionGuarantee::Everything;
+        // Explanations use the first family that has an edge. If writes are visits, the visit
+        // families repeat the write edges less clearly, so the write family goes first.
+        let writes_first = required.session == SessionGuarantee::Everything;
         if real_time_writes && writes_first {
             graph.add_real_time_writes();
         }
-        graph.add_session_families(promise.session);
-        if promise.real_time {
-            graph.add_real_time_visits(promise.session);
+        graph.add_session_families(required.session);
+        if required.real_time {
+            graph.add_real_time_visits(required.session);
         }
         if real_time_writes && !writes_first {
             graph.add_real_time_writes();
         }
-        graph.find_stale(promise.session, real_time_writes, &finished);
+        graph.find_stale(required.session, real_time_writes, &finished);
         graph
     }
 
-    fn add_visits(&mut self, promise: Guarantee, real_time_writes: bool, finished: &Finished) {
+    fn add_visits(&mut self, required: Guarantee, real_time_writes: bool, finished: &Finished) {
         let history = self.history;
         let mut operations = history.reads.clone();
-        // An indeterminate one is still the last of its session, also where it began the moment the one before it ended.
-        let all_changes = promise.session == SessionGuarantee::Everything;
-        let promise = promise.session;
-        if promise != SessionGuarantee::Reads {
+        // An indeterminate change is still the last operation of its session, even if its time ties
+        // with the previous operation.
+        let all_changes = required.session == SessionGuarantee::Everything;
+        let required = required.session;
+        if required != SessionGuarantee::Reads {
             let changes = history.writes.iter().chain(&history.deletes);
             let counts = |change: &&u32| all_changes || history.operation(**change).acknowledged().is_some();
             operations.extend(changes.filter(counts));
@@ -207,9 +212,9 @@ impl<'k> VersionGraph<'k> {
                 }
                 (_, Some(value)) => match history.origin_for(operation, value) {
                     Origin::Written(at) => Some(1 + at),
-                    Origin::LaterWrite(write) => self.wrong(Finding::LaterWrite { read: position, write }),
-                    Origin::FailedWrite(write) => self.wrong(Finding::FailedWrite { read: position, write }),
-                    Origin::Unwritten => self.wrong(Finding::ThinAir { read: position }),
+                    Origin::LaterWrite(write) => self.record_finding(Finding::LaterWrite { read: position, write }),
+                    Origin::FailedWrite(write) => self.record_finding(Finding::FailedWrite { read: position, write }),
+                    Origin::Unwritten => self.record_finding(Finding::ThinAir { read: position }),
                 },
                 (_, None) => {
                     let floor = session_floor.max(finished.floor(operation.invoked));
@@ -218,13 +223,13 @@ impl<'k> VersionGraph<'k> {
             };
             let Some(node) = node else { continue };
             self.visits.push(Visit { process: operation.process, operation: position, node });
-            if promise.binds(is_read) && (operation.value.is_some() || !is_read) {
+            if required.binds(is_read) && (operation.value.is_some() || !is_read) {
                 session_floor = session_floor.max(Some((self.nodes[node as usize].begun, position)));
             }
         }
     }
 
-    fn wrong(&mut self, finding: Finding) -> Option<u32> {
+    fn record_finding(&mut self, finding: Finding) -> Option<u32> {
         self.findings.push(finding);
         None
     }
@@ -233,7 +238,7 @@ impl<'k> VersionGraph<'k> {
         1 + self.history.writes.len() as u32
     }
 
-    /// The node that a read of `null` saw.
+    /// Returns the node that a `null` read observed, or records a finding if there is none.
     fn absent_node(&mut self, read: u32, floor: Floor, real_time_writes: bool, deletes: &Deletes) -> Option<u32> {
         let done = self.history.operation(read).completed.expect("reads that are ok are complete");
         if deletes.first_begun > done {
@@ -243,30 +248,32 @@ impl<'k> VersionGraph<'k> {
         let node = match floor {
             None => some_delete(0),
             Some((newest, seen)) => {
-                // Deletes that ended before the newest version seen was begun are older than it.
+                // A delete that completed before the newest known version started is older than
+                // that version.
                 let oldest_end = if real_time_writes { newest } else { 0 };
                 let from = deletes.by_end.partition_point(|delete| delete.settled < oldest_end);
                 let possible = &deletes.by_end[from..];
                 if possible.is_empty() || deletes.begun_min_from[from] > done {
-                    return self.wrong(Finding::Vanished { read, seen });
+                    return self.record_finding(Finding::Vanished { read, seen });
                 }
-                // A session can't have read what it deleted later, which times that touch do not show.
+                // A session cannot observe its own later delete, which tied times would otherwise
+                // allow.
                 let reader = self.history.operation(read);
                 let is_own_later = |delete: &Delete| {
                     let delete = self.history.operation(self.history.deletes[delete.number as usize]);
                     delete.process == reader.process && delete.index > reader.index
                 };
-                let may_be = |delete: &&Delete| delete.begun <= done && !is_own_later(delete);
-                let mut begun = possible.iter().take(CANDIDATES_MAX + 1).filter(may_be);
+                let is_candidate = |delete: &&Delete| delete.begun <= done && !is_own_later(delete);
+                let mut begun = possible.iter().take(CANDIDATES_MAX + 1).filter(is_candidate);
                 let (first, second, are_all) = (begun.next(), begun.next(), possible.len() <= CANDIDATES_MAX);
                 if first.is_none() && are_all {
-                    return self.wrong(Finding::Vanished { read, seen });
+                    return self.record_finding(Finding::Vanished { read, seen });
                 }
                 if let (Some(only), None, true) = (first, second, are_all) {
                     let node = self.first_delete_node() + only.number;
-                    let known = &mut self.nodes[node as usize];
-                    if done < known.settled {
-                        (known.settled, known.settled_by) = (done, read);
+                    let delete_node = &mut self.nodes[node as usize];
+                    if done < delete_node.settled {
+                        (delete_node.settled, delete_node.settled_by) = (done, read);
                     }
                     self.inferred.push((read, node, seen));
                     return Some(node);
@@ -290,14 +297,14 @@ impl<'k> VersionGraph<'k> {
         let members = self.nodes.iter().zip(0..).filter_map(|(node, number)| match node.version {
             Version::Initial => Some(Member { node: number, enter: 0, exit: NEVER_EXITS }),
             Version::Written(_) | Version::Deleted(_) => Some(Member { node: number, enter: NEVER_ENTERS, exit: 1 }),
-            // It may be the initial version.
+            // This node may be the initial version.
             Version::SomeDelete(_) => None,
         });
         let members = members.collect();
         self.add_family(Knowledge::Initial, members);
     }
 
-    fn add_session_families(&mut self, promise: SessionGuarantee) {
+    fn add_session_families(&mut self, required: SessionGuarantee) {
         let mut from = 0;
         while from < self.visits.len() {
             let process = self.visits[from].process;
@@ -307,42 +314,42 @@ impl<'k> VersionGraph<'k> {
                 let is_read = self.history.operation(visit.operation).f == Function::Read;
                 Member {
                     node: visit.node,
-                    enter: if promise.binds(is_read) { position } else { NEVER_ENTERS },
-                    exit: if promise.is_bound(is_read) { position } else { NEVER_EXITS },
+                    enter: if required.binds(is_read) { position } else { NEVER_ENTERS },
+                    exit: if required.is_bound(is_read) { position } else { NEVER_EXITS },
                 }
             });
             let members = merged(members.collect());
-            self.add_visited(Knowledge::Session { from, to }, members, promise);
+            self.add_visited(Knowledge::Session { from, to }, members, required);
             from = to;
         }
     }
 
-    fn add_real_time_visits(&mut self, promise: SessionGuarantee) {
+    fn add_real_time_visits(&mut self, required: SessionGuarantee) {
         let members = self.visits.iter().map(|visit| {
             let operation = self.history.operation(visit.operation);
             let is_read = operation.f == Function::Read;
-            let end = operation.completed.filter(|_| promise.binds(is_read));
-            let exit = if promise.is_bound(is_read) { operation.invoked } else { NEVER_EXITS };
+            let end = operation.completed.filter(|_| required.binds(is_read));
+            let exit = if required.is_bound(is_read) { operation.invoked } else { NEVER_EXITS };
             Member { node: visit.node, enter: end.unwrap_or(NEVER_ENTERS), exit }
         });
         let members = merged(members.collect());
-        self.add_visited(Knowledge::RealTimeVisits, members, promise);
+        self.add_visited(Knowledge::RealTimeVisits, members, required);
     }
 
-    /// Adds what visits say; where deletes are visits too, *some delete* apart from what it may be the same as.
-    fn add_visited(&mut self, knowledge: Knowledge, members: Vec<Member>, promise: SessionGuarantee) {
+    /// Adds a family of visits. If deletes are visits too, splits the family to separate *some
+    /// delete* from the versions that it may equal.
+    fn add_visited(&mut self, knowledge: Knowledge, members: Vec<Member>, required: SessionGuarantee) {
         let version = |member: &Member| self.nodes[member.node as usize].version;
         let is_some_delete = |member: &&Member| matches!(version(member), Version::SomeDelete(_));
-        if promise != SessionGuarantee::Everything || !members.iter().any(|member| is_some_delete(&member)) {
+        if required != SessionGuarantee::Everything || !members.iter().any(|member| is_some_delete(&member)) {
             self.add_family(knowledge, members);
             return;
         }
-        let known = members.iter().filter(|member| !is_some_delete(member)).copied().collect();
-        let is_null_that_is_known =
-            |member: &&Member| matches!(version(member), Version::Initial | Version::Deleted(_));
-        let unlike = members.iter().filter(|member| !is_null_that_is_known(member)).copied().collect();
-        self.add_family(knowledge, known);
-        self.add_family(knowledge, unlike);
+        let identified = members.iter().filter(|member| !is_some_delete(member)).copied().collect();
+        let is_identified_null = |member: &&Member| matches!(version(member), Version::Initial | Version::Deleted(_));
+        let without_identified_nulls = members.iter().filter(|member| !is_identified_null(member)).copied().collect();
+        self.add_family(knowledge, identified);
+        self.add_family(knowledge, without_identified_nulls);
     }
 
     fn add_real_time_writes(&mut self) {
@@ -352,11 +359,12 @@ impl<'k> VersionGraph<'k> {
         self.add_family(Knowledge::RealTimeWrites, members);
     }
 
-    fn find_stale(&mut self, promise: SessionGuarantee, real_time_writes: bool, finished: &Finished) {
+    fn find_stale(&mut self, required: SessionGuarantee, real_time_writes: bool, finished: &Finished) {
         let history = self.history;
         let changes = history.writes.iter().chain(&history.deletes);
         let first_acknowledged = changes.filter_map(|change| history.operation(*change).acknowledged()).min();
-        // Of the session: the first visit of each node, where the current run of equal nodes began, the newest begun.
+        // Per session, track the first visit of each node, the start of the current run of equal
+        // nodes, and the newest version.
         let mut first_visit: Vec<(ProcessId, usize)> = vec![(ProcessId(0), usize::MAX); self.nodes.len()];
         let mut run_start = 0;
         let mut session_newest = 0;
@@ -375,10 +383,11 @@ impl<'k> VersionGraph<'k> {
             let operation = history.operation(visit.operation);
             let is_read = operation.f == Function::Read;
             let first = &mut first_visit[visit.node as usize];
-            let may_return = match promise {
+            let may_return = match required {
                 SessionGuarantee::Reads => false,
                 SessionGuarantee::OwnWrites => true,
-                // What was between may be *some delete*, which is certainly another version only than a written one.
+                // The intervening node may be *some delete*, which certainly differs only from a
+                // written version.
                 SessionGuarantee::Everything => !matches!(node.version, Version::Written(_)),
             };
             let returned = !may_return && first.1 != usize::MAX && first.0 == visit.process && first.1 < run_start;
@@ -389,15 +398,15 @@ impl<'k> VersionGraph<'k> {
                 let finished = finished.floor(operation.invoked);
                 let newest = session_newest.max(finished.map_or(0, |(begun, _)| begun));
                 let seen = session_seen || finished.is_some();
-                let behind_initial = seen && node.version == Version::Initial;
-                if returned || behind_initial || (real_time_writes && node.settled < newest) {
+                let is_stale_initial = seen && node.version == Version::Initial;
+                if returned || is_stale_initial || (real_time_writes && node.settled < newest) {
                     self.stale.push((visit.operation, visit.node));
                 }
                 if seen && first_acknowledged.is_some_and(|acknowledged| acknowledged < newest) {
                     self.possibly_stale.push(visit.operation);
                 }
             }
-            if promise.binds(is_read) && (operation.value.is_some() || !is_read) {
+            if required.binds(is_read) && (operation.value.is_some() || !is_read) {
                 session_newest = session_newest.max(node.begun);
                 session_seen = true;
             }
@@ -405,7 +414,7 @@ impl<'k> VersionGraph<'k> {
     }
 }
 
-/// Initial, then writes, then deletes.
+/// Creates the nodes of the initial version, the writes and the deletes, in that order.
 fn first_nodes(history: &KeyHistory<'_>) -> Vec<Node> {
     let mut nodes = vec![Node { version: Version::Initial, begun: 0, settled: 0, settled_by: u32::MAX }];
     let writes = history.writes.iter().zip(history.settled_writes());
@@ -424,14 +433,14 @@ fn first_nodes(history: &KeyHistory<'_>) -> Vec<Node> {
     nodes
 }
 
-/// One member per node: the lowest enter, the highest exit.
+/// Merges the members of each node into one, with the lowest `enter` and the highest `exit`.
 fn merged(mut members: Vec<Member>) -> Vec<Member> {
     members.sort_by_key(|member| member.node);
-    members.dedup_by(|later, kept| {
-        let same = later.node == kept.node;
+    members.dedup_by(|later, merged_member| {
+        let same = later.node == merged_member.node;
         if same {
-            kept.enter = kept.enter.min(later.enter);
-            kept.exit = kept.exit.max(later.exit);
+            merged_member.enter = merged_member.enter.min(later.enter);
+            merged_member.exit = merged_member.exit.max(later.exit);
         }
         same
     });
@@ -440,17 +449,17 @@ fn merged(mut members: Vec<Member>) -> Vec<Member> {
 
 #[derive(Clone, Copy, Debug)]
 struct Delete {
-    /// Position in [`KeyHistory::deletes`].
+    /// The index in [`KeyHistory::deletes`].
     number: u32,
     begun: u64,
     settled: u64,
 }
 
-/// The deletes of a key, ready to be asked which of them a read of `null` could have seen.
+/// The deletes of a key, indexed to find the candidates for a `null` read.
 #[derive(Debug)]
 struct Deletes {
     by_end: Vec<Delete>,
-    /// The earliest beginning of that delete in `by_end` and all behind it.
+    /// For each index in `by_end`, the earliest invocation time from that index on.
     begun_min_from: Vec<u64>,
     first_begun: u64,
 }
@@ -472,8 +481,8 @@ impl Deletes {
     }
 }
 
-/// Operations on versions by their end, with the newest version seen or made up to each: reads of values, and, if they
-/// bind what comes after them, acknowledged writes and deletes.
+/// The completed operations that constrain later reads, sorted by completion time, with the newest
+/// version seen or written so far.
 #[derive(Debug, Default)]
 struct Finished {
     ends: Vec<u64>,
@@ -481,9 +490,9 @@ struct Finished {
 }
 
 impl Finished {
-    fn new(history: &KeyHistory<'_>, promise: SessionGuarantee) -> Finished {
+    fn new(history: &KeyHistory<'_>, required: SessionGuarantee) -> Finished {
         let mut finished: Vec<(u64, u64, u32)> = Vec::with_capacity(history.reads.len());
-        if promise.binds(true) {
+        if required.binds(true) {
             for read in &history.reads {
                 let operation = history.operation(*read);
                 let end = operation.completed.expect("reads that are ok are complete");
@@ -494,7 +503,7 @@ impl Finished {
                 }
             }
         }
-        if promise.binds(false) {
+        if required.binds(false) {
             finished.extend(history.writes.iter().chain(&history.deletes).filter_map(|change| {
                 let operation = history.operation(*change);
                 operation.acknowledged().map(|end| (end, operation.invoked, *change))
@@ -509,9 +518,9 @@ impl Finished {
         Finished { newest: newest.collect(), ends: finished.iter().map(|operation| operation.0).collect() }
     }
 
-    /// The newest version that an operation saw or made which was over before `begin`.
+    /// Returns the newest version among the operations that completed before `begin`.
     fn floor(&self, begin: u64) -> Floor {
-        let over = self.ends.partition_point(|end| *end < begin);
-        over.checked_sub(1).map(|last| self.newest[last])
+        let completed_count = self.ends.partition_point(|end| *end < begin);
+        completed_count.checked_sub(1).map(|last| self.newest[last])
     }
 }

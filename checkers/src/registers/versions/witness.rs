@@ -1,27 +1,28 @@
-//! An order of the operations on a register whose values are unique, by version.
+//! Builds a linearization of a register with unique values by ordering its versions.
 //!
-//! A version comes before another if an operation on it ended before one on the other began (the zones of Gibbons and
-//! Korach, 1997, as in [`crate::registers::zones`]). An order of the versions that keeps this, each with its write first and then its
-//! reads, is an order of all operations that keeps real time. Left out, and `None`: compare-and-set, deletes, equal values,
-//! and histories that have no order.
+//! One version precedes another if an operation on it completed before an operation on the other
+//! started (Gibbons and Korach 1997; see [`crate::registers::zones`]). Listing the versions in such
+//! an order, each as its write followed by its reads, respects real time.
 
 use crate::search::frontier::Called;
 use crate::search::specs::register::RegisterCall;
 use crate::util::partial_order::{Member, NEVER_ENTERS, some_order};
 
-/// The version that was there before any write.
+/// The index of the initial version.
 const INITIAL: usize = 0;
 
 #[derive(Clone, Debug)]
 struct Version {
     write: Option<u32>,
     reads: Vec<u32>,
-    /// Moments count from 1, so that the initial version is before all.
+    /// The earliest completion. Times are shifted by one so that the initial version precedes all
+    /// others.
     first_end: u64,
     last_begin: u64,
 }
 
-/// Positions of the calls.
+/// Returns the call indices in linearization order. Returns `None` if there is no linearization, or
+/// if the calls include compare-and-set, deletes or repeated values.
 pub(crate) fn order(calls: &[Called<RegisterCall>]) -> Option<Vec<u32>> {
     let value_of = |call: &Called<RegisterCall>| match call.call {
         RegisterCall::Read(value) | RegisterCall::Write(value) => value as usize,
@@ -31,8 +32,8 @@ pub(crate) fn order(calls: &[Called<RegisterCall>]) -> Option<Vec<u32>> {
     if values == usize::MAX {
         return None;
     }
-    let none = Version { write: None, reads: Vec::new(), first_end: u64::MAX, last_begin: 0 };
-    let mut versions = vec![none; values + 1];
+    let unwritten = Version { write: None, reads: Vec::new(), first_end: u64::MAX, last_begin: 0 };
+    let mut versions = vec![unwritten; values + 1];
     versions[INITIAL].first_end = 0;
     for (at, call) in (0..).zip(calls) {
         let version = &mut versions[value_of(call)];
@@ -48,14 +49,14 @@ pub(crate) fn order(calls: &[Called<RegisterCall>]) -> Option<Vec<u32>> {
         version.first_end = version.first_end.min(call.ended.map_or(u64::MAX, |ended| ended + 1));
         version.last_begin = version.last_begin.max(call.began + 1);
     }
-    // What may not have happened and nobody saw is left out.
-    let is_there = |version: &Version| version.first_end != u64::MAX;
-    let there: Vec<&Version> = versions.iter().filter(|version| is_there(version)).collect();
+    // Omit indeterminate writes that no read observed.
+    let took_effect = |version: &Version| version.first_end != u64::MAX;
+    let effective: Vec<&Version> = versions.iter().filter(|version| took_effect(version)).collect();
     let is_written_in_time = |version: &&Version| match version.write {
         Some(write) => version.first_end > calls[write as usize].began,
         None => version.first_end == 0,
     };
-    if !there.iter().all(is_written_in_time) {
+    if !effective.iter().all(is_written_in_time) {
         return None;
     }
     let member = |(node, version): (usize, &&Version)| Member {
@@ -63,11 +64,11 @@ pub(crate) fn order(calls: &[Called<RegisterCall>]) -> Option<Vec<u32>> {
         enter: if version.first_end == u64::MAX { NEVER_ENTERS } else { version.first_end },
         exit: version.last_begin,
     };
-    let family: Vec<Member> = there.iter().enumerate().map(member).collect();
-    let first: Vec<u64> = there.iter().map(|version| version.first_end).collect();
-    let order = some_order(there.len(), &[family], &first)?;
+    let family: Vec<Member> = effective.iter().enumerate().map(member).collect();
+    let priority: Vec<u64> = effective.iter().map(|version| version.first_end).collect();
+    let order = some_order(effective.len(), &[family], &priority)?;
     let calls_of = |node: &u32| {
-        let version = there[*node as usize];
+        let version = effective[*node as usize];
         version.write.into_iter().chain(version.reads.iter().copied())
     };
     Some(order.iter().flat_map(calls_of).collect())

@@ -1,9 +1,19 @@
-//! From a history to a verdict, for each of the models.
+//! Checks the causal and session models by searching for the bad patterns of Bouajjani et al.
+//! (2017).
+//!
+//! 1. Reject impossible reads and cycles in the causal order.
+//! 2. Compute vector clocks, and compare each read with the last visible write of its key in each
+//!    chain. Each such write must precede the version that the read returned.
+//! 3. For the convergent models, reject cycles through these overwrite edges.
+//! 4. For causal memory and PRAM, saturate the view of each session separately. PRAM skips the
+//!    vector clocks and the causal order.
+//!
+//! Every edge is forced by the model, so each cycle is a real violation.
 
-use super::cycles::{Because, Overwrite, Step, Ways};
-use super::explanation::{Explainer, Explanation, WaysBefore};
-use super::saturation::{Found, OutOfSteps, Views, judge_views};
-use super::vector_clocks::{ByKey, Clocks, SessionEdges, Steps, order_of};
+use super::cycles::{EdgeGraph, EdgeKind, Overwrite, Step};
+use super::explanation::{Explainer, Explanation, GraphBefore};
+use super::saturation::{Found, OutOfSteps, Views, check_views};
+use super::vector_clocks::{ByKey, Clocks, SessionEdges, Steps, topological_order};
 use crate::history::registers::Registers;
 use crate::registers::fast_path;
 use crate::registers::reads_from::{Graph, INITIAL, Impossible, UNKNOWN};
@@ -14,25 +24,25 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
 
-/// Overwritings on a cycle through which a shorter one is looked for.
+/// The maximum number of overwrite edges from which to search for a shortest cycle.
 const HINTS_MAX: usize = 24;
 
-/// A model of sessions.
+/// A consistency model that is defined by visibility.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Model {
-    /// No read returns a version that another visible one causally follows (CC).
+    /// No read returns a version that a visible write causally follows (CC).
     Causal,
-    /// And all sessions order concurrent versions alike (CCv).
+    /// CC, and all sessions order concurrent versions in the same way (CCv).
     Convergent,
-    /// And each session has one order that explains all its reads (CM).
+    /// CC, and each session has one order that explains all of its reads (CM).
     Memory,
     /// Each session has one order of all writes that explains its reads (PRAM).
     Pram,
-    /// Convergent over the given steps only.
+    /// Convergence with only the given session edges.
     Session(SessionEdges),
 }
 
-/// Judges registers by a model.
+/// Checks a register history against a model.
 pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Registers, options: &CheckOptions) -> Verdict {
     let graph = Graph::new(registers);
     let evidence = count_evidence(&graph, model);
@@ -51,17 +61,17 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
     if evidence > 0 && fast_path::has_one_order(&graph) {
         return holding_verdict(verdict, &counts);
     }
-    let mut judging = Judging { graph: &graph, options, found: Vec::new(), story: None };
-    let ended = judging.run(model);
-    for wrong in &graph.impossible {
-        verdict.found(kind_of(*wrong), 1);
+    let mut check = VisibilityCheck { graph: &graph, options, found: Vec::new(), explanation: None };
+    let ended = check.run(model);
+    for impossible_read in &graph.impossible {
+        verdict.found(kind_of(*impossible_read), 1);
     }
-    judging.found.iter().for_each(|(kind, count)| verdict.found(kind, *count));
+    check.found.iter().for_each(|(kind, count)| verdict.found(kind, *count));
     verdict.violations = verdict.kinds.iter().map(|kind| kind.count).sum();
-    if let Some(story) = judging.story {
+    if let Some(explanation) = check.explanation {
         verdict.judgement = Judgement::Violated;
-        verdict.explanation = story.sentences;
-        story.operations.into_iter().for_each(|operation| verdict.involve(operation));
+        verdict.explanation = explanation.sentences;
+        explanation.operations.into_iter().for_each(|operation| verdict.involve(operation));
         return verdict;
     }
     match ended {
@@ -78,7 +88,7 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
     }
 }
 
-/// What was judged.
+/// The evidence counts of a check.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Counts {
     pub(crate) keys: u64,
@@ -89,7 +99,7 @@ pub(crate) struct Counts {
     pub(crate) evidence: u64,
 }
 
-/// A verdict that says what is assumed and how much there is to judge.
+/// Creates a verdict that contains the assumptions and the evidence counts.
 pub(crate) fn initial_verdict(checker: &str, counts: &Counts) -> Verdict {
     let mut verdict = Verdict::new(checker);
     verdict.assumptions.push("Written values are unique per key.".to_owned());
@@ -106,7 +116,7 @@ pub(crate) fn initial_verdict(checker: &str, counts: &Counts) -> Verdict {
     verdict
 }
 
-/// Ends such a verdict as `holds`.
+/// Completes a verdict from `initial_verdict` as `holds`.
 pub(crate) fn holding_verdict(verdict: Verdict, counts: &Counts) -> Verdict {
     let sentence = format!(
         "Checked {} of {} in {} and found no violation; in {} of the reads, the session had already seen a \
@@ -119,67 +129,70 @@ pub(crate) fn holding_verdict(verdict: Verdict, counts: &Counts) -> Verdict {
     verdict.because(Judgement::Holds, sentence)
 }
 
-fn kind_of(wrong: Impossible) -> &'static str {
-    match wrong {
+fn kind_of(impossible_read: Impossible) -> &'static str {
+    match impossible_read {
         Impossible::ThinAir { .. } => "thin-air",
         Impossible::FailedWrite { .. } => "failed-write-read",
         Impossible::LaterWrite { .. } => "read-before-write",
     }
 }
 
-/// Reads of keys of which the session had a version before: the initial one would have been wrong.
+/// Counts the reads whose session had already seen a version of the key, so that returning the
+/// initial value would have been a violation.
 fn count_evidence(graph: &Graph<'_>, model: Model) -> u64 {
     let mut seen: Vec<(u32, u32)> = Vec::new();
     let mut table = Table::default();
-    let hash = |place: (u32, u32)| hash_pair(u64::from(place.0), u64::from(place.1));
+    let hash = |session_key: (u32, u32)| hash_pair(u64::from(session_key.0), u64::from(session_key.1));
     let mut evidence = 0;
     for node in &graph.nodes {
-        let place = (node.session, node.key);
-        let known = table.find(hash(place), |at| seen[at as usize] == place).is_some();
+        let session_key = (node.session, node.key);
+        let is_seen = table.find(hash(session_key), |at| seen[at as usize] == session_key).is_some();
         if node.is_read && node.version == UNKNOWN {
             continue;
         }
-        evidence += u64::from(known && node.is_read);
-        let teaches = if node.is_read { node.version != INITIAL } else { !matches!(model, Model::Session(_)) };
-        if teaches && !known {
+        evidence += u64::from(is_seen && node.is_read);
+        let makes_visible = if node.is_read { node.version != INITIAL } else { !matches!(model, Model::Session(_)) };
+        if makes_visible && !is_seen {
             let new = seen.len() as u32;
-            table.find_or_insert(hash(place), new, |_| false, |at| hash(seen[at as usize]));
-            seen.push(place);
+            table.find_or_insert(hash(session_key), new, |_| false, |at| hash(seen[at as usize]));
+            seen.push(session_key);
         }
     }
     evidence
 }
 
-struct Judging<'g, 'h> {
+/// The state of one check: the violations found so far, and the explanation of one of them.
+struct VisibilityCheck<'g, 'h> {
     graph: &'g Graph<'h>,
     options: &'g CheckOptions,
     found: Vec<(&'static str, u64)>,
-    story: Option<Explanation>,
+    explanation: Option<Explanation>,
 }
 
-impl Judging<'_, '_> {
-    /// Finds what is wrong, or says why it could not be found out.
+impl VisibilityCheck<'_, '_> {
+    /// Searches for violations. Returns an error if a resource limit stops the search.
     fn run(&mut self, model: Model) -> Result<(), Inconclusive> {
-        if let Some(wrong) = self.graph.impossible.first() {
-            self.story = Some(Explainer::new(self.graph).impossible(*wrong));
+        if let Some(impossible_read) = self.graph.impossible.first() {
+            self.explanation = Some(Explainer::new(self.graph).impossible(*impossible_read));
             return Ok(());
         }
-        let kept = if let Model::Session(kept) = model { kept } else { SessionEdges::Everything };
-        let steps = Steps::new(self.graph, kept);
+        let session_edges =
+            if let Model::Session(session_edges) = model { session_edges } else { SessionEdges::Everything };
+        let steps = Steps::new(self.graph, session_edges);
         if model != Model::Pram {
-            let order = match order_of(self.graph, &steps) {
+            let order = match topological_order(self.graph, &steps) {
                 Ok(order) => order,
                 Err(cycle) => {
-                    self.tell_knot(&steps, cycle[0]);
+                    self.explain_causal_cycle(&steps, cycle[0]);
                     return Ok(());
                 }
             };
             self.check_memory(self.graph.nodes.len(), steps.chains())?;
             let clocks = Clocks::new(self.graph, &steps, &order);
-            self.judge_visible(model, &steps, &clocks)?;
+            self.check_visible_writes(model, &steps, &clocks)?;
         }
-        if self.story.is_none() && matches!(model, Model::Memory | Model::Pram) {
-            self.judge_views(&steps, model == Model::Memory)?;
+        if self.explanation.is_none() && matches!(model, Model::Memory | Model::Pram) {
+            self.check_views(&steps, model == Model::Memory)?;
         }
         Ok(())
     }
@@ -199,21 +212,21 @@ impl Judging<'_, '_> {
         Ok(())
     }
 
-    fn tell_knot(&mut self, steps: &Steps, node: u32) {
-        let ways = Ways::new(self.graph, steps, &[]);
-        let way = ways.shortest(node, node).expect("the node is on a cycle");
-        // From a write on, so that the first step is not into the middle of a run.
-        self.story = Some(Explainer::new(self.graph).knot(node, &way));
+    fn explain_causal_cycle(&mut self, steps: &Steps, node: u32) {
+        let edge_graph = EdgeGraph::new(self.graph, steps, &[]);
+        let path = edge_graph.shortest(node, node).expect("the node is on a cycle");
+        self.explanation = Some(Explainer::new(self.graph).causal_cycle(node, &path));
         self.found.push(("cyclic-causal-order", 1));
     }
 
-    /// Each read against what is visible to it, and the orders of versions that all reads together need.
-    fn judge_visible(&mut self, model: Model, steps: &Steps, clocks: &Clocks) -> Result<(), Inconclusive> {
+    /// Checks each read against its visible writes, and then the version order that all reads
+    /// together require.
+    fn check_visible_writes(&mut self, model: Model, steps: &Steps, clocks: &Clocks) -> Result<(), Inconclusive> {
         let graph = self.graph;
         let after_reads = model == Model::Session(SessionEdges::AfterReads);
         let by_key = ByKey::new(graph, steps, |node| graph.nodes[node as usize].is_read == after_reads);
         let mut overwrites: Vec<Overwrite> = Vec::new();
-        let mut wrong: Vec<Overwrite> = Vec::new();
+        let mut stale: Vec<Overwrite> = Vec::new();
         let mut initial: Vec<(u32, u32)> = Vec::new();
         for (at, node) in graph.nodes.iter().enumerate() {
             if at % 65_536 == 0 && self.options.budget.is_over() {
@@ -240,7 +253,7 @@ impl Judging<'_, '_> {
                 if after_reads {
                     overwrites.push(edge);
                 } else if clocks.is_visible(steps, node.version, older) {
-                    wrong.push(edge);
+                    stale.push(edge);
                 } else if !clocks.is_visible(steps, older, node.version) {
                     overwrites.push(edge);
                 }
@@ -249,50 +262,51 @@ impl Judging<'_, '_> {
         if !initial.is_empty() {
             self.found.push(("initial-read", initial.len() as u64));
         }
-        if !wrong.is_empty() {
-            self.found.push(("stale-read", wrong.len() as u64));
+        if !stale.is_empty() {
+            self.found.push(("stale-read", stale.len() as u64));
         }
         if let Some((change, read)) = initial.first() {
-            self.story = Some(Explainer::new(graph).initial_read(&|_| Ways::new(graph, steps, &[]), *change, *read));
-        } else if !wrong.is_empty() {
-            let ways = Ways::new(graph, steps, &[]);
-            self.tell_shortest(&ways, &|_| Ways::new(graph, steps, &[]), &wrong);
+            self.explanation =
+                Some(Explainer::new(graph).initial_read(&|_| EdgeGraph::new(graph, steps, &[]), *change, *read));
+        } else if !stale.is_empty() {
+            let edge_graph = EdgeGraph::new(graph, steps, &[]);
+            self.explain_shortest_cycle(&edge_graph, &|_| EdgeGraph::new(graph, steps, &[]), &stale);
         } else if !matches!(model, Model::Causal | Model::Memory) {
             overwrites.sort_unstable();
             overwrites.dedup_by_key(|edge| (edge.older, edge.newer));
-            let ways = Ways::new(graph, steps, &overwrites);
-            let tangled = ways.not_free();
-            if !tangled.is_empty() {
-                let on_cycle = ways.some_cycle(&tangled);
+            let edge_graph = EdgeGraph::new(graph, steps, &overwrites);
+            let unsorted = edge_graph.unsortable_nodes();
+            if !unsorted.is_empty() {
+                let on_cycle = edge_graph.some_cycle(&unsorted);
                 let edges: Vec<Overwrite> = on_cycle
                     .iter()
                     .filter_map(|step| match step.because {
-                        Because::Overwrite(edge) => Some(edge),
+                        EdgeKind::Overwrite(edge) => Some(edge),
                         _ => None,
                     })
                     .collect();
                 self.found.push(("contradiction", 1));
-                self.tell_shortest(&ways, &|_| Ways::new(graph, steps, &[]), &edges);
+                self.explain_shortest_cycle(&edge_graph, &|_| EdgeGraph::new(graph, steps, &[]), &edges);
             }
         }
         Ok(())
     }
 
-    /// Tells the shortest contradiction through one of these overwritings.
-    fn tell_shortest(&mut self, ways: &Ways<'_>, before: &WaysBefore<'_>, edges: &[Overwrite]) {
+    /// Explains the shortest cycle through one of these overwrite edges.
+    fn explain_shortest_cycle(&mut self, edge_graph: &EdgeGraph<'_>, before: &GraphBefore<'_>, edges: &[Overwrite]) {
         let cycle_of = |edge: &Overwrite| {
-            let back = ways.shortest(edge.newer, edge.older)?;
-            let mut cycle = vec![Step { to: edge.newer, because: Because::Overwrite(*edge) }];
+            let back = edge_graph.shortest(edge.newer, edge.older)?;
+            let mut cycle = vec![Step { to: edge.newer, because: EdgeKind::Overwrite(*edge) }];
             cycle.extend(back);
             Some((cycle.len(), edge.older, cycle))
         };
         let shortest = edges.iter().take(HINTS_MAX).filter_map(cycle_of).min_by_key(|(length, _, _)| *length);
         let (_, start, cycle) = shortest.expect("an overwrite edge on a cycle leads back to itself");
-        self.story = Some(Explainer::new(self.graph).contradiction(before, start, &cycle));
+        self.explanation = Some(Explainer::new(self.graph).contradiction(before, start, &cycle));
     }
 
-    /// Each session's view by itself.
-    fn judge_views(&mut self, steps: &Steps, others_read: bool) -> Result<(), Inconclusive> {
+    /// Checks the view of each session separately.
+    fn check_views(&mut self, steps: &Steps, others_read: bool) -> Result<(), Inconclusive> {
         let graph = self.graph;
         let changes = ByKey::new(graph, steps, |node| !graph.nodes[node as usize].is_read);
         let mut chains = vec![Vec::new(); steps.chains()];
@@ -305,8 +319,8 @@ impl Judging<'_, '_> {
             if self.options.budget.is_over() {
                 return Err(time_limit_reached());
             }
-            let judged = judge_views(&views, &mut std::iter::once(chain), &mut steps_left);
-            let found = judged.map_err(|OutOfSteps| {
+            let result = check_views(&views, &mut std::iter::once(chain), &mut steps_left);
+            let found = result.map_err(|OutOfSteps| {
                 let sentence = format!(
                     "The check reached its limit of {} steps after {} of {}.",
                     self.options.budget.steps_max,
@@ -321,16 +335,16 @@ impl Judging<'_, '_> {
                 None => {}
                 Some((_, Found::InitialRead { change, read, others })) => {
                     self.found.push(("initial-read", 1));
-                    let before = |edge: Option<&Overwrite>| ways_before(reader, graph, steps, &others, edge);
-                    self.story = Some(Explainer::new(graph).initial_read(&before, change, read));
+                    let before = |edge: Option<&Overwrite>| graph_before(reader, graph, steps, &others, edge);
+                    self.explanation = Some(Explainer::new(graph).initial_read(&before, change, read));
                     return Ok(());
                 }
                 Some((_, Found::Cycle { edge, mut others })) => {
                     others.push(edge);
-                    let ways = Ways::seen_by(reader, graph, steps, &others);
+                    let edge_graph = EdgeGraph::seen_by(reader, graph, steps, &others);
                     self.found.push(("contradiction", 1));
-                    let before = |edge: Option<&Overwrite>| ways_before(reader, graph, steps, &others, edge);
-                    self.tell_shortest(&ways, &before, &[edge]);
+                    let before = |edge: Option<&Overwrite>| graph_before(reader, graph, steps, &others, edge);
+                    self.explain_shortest_cycle(&edge_graph, &before, &[edge]);
                     return Ok(());
                 }
             }
@@ -339,14 +353,15 @@ impl Judging<'_, '_> {
     }
 }
 
-/// The ways that an overwriting was concluded from: those with the ones before it.
-fn ways_before<'g>(
+/// Builds the graph from which `edge` was derived, which has only the overwrite edges that precede
+/// it in `all`.
+fn graph_before<'g>(
     reader: Option<u32>,
     graph: &'g Graph<'_>,
     steps: &Steps,
     all: &[Overwrite],
     edge: Option<&Overwrite>,
-) -> Ways<'g> {
-    let until = edge.and_then(|edge| all.iter().position(|known| known == edge)).unwrap_or(all.len());
-    Ways::seen_by(reader, graph, steps, &all[..until])
+) -> EdgeGraph<'g> {
+    let until = edge.and_then(|edge| all.iter().position(|other| other == edge)).unwrap_or(all.len());
+    EdgeGraph::seen_by(reader, graph, steps, &all[..until])
 }

@@ -1,13 +1,15 @@
-//! Models of sessions over all keys at once: which versions an operation must know of, and whether that fits its reads.
+//! Models across all keys that are defined by which versions are visible to each operation.
 //!
-//! *Visible* to an operation is every version that a chain of session order and reads-from leads from. Which steps of a
-//! session count is what the models differ in ([`vector_clocks::SessionEdges`]). Sources: Bouajjani, Enea, Guerraoui, Hamza, *On verifying causal
-//! consistency*, POPL 2017 (the bad patterns); Terry et al. 1994 and Viotti and Vukolic, *Consistency in non-transactional
-//! distributed storage systems*, 2016 (session guarantees as visibility and arbitration); Lipton and Sandberg 1988 (PRAM).
+//! A version is *visible* to an operation if a path of session and reads-from edges leads from its
+//! write to the operation. The models differ in which session edges count
+//! ([`vector_clocks::SessionEdges`]). The sources are Bouajjani, Enea, Guerraoui and Hamza, *On
+//! verifying causal consistency*, POPL 2017 (bad patterns); Terry et al. 1994, and Viotti and
+//! Vukolic, *Consistency in non-transactional distributed storage systems*, 2016 (session
+//! guarantees as visibility and arbitration); and Lipton and Sandberg 1988 (PRAM).
 //!
-//! Invariants: values are unique per key (else `unknown`), so reads-from is known; only session order, reads-from and
-//! impossible values count, real time does not. Left out: a read of `null` of a key that was deleted somewhere may be of
-//! any delete or of the initial version; it passes on what its session knows and is not judged itself.
+//! Values must be unique per key so that reads-from is known. Otherwise the verdict is `unknown`.
+//! Real time is used only to detect impossible reads. A `null` read of a key with deletes has an
+//! unknown source: it takes part in session order but is not checked itself.
 
 pub(crate) mod check;
 mod cycles;

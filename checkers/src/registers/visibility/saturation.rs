@@ -1,70 +1,75 @@
-//! What one session forces upon the order of writes: the happened-before of causal memory, and of PRAM.
+//! Computes the happened-before relation of one session, for causal memory and PRAM.
 //!
-//! For a session p there must be one order of the writes that p can know of and p's own operations in which each read of p
-//! returns the latest write. Whenever a read of p returned `w` and another write `v` of the key comes before that read, `v`
-//! comes before `w` (Bouajjani et al. 2017, relation HB). This is applied until nothing is added: p's operations are gone
-//! through in order, what becomes visible gets its row of clocks once, and an added order is passed on among what is
-//! visible until no row grows. Broken are: a cycle (CyclicHB), and a read of the initial version with a write of its key
-//! before it (WriteHBInitRead).
+//! A session needs one order of its own operations and its visible writes in which each of its
+//! reads returns the latest write. If one of its reads returned `w` and another write `v` of that
+//! key precedes the read, then `v` must precede `w` (relation HB in Bouajjani et al. 2017). This
+//! rule is applied until a fixed point is reached. The session's operations are processed in order.
+//! Each node gets a vector clock when it becomes visible, and each new edge is propagated until no
+//! clock grows.
 //!
-//! PRAM is the same with fewer steps: reads-from counts for p's own reads only.
+//! Every added edge is forced, so a cycle (CyclicHB) is a violation. So is a read of the initial
+//! version after a write of its key (WriteHBInitRead). PRAM uses the same algorithm, but only the
+//! session's own reads add reads-from edges.
 
 use super::cycles::Overwrite;
 use super::vector_clocks::{ByKey, Steps, read_from};
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN};
 
-/// What was found in one session's view.
+/// A violation in the view of one session.
 #[derive(Debug)]
 pub(crate) enum Found {
-    /// `newer` comes before `older` in the view, and after it by this: nodes of a cycle. Overwritings that may be on the way.
+    /// The overwrite `edge` closes a cycle. `others` are the earlier overwrite edges, which the
+    /// cycle may use.
     Cycle { edge: Overwrite, others: Vec<Overwrite> },
-    /// The read of the initial version and a change before it.
+    /// `read` returned the initial version although `change` precedes it.
     InitialRead { change: u32, read: u32, others: Vec<Overwrite> },
 }
 
-/// Why a session could not be judged.
+/// The error for an exhausted step budget.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OutOfSteps;
 
-/// The history, prepared for one view after another.
+/// The indexes that the views of all sessions share.
 pub(crate) struct Views<'g, 'h> {
     pub(crate) graph: &'g Graph<'h>,
     pub(crate) steps: &'g Steps,
-    /// Changes by key and chain.
+    /// The changes, grouped by key and chain.
     pub(crate) changes: &'g ByKey,
-    /// Nodes by chain.
+    /// The nodes of each chain.
     pub(crate) chains: &'g [Vec<u32>],
-    /// Whether reads of other sessions carry knowledge on (causal memory), or only those of the session itself (PRAM).
+    /// Whether the reads of other sessions add edges. This is true for causal memory and false for
+    /// PRAM.
     pub(crate) others_read: bool,
 }
 
 struct View<'v, 'g, 'h> {
-    of: &'v Views<'g, 'h>,
+    shared: &'v Views<'g, 'h>,
     chain: u32,
     width: usize,
-    /// Row of each node, as a position in `rows` divided by the width; [`NONE`]: not visible yet.
+    /// The index of each node's vector clock in `rows`, in units of `width`, or [`NONE`] if the
+    /// node is not visible yet.
     row_of: Vec<u32>,
     rows: Vec<u32>,
     visible: Vec<u32>,
     overwrites: Vec<Overwrite>,
-    /// By node: overwritings in which it is the older one, as a list through `next`.
+    /// The head of each node's list of outgoing overwrite edges. `next_from` holds the links.
     first_from: Vec<u32>,
     next_from: Vec<u32>,
-    /// Readers of each change that are visible, as a list: first by node, then by reader.
+    /// The head of each change's list of visible readers. `next_reader` holds the links.
     first_reader: Vec<u32>,
     next_reader: Vec<u32>,
     steps_left: u64,
 }
 
-/// Judges sessions one after another, `chains` by number; the first violation ends it.
-pub(crate) fn judge_views(
+/// Checks the given chains in turn, and returns the first violation with its chain.
+pub(crate) fn check_views(
     views: &Views<'_, '_>,
     chains: &mut dyn Iterator<Item = u32>,
     steps_max: &mut u64,
 ) -> Result<Option<(u32, Found)>, OutOfSteps> {
     let count = views.graph.nodes.len();
     let mut view = View {
-        of: views,
+        shared: views,
         chain: 0,
         width: views.steps.chains(),
         row_of: vec![NONE; count],
@@ -78,7 +83,7 @@ pub(crate) fn judge_views(
         steps_left: *steps_max,
     };
     for chain in chains {
-        let found = view.judge(chain)?;
+        let found = view.check_session(chain)?;
         *steps_max = view.steps_left;
         if let Some(found) = found {
             return Ok(Some((chain, found)));
@@ -88,7 +93,7 @@ pub(crate) fn judge_views(
 }
 
 impl View<'_, '_, '_> {
-    fn judge(&mut self, chain: u32) -> Result<Option<Found>, OutOfSteps> {
+    fn check_session(&mut self, chain: u32) -> Result<Option<Found>, OutOfSteps> {
         for node in self.visible.drain(..) {
             self.row_of[node as usize] = NONE;
             self.first_from[node as usize] = NONE;
@@ -99,14 +104,14 @@ impl View<'_, '_, '_> {
         self.overwrites.clear();
         self.next_from.clear();
         self.chain = chain;
-        for at in 0..self.of.chains[chain as usize].len() {
-            let node = self.of.chains[chain as usize][at];
+        for at in 0..self.shared.chains[chain as usize].len() {
+            let node = self.shared.chains[chain as usize][at];
             self.reveal(node)?;
-            if self.of.graph.nodes[node as usize].is_read {
-                // Rows that grow may concern reads before, whose turn comes again.
+            if self.shared.graph.nodes[node as usize].is_read {
+                // A growing clock can affect earlier reads, which are then checked again.
                 let mut waiting = vec![node];
                 while let Some(read) = waiting.pop() {
-                    if let Some(found) = self.judge_read(read, &mut waiting)? {
+                    if let Some(found) = self.check_read(read, &mut waiting)? {
                         return Ok(Some(found));
                     }
                 }
@@ -120,13 +125,13 @@ impl View<'_, '_, '_> {
         Ok(())
     }
 
-    /// Whether what a node read carries knowledge on to it.
+    /// Returns the change that a node read, or `NONE` if that edge does not count in this view.
     fn source(&self, node: u32) -> u32 {
-        let counts = self.of.others_read || self.of.steps.chain[node as usize] == self.chain;
-        if counts { read_from(self.of.graph, node) } else { NONE }
+        let counts = self.shared.others_read || self.shared.steps.chain[node as usize] == self.chain;
+        if counts { read_from(self.shared.graph, node) } else { NONE }
     }
 
-    /// Makes a node visible, with all that comes before it.
+    /// Makes a node and all of its predecessors visible.
     fn reveal(&mut self, node: u32) -> Result<(), OutOfSteps> {
         let mut path = vec![node];
         while let Some(node) = path.last().copied() {
@@ -134,9 +139,9 @@ impl View<'_, '_, '_> {
                 path.pop();
                 continue;
             }
-            let befores = [self.of.steps.before[node as usize], self.source(node)];
+            let predecessors = [self.shared.steps.before[node as usize], self.source(node)];
             if let Some(before) =
-                befores.into_iter().find(|before| *before != NONE && self.row_of[*before as usize] == NONE)
+                predecessors.into_iter().find(|before| *before != NONE && self.row_of[*before as usize] == NONE)
             {
                 path.push(before);
                 continue;
@@ -146,19 +151,20 @@ impl View<'_, '_, '_> {
             let row = self.rows.len();
             self.row_of[node as usize] = (row / self.width) as u32;
             self.visible.push(node);
-            match befores[0] {
+            match predecessors[0] {
                 NONE => self.rows.resize(row + self.width, 0),
                 before => {
                     let from = self.row_of[before as usize] as usize * self.width;
                     self.rows.extend_from_within(from..from + self.width);
                 }
             }
-            if befores[1] != NONE {
-                self.join(node, befores[1]);
-                self.next_reader[node as usize] = self.first_reader[befores[1] as usize];
-                self.first_reader[befores[1] as usize] = node;
+            if predecessors[1] != NONE {
+                self.join(node, predecessors[1]);
+                self.next_reader[node as usize] = self.first_reader[predecessors[1] as usize];
+                self.first_reader[predecessors[1] as usize] = node;
             }
-            self.rows[row + self.of.steps.chain[node as usize] as usize] = self.of.steps.position[node as usize] + 1;
+            self.rows[row + self.shared.steps.chain[node as usize] as usize] =
+                self.shared.steps.position[node as usize] + 1;
         }
         Ok(())
     }
@@ -168,10 +174,10 @@ impl View<'_, '_, '_> {
     }
 
     fn comes_before(&self, a: u32, b: u32) -> bool {
-        self.clock(b, self.of.steps.chain[a as usize]) > self.of.steps.position[a as usize]
+        self.clock(b, self.shared.steps.chain[a as usize]) > self.shared.steps.position[a as usize]
     }
 
-    /// Whether the row of `node` grew by that of `before`.
+    /// Merges the clock of `before` into the clock of `node`, and returns true if it grew.
     fn join(&mut self, node: u32, before: u32) -> bool {
         let (node, before) = (self.row_of[node as usize] as usize, self.row_of[before as usize] as usize);
         let mut grew = false;
@@ -184,17 +190,18 @@ impl View<'_, '_, '_> {
         grew
     }
 
-    /// Every write of the key before the read comes before the one that it returned.
-    fn judge_read(&mut self, read: u32, waiting: &mut Vec<u32>) -> Result<Option<Found>, OutOfSteps> {
-        let node = self.of.graph.nodes[read as usize];
+    /// Orders every write of the key that precedes the read before the write that the read
+    /// returned.
+    fn check_read(&mut self, read: u32, waiting: &mut Vec<u32>) -> Result<Option<Found>, OutOfSteps> {
+        let node = self.shared.graph.nodes[read as usize];
         if node.version == UNKNOWN {
             return Ok(None);
         }
-        let groups = self.of.changes.groups(node.key);
+        let groups = self.shared.changes.groups(node.key);
         self.spend(groups.len())?;
         for group in groups {
             let visible = self.clock(read, group.chain);
-            let Some(change) = self.of.changes.last(group, visible) else { continue };
+            let Some(change) = self.shared.changes.last(group, visible) else { continue };
             if node.version == INITIAL {
                 let others = self.overwrites.clone();
                 return Ok(Some(Found::InitialRead { change, read, others }));
@@ -211,6 +218,7 @@ impl View<'_, '_, '_> {
         Ok(None)
     }
 
+    /// Adds an overwrite edge and propagates the clocks. Queues the affected reads in `waiting`.
     fn add(&mut self, edge: Overwrite, waiting: &mut Vec<u32>) -> Result<(), OutOfSteps> {
         self.next_from.push(self.first_from[edge.older as usize]);
         self.first_from[edge.older as usize] = self.overwrites.len() as u32;
@@ -221,12 +229,12 @@ impl View<'_, '_, '_> {
             if !self.join(to, from) {
                 continue;
             }
-            let node = self.of.graph.nodes[to as usize];
-            let chain = self.of.steps.chain[to as usize];
+            let node = self.shared.graph.nodes[to as usize];
+            let chain = self.shared.steps.chain[to as usize];
             if node.is_read && chain == self.chain {
                 waiting.push(to);
             }
-            let after = self.of.chains[chain as usize].get(self.of.steps.position[to as usize] as usize + 1);
+            let after = self.shared.chains[chain as usize].get(self.shared.steps.position[to as usize] as usize + 1);
             if let Some(after) = after.copied()
                 && self.row_of[after as usize] != NONE
             {

@@ -1,36 +1,37 @@
-//! Vector clocks over the kept steps: what is visible to each node, in one pass.
+//! Computes the nodes that are visible to each node, with vector clocks in one topological pass.
 //!
-//! Nodes of a *chain* are ordered by it, so one number per chain says which of its nodes are visible: a row of clocks per
-//! node. Time and memory are nodes x chains; a budget bounds them.
+//! A *chain* is a sequence of nodes that session edges order totally. The visible nodes of a chain
+//! form a prefix, so one counter per chain describes them. Time and memory are proportional to
+//! nodes times chains, and the caller checks this against the budget.
 
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN};
 
-/// Which steps of a session carry knowledge on, besides reads-from.
+/// The session edges that make versions visible, in addition to reads-from edges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SessionEdges {
-    /// All: causal order.
+    /// All session edges, which gives the causal order.
     Everything,
-    /// From write to write and from read to read: monotonic writes, as seen by sessions that read monotonically.
+    /// Write-to-write and read-to-read edges, for monotonic writes with monotonic readers.
     WritesAndReads,
-    /// From read to read and from read to write: writes follow reads, as seen by sessions that read monotonically.
+    /// Read-to-read and read-to-write edges, for writes follow reads with monotonic readers.
     AfterReads,
 }
 
-/// The nodes that come directly before each node, and the chains.
+/// The session edges of a history, grouped into chains.
 #[derive(Debug)]
 pub(crate) struct Steps {
-    /// The node before in the session, as far as it is kept.
+    /// The session predecessor of each node, or [`NONE`].
     pub(crate) before: Vec<u32>,
-    /// Chain of each node; [`NONE`]: it is in none, and is visible only through reads of it.
+    /// The chain of each node. A node with chain [`NONE`] becomes visible only through reads of it.
     pub(crate) chain: Vec<u32>,
-    /// Position in its chain, from 0.
+    /// The zero-based position of each node in its chain.
     pub(crate) position: Vec<u32>,
-    /// How many nodes each chain has.
+    /// The number of nodes in each chain.
     pub(crate) lengths: Vec<u32>,
 }
 
 impl Steps {
-    pub(crate) fn new(graph: &Graph<'_>, kept: SessionEdges) -> Steps {
+    pub(crate) fn new(graph: &Graph<'_>, session_edges: SessionEdges) -> Steps {
         let count = graph.nodes.len();
         let sessions = graph.registers.sessions as usize;
         let mut steps = Steps {
@@ -39,12 +40,12 @@ impl Steps {
             position: vec![0; count],
             lengths: Vec::new(),
         };
-        // Of each session: chain and last node of its reads, and of its writes.
+        // For each session, the chain and last node of its reads and of its writes.
         let mut reads = vec![(NONE, NONE); sessions];
         let mut writes = vec![(NONE, NONE); sessions];
         for (at, node) in graph.nodes.iter().enumerate() {
             let session = node.session as usize;
-            let tail = match (kept, node.is_read) {
+            let tail = match (session_edges, node.is_read) {
                 (SessionEdges::Everything, _) | (_, true) => &mut reads[session],
                 (SessionEdges::WritesAndReads, false) => &mut writes[session],
                 (SessionEdges::AfterReads, false) => {
@@ -70,8 +71,8 @@ impl Steps {
     }
 }
 
-/// An order of the nodes in which each comes after what comes directly before it, as positions, or a cycle of nodes.
-pub(crate) fn order_of(graph: &Graph<'_>, steps: &Steps) -> Result<Vec<u32>, Vec<u32>> {
+/// Sorts the nodes topologically by session and reads-from edges. The error is a cycle.
+pub(crate) fn topological_order(graph: &Graph<'_>, steps: &Steps) -> Result<Vec<u32>, Vec<u32>> {
     const NEW: u8 = 0;
     const OPEN: u8 = 1;
     const DONE: u8 = 2;
@@ -86,8 +87,8 @@ pub(crate) fn order_of(graph: &Graph<'_>, steps: &Steps) -> Result<Vec<u32>, Vec
         path.push(start);
         while let Some(node) = path.last().copied() {
             state[node as usize] = OPEN;
-            let befores = [steps.before[node as usize], read_from(graph, node)];
-            match befores.into_iter().find(|before| *before != NONE && state[*before as usize] != DONE) {
+            let predecessors = [steps.before[node as usize], read_from(graph, node)];
+            match predecessors.into_iter().find(|before| *before != NONE && state[*before as usize] != DONE) {
                 None => {
                     state[node as usize] = DONE;
                     order.push(node);
@@ -106,13 +107,14 @@ pub(crate) fn order_of(graph: &Graph<'_>, steps: &Steps) -> Result<Vec<u32>, Vec
     Ok(order)
 }
 
-/// The change that a read returned.
+/// Returns the change that a read returned, or [`NONE`].
 pub(crate) fn read_from(graph: &Graph<'_>, node: u32) -> u32 {
-    let known = &graph.nodes[node as usize];
-    if known.is_read && known.version != INITIAL && known.version != UNKNOWN { known.version } else { NONE }
+    let reader = &graph.nodes[node as usize];
+    if reader.is_read && reader.version != INITIAL && reader.version != UNKNOWN { reader.version } else { NONE }
 }
 
-/// A row of clocks per node: how many nodes of each chain are visible to it, itself included.
+/// A vector clock for each node, which counts the visible nodes of each chain, including the node
+/// itself.
 #[derive(Debug)]
 pub(crate) struct Clocks {
     pub(crate) width: usize,
@@ -153,7 +155,7 @@ impl Clocks {
         into.iter_mut().zip(from).for_each(|(into, from)| *into = (*into).max(*from));
     }
 
-    /// Whether `a` is visible to `b`, for an `a` in a chain.
+    /// Returns true if `a` is visible to `b`. Node `a` must be in a chain.
     pub(crate) fn is_visible(&self, steps: &Steps, a: u32, b: u32) -> bool {
         let chain = steps.chain[a as usize];
         assert!(chain != NONE, "only nodes of chains are asked for");
@@ -161,13 +163,13 @@ impl Clocks {
     }
 }
 
-/// The nodes of each key by chain, to find the last one before a position.
+/// An index of nodes by key and chain, for finding the last visible node.
 #[derive(Debug)]
 pub(crate) struct ByKey {
-    /// Of each key: where its groups begin in `groups`; one more at the end.
+    /// The start of each key's range in `groups`, followed by the total length.
     keys: Vec<u32>,
     groups: Vec<Group>,
-    /// Position in the chain, and node: by key, chain, position.
+    /// The chain position and node of each member, sorted by key, chain and position.
     members: Vec<(u32, u32)>,
 }
 
@@ -180,7 +182,7 @@ pub(crate) struct Group {
 }
 
 impl ByKey {
-    /// Of the nodes that `include` accepts and that are in chains.
+    /// Indexes the nodes that are in a chain and that `include` accepts.
     pub(crate) fn new(graph: &Graph<'_>, steps: &Steps, include: impl Fn(u32) -> bool) -> ByKey {
         let nodes = (0..graph.nodes.len() as u32).filter(|node| steps.chain[*node as usize] != NONE && include(*node));
         let mut sorted: Vec<(u64, u32)> = nodes
@@ -189,19 +191,19 @@ impl ByKey {
                 (u64::from(key) << 32 | u64::from(chain), node)
             })
             .collect();
-        // Nodes of a chain stand in its order already, and the sort is stable.
-        sorted.sort_by_cached_key(|(place, _)| *place);
+        // The nodes of a chain are already in order, and the sort is stable.
+        sorted.sort_by_cached_key(|(sort_key, _)| *sort_key);
         let mut by_key = ByKey { keys: Vec::new(), groups: Vec::new(), members: Vec::with_capacity(sorted.len()) };
         let mut last = None;
-        for (place, node) in sorted {
-            let (key, chain) = ((place >> 32) as usize, place as u32);
+        for (sort_key, node) in sorted {
+            let (key, chain) = ((sort_key >> 32) as usize, sort_key as u32);
             let from = by_key.members.len() as u32;
-            if last != Some(place) {
+            if last != Some(sort_key) {
                 while by_key.keys.len() <= key {
                     by_key.keys.push(by_key.groups.len() as u32);
                 }
                 by_key.groups.push(Group { chain, from, to: from });
-                last = Some(place);
+                last = Some(sort_key);
             }
             by_key.members.push((steps.position[node as usize], node));
             by_key.groups.last_mut().expect("just pushed").to = from + 1;
@@ -210,7 +212,7 @@ impl ByKey {
         by_key
     }
 
-    /// The chains that have nodes on a key.
+    /// Returns one group for each chain that has nodes on the key.
     pub(crate) fn groups(&self, key: u32) -> &[Group] {
         &self.groups[self.keys[key as usize] as usize..self.keys[key as usize + 1] as usize]
     }
@@ -221,7 +223,8 @@ impl ByKey {
         if members.first().is_none_or(|first| first.0 >= visible) {
             return None;
         }
-        // Keys are spread evenly as a rule, so the place is guessed first and looked for from there in growing steps.
+        // Accesses to a key are usually spread evenly, so interpolate a position and gallop from
+        // there.
         let chain_end = u64::from(members[members.len() - 1].0) + 1;
         let guess = (members.len() as u64 * u64::from(visible) / chain_end).min(members.len() as u64 - 1) as usize;
         let (mut low, mut high) = (0, members.len());
