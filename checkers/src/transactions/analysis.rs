@@ -1,6 +1,8 @@
-//! All that is known of a history: every level, and every anomaly that was found.
+//! Checks a history against every isolation level and collects all anomalies.
 //!
-//! Each level is judged by itself ([`crate::transactions::isolation::exemptions`], [`crate::transactions::isolation::check`]); then what is unknown may follow from other levels.
+//! Each level is first checked separately ([`crate::transactions::isolation::exemptions`],
+//! [`crate::transactions::isolation::check`]). Implications between levels then resolve unknown
+//! verdicts where possible.
 
 use std::collections::BTreeMap;
 
@@ -14,23 +16,23 @@ use crate::verdict::anomaly::Anomaly;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 
-/// All that is known of a history.
+/// The verdicts of all isolation levels for a history, and its anomalies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Analysis {
-    /// Every anomaly that was found, once.
+    /// One finding for each kind of anomaly in the history.
     pub findings: Vec<Finding>,
-    /// Every level, in the order of [`Level::ALL`].
+    /// The verdict of each level, in the order of [`Level::ALL`].
     pub levels: Vec<LevelVerdict>,
 }
 
 impl Analysis {
-    /// The level's verdict.
+    /// Returns the verdict of a level.
     pub fn level(&self, level: Level) -> &LevelVerdict {
-        let at = Level::ALL.iter().position(|known| *known == level).expect("all levels are there");
+        let at = Level::ALL.iter().position(|other| *other == level).expect("all levels are there");
         &self.levels[at]
     }
 
-    /// Levels that hold and are implied by no other one that does.
+    /// Returns the levels that hold and that no other satisfied level implies.
     pub fn strongest(&self) -> Vec<Level> {
         let holds = |level: Level| self.level(level).judgement == Judgement::Holds;
         let implied: Vec<Level> =
@@ -38,7 +40,7 @@ impl Analysis {
         Level::ALL.into_iter().filter(|level| holds(*level) && !implied.contains(level)).collect()
     }
 
-    /// Levels that are violated although all that they imply is not.
+    /// Returns the violated levels that imply no other violated level.
     pub fn weakest_broken(&self) -> Vec<Level> {
         let violated = |level: Level| self.level(level).judgement == Judgement::Violated;
         Level::ALL
@@ -48,35 +50,35 @@ impl Analysis {
     }
 }
 
-/// Judges every level and looks for every anomaly.
+/// Checks every isolation level and searches for every kind of anomaly.
 pub fn analyse(history: &TransactionHistory, options: &CheckOptions) -> Analysis {
-    let study = LevelChecker::new(history, &options.transactions);
+    let level_checker = LevelChecker::new(history, &options.transactions);
     let mut levels: Vec<LevelVerdict> =
-        Level::ALL.into_iter().map(|level| check_with_exemptions(&study, level, options).verdict).collect();
+        Level::ALL.into_iter().map(|level| check_with_exemptions(&level_checker, level, options).verdict).collect();
     if let Some(skipped) = &history.skipped {
         let unknown = |verdict: LevelVerdict| verdict.inconclusive(Inconclusive::new(Reason::Ambiguous, skipped));
         return Analysis { findings: Vec::new(), levels: levels.into_iter().map(unknown).collect() };
     }
-    spread(&mut levels, !options.transactions.allow.is_empty());
-    let mut findings: BTreeMap<Anomaly, Finding> = study.findings.clone();
-    study.named_cycles(&mut findings, options);
+    propagate_implications(&mut levels, !options.transactions.allow.is_empty());
+    let mut findings: BTreeMap<Anomaly, Finding> = level_checker.findings.clone();
+    level_checker.named_cycles(&mut findings, options);
     for broken_by in levels.iter().filter_map(|verdict| verdict.broken_by.as_ref()) {
-        let known = findings.entry(broken_by.anomaly).or_insert_with(|| broken_by.clone());
-        if broken_by.transactions.len() < known.transactions.len() {
-            known.clone_from(broken_by);
+        let existing = findings.entry(broken_by.anomaly).or_insert_with(|| broken_by.clone());
+        if broken_by.transactions.len() < existing.transactions.len() {
+            existing.clone_from(broken_by);
         }
     }
     Analysis { findings: findings.into_values().collect(), levels }
 }
 
-/// What is unknown may follow from other levels. Where anomalies are allowed a level may hold without what it implies: what is
-/// allowed has another name there.
-fn spread(levels: &mut [LevelVerdict], is_something_allowed: bool) {
-    let place = |level: Level| Level::ALL.iter().position(|known| *known == level).expect("all levels are there");
-    // Weaker levels stand first, so one pass in each direction is enough.
+/// Resolves unknown verdicts through the implications between levels. If anomalies are allowed,
+/// only violations propagate: a weaker level may report an allowed anomaly under another name.
+fn propagate_implications(levels: &mut [LevelVerdict], is_something_allowed: bool) {
+    let index_of = |level: Level| Level::ALL.iter().position(|other| *other == level).expect("all levels are there");
+    // Weaker levels come first, so one pass in each direction is enough.
     for at in 0..levels.len() {
         let level = levels[at].level;
-        let below = level.implies().iter().find(|below| levels[place(**below)].judgement == Judgement::Violated);
+        let below = level.implies().iter().find(|below| levels[index_of(**below)].judgement == Judgement::Violated);
         if let (Judgement::Unknown, Some(below)) = (levels[at].judgement, below) {
             levels[at].follows(Judgement::Violated, format!("This level implies {}, which is violated.", below.name()));
         }
@@ -88,7 +90,7 @@ fn spread(levels: &mut [LevelVerdict], is_something_allowed: bool) {
         if levels[at].judgement == Judgement::Holds {
             let level = levels[at].level;
             for below in level.implies() {
-                let below = &mut levels[place(*below)];
+                let below = &mut levels[index_of(*below)];
                 assert!(
                     below.judgement != Judgement::Violated,
                     "{} holds without {}",

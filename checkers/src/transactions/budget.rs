@@ -1,14 +1,14 @@
-//! How much work may still be done: steps are counted, and the caller's clock is asked every now and then.
+//! A step counter that bounds expensive loops and periodically checks the caller's deadline.
 //!
-//! A loop that can explode tells how many steps it took and ends when it may not go on. Whoever calls it says what is known
-//! then: a verdict that is sure stands, with a shorter explanation; one that is not is `unknown`.
+//! A loop reports its steps and stops when the budget is exhausted. A violation that is already
+//! proven then stands, with a less polished explanation. An unproven result becomes `unknown`.
 
 use crate::verdict::budget::{Budget, steps_help, time_limit_reached};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 
-/// Steps between two looks at the caller's clock.
-const STEPS_PER_QUESTION: u64 = 1 << 16;
+/// The number of steps between deadline checks.
+const STEPS_PER_DEADLINE_CHECK: u64 = 1 << 16;
 
 /// Explains why the search for an order of the transactions stopped, and what helps.
 pub(crate) fn out_of_budget(options: &CheckOptions) -> Inconclusive {
@@ -23,44 +23,44 @@ pub(crate) fn out_of_budget(options: &CheckOptions) -> Inconclusive {
     )
 }
 
-/// Work that is left.
+/// The remaining step budget of one computation.
 #[derive(Debug)]
-pub(crate) struct Effort<'a> {
-    /// `None`: it never ends.
+pub(crate) struct StepBudget<'a> {
+    /// The caller's budget, or `None` for no limit.
     budget: Option<&'a Budget>,
-    left: u64,
-    /// Steps until the clock is asked again.
-    quiet: u64,
+    remaining: u64,
+    /// The number of steps until the next deadline check.
+    steps_until_check: u64,
 }
 
-impl<'a> Effort<'a> {
-    /// As much as the budget gives, and no more than `steps_max`.
-    pub(crate) fn new(budget: &'a Budget, steps_max: u64) -> Effort<'a> {
-        Effort { budget: Some(budget), left: steps_max.min(budget.steps_max), quiet: 0 }
+impl<'a> StepBudget<'a> {
+    /// Allows the smaller of `steps_max` and the budget's step limit.
+    pub(crate) fn new(budget: &'a Budget, steps_max: u64) -> StepBudget<'a> {
+        StepBudget { budget: Some(budget), remaining: steps_max.min(budget.steps_max), steps_until_check: 0 }
     }
 
-    /// For what looks at every edge once, so that it needs no end.
-    pub(crate) fn endless() -> Effort<'static> {
-        Effort { budget: None, left: u64::MAX, quiet: 0 }
+    /// Allows unlimited steps. This is for algorithms that take linear time.
+    pub(crate) fn unlimited() -> StepBudget<'static> {
+        StepBudget { budget: None, remaining: u64::MAX, steps_until_check: 0 }
     }
 
-    /// Takes steps; false: it is time to end, from now on.
+    /// Spends steps. Returns false once the budget is exhausted.
     pub(crate) fn spend(&mut self, steps: u64) -> bool {
         let Some(budget) = self.budget else { return true };
-        self.left = self.left.saturating_sub(steps);
-        if self.quiet > steps {
-            self.quiet -= steps;
+        self.remaining = self.remaining.saturating_sub(steps);
+        if self.steps_until_check > steps {
+            self.steps_until_check -= steps;
         } else {
-            self.quiet = STEPS_PER_QUESTION;
+            self.steps_until_check = STEPS_PER_DEADLINE_CHECK;
             if budget.is_over() {
-                self.left = 0;
+                self.remaining = 0;
             }
         }
-        self.left > 0
+        self.remaining > 0
     }
 
     pub(crate) fn is_over(&self) -> bool {
-        self.left == 0
+        self.remaining == 0
     }
 }
 
@@ -69,22 +69,22 @@ mod tests {
     use std::sync::Arc;
     use std::sync::atomic::{AtomicU64, Ordering};
 
-    use super::Effort;
+    use super::StepBudget;
     use crate::verdict::budget::{Budget, StopFn};
 
     #[test]
-    fn work_ends_with_its_steps_or_when_the_clock_says_so() {
+    fn stops_at_step_limit_or_deadline() {
         let budget = Budget::default();
-        let mut effort = Effort::new(&budget, 10);
-        assert!(effort.spend(9) && !effort.is_over());
-        assert!(!effort.spend(1) && !effort.spend(0) && effort.is_over());
-        let asked = Arc::new(AtomicU64::new(0));
-        let clock = Arc::clone(&asked);
+        let mut step_budget = StepBudget::new(&budget, 10);
+        assert!(step_budget.spend(9) && !step_budget.is_over());
+        assert!(!step_budget.spend(1) && !step_budget.spend(0) && step_budget.is_over());
+        let checks = Arc::new(AtomicU64::new(0));
+        let clock = Arc::clone(&checks);
         let stop = StopFn::new(move || clock.fetch_add(1, Ordering::Relaxed) >= 3);
         let budget = Budget { stop: Some(stop), ..Budget::default() };
-        let mut effort = Effort::new(&budget, u64::MAX);
-        let steps = (0..10_000_000_u64).take_while(|_| effort.spend(1)).count();
+        let mut step_budget = StepBudget::new(&budget, u64::MAX);
+        let steps = (0..10_000_000_u64).take_while(|_| step_budget.spend(1)).count();
         assert!((100_000..1_000_000).contains(&steps), "{steps}");
-        assert_eq!(asked.load(Ordering::Relaxed), 4);
+        assert_eq!(checks.load(Ordering::Relaxed), 4);
     }
 }

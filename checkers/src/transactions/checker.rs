@@ -1,4 +1,4 @@
-//! Levels as checkers of the registry.
+//! Exposes each isolation level as a checker in the registry.
 
 use std::borrow::Cow;
 
@@ -13,7 +13,7 @@ use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 
-/// The registry's entry of the level with that number.
+/// Returns the registry entry of `Level::ALL[LEVEL]`.
 pub(crate) const fn checker<const LEVEL: usize>() -> Checker {
     let level = Level::ALL[LEVEL];
     Checker {
@@ -26,21 +26,21 @@ pub(crate) const fn checker<const LEVEL: usize>() -> Checker {
     }
 }
 
-/// The transactions of a case; else why there are none.
+/// Returns the transactions of a case, or the reason why it has none.
 pub(crate) fn transactions(case: &Case) -> Result<Cow<'_, TransactionHistory>, Inconclusive> {
-    let none = || Inconclusive::new(Reason::NotApplicable, "The history has no transactions.");
+    let no_transactions = || Inconclusive::new(Reason::NotApplicable, "The history has no transactions.");
     match (&case.transactions, &case.recording) {
         (Some(history), _) => Ok(Cow::Borrowed(history)),
         (None, Some(recording)) => match TransactionHistory::from_recording(recording) {
             Ok(Some(history)) => Ok(Cow::Owned(history)),
-            Ok(None) => Err(none()),
+            Ok(None) => Err(no_transactions()),
             Err(error) => Err(Inconclusive::new(Reason::Malformed, format!("{error}."))),
         },
-        (None, None) => Err(none()),
+        (None, None) => Err(no_transactions()),
     }
 }
 
-/// Whether a case is of transactions, well formed or not.
+/// Returns true if the case contains transactions, even malformed ones.
 pub(crate) fn has_transactions(case: &Case) -> bool {
     transactions(case).map_or_else(|why| why.reason != Reason::NotApplicable, |_| true)
 }
@@ -54,10 +54,10 @@ fn check(level: Level, case: &Case, options: &CheckOptions) -> Verdict {
     if let Some(skipped) = &history.skipped {
         return verdict.unknown(Reason::Ambiguous, skipped);
     }
-    let study = LevelChecker::new(&history, &options.transactions);
-    let ExemptedVerdict { verdict: found, seen } = check_with_exemptions(&study, level, options);
-    let (transactions, indeterminate) = study.counts();
-    let (reads, writes) = study.operations();
+    let level_checker = LevelChecker::new(&history, &options.transactions);
+    let ExemptedVerdict { verdict: found, seen } = check_with_exemptions(&level_checker, level, options);
+    let (transactions, indeterminate) = level_checker.counts();
+    let (reads, writes) = level_checker.operations();
     verdict.count("transactions", transactions);
     verdict.count("indeterminate", indeterminate);
     verdict.count("reads", reads);

@@ -7,33 +7,33 @@ use crate::verdict::Judgement;
 use crate::verdict::anomaly::Anomaly;
 use crate::verdict::reason::{Inconclusive, Reason};
 
-/// Why one transaction of a cycle must come before another.
+/// An edge of a dependency cycle: the reason why one transaction must precede another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FindingEdge {
-    /// What must come first.
+    /// The transaction that must come first.
     pub from: TransactionId,
-    /// What must come after it.
+    /// The transaction that must come second.
     pub to: TransactionId,
     /// The kind: `ww`, `wr`, `rw`, `process` or `realtime`.
     pub label: &'static str,
-    /// Why, as a part of a sentence.
+    /// The reason, as a clause of a sentence.
     pub reason: String,
 }
 
 /// An anomaly that was found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// Which.
+    /// The kind of anomaly.
     pub anomaly: Anomaly,
-    /// How often it was found; for cycles 1: one is looked for.
+    /// The number of occurrences. For a cycle this is 1, because the search stops at one cycle.
     pub count: u64,
-    /// The transactions of the one that is told, those of a cycle in its order.
+    /// The transactions of the reported occurrence, in cycle order if it is a cycle.
     pub transactions: Vec<TransactionId>,
-    /// Their indices in the recording.
+    /// The indices of those transactions in the recording.
     pub operations: Vec<OpIndex>,
-    /// For cycles: from each transaction to the next, the last to the first.
+    /// For a cycle, the edge from each transaction to the next, and from the last to the first.
     pub edges: Vec<FindingEdge>,
-    /// The transactions, why each must come before the next, and the contradiction.
+    /// The explanation: the transactions, the reason for each edge, and the contradiction.
     pub sentences: Vec<String>,
 }
 
@@ -50,36 +50,37 @@ impl Finding {
     }
 }
 
-/// What is known of a level.
+/// The verdict for one isolation level.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LevelVerdict {
-    /// Which.
+    /// The level that was checked.
     pub level: Level,
-    /// Whether it holds.
+    /// Whether the level holds.
     pub judgement: Judgement,
-    /// Why, in one sentence.
+    /// The reason for the verdict, in one sentence.
     pub reason: String,
-    /// Why it is unknown, if it is.
+    /// The reason code if the verdict is unknown.
     pub unknown: Option<Reason>,
-    /// What breaks it; `None` also where a lower level is broken.
+    /// The anomaly that violates the level. This is `None` if the violation only follows from a
+    /// weaker level.
     pub broken_by: Option<Finding>,
 }
 
 impl LevelVerdict {
-    /// Ends it as unknown.
+    /// Changes the verdict to unknown.
     pub(crate) fn inconclusive(self, why: Inconclusive) -> LevelVerdict {
         let Inconclusive { reason, message: sentence } = why;
         LevelVerdict { judgement: Judgement::Unknown, reason: sentence, unknown: Some(reason), broken_by: None, ..self }
     }
 
-    /// Ends it as what follows from another level.
+    /// Sets a verdict that another level implies.
     pub(super) fn follows(&mut self, judgement: Judgement, reason: String) {
         (self.judgement, self.reason, self.unknown) = (judgement, reason, None);
     }
 }
 
 impl Finding {
-    /// The anomaly and the sentence that matters most.
+    /// Returns the name of the anomaly and the final sentence of its explanation.
     pub(crate) fn reason(&self) -> String {
         format!("{}: {}", self.anomaly, self.sentences.last().map_or("", String::as_str))
     }

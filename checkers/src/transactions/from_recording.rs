@@ -1,8 +1,13 @@
-//! From recordings: Jepsen's transactions (`[[:append 5 1] [:r 5 [1]] [:w 6 2]]`) and those of the text formats.
+//! Converts a recording to a transaction history.
 //!
-//! An operation is a transaction if its value is a list of micro-operations, each a list of a function (`append`, `r`, `w`,
-//! `read`, `write`, in any letter case), a key and a value, or a map of them (`{:f :append, :key 1, :value 2}`). What an ok transaction did is in its completion; of others the writes are in the
-//! invocation. If operations have a key of their own, as in Jepsen's independent tests, each has its own key space. Times are positions in the recording.
+//! An operation is a transaction if its value is a list of micro-operations, as in Jepsen's
+//! `[[:append 5 1] [:r 5 [1]] [:w 6 2]]`. A micro-operation has a function, a key and a value,
+//! either as a list or as a map (`{:f :append, :key 1, :value 2}`). The function is `append`, `r`,
+//! `w`, `read` or `write`, in any letter case.
+//!
+//! A committed transaction is taken from its completion, and the writes of other transactions from
+//! their invocation. If operations have their own key, as in Jepsen's independent tests, each such
+//! key has a separate key space. Times are positions in the recording.
 
 use thiserror::Error;
 
@@ -21,32 +26,33 @@ use crate::history::transactions::{
 };
 use crate::util::text;
 
-/// A recording that is no history of transactions as it should be.
+/// The reason why a recording is not a valid transaction history.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum TransactionsError {
-    /// Invocations and completions do not fit each other.
+    /// The invocations and completions do not match.
     #[error(transparent)]
     Pairing(#[from] PairingError),
-    /// A transaction with something in it that is no micro-operation.
+    /// A transaction contains an item that is not a micro-operation.
     #[error(
         "line {line}: unknown micro-operation `{found}`; expected [:append key value], [:w key value] or [:r key value]"
     )]
     NotUnderstood {
-        /// Line of the record, from 1; 0 where there is no file.
+        /// The one-based line of the record, or 0 if there is no file.
         line: u32,
-        /// What was found.
+        /// The unrecognized item.
         found: String,
     },
-    /// Too many operations.
+    /// The history has too many operations.
     #[error(transparent)]
     TooLarge(#[from] HistoryTooLarge),
 }
 
 impl TransactionHistory {
-    /// The transactions of a recording; `None` if it has none.
+    /// Converts a recording. Returns `None` if it contains no transactions.
     ///
     /// # Errors
-    /// Records that do not fit each other, or a transaction with something else in it than appends, writes and reads.
+    /// Returns an error if the records cannot be paired, if a transaction contains anything other
+    /// than appends, writes and reads, or if the history is too large.
     pub fn from_recording(recording: &Recording) -> Result<Option<TransactionHistory>, TransactionsError> {
         let operations = recording.operations()?;
         let mut converter = Converter::default();
@@ -86,7 +92,8 @@ impl TransactionHistory {
 pub(crate) static OPERATIONS: Vocabulary =
     Vocabulary { conflicts, ..Vocabulary::of(&[Signature::any(is_transaction)]) };
 
-/// Finds the transactions that contain anything other than reads, writes and appends of single keys.
+/// Finds the transactions that contain anything other than reads, writes and appends of single
+/// keys.
 fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
     let writes_collections = std::cell::LazyCell::new(|| {
         let all = operations.iter().flat_map(micro_operations).filter_map(parse_micro_operation);
@@ -130,10 +137,10 @@ fn is_transaction(operation: &RecordedOperation<'_>) -> bool {
     [operation.argument(), operation.value()].into_iter().any(|value| is_named(value) || has_micro_operations(value))
 }
 
-/// Keys below this are looked up by number.
+/// Integer keys below this limit are cached in an array.
 const SMALL_KEYS: i64 = 1 << 16;
 
-/// Builds a history from keys and values that are data.
+/// Builds a transaction history from `Datum` keys and values.
 #[derive(Default)]
 pub(crate) struct Converter {
     pub(crate) builder: TransactionHistoryBuilder,
@@ -186,7 +193,7 @@ impl Converter {
         Ok(())
     }
 
-    /// Adds the write of a register, or the read of one.
+    /// Adds a register write or read to the current transaction.
     pub(crate) fn register(&mut self, write: bool, key: &Datum, value: &Datum, is_ok: bool) {
         let key = self.key(key);
         let operation = match value {
@@ -217,7 +224,7 @@ impl Converter {
     }
 }
 
-/// Names as they are, everything else as it is written.
+/// Returns the bare text of a name or non-numeric string, and the notation of any other value.
 fn text(datum: &Datum) -> String {
     match datum {
         Datum::Keyword(name) | Datum::Symbol(name) => name.to_string(),

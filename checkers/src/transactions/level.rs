@@ -1,32 +1,35 @@
-//! Anomalies, and the isolation levels that forbid them.
+//! The isolation levels, and the anomalies that each forbids.
 //!
-//! A level is defined by the cycles of dependencies that it forbids ([`Cycles`]) and by the [`Scope`] of the order that it
-//! promises beyond dependencies: none, within sessions, or in real time. Edges are ww (a later version of the same key),
-//! wr (read from), rw (read what was overwritten), and those of the scope.
+//! A level is defined by the dependency cycles that it forbids ([`Cycles`]) and by the [`Scope`] of
+//! its additional order: none, session order or real time. The dependencies are ww (wrote a later
+//! version), wr (read from) and rw (read a version that was then overwritten).
 
 use crate::checker::TimeOrder;
 use crate::verdict::anomaly::{Anomaly, Scope};
 
-/// Which cycles a level forbids. `deps` are ww, wr and the edges of the scope.
+/// The class of cycles that a level forbids. Every class may also use the edges of the level's
+/// scope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Cycles {
-    /// Of ww and the scope.
+    /// Cycles of ww edges.
     Writes,
-    /// Of deps.
+    /// Cycles of ww and wr edges.
     Deps,
-    /// Read committed in the sense of Biswas and Enea: what was read earlier in a transaction is older than what is read later.
+    /// Cycles under the read committed axiom of Biswas and Enea: the reads of a transaction never
+    /// go back in time.
     CommittedReads,
-    /// Read atomic: whatever is read directly is seen as a whole.
+    /// Cycles under the read atomic axiom: a transaction sees all writes of each transaction that
+    /// it reads from.
     AtomicReads,
-    /// Causal: whatever is followed, in any number of steps, is seen.
+    /// Cycles under the causal axiom: a transaction sees all writes of its transitive predecessors.
     Causal,
-    /// Of deps with at most one rw.
+    /// Cycles with at most one rw edge.
     OneRw,
-    /// With each rw after a wr or an edge of the scope.
+    /// Cycles in which every rw edge follows a wr edge or an edge of the scope.
     Prefix,
-    /// Without rw next to rw.
+    /// Cycles without two adjacent rw edges.
     Nonadjacent,
-    /// All.
+    /// All cycles.
     Any,
 }
 
@@ -52,7 +55,7 @@ pub enum Level {
 }
 
 impl Level {
-    /// All levels; none comes before one that it implies.
+    /// All levels. Each level comes after the levels that it implies.
     pub const ALL: [Level; 15] = [
         Level::ReadUncommitted,
         Level::ReadCommitted,
@@ -71,12 +74,12 @@ impl Level {
         Level::StrictSerializable,
     ];
 
-    /// The level of that name.
+    /// Returns the level with this name.
     pub fn find(name: &str) -> Option<Level> {
         Level::ALL.into_iter().find(|level| level.name() == name)
     }
 
-    /// What the checker of this level is called.
+    /// Returns the name of this level's checker.
     pub const fn name(self) -> &'static str {
         match self {
             Level::ReadUncommitted => "read-uncommitted",
@@ -97,7 +100,7 @@ impl Level {
         }
     }
 
-    /// What holds when the level holds, in one sentence.
+    /// Returns the guarantee of this level, in one sentence.
     pub const fn meaning(self) -> &'static str {
         match self {
             Level::ReadUncommitted => {
@@ -142,7 +145,7 @@ impl Level {
         }
     }
 
-    /// Where the definition comes from.
+    /// Returns the publications that define this level.
     pub const fn source(self) -> &'static str {
         match self {
             Level::ReadUncommitted | Level::ReadCommitted => "Adya, Weak consistency, 1999 (PL-1, PL-2)",
@@ -170,7 +173,7 @@ impl Level {
         }
     }
 
-    /// The levels next below: what it implies.
+    /// Returns the weaker levels that this level directly implies.
     pub fn implies(self) -> &'static [Level] {
         match self {
             Level::ReadUncommitted => &[],
@@ -192,7 +195,7 @@ impl Level {
         }
     }
 
-    /// The order that it promises beyond dependencies.
+    /// Returns the order that this level guarantees in addition to data dependencies.
     pub const fn scope(self) -> Scope {
         match self {
             Level::ReadUncommitted
@@ -212,7 +215,7 @@ impl Level {
         }
     }
 
-    /// What it asks of the order between clients.
+    /// Returns the information about time that this level requires of a history.
     pub(crate) const fn order(self) -> TimeOrder {
         let in_sessions = match (self, self.scope()) {
             (_, Scope::Session) => return TimeOrder::Sessions,
@@ -247,7 +250,7 @@ impl Level {
         }
     }
 
-    /// Whether it forbids this anomaly, one that is not a cycle.
+    /// Returns true if this level forbids an anomaly that is not a cycle.
     pub(crate) fn forbids(self, anomaly: Anomaly) -> bool {
         let cycles = self.cycles();
         match anomaly {

@@ -5,13 +5,15 @@
 //! dependencies and finds their cycles. `isolation` decides each [`Level`] and reports the shortest
 //! cycle. Anomalies that a database permits on purpose can be exempted with [`Allowed`].
 //!
-//! Sources: Adya, Weak consistency, 1999 (phenomena); Cerone, Bernardi and Gotsman 2015 and Cerone and Gotsman 2018 (levels
-//! by allowed cycles); Biswas and Enea 2019 and Moldt et al. 2025 (polynomial levels of registers); Kingsbury and Alvaro,
-//! Elle, 2020 (inferring the order of versions from lists, explanations).
+//! Sources: Adya, Weak consistency, 1999 (phenomena); Cerone, Bernardi and Gotsman 2015 and Cerone
+//! and Gotsman 2018 (levels by allowed cycles); Biswas and Enea 2019 and Moldt et al. 2025
+//! (polynomial levels of registers); Kingsbury and Alvaro, Elle, 2020 (inferring the order of
+//! versions from lists, explanations).
 //!
-//! Invariants: values are unique per key (where they are not, `duplicate_writes` searches for a serial order); what is violated is violated under
-//! every order of versions that the history allows; what holds has an order of versions that shows it. Predicates are left
-//! out: reads are of single keys, so repeatable read and serializability are the same here.
+//! Invariants: a reported violation holds under every version order that the history allows, and
+//! `holds` means that some version order satisfies the level. The graph algorithms require unique
+//! values per key. If values repeat, `duplicate_writes` searches for a serial order instead.
+//! Predicate reads are not supported, so repeatable read and serializability coincide.
 //!
 //! ```
 //! use hearsay_checkers::transactions::{Anomaly, Level, Scope, analyse, notation};

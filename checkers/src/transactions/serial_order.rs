@@ -1,9 +1,10 @@
-//! An order of the transactions that shows that a history is serializable: executed one after the other in it, each reads
-//! what it returned.
+//! Produces a serial order of the transactions as a witness of serializability.
 //!
-//! It comes from the search that judges registers ([`crate::transactions::isolation::search`]), which goes straight on where the order of versions is
-//! known. Every order is executed once more before it is returned. Left out: weaker levels, which need no such order, and
-//! histories with anomalies that are allowed ([`crate::verdict::allowed_anomalies::Allowed`]), where no order explains all reads.
+//! The order comes from [`crate::transactions::isolation::search`], which needs no backtracking if
+//! the version orders are known. It is validated by executing the transactions before it is
+//! returned. Weaker levels have no such witness. Neither do histories that contain allowed
+//! anomalies ([`crate::verdict::allowed_anomalies::Allowed`]), because no order explains all of
+//! their reads.
 
 use super::checker::transactions;
 use super::isolation::check::LevelChecker;
@@ -16,28 +17,30 @@ use crate::history::transactions::{MicroOp, TransactionHistory, TransactionId, V
 use crate::verdict::anomaly::Scope;
 use crate::verdict::options::CheckOptions;
 
-/// Whether the level holds by one order of all transactions.
+/// Returns true if the level requires a serial order.
 pub(crate) fn is_serial(level: Level) -> bool {
     level.cycles() == Cycles::Any
 }
 
-/// The order by which such a level holds; `None`: there is none, or the budget ended.
+/// Returns a serial order that satisfies the level, or `None` if there is none or the budget runs
+/// out.
 pub(crate) fn order(case: &Case, level: Level, options: &CheckOptions) -> Option<Vec<OpIndex>> {
     let history = transactions(case).ok()?;
-    let study = LevelChecker::new(&history, &options.transactions);
-    let order = if study.observed.ambiguous.is_some() {
+    let level_checker = LevelChecker::new(&history, &options.transactions);
+    let order = if level_checker.observed.ambiguous.is_some() {
         let Searched::Order(order) = duplicate_writes::order(&history, level.scope(), options) else { return None };
         order
     } else {
-        let Order(order) = study.serial(level.scope(), options).run(options) else { return None };
+        let Order(order) = level_checker.serial(level.scope(), options).run(options) else { return None };
         order
     };
     let index = |id: &u32| history.transaction(TransactionId(*id)).index;
-    explains(&history, &order, level.scope()).then(|| order.iter().map(index).collect())
+    is_valid_order(&history, &order, level.scope()).then(|| order.iter().map(index).collect())
 }
 
-/// Executes the transactions in this order: whether each reads what it returned, and the order is one of the scope.
-fn explains(history: &TransactionHistory, order: &[u32], scope: Scope) -> bool {
+/// Executes the transactions in order. Returns true if every read matches and the order respects
+/// `scope`.
+fn is_valid_order(history: &TransactionHistory, order: &[u32], scope: Scope) -> bool {
     let mut state: Vec<Vec<Value>> = vec![Vec::new(); history.key_count()];
     let (mut invoked, mut last_of_session) = (0, vec![0; history.session_count()]);
     order.iter().all(|id| {
@@ -47,7 +50,7 @@ fn explains(history: &TransactionHistory, order: &[u32], scope: Scope) -> bool {
         let keeps_session = scope == Scope::Plain || !is_ok || *last <= *id;
         let keeps_time = scope != Scope::RealTime || !is_ok || transaction.completed.is_none_or(|end| end >= invoked);
         (*last, invoked) = ((*last).max(*id), invoked.max(transaction.invoked));
-        let does = |operation: &MicroOp| {
+        let execute = |operation: &MicroOp| {
             let state = &mut state[operation.key().0 as usize];
             match *operation {
                 MicroOp::Append(_, value) => state.push(value),
@@ -58,6 +61,6 @@ fn explains(history: &TransactionHistory, order: &[u32], scope: Scope) -> bool {
             }
             true
         };
-        keeps_session && keeps_time && history.operations(TransactionId(*id)).iter().all(does)
+        keeps_session && keeps_time && history.operations(TransactionId(*id)).iter().all(execute)
     })
 }

@@ -1,5 +1,5 @@
-//! Isolation levels on longer histories of simulated databases: each satisfies what it promises, and what is planted into the
-//! history of a correct one is found, by its name.
+//! Checks isolation levels on longer histories of simulated databases. Each database must satisfy
+//! its own level, and anomalies that are planted in a correct history must be found and named.
 
 use crate::support::database::{Isolation, Op, Shape, Txn, draw, history, simulate};
 use hearsay_checkers::transactions::{Analysis, Anomaly, Level, Scope, analyse, anomaly_svg};
@@ -16,22 +16,22 @@ const SHAPE: Shape = Shape {
     seed: 0,
 };
 
-fn judged(txns: &[Txn], lists: bool) -> Analysis {
+fn analyze(txns: &[Txn], lists: bool) -> Analysis {
     analyse(&history(txns, lists), &CheckOptions::default())
 }
 
-fn says(analysis: &Analysis, level: Level, expected: Judgement, what: &str) {
+fn assert_level(analysis: &Analysis, level: Level, expected: Judgement, context: &str) {
     let verdict = analysis.level(level);
-    assert_eq!(verdict.judgement, expected, "{what}, {}: {}", level.name(), verdict.reason);
+    assert_eq!(verdict.judgement, expected, "{context}, {}: {}", level.name(), verdict.reason);
 }
 
 #[test]
 fn a_serializable_database_satisfies_every_level() {
     for seed in 0..12 {
         for lists in [true, false] {
-            let analysis = judged(&simulate(Shape { seed, lists, ..SHAPE }), lists);
+            let analysis = analyze(&simulate(Shape { seed, lists, ..SHAPE }), lists);
             for level in Level::ALL {
-                says(&analysis, level, Judgement::Holds, &format!("seed {seed}, lists {lists}"));
+                assert_level(&analysis, level, Judgement::Holds, &format!("seed {seed}, lists {lists}"));
             }
             assert_eq!((analysis.strongest(), analysis.findings), (vec![Level::StrictSerializable], vec![]));
         }
@@ -39,19 +39,19 @@ fn a_serializable_database_satisfies_every_level() {
 }
 
 #[test]
-fn a_database_of_snapshots_has_write_skew_and_nothing_worse() {
+fn snapshot_database_shows_only_write_skew() {
     let mut skewed = 0;
     for seed in 0..12 {
         for lists in [true, false] {
             let shape = Shape { seed, lists, isolation: Isolation::Snapshot, ..SHAPE };
-            let analysis = judged(&simulate(shape), lists);
-            let what = format!("seed {seed}, lists {lists}");
-            says(&analysis, Level::StrongSnapshotIsolation, Judgement::Holds, &what);
+            let analysis = analyze(&simulate(shape), lists);
+            let context = format!("seed {seed}, lists {lists}");
+            assert_level(&analysis, Level::StrongSnapshotIsolation, Judgement::Holds, &context);
             skewed += u64::from(analysis.level(Level::Serializable).judgement == Judgement::Violated);
             let is_skew = |anomaly| matches!(anomaly, Anomaly::G2Item(_) | Anomaly::NoOrder(_));
             assert!(
                 analysis.findings.iter().all(|finding| is_skew(finding.anomaly)),
-                "{what}: {:?}",
+                "{context}: {:?}",
                 analysis.findings
             );
         }
@@ -60,20 +60,20 @@ fn a_database_of_snapshots_has_write_skew_and_nothing_worse() {
 }
 
 #[test]
-fn a_database_that_only_reads_committed_loses_updates() {
+fn read_committed_database_loses_updates() {
     for seed in 0..12 {
         let shape = Shape { seed, isolation: Isolation::ReadCommitted, ..SHAPE };
-        let analysis = judged(&simulate(shape), true);
-        let what = format!("seed {seed}");
-        says(&analysis, Level::ReadCommitted, Judgement::Holds, &what);
-        says(&analysis, Level::SnapshotIsolation, Judgement::Violated, &what);
-        says(&analysis, Level::ConsistentView, Judgement::Violated, &what);
-        assert!(analysis.findings.iter().any(|finding| finding.anomaly == Anomaly::LostUpdate), "{what}");
+        let analysis = analyze(&simulate(shape), true);
+        let context = format!("seed {seed}");
+        assert_level(&analysis, Level::ReadCommitted, Judgement::Holds, &context);
+        assert_level(&analysis, Level::SnapshotIsolation, Judgement::Violated, &context);
+        assert_level(&analysis, Level::ConsistentView, Judgement::Violated, &context);
+        assert!(analysis.findings.iter().any(|finding| finding.anomaly == Anomaly::LostUpdate), "{context}");
     }
 }
 
-/// A committed transaction and an external read in it of more than transactions under way can have written, from a random
-/// place on.
+/// Picks a random external read of a committed transaction, as (transaction, operation) indices.
+/// The read is longer than the concurrent transactions can have written.
 fn some_read(txns: &[Txn], seed: &mut u64) -> (usize, usize) {
     let from = draw(seed, txns.len());
     let at = (0..txns.len()).map(|at| (from + at) % txns.len());
@@ -81,7 +81,7 @@ fn some_read(txns: &[Txn], seed: &mut u64) -> (usize, usize) {
         let ops = &txns[at].ops;
         let position = ops.iter().enumerate().position(|(position, op)| {
             let Op::Read(key, read) = op else { return false };
-            let own = ops[..position].iter().any(|op| matches!(op, Op::Write(of, _) if of == key));
+            let own = ops[..position].iter().any(|op| matches!(op, Op::Write(written_key, _) if written_key == key));
             read.len() > 14 && !own
         })?;
         Some((at, position))
@@ -89,15 +89,20 @@ fn some_read(txns: &[Txn], seed: &mut u64) -> (usize, usize) {
     at.filter(|at| txns[*at].outcome == Outcome::Ok).find_map(read).expect("some transaction read something")
 }
 
-fn planted(what: &str, plant: impl Fn(&mut Vec<Txn>, &mut u64), expected: &[Anomaly], broken: Level) {
+fn assert_planted_anomaly_found(
+    context: &str,
+    plant: impl Fn(&mut Vec<Txn>, &mut u64),
+    expected: &[Anomaly],
+    broken: Level,
+) {
     for seed in 0..12 {
         let mut txns = simulate(Shape { seed, ..SHAPE });
         plant(&mut txns, &mut (seed + 1_000));
         let history = history(&txns, true);
         let analysis = analyse(&history, &CheckOptions::default());
         let found: Vec<Anomaly> = analysis.findings.iter().map(|finding| finding.anomaly).collect();
-        assert!(expected.iter().any(|anomaly| found.contains(anomaly)), "{what}, seed {seed}: {found:?}");
-        says(&analysis, broken, Judgement::Violated, what);
+        assert!(expected.iter().any(|anomaly| found.contains(anomaly)), "{context}, seed {seed}: {found:?}");
+        assert_level(&analysis, broken, Judgement::Violated, context);
         for finding in &analysis.findings {
             assert!(finding.sentences.len() >= 2 && anomaly_svg(&history, finding).ends_with("</svg>\n"));
         }
@@ -105,8 +110,8 @@ fn planted(what: &str, plant: impl Fn(&mut Vec<Txn>, &mut u64), expected: &[Anom
 }
 
 #[test]
-fn what_is_planted_into_a_correct_history_is_found() {
-    planted(
+fn planted_anomalies_are_found() {
+    assert_planted_anomaly_found(
         "a read misses all but the oldest element",
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
@@ -124,7 +129,7 @@ fn what_is_planted_into_a_correct_history_is_found() {
         ],
         Level::StrictSerializable,
     );
-    planted(
+    assert_planted_anomaly_found(
         "a read has two elements in the wrong order",
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
@@ -141,7 +146,7 @@ fn what_is_planted_into_a_correct_history_is_found() {
         ],
         Level::StrictSerializable,
     );
-    planted(
+    assert_planted_anomaly_found(
         "an element is read twice",
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
@@ -151,7 +156,7 @@ fn what_is_planted_into_a_correct_history_is_found() {
         &[Anomaly::DuplicateElements],
         Level::ReadUncommitted,
     );
-    planted(
+    assert_planted_anomaly_found(
         "a read returns what nobody wrote",
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
@@ -161,27 +166,28 @@ fn what_is_planted_into_a_correct_history_is_found() {
         &[Anomaly::GarbageRead],
         Level::ReadUncommitted,
     );
-    planted(
+    assert_planted_anomaly_found(
         "whoever wrote what was read is said to be aborted",
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
             let Op::Read(key, read) = &txns[at].ops[position] else { unreachable!("it is a read") };
             let (key, last) = (*key, *read.last().unwrap());
-            let wrote = |op: &Op| matches!(op, Op::Write(of, value) if (*of, *value) == (key, last));
+            let wrote = |op: &Op| matches!(op, Op::Write(written_key, value) if (*written_key, *value) == (key, last));
             let writer = txns.iter_mut().find(|txn| txn.ops.iter().any(wrote)).unwrap();
             writer.outcome = Outcome::Fail;
         },
         &[Anomaly::G1a],
         Level::ReadCommitted,
     );
-    planted(
+    assert_planted_anomaly_found(
         "a write is left out of its transaction",
         |txns, seed| {
             let (at, position) = some_read(txns, seed);
             let Op::Read(key, read) = &txns[at].ops[position] else { unreachable!("it is a read") };
             let (key, last) = (*key, *read.last().unwrap());
             for txn in txns.iter_mut() {
-                txn.ops.retain(|op| !matches!(op, Op::Write(of, value) if (*of, *value) == (key, last)));
+                txn.ops
+                    .retain(|op| !matches!(op, Op::Write(written_key, value) if (*written_key, *value) == (key, last)));
             }
         },
         &[Anomaly::GarbageRead],

@@ -1,9 +1,11 @@
-//! Isolation levels against their definitions, by brute force on small random histories of transactions.
+//! Compares the isolation checkers with brute-force implementations of their definitions, on small
+//! random histories.
 //!
-//! The references share nothing with the checkers: they execute. Serializability is an order of the transactions that, executed
-//! one after the other, returns what was read; snapshots are an interleaving of snapshots and commits; the weaker levels are an
-//! order of all commits that satisfies the axioms word by word (Biswas and Enea 2019); consistent view is every order of
-//! versions tried (Adya 1999). Indeterminate transactions are tried with and without.
+//! The references share no code with the checkers. Serializability executes every order of the
+//! transactions. The snapshot levels execute every interleaving of snapshots and commits. The
+//! weaker levels test every commit order against the axioms of Biswas and Enea (2019). Consistent
+//! view tries every version order (Adya 1999). Each indeterminate transaction is tried both as
+//! committed and as aborted.
 
 use hearsay_checkers::transactions::{
     Allowed, Level, MicroOp, TransactionHistory, TransactionHistoryBuilder, Value, analyse, notation,
@@ -16,7 +18,7 @@ use crate::soak;
 #[derive(Clone, Debug)]
 enum Op {
     Write(usize, i64),
-    /// A list, or a register with at most one value.
+    /// A read of a list, or of a register as a list of at most one value.
     Read(usize, Vec<i64>),
 }
 
@@ -27,28 +29,29 @@ struct Txn {
     completed: u64,
     outcome: Outcome,
     ops: Vec<Op>,
-    /// Its commit number, if the history says one.
+    /// The commit number, if the history has one.
     version: Option<u64>,
 }
 
 #[derive(Clone, Debug)]
-struct Small {
+struct SmallHistory {
     lists: [bool; KEYS],
     txns: Vec<Txn>,
-    /// Whether a transaction may read the state before itself where it should see its own writes.
+    /// Whether a read may miss the writes of its own transaction.
     misses_own: bool,
 }
 
 const KEYS: usize = 3;
 
-/// What proptest draws; made a history by [`small`] so that it shrinks well.
+/// The random choices for one transaction. [`build_history`] turns them into a history, so that
+/// they shrink well.
 #[derive(Clone, Debug)]
 struct Raw {
     process: u64,
     delay: u64,
     length: u64,
     outcome: u8,
-    /// Key, whether it writes, what it reads.
+    /// The key, whether it is a write, and a selector for the result of a read.
     ops: Vec<(usize, bool, u8)>,
 }
 
@@ -59,13 +62,14 @@ fn raws() -> impl Strategy<Value = ([bool; KEYS], Vec<Raw>, bool)> {
     (any::<[bool; KEYS]>(), prop::collection::vec(raw, 2..6), any::<bool>())
 }
 
-/// Most reads are those of an execution in the order drawn; the others return something else that was or will be there. With
-/// `touching`, many transactions begin the moment another one ends, also one of their own session.
-fn small(lists: [bool; KEYS], raws: &[Raw], honest: u8, touching: bool) -> Small {
+/// Builds a history in which most reads match a serial execution. A read whose selector exceeds
+/// `honest` returns an arbitrary value. With `touching`, many transactions start at the instant at
+/// which another ends, even within a session.
+fn build_history(lists: [bool; KEYS], raws: &[Raw], honest: u8, touching: bool) -> SmallHistory {
     let mut value = 0;
     let mut txns: Vec<Txn> = Vec::new();
     let (mut ends, mut now) = ([0; 3], 0);
-    // Writes first, so that reads may see the future.
+    // Generate the writes first, so that reads can return future values.
     let mut written: [Vec<i64>; KEYS] = Default::default();
     for (at, raw) in (0_u64..).zip(raws) {
         now += raw.delay;
@@ -121,10 +125,10 @@ fn small(lists: [bool; KEYS], raws: &[Raw], honest: u8, touching: bool) -> Small
             state = before;
         }
     }
-    Small { lists, txns, misses_own: false }
+    SmallHistory { lists, txns, misses_own: false }
 }
 
-fn history(small: &Small) -> TransactionHistory {
+fn history(small: &SmallHistory) -> TransactionHistory {
     let mut builder = TransactionHistoryBuilder::default();
     let keys: Vec<_> = (0..KEYS).map(|key| builder.key(&format!("k{key}"))).collect();
     for (at, txn) in (0..).zip(&small.txns) {
@@ -156,24 +160,25 @@ enum Order {
     RealTime,
 }
 
-impl Small {
-    /// Every choice of transactions that may have taken part.
-    fn parts(&self) -> Vec<Small> {
+impl SmallHistory {
+    /// Returns one history for each possible set of committed transactions.
+    fn possible_commits(&self) -> Vec<SmallHistory> {
         let info: Vec<usize> = (0..self.txns.len()).filter(|at| self.txns[*at].outcome == Outcome::Info).collect();
         (0..1_u32 << info.len())
             .map(|bits| {
-                let left_out = |at: &usize| info.iter().position(|i| i == at).is_some_and(|bit| bits >> bit & 1 == 0);
-                let kept = (0..self.txns.len()).filter(|at| self.txns[*at].outcome != Outcome::Fail && !left_out(at));
-                Small { txns: kept.map(|at| self.txns[at].clone()).collect(), ..*self }
+                let is_aborted = |at: &usize| info.iter().position(|i| i == at).is_some_and(|bit| bits >> bit & 1 == 0);
+                let committed =
+                    (0..self.txns.len()).filter(|at| self.txns[*at].outcome != Outcome::Fail && !is_aborted(at));
+                SmallHistory { txns: committed.map(|at| self.txns[at].clone()).collect(), ..*self }
             })
             .collect()
     }
 
     fn before(&self, order: Order, a: usize, b: usize) -> bool {
-        let (one, other) = (&self.txns[a], &self.txns[b]);
-        let ended = one.outcome == Outcome::Ok && one.completed < other.invoked;
-        // A session is sequential, also where its times touch.
-        let in_session = one.outcome == Outcome::Ok && one.process == other.process && a < b;
+        let (first, other) = (&self.txns[a], &self.txns[b]);
+        let ended = first.outcome == Outcome::Ok && first.completed < other.invoked;
+        // A session is sequential even if its times tie.
+        let in_session = first.outcome == Outcome::Ok && first.process == other.process && a < b;
         match order {
             Order::Free => false,
             Order::Sessions => in_session,
@@ -181,17 +186,17 @@ impl Small {
         }
     }
 
-    /// Whether commit numbers say that both wrote a key, this one first.
+    /// Returns true if both transactions wrote a common key and `a` has the lower commit number.
     fn commits_before(&self, a: usize, b: usize) -> bool {
-        let (one, other) = (self.txns[a].version, self.txns[b].version);
-        one.is_some()
+        let (first, other) = (self.txns[a].version, self.txns[b].version);
+        first.is_some()
             && other.is_some()
-            && one < other
+            && first < other
             && (0..KEYS).any(|key| self.writes(a, key) && self.writes(b, key))
     }
 
-    /// What a read returned without own writes at its end, all of them or, if that is allowed, some; `None`: it says
-    /// nothing of others, as it is an own write.
+    /// Returns the external part of a read, without the transaction's own trailing appends. Returns
+    /// `None` for a register read of an own write.
     fn others(&self, at: usize, position: usize) -> Option<Vec<i64>> {
         let ops = &self.txns[at].ops;
         let Op::Read(key, read) = &ops[position] else { unreachable!("only reads return something") };
@@ -208,7 +213,7 @@ impl Small {
         Some(read)
     }
 
-    /// Executes the reads of a transaction on a state; gives the state with its own writes.
+    /// Executes a transaction, and returns the new state if all of its reads match.
     fn execute(&self, at: usize, before: &[Vec<i64>; KEYS]) -> Option<[Vec<i64>; KEYS]> {
         let txn = &self.txns[at];
         let mut state = before.clone();
@@ -249,10 +254,11 @@ impl Small {
     }
 
     fn writes(&self, at: usize, key: usize) -> bool {
-        self.txns[at].ops.iter().any(|op| matches!(op, Op::Write(of, _) if *of == key))
+        self.txns[at].ops.iter().any(|op| matches!(op, Op::Write(written_key, _) if *written_key == key))
     }
 
-    /// Snapshots and commits in every order; `exclusive`: concurrent transactions do not write the same key.
+    /// Tries every interleaving of snapshots and commits. With `exclusive`, concurrent transactions
+    /// must not write the same key.
     fn snapshots(
         &self,
         order: Order,
@@ -298,8 +304,8 @@ impl Small {
         })
     }
 
-    /// Reads of others' writes: (position among the operations, key, writer or nobody), if all are of final versions, own
-    /// writes are seen (`see_own`), and values were written by somebody.
+    /// Returns the position, key and writer of each external read. Returns `None` if a read has no
+    /// final write of another transaction as its source or, with `see_own`, misses an own write.
     fn sources(&self, at: usize, see_own: bool) -> Option<Vec<(usize, usize, Option<usize>)>> {
         let txn = &self.txns[at];
         let mut sources = Vec::new();
@@ -345,7 +351,7 @@ impl Small {
         Some(sources)
     }
 
-    /// Whether the lists read are those that commits in this order make.
+    /// Returns true if committing in this order produces the lists that were read.
     fn lists_fit(&self, order: &[usize], sources: &[Vec<(usize, usize, Option<usize>)>]) -> bool {
         (0..self.txns.len()).all(|at| {
             sources[at].iter().filter(|(_, key, _)| self.lists[*key]).all(|(position, key, from)| {
@@ -368,7 +374,7 @@ impl Small {
         })
     }
 
-    /// An order of commits that satisfies the axiom of a level.
+    /// Returns true if some commit order satisfies the axiom of the level.
     fn axioms(&self, sessions: bool, level: Level) -> bool {
         let count = self.txns.len();
         let Some(sources) =
@@ -414,7 +420,7 @@ impl Small {
         })
     }
 
-    /// An order of the versions of each key without a cycle that has at most one rw.
+    /// Returns true if some version order has no cycle with at most one rw edge.
     fn one_rw(&self, order: Order) -> bool {
         let count = self.txns.len();
         let Some(sources) = (0..count).map(|at| self.sources(at, true)).collect::<Option<Vec<_>>>() else {
@@ -469,10 +475,10 @@ impl Small {
             }
         }
         for key in (0..KEYS).filter(|key| self.lists[*key]) {
-            let of_key = |all: &Vec<(usize, usize, Option<usize>)>| {
-                all.iter().copied().filter(|(_, of, _)| *of == key).collect::<Vec<_>>()
+            let for_key = |all: &Vec<(usize, usize, Option<usize>)>| {
+                all.iter().copied().filter(|(_, written_key, _)| *written_key == key).collect::<Vec<_>>()
             };
-            let sources: Vec<_> = sources.iter().map(of_key).collect();
+            let sources: Vec<_> = sources.iter().map(for_key).collect();
             if !self.lists_fit(versions[key], &sources) {
                 return false;
             }
@@ -504,7 +510,9 @@ impl Small {
 
 fn own_writes(ops: &[Op], key: usize) -> Vec<i64> {
     ops.iter()
-        .filter_map(|op| if let Op::Write(of, value) = op { (*of == key).then_some(*value) } else { None })
+        .filter_map(
+            |op| if let Op::Write(written_key, value) = op { (*written_key == key).then_some(*value) } else { None },
+        )
         .collect()
 }
 
@@ -534,37 +542,38 @@ fn permutations(count: usize) -> Vec<Vec<usize>> {
     all
 }
 
-/// Compares all levels; gives how many hold, are violated and are unknown.
-fn compare(small: &Small) -> Result<[u64; 3], TestCaseError> {
+/// Compares all levels with the reference, and returns the numbers of holding, violated and unknown
+/// verdicts.
+fn compare(small: &SmallHistory) -> Result<[u64; 3], TestCaseError> {
     let history = history(small);
     let mut options = CheckOptions::default();
     if small.misses_own {
         options.transactions.allow = Allowed::parse(["internal"]).unwrap();
     }
     let analysis = analyse(&history, &options);
-    let parts = small.parts();
+    let possible_commits = small.possible_commits();
     let mut counts = [0; 3];
     for verdict in &analysis.levels {
         let level = verdict.level;
         if level == Level::ReadUncommitted {
             continue;
         }
-        let expected = parts.iter().any(|part| part.satisfies(level));
-        let said =
+        let expected = possible_commits.iter().any(|part| part.satisfies(level));
+        let message =
             format!("{} is {}: {}\n{}", level.name(), verdict.judgement, verdict.reason, notation::written(&history));
         match verdict.judgement {
             Judgement::Holds => {
-                prop_assert!(expected, "no execution, but {said}");
+                prop_assert!(expected, "no execution, but {message}");
                 counts[0] += 1;
             }
             Judgement::Violated => {
-                prop_assert!(!expected, "there is an execution, but {said}");
+                prop_assert!(!expected, "there is an execution, but {message}");
                 counts[1] += 1;
             }
             Judgement::Unknown => {
                 let no_reads = verdict.unknown == Some(Reason::NothingToJudge);
                 let open = matches!(level, Level::ConsistentView | Level::ParallelSnapshotIsolation);
-                prop_assert!(no_reads || open, "{said}");
+                prop_assert!(no_reads || open, "{message}");
                 counts[2] += 1;
             }
         }
@@ -572,17 +581,17 @@ fn compare(small: &Small) -> Result<[u64; 3], TestCaseError> {
     Ok(counts)
 }
 
-/// What is done to a history before it is judged.
+/// A modification that is applied to a history before it is checked.
 #[derive(Clone, Copy, PartialEq)]
 enum Change {
     None,
-    /// Some transactions read the state before themselves, which is allowed.
+    /// Some reads miss their own transaction's writes, and that anomaly is allowed.
     MissesOwn,
-    /// Writers have the numbers of their commits, most of them right ones.
+    /// Writers get commit numbers, most of which are correct.
     Numbered,
 }
 
-fn changed(mut small: Small, change: Change, raws: &[Raw]) -> Small {
+fn changed(mut small: SmallHistory, change: Change, raws: &[Raw]) -> SmallHistory {
     match change {
         Change::None => {}
         Change::MissesOwn => {
@@ -610,7 +619,7 @@ fn changed(mut small: Small, change: Change, raws: &[Raw]) -> Small {
     small
 }
 
-/// Runs `cases` histories; the line that replays a failure is proptest's own.
+/// Compares `cases` random histories. Proptest prints how to replay a failure.
 fn check(cases: u32, honest: u8, change: Change) {
     let totals = std::cell::Cell::new([0_u64; 3]);
     let mut runner = proptest::test_runner::TestRunner::new(ProptestConfig {
@@ -618,7 +627,7 @@ fn check(cases: u32, honest: u8, change: Change) {
         ..ProptestConfig::default()
     });
     let result = runner.run(&raws(), |(lists, raws, touching)| {
-        let counts = compare(&changed(small(lists, &raws, honest, touching), change, &raws))?;
+        let counts = compare(&changed(build_history(lists, &raws, honest, touching), change, &raws))?;
         let mut all = totals.get();
         all.iter_mut().zip(counts).for_each(|(all, count)| *all += count);
         totals.set(all);
@@ -629,7 +638,7 @@ fn check(cases: u32, honest: u8, change: Change) {
     }
     let [holds, violated, unknown] = totals.get();
     let all = holds + violated + unknown;
-    // A generator that makes only one kind of history proves nothing.
+    // The test is only meaningful if the generator produces both verdicts often.
     assert!(
         holds * 20 > all && violated * 20 > all && unknown * 4 < all,
         "{holds} hold, {violated} not, {unknown} unknown"
@@ -637,21 +646,21 @@ fn check(cases: u32, honest: u8, change: Change) {
 }
 
 #[test]
-fn levels_agree_with_executions_of_mostly_honest_histories() {
+fn levels_match_reference_with_few_corrupted_reads() {
     check(5_000, 225, Change::None);
 }
 
 #[test]
-fn levels_agree_with_executions_of_histories_with_many_odd_reads() {
+fn levels_match_reference_with_many_corrupted_reads() {
     check(5_000, 160, Change::None);
 }
 
 #[test]
-fn what_is_allowed_is_no_violation_and_proves_what_it_did_before() {
+fn levels_match_reference_when_internal_anomalies_are_allowed() {
     check(3_000, 200, Change::MissesOwn);
 }
 
 #[test]
-fn commit_numbers_leave_the_orders_that_they_allow() {
+fn levels_match_reference_with_commit_numbers() {
     check(3_000, 210, Change::Numbered);
 }

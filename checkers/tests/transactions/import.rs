@@ -1,4 +1,4 @@
-//! Transactions out of the recordings of other tools.
+//! Tests the conversion of imported recordings to transaction histories.
 
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::transactions::{TransactionHistory, notation};
@@ -13,7 +13,7 @@ fn converted(text: &str) -> String {
 }
 
 #[test]
-fn transactions_of_jepsen_keep_their_reads_writes_and_outcomes() {
+fn jepsen_transactions_retain_reads_writes_and_outcomes() {
     let text = "{:index 0 :type :invoke :process 0 :f :txn :value [[:append 5 1] [:r 5 nil]]}\n\
          {:index 1 :type :invoke :process 1 :f :txn :value [[:w :k \"a\"] [:r 6 nil]]}\n\
          {:index 2 :type :ok :process 0 :f :txn :value [[:append 5 1] [:r 5 [1 2]]]}\n\
@@ -25,12 +25,12 @@ fn transactions_of_jepsen_keep_their_reads_writes_and_outcomes() {
          p1 txn w(k,a) r(6) [1..] info\n\
          p0 txn r(6)=null [5..6]\n";
     assert_eq!(converted(text), expected);
-    let odd = text.replace("[:append 5 1] [:r 5 [1 2]]", "[:append 5 1] [:delete 5 nil]");
-    assert!(converted(&odd).starts_with("line 3: "), "{}", converted(&odd));
+    let malformed = text.replace("[:append 5 1] [:r 5 [1 2]]", "[:append 5 1] [:delete 5 nil]");
+    assert!(converted(&malformed).starts_with("line 3: "), "{}", converted(&malformed));
 }
 
 #[test]
-fn registers_are_no_transactions() {
+fn register_operations_are_not_transactions() {
     let text = "{:type :invoke :process 0 :f :write :value 3}\n{:type :ok :process 0 :f :write :value 3}\n";
     assert_eq!(converted(text), "none");
 }

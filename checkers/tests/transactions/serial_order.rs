@@ -1,4 +1,5 @@
-//! The order of transactions that shows that a history is serializable: executed here once more, by the test's own rules.
+//! Validates the serial orders that the checker returns, by executing them with an independent
+//! implementation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,11 +16,12 @@ fn order(case: &Case, level: &str) -> Linearization {
     found.remove(0)
 }
 
-fn of_notation(text: &str) -> Case {
+fn parse_case(text: &str) -> Case {
     Case { transactions: Some(notation::transactions(text).unwrap()), ..Case::default() }
 }
 
-/// Executes the transactions in that order and compares what they read; `lists`: what is written is appended.
+/// Executes the transactions in order and asserts that their reads match. With `lists`, writes are
+/// appends.
 fn execute(txns: &[Txn], order: &[OpIndex], lists: bool) {
     let by_index: BTreeMap<OpIndex, &Txn> = txns.iter().map(|txn| (OpIndex(txn.invoked), txn)).collect();
     let mut state: BTreeMap<usize, Vec<i64>> = BTreeMap::new();
@@ -49,7 +51,7 @@ fn execute(txns: &[Txn], order: &[OpIndex], lists: bool) {
 }
 
 #[test]
-fn each_transaction_reads_what_those_before_it_wrote() {
+fn serial_order_explains_every_read() {
     for seed in 0..20 {
         for lists in [true, false] {
             let shape = Shape {
@@ -63,7 +65,7 @@ fn each_transaction_reads_what_those_before_it_wrote() {
                 seed,
             };
             let mut txns = database::simulate(shape);
-            // Nobody knows how some of them ended.
+            // Make some transactions indeterminate.
             txns.iter_mut().step_by(9).for_each(|txn| txn.outcome = Outcome::Info);
             let case = Case { transactions: Some(database::history(&txns, lists)), ..Case::default() };
             for level in LEVELS {
@@ -87,7 +89,7 @@ fn each_transaction_reads_what_those_before_it_wrote() {
 }
 
 #[test]
-fn a_file_has_its_order_by_the_indices_of_its_records() {
+fn serial_order_uses_record_indices() {
     let file = "{:index 7, :process 0, :type :invoke, :f :txn, :value [[:r 1 nil]]}\n\
                 {:index 8, :process 1, :type :invoke, :f :txn, :value [[:append 1 5]]}\n\
                 {:index 9, :process 1, :type :ok, :f :txn, :value [[:append 1 5]]}\n\
@@ -101,13 +103,13 @@ fn a_file_has_its_order_by_the_indices_of_its_records() {
 }
 
 #[test]
-fn transactions_that_contradict_each_other_are_told() {
+fn contradicting_transactions_are_listed() {
     let skew =
         "p0 txn r(x)=[] append(y,1) [0..10]\np1 txn r(y)=[] append(x,1) [0..10]\np2 txn r(x)=[1] r(y)=[1] [20..30]";
-    let found = order(&of_notation(skew), "serializable");
+    let found = order(&parse_case(skew), "serializable");
     assert_eq!((found.order.len(), found.left_out.len()), (0, 2), "{found:?}");
-    // In real time only: without it there is an order.
-    let stale = of_notation("p0 txn append(x,1) [0..10]\np1 txn r(x)=[] [20..30]\np2 txn r(x)=[1] [40..50]");
+    // The stale read violates only real time, so a serial order still exists.
+    let stale = parse_case("p0 txn append(x,1) [0..10]\np1 txn r(x)=[] [20..30]\np2 txn r(x)=[1] [40..50]");
     assert_eq!(order(&stale, "serializable").left_out, []);
     assert_eq!(order(&stale, "strict-serializable").left_out.len(), 2);
 }

@@ -1,22 +1,24 @@
-//! Cycles: whether there are forbidden ones.
+//! Finds and classifies forbidden dependency cycles.
 //!
-//! A cycle is a closed walk over transactions. Components say whether there is a forbidden one; [`find_any`] gives one of them
-//! after one look at every edge, and [`crate::transactions::isolation::shortest_cycle`] the one that is told. Cycles with one rw edge are looked for one by one
-//! ([`one_rw`]), and so are those of an anomaly by its name, Elle's way ([`find_named`]): both end when the effort does, and say so.
+//! Strongly connected components show whether a forbidden cycle exists. [`find_any`] then extracts
+//! one, and [`crate::transactions::isolation::shortest_cycle`] finds a short one to report.
+//! Components cannot count edges, so [`one_rw`] searches for a return path from each rw edge.
+//! [`find_named`] searches for a specific anomaly, as Elle does. Both stop when their step budget
+//! runs out.
 //!
-//! Invariant: a transaction is at most once on a cycle.
+//! Invariant: a returned cycle contains each transaction at most once.
 
 use std::collections::VecDeque;
 
 use super::{Components, Graph, INFERRED, PASS, RW, Rule, SESSION, TIME, WR, WW};
-use crate::transactions::budget::Effort;
+use crate::transactions::budget::StepBudget;
 use crate::transactions::level::Cycles;
 use crate::verdict::anomaly::{Anomaly, Scope};
 
-/// Edges that are looked at for the sake of an anomaly by its name.
+/// The maximum number of edges to visit in the search for one named anomaly.
 pub(crate) const NAMED_STEPS_MAX: u64 = 20_000_000;
 
-/// Edges that are looked at to find out whether there is a cycle with one rw edge.
+/// The maximum number of edges to visit in the search for a cycle with one rw edge.
 pub(crate) const ONE_RW_STEPS_MAX: u64 = 400_000_000;
 
 /// One edge of a cycle, between transactions.
@@ -29,12 +31,12 @@ pub(crate) struct Step {
 }
 
 impl Step {
-    /// The kind alone.
+    /// Returns the kind without the `INFERRED` flag.
     pub(crate) fn base(self) -> u8 {
         self.kind & !INFERRED
     }
 
-    /// The order beyond dependencies that the edge belongs to.
+    /// Returns the weakest scope that includes this edge.
     pub(crate) fn scope(self) -> Scope {
         match self.base() {
             TIME => Scope::RealTime,
@@ -43,7 +45,7 @@ impl Step {
         }
     }
 
-    /// What the edge is called.
+    /// Returns the name of the edge kind.
     pub(crate) fn label(self) -> &'static str {
         match self.base() {
             WW => "ww",
@@ -55,7 +57,7 @@ impl Step {
     }
 }
 
-/// Edges of a scope.
+/// Returns the mask of the edge kinds that a scope adds to the data dependencies.
 pub(crate) fn scope_mask(scope: Scope) -> u8 {
     match scope {
         Scope::Plain => 0,
@@ -64,7 +66,7 @@ pub(crate) fn scope_mask(scope: Scope) -> u8 {
     }
 }
 
-/// What the edges of a cycle make of it.
+/// Returns the anomaly that a cycle represents.
 pub(crate) fn classify(cycle: &[Step]) -> Anomaly {
     let has = |kind: u8| cycle.iter().any(|step| step.base() == kind);
     let scope = match (has(TIME), has(SESSION)) {
@@ -81,8 +83,8 @@ pub(crate) fn classify(cycle: &[Step]) -> Anomaly {
     }
 }
 
-/// The same cycle, begun so that it is easy to follow: it ends with the one read that contradicts the rest, else it begins
-/// with the order that needs no explanation, else with the first transaction.
+/// Rotates a cycle for readability. A sole rw edge goes last. Otherwise a sole session or real-time
+/// edge goes first, or else the earliest transaction.
 pub(crate) fn rotated(mut cycle: Vec<Step>) -> Vec<Step> {
     let only = |kinds: u8| {
         let mut places = cycle.iter().enumerate().filter(|(_, step)| step.base() & kinds != 0).map(|(at, _)| at);
@@ -95,22 +97,24 @@ pub(crate) fn rotated(mut cycle: Vec<Step>) -> Vec<Step> {
     cycle
 }
 
-/// Whether a cycle is of the class.
+/// Returns true if the cycle belongs to the class.
 pub(crate) fn is_in_class(class: Cycles, cycle: &[Step]) -> bool {
-    let pairs = || cycle.iter().zip(cycle.iter().cycle().skip(1)).map(|(one, next)| (one.base(), next.base()));
+    let pairs =
+        || cycle.iter().zip(cycle.iter().cycle().skip(1)).map(|(previous, next)| (previous.base(), next.base()));
     let reads = cycle.iter().filter(|step| step.base() == RW).count();
     match class {
         Cycles::Writes => cycle.iter().all(|step| step.base() & (RW | WR) == 0),
         Cycles::Deps | Cycles::CommittedReads | Cycles::AtomicReads | Cycles::Causal => reads == 0,
         Cycles::OneRw => reads <= 1,
-        Cycles::Prefix => pairs().all(|(one, next)| next != RW || one & (WW | RW) == 0),
-        Cycles::Nonadjacent => pairs().all(|(one, next)| one & next & RW == 0),
+        Cycles::Prefix => pairs().all(|(previous, next)| next != RW || previous & (WW | RW) == 0),
+        Cycles::Nonadjacent => pairs().all(|(previous, next)| previous & next & RW == 0),
         Cycles::Any => true,
     }
 }
 
-/// A part of a closed walk that meets no transaction twice and still is what `is_right` says.
-pub(crate) fn simple_cycle(mut walk: Vec<Step>, is_right: &dyn Fn(&[Step]) -> bool) -> Option<Vec<Step>> {
+/// Reduces a closed walk to a simple cycle that satisfies `accept`, by splitting it at repeated
+/// transactions.
+pub(crate) fn simple_cycle(mut walk: Vec<Step>, accept: &dyn Fn(&[Step]) -> bool) -> Option<Vec<Step>> {
     'again: loop {
         let mut at_node = std::collections::BTreeMap::new();
         for (at, step) in walk.iter().enumerate() {
@@ -119,34 +123,34 @@ pub(crate) fn simple_cycle(mut walk: Vec<Step>, is_right: &dyn Fn(&[Step]) -> bo
                 let outer = [&walk[..before], &walk[at..]].concat();
                 let mut parts = [inner, outer];
                 parts.sort_by_cached_key(Vec::len);
-                walk = parts.into_iter().find(|part| is_right(part))?;
+                walk = parts.into_iter().find(|part| accept(part))?;
                 continue 'again;
             }
         }
-        return is_right(&walk).then_some(walk);
+        return accept(&walk).then_some(walk);
     }
 }
 
-/// Breadth-first search over (node, state); moments cost nothing.
+/// A 0-1 breadth-first search over (node, state) pairs. `PASS` edges have no cost.
 struct Search<'a, 'b> {
     graph: &'a Graph,
     mask: u8,
     states: u32,
-    /// Per (node, state): in which round it was reached, and after how many steps.
-    met: Vec<(u32, u32)>,
-    /// From where, and by which edge of that node.
+    /// For each pair, the round in which it was last reached and its distance in that round.
+    visited: Vec<(u32, u32)>,
+    /// For each pair, its predecessor and the index of the edge from there.
     parent: Vec<(u32, u32)>,
     rounds: u32,
-    effort: Effort<'b>,
+    step_budget: StepBudget<'b>,
 }
 
 impl<'a, 'b> Search<'a, 'b> {
-    fn new(graph: &'a Graph, mask: u8, states: u32, effort: Effort<'b>) -> Search<'a, 'b> {
+    fn new(graph: &'a Graph, mask: u8, states: u32, step_budget: StepBudget<'b>) -> Search<'a, 'b> {
         let size = graph.nodes() as usize * states as usize;
-        Search { graph, mask, states, met: vec![(0, 0); size], parent: vec![(0, 0); size], rounds: 0, effort }
+        Search { graph, mask, states, visited: vec![(0, 0); size], parent: vec![(0, 0); size], rounds: 0, step_budget }
     }
 
-    /// The shortest walk from a node in a state to a place that is a goal; as (node, edge) pairs.
+    /// Returns the shortest walk from a start pair to a goal, as (node, edge index) pairs.
     fn walk(
         &mut self,
         (node, state): (u32, u32),
@@ -156,56 +160,56 @@ impl<'a, 'b> Search<'a, 'b> {
     ) -> Option<Vec<(u32, u32)>> {
         self.rounds += 1;
         let start = node * self.states + state;
-        self.met[start as usize] = (self.rounds, 0);
+        self.visited[start as usize] = (self.rounds, 0);
         let mut queue = VecDeque::from([(start, 0)]);
-        // The place before the goal, the edge from there, and the length.
+        // The best goal so far: its predecessor, the edge from there, and the distance.
         let mut end: Option<(u32, u32, u32)> = None;
-        while let Some((place, length)) = queue.pop_front() {
+        while let Some((vertex, length)) = queue.pop_front() {
             if end.is_some_and(|(_, _, shortest)| shortest <= length) {
                 break;
             }
-            if self.met[place as usize].1 != length {
+            if self.visited[vertex as usize].1 != length {
                 continue;
             }
-            let (node, state) = (place / self.states, place % self.states);
-            if !self.effort.spend(self.graph.leaving(node).len() as u64 + 1) {
+            let (node, state) = (vertex / self.states, vertex % self.states);
+            if !self.step_budget.spend(self.graph.outgoing(node).len() as u64 + 1) {
                 return None;
             }
-            for (at, arc) in (0_u32..).zip(self.graph.leaving(node)) {
+            for (at, arc) in (0_u32..).zip(self.graph.outgoing(node)) {
                 if arc.kind & self.mask == 0 {
                     continue;
                 }
                 let Some(next) = step(state, arc.kind) else { continue };
                 let length = length + u32::from(arc.kind & PASS == 0);
                 if is_goal(arc.to, next) && end.is_none_or(|(_, _, shortest)| length < shortest) {
-                    end = Some((place, at, length));
+                    end = Some((vertex, at, length));
                 }
                 let to = arc.to * self.states + next;
-                let (round, before) = self.met[to as usize];
+                let (round, before) = self.visited[to as usize];
                 if (round == self.rounds && before <= length) || !may_visit(arc.to, next) {
                     continue;
                 }
-                self.met[to as usize] = (self.rounds, length);
-                self.parent[to as usize] = (place, at);
+                self.visited[to as usize] = (self.rounds, length);
+                self.parent[to as usize] = (vertex, at);
                 if arc.kind & PASS != 0 { queue.push_front((to, length)) } else { queue.push_back((to, length)) }
             }
         }
-        let (mut place, at, _) = end?;
-        let mut walk = vec![(place / self.states, at)];
-        while place != start {
-            let (before, at) = self.parent[place as usize];
+        let (mut vertex, at, _) = end?;
+        let mut walk = vec![(vertex / self.states, at)];
+        while vertex != start {
+            let (before, at) = self.parent[vertex as usize];
             walk.push((before / self.states, at));
-            place = before;
+            vertex = before;
         }
         walk.reverse();
         Some(walk)
     }
 
-    /// A walk with its moments left out.
+    /// Converts a walk to edges between transactions, by contracting the time nodes.
     fn steps(&self, walk: &[(u32, u32)]) -> Vec<Step> {
         let mut steps: Vec<Step> = Vec::with_capacity(walk.len());
         for (node, at) in walk {
-            let arc = self.graph.leaving(*node)[*at as usize];
+            let arc = self.graph.outgoing(*node)[*at as usize];
             if arc.kind & PASS == 0 {
                 steps.push(Step { from: *node, to: arc.to, kind: arc.kind, origin: arc.origin });
             } else if let Some(last) = steps.last_mut() {
@@ -216,10 +220,10 @@ impl<'a, 'b> Search<'a, 'b> {
     }
 }
 
-/// A cycle of the class, one that is there: `components` are those of the class and have members.
+/// Returns some cycle of the class. `components` must be nonempty and computed for that class.
 pub(crate) fn find_any(graph: &Graph, components: &Components, class: Cycles) -> Vec<Step> {
     let phases = components.rule.phases();
-    let mut search = Search::new(graph, components.mask, phases, Effort::endless());
+    let mut search = Search::new(graph, components.mask, phases, StepBudget::unlimited());
     let rule = components.rule;
     let transactions = components.members.iter().flatten().filter(|start| **start / phases < graph.transactions);
     let mut found = transactions.filter_map(|start| {
@@ -227,40 +231,41 @@ pub(crate) fn find_any(graph: &Graph, components: &Components, class: Cycles) ->
             (start / phases, start % phases),
             &|node, phase| node * phases + phase == *start,
             &|phase, kind| rule.step(phase, kind),
-            &|node, phase| components.together(*start, node * phases + phase),
+            &|node, phase| components.same_component(*start, node * phases + phase),
         );
         simple_cycle(search.steps(&walk?), &|part| is_in_class(class, part))
     });
     found.next().expect("a component has a cycle")
 }
 
-/// The shortest way from one transaction to another.
+/// Returns the shortest path from one transaction to another.
 pub(crate) fn path(graph: &Graph, mask: u8, from: u32, to: u32) -> Option<Vec<Step>> {
-    let mut search = Search::new(graph, mask, 1, Effort::endless());
+    let mut search = Search::new(graph, mask, 1, StepBudget::unlimited());
     let walk = search.walk((from, 0), &|node, _| node == to, &|_, _| Some(0), &|_, _| true)?;
     Some(search.steps(&walk))
 }
 
-/// What is known of cycles with exactly one rw edge.
+/// The result of a search for a cycle with exactly one rw edge.
 pub(crate) enum OneRw {
     None,
     Found(Vec<Step>),
-    /// The effort ended.
+    /// The step budget ran out.
     Unknown,
 }
 
-/// Looks for a cycle with exactly one rw edge; without rw there is none. `components` are those of all edges.
-pub(crate) fn one_rw(graph: &Graph, components: &Components, effort: Effort<'_>) -> OneRw {
-    if components.are_none() {
+/// Searches for a cycle with exactly one rw edge. The graph must be acyclic without rw edges, and
+/// `components` must be computed over all edges.
+pub(crate) fn one_rw(graph: &Graph, components: &Components, step_budget: StepBudget<'_>) -> OneRw {
+    if components.is_empty() {
         return OneRw::None;
     }
     let mask = components.mask & !RW;
     let depths = graph.depths(mask);
-    let mut search = Search::new(graph, mask, 1, effort);
+    let mut search = Search::new(graph, mask, 1, step_budget);
     for from in components.members.iter().flatten().copied().filter(|node| *node < graph.transactions) {
-        for (at, arc) in (0_u32..).zip(graph.leaving(from)) {
+        for (at, arc) in (0_u32..).zip(graph.outgoing(from)) {
             let may_close = depths[arc.to as usize] < depths[from as usize];
-            if arc.kind & RW == 0 || !components.together(from, arc.to) || !may_close {
+            if arc.kind & RW == 0 || !components.same_component(from, arc.to) || !may_close {
                 continue;
             }
             let walk = search.walk((arc.to, 0), &|node, _| node == from, &|_, _| Some(0), &|node, _| {
@@ -270,7 +275,7 @@ pub(crate) fn one_rw(graph: &Graph, components: &Components, effort: Effort<'_>)
                 walk.insert(0, (from, at));
                 return OneRw::Found(search.steps(&walk));
             }
-            if search.effort.is_over() {
+            if search.step_budget.is_over() {
                 return OneRw::Unknown;
             }
         }
@@ -278,7 +283,7 @@ pub(crate) fn one_rw(graph: &Graph, components: &Components, effort: Effort<'_>)
     OneRw::None
 }
 
-// What the search for a named anomaly remembers of its walk.
+// The state bits with which the search for a named anomaly summarizes its walk.
 const SEEN_WR: u32 = 1;
 const SEEN_SCOPE: u32 = 2;
 const AFTER_RW: u32 = 4;
@@ -286,13 +291,13 @@ const MANY_RW: u32 = 8;
 const ADJACENT: u32 = 16;
 const STATES: u32 = 32;
 
-/// A short cycle that is exactly this anomaly. `components` are those of all edges in its scope; `None` also when the
-/// effort ended.
+/// Returns a short cycle that is exactly this anomaly. `components` must be computed over all edges
+/// of its scope. `None` may also mean that the step budget ran out.
 pub(crate) fn find_named(
     graph: &Graph,
     components: &Components,
     anomaly: Anomaly,
-    effort: Effort<'_>,
+    step_budget: StepBudget<'_>,
 ) -> Option<Vec<Step>> {
     let (Anomaly::G0(scope)
     | Anomaly::G1c(scope)
@@ -307,7 +312,7 @@ pub(crate) fn find_named(
         Scope::Session => SESSION,
         Scope::RealTime => TIME,
     };
-    // The rarest edge that the anomaly needs comes first.
+    // Start from the rarest kind of edge that the anomaly requires.
     let (first, deps) = match anomaly {
         Anomaly::G0(Scope::Plain) => (WW, WW),
         Anomaly::G0(_) => (scope_edge, WW),
@@ -342,13 +347,13 @@ pub(crate) fn find_named(
                 _ => true,
             }
     };
-    let mut search = Search::new(graph, (deps | scope_mask(scope)) & components.mask, STATES, effort);
+    let mut search = Search::new(graph, (deps | scope_mask(scope)) & components.mask, STATES, step_budget);
     let mut best: Option<Vec<Step>> = None;
     for members in &components.members {
         for from in members.iter().copied().filter(|node| *node < graph.transactions) {
-            for (at, arc) in (0_u32..).zip(graph.leaving(from)) {
+            for (at, arc) in (0_u32..).zip(graph.outgoing(from)) {
                 let kind = arc.kind & !INFERRED;
-                if kind != first || !components.together(from, arc.to) {
+                if kind != first || !components.same_component(from, arc.to) {
                     continue;
                 }
                 let start = match kind {
@@ -358,7 +363,7 @@ pub(crate) fn find_named(
                 };
                 let start = start | if kind == scope_edge { SEEN_SCOPE } else { 0 };
                 let goal = |node: u32, state: u32| node == from && is_done(state);
-                let walk = search.walk((arc.to, start), &goal, &step, &|node, _| components.together(from, node));
+                let walk = search.walk((arc.to, start), &goal, &step, &|node, _| components.same_component(from, node));
                 let cycle = walk.and_then(|mut walk| {
                     walk.insert(0, (from, at));
                     simple_cycle(search.steps(&walk), &|part| part.len() > 1 && classify(part) == anomaly)
@@ -368,7 +373,7 @@ pub(crate) fn find_named(
                 {
                     best = Some(cycle);
                 }
-                if search.effort.is_over() || best.as_ref().is_some_and(|best| best.len() == 2) {
+                if search.step_budget.is_over() || best.as_ref().is_some_and(|best| best.len() == 2) {
                     return best;
                 }
             }
@@ -377,7 +382,7 @@ pub(crate) fn find_named(
     best
 }
 
-/// The rule that finds a class by components.
+/// Returns the path rule under which components detect the class.
 pub(crate) fn rule(class: Cycles) -> Rule {
     match class {
         Cycles::Nonadjacent => Rule::Nonadjacent,
@@ -386,7 +391,7 @@ pub(crate) fn rule(class: Cycles) -> Rule {
     }
 }
 
-/// The edges that cycles of a class may have.
+/// Returns the mask of the edge kinds that cycles of a class may contain.
 pub(crate) fn class_mask(class: Cycles, scope: Scope) -> u8 {
     let deps = match class {
         Cycles::Writes => WW,
@@ -402,7 +407,7 @@ mod tests {
     use crate::transactions::graph::{RW, SESSION, WR, WW};
     use crate::transactions::level::Cycles;
 
-    /// A closed walk of (from, kind of the edge that leaves it).
+    /// Builds a closed walk from nodes and the kinds of their outgoing edges.
     fn walk(edges: &[(u32, u8)]) -> Vec<Step> {
         let to = edges.iter().cycle().skip(1).map(|(to, _)| *to);
         edges.iter().zip(to).map(|((from, kind), to)| Step { from: *from, to, kind: *kind, origin: 0 }).collect()
@@ -414,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn a_class_keeps_its_cycles_alone() {
+    fn each_class_accepts_only_its_cycles() {
         assert!(is_of(Cycles::OneRw, &[WW, RW]) && !is_of(Cycles::OneRw, &[RW, WW, RW]));
         assert!(is_of(Cycles::Nonadjacent, &[RW, WW, RW, WR]) && !is_of(Cycles::Nonadjacent, &[RW, WW, RW]));
         assert!(is_of(Cycles::Prefix, &[RW, WR, RW, SESSION]) && !is_of(Cycles::Prefix, &[RW, WR, RW, WW]));
@@ -424,12 +429,13 @@ mod tests {
     }
 
     #[test]
-    fn of_a_walk_that_meets_a_transaction_twice_the_part_of_the_class_is_told() {
-        // Through 1 twice: the shorter part has rw behind rw, the longer one has not.
-        let eight = walk(&[(1, RW), (2, RW), (1, WR), (3, RW), (4, WR)]);
-        let told = |class: Cycles| simple_cycle(eight.clone(), &|part| is_in_class(class, part));
-        assert_eq!(told(Cycles::Nonadjacent), Some(walk(&[(1, WR), (3, RW), (4, WR)])));
-        assert_eq!(told(Cycles::Any), Some(walk(&[(1, RW), (2, RW)])));
-        assert_eq!(told(Cycles::Deps), None);
+    fn simple_cycle_extracts_the_loop_of_the_class() {
+        // The walk visits 1 twice. Its shorter loop has adjacent rw edges, and its longer loop does
+        // not.
+        let figure_eight = walk(&[(1, RW), (2, RW), (1, WR), (3, RW), (4, WR)]);
+        let extract = |class: Cycles| simple_cycle(figure_eight.clone(), &|part| is_in_class(class, part));
+        assert_eq!(extract(Cycles::Nonadjacent), Some(walk(&[(1, WR), (3, RW), (4, WR)])));
+        assert_eq!(extract(Cycles::Any), Some(walk(&[(1, RW), (2, RW)])));
+        assert_eq!(extract(Cycles::Deps), None);
     }
 }

@@ -1,40 +1,44 @@
-//! A graph of transactions: dependencies between them, and its strongly connected components.
+//! The dependency graph of transactions, and its strongly connected components (Tarjan, Depth-first
+//! search and linear graph algorithms, 1972).
 //!
-//! Nodes below [`Graph::transactions`] are transactions, those from there on are moments of time: a transaction leads to the
-//! moment of its completion, a moment to the next one and to the transactions that begin after it ([`crate::transactions::graph::precedence`]).
-//! So real time takes as many edges as there are transactions, though it orders almost all pairs of them.
+//! Nodes below [`Graph::transactions`] are transactions, and the others are *time nodes*. A
+//! transaction points to the time node of its completion. A time node points to the next time node
+//! and to the transactions that start after it ([`crate::transactions::graph::precedence`]).
+//! Real-time order thus needs only a linear number of edges.
 //!
-//! Source: Tarjan, Depth-first search and linear graph algorithms, 1972.
+//! Some levels forbid only cycles with a certain pattern of rw edges. A `Rule` is a two-state
+//! automaton for such a pattern, and components are computed on the product of the graph and the
+//! automaton.
 
 pub(crate) mod cycles;
 pub(crate) mod precedence;
 
-/// `from` wrote a version of a key, `to` the next.
+/// A write dependency: `to` wrote a later version of a key than `from`.
 pub(crate) const WW: u8 = 1;
-/// `to` read what `from` wrote.
+/// A read dependency: `to` read a version that `from` wrote.
 pub(crate) const WR: u8 = 2;
-/// `from` read what `to` overwrote.
+/// An anti-dependency: `from` read a version that `to` overwrote.
 pub(crate) const RW: u8 = 4;
 /// `to` follows `from` in its session.
 pub(crate) const SESSION: u8 = 8;
-/// To the moment of completion.
+/// An edge from a transaction to the time node of its completion.
 pub(crate) const TIME: u8 = 16;
-/// From a moment on: goes with the [`TIME`] before it.
+/// An edge that leaves a helper node. It continues the preceding edge and adds no length.
 pub(crate) const PASS: u8 = 32;
-/// With [`WW`] or [`RW`]: `origin` is the number of an inferred order of two versions, not a key.
+/// A flag on [`WW`] or [`RW`]: `origin` is the index of an inferred version order instead of a key.
 pub(crate) const INFERRED: u8 = 64;
 
-/// An edge.
+/// A dependency edge, whose `kind` is one of the constants above.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Edge {
     pub(crate) from: u32,
     pub(crate) to: u32,
     pub(crate) kind: u8,
-    /// The key that it is about, or see [`INFERRED`].
+    /// The key that causes the dependency, unless [`INFERRED`] is set.
     pub(crate) origin: u32,
 }
 
-/// An edge that leaves a known node.
+/// An outgoing edge in an adjacency list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Arc {
     pub(crate) to: u32,
@@ -42,24 +46,25 @@ pub(crate) struct Arc {
     pub(crate) kind: u8,
 }
 
-/// Which paths count.
+/// A restriction on the sequence of edge kinds in a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rule {
-    /// All.
+    /// Every path is allowed.
     Any,
-    /// No rw after rw.
+    /// An rw edge must not directly follow an rw edge.
     Nonadjacent,
-    /// rw only after something that is neither ww nor rw.
+    /// An rw edge must not directly follow a ww or rw edge.
     Prefix,
 }
 
 impl Rule {
-    /// States of a node: what came before may matter.
+    /// Returns the number of automaton states.
     pub(crate) fn phases(self) -> u32 {
         if self == Rule::Any { 1 } else { 2 }
     }
 
-    /// The state after an edge of that kind; in state 1 no rw may follow.
+    /// Returns the state after an edge, or `None` if the edge is not allowed. State 1 forbids an rw
+    /// edge.
     pub(crate) fn step(self, phase: u32, kind: u8) -> Option<u32> {
         if kind & PASS != 0 {
             return Some(phase);
@@ -73,7 +78,7 @@ impl Rule {
     }
 }
 
-/// Edges by the node that they leave.
+/// A graph in compressed sparse row form.
 #[derive(Debug)]
 pub(crate) struct Graph {
     pub(crate) transactions: u32,
@@ -82,7 +87,7 @@ pub(crate) struct Graph {
 }
 
 impl Graph {
-    /// Sorts edges by their beginnings; they keep their order otherwise.
+    /// Builds the graph from lists of edges. The edges of each node stay in their given order.
     pub(crate) fn new(transactions: u32, nodes: u32, parts: &[&[Edge]]) -> Graph {
         let count: usize = parts.iter().map(|edges| edges.len()).sum();
         assert!(u32::try_from(count).is_ok(), "{count} edges are more than can be numbered");
@@ -107,39 +112,41 @@ impl Graph {
         self.offsets.len() as u32 - 1
     }
 
-    pub(crate) fn leaving(&self, node: u32) -> &[Arc] {
+    pub(crate) fn outgoing(&self, node: u32) -> &[Arc] {
         &self.arcs[self.offsets[node as usize] as usize..self.offsets[node as usize + 1] as usize]
     }
 
-    /// Strongly connected components of (node, state) pairs with more than one member, along edges of the kinds in `mask`.
+    /// Returns the nontrivial strongly connected components of the (node, state) pairs, using the
+    /// edge kinds in `mask`.
     pub(crate) fn components(&self, mask: u8, rule: Rule) -> Components {
         Tarjan::new(self, mask, rule).run()
     }
 
-    /// For every node the length of the longest path that ends in it along edges of the kinds in `mask`; nodes on cycles and
-    /// after them have `u32::MAX`. A node reaches only nodes with a greater number, or with `u32::MAX`.
+    /// Returns the length of the longest path to each node, using the edge kinds in `mask`. Nodes
+    /// on or after a cycle get `u32::MAX`. A node can reach only nodes with a greater depth or with
+    /// `u32::MAX`.
     pub(crate) fn depths(&self, mask: u8) -> Vec<u32> {
         let nodes = self.nodes();
-        let mut missing = vec![0_u32; nodes as usize];
+        let mut in_degree = vec![0_u32; nodes as usize];
         for node in 0..nodes {
-            for arc in self.leaving(node).iter().filter(|arc| arc.kind & mask != 0) {
-                missing[arc.to as usize] += 1;
+            for arc in self.outgoing(node).iter().filter(|arc| arc.kind & mask != 0) {
+                in_degree[arc.to as usize] += 1;
             }
         }
         let mut depths = vec![0_u32; nodes as usize];
-        let mut ready: Vec<u32> = (0..nodes).filter(|node| missing[*node as usize] == 0).collect();
+        let mut ready: Vec<u32> = (0..nodes).filter(|node| in_degree[*node as usize] == 0).collect();
         while let Some(node) = ready.pop() {
-            for arc in self.leaving(node).iter().filter(|arc| arc.kind & mask != 0) {
+            for arc in self.outgoing(node).iter().filter(|arc| arc.kind & mask != 0) {
                 let to = arc.to as usize;
                 depths[to] = depths[to].max(depths[node as usize] + 1);
-                missing[to] -= 1;
-                if missing[to] == 0 {
+                in_degree[to] -= 1;
+                if in_degree[to] == 0 {
                     ready.push(arc.to);
                 }
             }
         }
         for node in 0..nodes as usize {
-            if missing[node] > 0 {
+            if in_degree[node] > 0 {
                 depths[node] = u32::MAX;
             }
         }
@@ -147,41 +154,42 @@ impl Graph {
     }
 }
 
-/// Components with more than one member.
+/// The strongly connected components that have more than one member.
 #[derive(Debug)]
 pub(crate) struct Components {
     pub(crate) rule: Rule,
     pub(crate) mask: u8,
-    /// Of each state (node times phases plus phase): 0 if it is alone, otherwise its component's number plus 1.
-    of: Vec<u32>,
-    /// States of each component, small components first.
+    /// For each state (`node * phases + phase`), its component's index plus 1, or 0 if it is in no
+    /// cycle.
+    component_of: Vec<u32>,
+    /// The states of each component. Smaller components come first.
     pub(crate) members: Vec<Vec<u32>>,
 }
 
 impl Components {
-    pub(crate) fn are_none(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.members.is_empty()
     }
 
-    /// Whether a walk from one state to the other may be part of a cycle.
-    pub(crate) fn together(&self, one: u32, other: u32) -> bool {
-        let of = self.of[one as usize];
-        of != 0 && of == self.of[other as usize]
+    /// Returns true if both states are in the same component.
+    pub(crate) fn same_component(&self, first: u32, other: u32) -> bool {
+        let component = self.component_of[first as usize];
+        component != 0 && component == self.component_of[other as usize]
     }
 }
 
-/// Depth-first search with its own stack: histories are deeper than the stack of a thread.
+/// Tarjan's algorithm with an explicit stack, because a long history would overflow the call stack.
 struct Tarjan<'a> {
     graph: &'a Graph,
     mask: u8,
     rule: Rule,
     phases: u32,
-    /// Order of discovery from 1; 0: not seen yet.
+    /// The one-based discovery index of each state, or 0 if it is unvisited.
     discovered: Vec<u32>,
-    /// Earliest state on the stack that is reachable; `DONE` when its component is known.
+    /// The low-link value of each state, or `DONE` once its component is complete.
     low: Vec<u32>,
     stack: Vec<u32>,
-    /// (state, next edge of its node).
+    /// The search path, as each state and the index of its next edge.
     path: Vec<(u32, u32)>,
     count: u32,
     members: Vec<Vec<u32>>,
@@ -214,13 +222,13 @@ impl<'a> Tarjan<'a> {
             }
         }
         self.members.sort_by_cached_key(|members| (members.len() as u64, members[0]));
-        let mut of = vec![0; if self.members.is_empty() { 0 } else { self.discovered.len() }];
+        let mut component_of = vec![0; if self.members.is_empty() { 0 } else { self.discovered.len() }];
         for (number, members) in self.members.iter().enumerate() {
             for state in members {
-                of[*state as usize] = number as u32 + 1;
+                component_of[*state as usize] = number as u32 + 1;
             }
         }
-        Components { rule: self.rule, mask: self.mask, of, members: self.members }
+        Components { rule: self.rule, mask: self.mask, component_of, members: self.members }
     }
 
     fn discover(&mut self, state: u32) {
@@ -237,7 +245,7 @@ impl<'a> Tarjan<'a> {
             let (state, at) = (*state, *next as usize);
             *next += 1;
             let (node, phase) = (state / self.phases, state % self.phases);
-            let Some(arc) = self.graph.leaving(node).get(at) else {
+            let Some(arc) = self.graph.outgoing(node).get(at) else {
                 self.leave(state);
                 continue;
             };
@@ -286,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn components_are_those_of_the_edges_asked_for() {
+    fn components_use_only_masked_edges() {
         let graph = graph(5, &[(0, 1, WW), (1, 2, WR), (2, 0, RW), (3, 4, WW), (4, 3, WW)]);
         assert_eq!(graph.components(WW | WR, Rule::Any).members, [[3, 4]]);
         assert_eq!(graph.components(WW | WR | RW, Rule::Any).members, [vec![3, 4], vec![0, 1, 2]]);
@@ -295,15 +303,15 @@ mod tests {
     }
 
     #[test]
-    fn rules_leave_out_cycles_with_rw_in_the_wrong_places() {
+    fn rules_exclude_cycles_by_rw_position() {
         let skew = graph(2, &[(0, 1, RW), (1, 0, RW)]);
-        assert!(skew.components(RW, Rule::Nonadjacent).are_none());
-        assert!(!skew.components(RW, Rule::Any).are_none());
+        assert!(skew.components(RW, Rule::Nonadjacent).is_empty());
+        assert!(!skew.components(RW, Rule::Any).is_empty());
         let fork = graph(4, &[(0, 1, RW), (1, 2, WR), (2, 3, RW), (3, 0, WR)]);
-        assert!(!fork.components(WR | RW, Rule::Nonadjacent).are_none());
-        assert!(!fork.components(WR | RW, Rule::Prefix).are_none());
+        assert!(!fork.components(WR | RW, Rule::Nonadjacent).is_empty());
+        assert!(!fork.components(WR | RW, Rule::Prefix).is_empty());
         let lost = graph(2, &[(0, 1, RW), (1, 0, WW)]);
-        assert!(!lost.components(WW | RW, Rule::Nonadjacent).are_none());
-        assert!(lost.components(WW | RW, Rule::Prefix).are_none());
+        assert!(!lost.components(WW | RW, Rule::Nonadjacent).is_empty());
+        assert!(lost.components(WW | RW, Rule::Prefix).is_empty());
     }
 }

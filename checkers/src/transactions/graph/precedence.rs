@@ -1,17 +1,18 @@
-//! Order beyond data: sessions, and real time.
+//! Builds the session and real-time edges of the dependency graph.
 //!
-//! A transaction follows those of its session that are ok and ended before it began; what an indeterminate one of its session
-//! did may still happen later. Real time is a chain of moments, see [`crate::transactions::graph`]; equal times are concurrent.
+//! A transaction follows the earlier committed transactions of its session. It does not follow an
+//! indeterminate transaction, which may still take effect later. Real time is encoded as a chain of
+//! time nodes (see [`crate::transactions::graph`]). Equal times are concurrent.
 
 use super::{Edge, PASS, SESSION, TIME};
 use crate::history::event::Outcome;
 use crate::history::transactions::TransactionHistory;
 
-/// Edges from each transaction to the next ones of its session.
-pub(crate) fn session_edges(history: &TransactionHistory, took_part: &[bool]) -> Vec<Edge> {
+/// Returns an edge to each transaction from the previous committed transaction of its session.
+pub(crate) fn session_edges(history: &TransactionHistory, participates: &[bool]) -> Vec<Edge> {
     let mut last: Vec<Option<u32>> = vec![None; history.session_count()];
     let mut edges = Vec::with_capacity(history.transactions().len());
-    for (id, transaction) in history.iter().filter(|(id, _)| took_part[id.0 as usize]) {
+    for (id, transaction) in history.iter().filter(|(id, _)| participates[id.0 as usize]) {
         let last = &mut last[transaction.session as usize];
         edges.extend(last.map(|from| Edge { from, to: id.0, kind: SESSION, origin: 0 }));
         if transaction.outcome == Outcome::Ok {
@@ -21,8 +22,8 @@ pub(crate) fn session_edges(history: &TransactionHistory, took_part: &[bool]) ->
     edges
 }
 
-/// Edges of real time, and how many nodes there are with the moments.
-pub(crate) fn time_edges(history: &TransactionHistory, took_part: &[bool]) -> (Vec<Edge>, u32) {
+/// Returns the real-time edges, and the number of nodes including the time nodes.
+pub(crate) fn time_edges(history: &TransactionHistory, participates: &[bool]) -> (Vec<Edge>, u32) {
     let transactions = history.transactions().len() as u32;
     let ended = history.iter().filter(|(_, transaction)| transaction.outcome == Outcome::Ok);
     let mut completions: Vec<(u64, u32)> = ended.filter_map(|(id, t)| Some((t.completed?, id.0))).collect();
@@ -35,13 +36,13 @@ pub(crate) fn time_edges(history: &TransactionHistory, took_part: &[bool]) -> (V
             edges.push(Edge { from: moment - 1, to: moment, kind: PASS, origin: 0 });
         }
     }
-    // Transactions are sorted by invocation, so one look at both lists is enough.
-    let mut over = 0;
-    for (id, transaction) in history.iter().filter(|(id, _)| took_part[id.0 as usize]) {
-        while completions.get(over).is_some_and(|(completed, _)| *completed < transaction.invoked) {
-            over += 1;
+    // Transactions are sorted by invocation time, so one merge pass is enough.
+    let mut completed_count = 0;
+    for (id, transaction) in history.iter().filter(|(id, _)| participates[id.0 as usize]) {
+        while completions.get(completed_count).is_some_and(|(completed, _)| *completed < transaction.invoked) {
+            completed_count += 1;
         }
-        if let Some(last) = over.checked_sub(1) {
+        if let Some(last) = completed_count.checked_sub(1) {
             edges.push(Edge { from: transactions + last as u32, to: id.0, kind: PASS, origin: 0 });
         }
     }

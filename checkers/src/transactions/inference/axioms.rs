@@ -1,40 +1,45 @@
-//! Levels whose check takes polynomial time although the order of versions is not known.
+//! Infers version orders for the levels that can be checked in polynomial time without a known
+//! version order.
 //!
-//! If S reads x from T, and S has seen T' in the sense of the level, and T' writes x too, then T' comes before T. The level
-//! holds exactly if these orders, those of sessions and those of reading form no cycle. What *seen* means: read from earlier
-//! in S (read committed), read from by S at all (read atomic), before S by any number of steps (causal). Where the order of
-//! versions is known (lists), it takes part.
+//! The axiom is: if S reads x from T, and another transaction T' that writes x is visible to S,
+//! then T' precedes T. The level holds exactly if these edges, session order and reads-from are
+//! acyclic. The level defines when T' is visible:
 //!
-//! Source: Biswas and Enea, On the complexity of checking transactional consistency, 2019. The time is that of Moldt et al.,
-//! AWDIT, 2025: n^1.5 for the first two, n times sessions for the last.
+//! - Read committed: S read from T' earlier in the transaction.
+//! - Read atomic: S read from T' at any point.
+//! - Causal: T' precedes S through any path of session and reads-from edges.
+//!
+//! Known version orders of lists are added to the graph. The axioms are from Biswas and Enea, On
+//! the complexity of checking transactional consistency, 2019. The running times are those of Moldt
+//! et al., AWDIT, 2025: O(n^1.5) for the first two levels, and O(n * sessions) for the third.
 
 use super::observations::{ExternalRead, INITIAL, Observed};
 use crate::history::event::Outcome;
 use crate::history::transactions::TransactionHistory;
-use crate::transactions::budget::Effort;
+use crate::transactions::budget::StepBudget;
 use crate::transactions::graph::Graph;
 
-/// An order of two writers of a key that must be.
+/// A forced order between two writers of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Inferred {
     pub(crate) key: u32,
     pub(crate) earlier: u32,
-    /// [`INITIAL`]: then the level is broken.
+    /// The later writer. [`INITIAL`] means that the level is violated.
     pub(crate) later: u32,
-    /// Who saw `earlier` and read from `later`.
+    /// The transaction that saw `earlier` and read from `later`.
     pub(crate) reader: u32,
 }
 
-/// Sources of the reads of one transaction, each with its first read.
+/// A reusable index of the writers that one transaction read from.
 struct Sources {
-    /// Transactions and the position of the first read from them.
+    /// Each writer, with the position of the first read from it.
     first: Vec<(u32, u32)>,
-    /// Per key: the last read of it, of which transaction.
+    /// For each key, the last transaction that read it and the position of that read.
     head: Vec<(u32, u32)>,
-    /// Per read: the read of the same key before.
+    /// For each read, the position of the previous read of the same key.
     before: Vec<u32>,
-    /// Per transaction: who read from it last.
-    met: Vec<u32>,
+    /// For each transaction, the last transaction that read from it.
+    last_reader: Vec<u32>,
 }
 
 const NONE: u32 = u32::MAX;
@@ -45,25 +50,26 @@ impl Sources {
             first: Vec::new(),
             head: vec![(NONE, NONE); history.key_count()],
             before: Vec::new(),
-            met: vec![NONE; history.transactions().len()],
+            last_reader: vec![NONE; history.transactions().len()],
         }
     }
 
-    fn of(&mut self, reader: u32, reads: &[ExternalRead]) {
+    fn load(&mut self, reader: u32, reads: &[ExternalRead]) {
         self.first.clear();
         self.before.clear();
         for (at, read) in (0_u32..).zip(reads) {
             let head = &mut self.head[read.key as usize];
             self.before.push(if head.0 == reader { head.1 } else { NONE });
             *head = (reader, at);
-            if read.from != INITIAL && std::mem::replace(&mut self.met[read.from as usize], reader) != reader {
+            if read.from != INITIAL && std::mem::replace(&mut self.last_reader[read.from as usize], reader) != reader {
                 self.first.push((read.from, at));
             }
         }
     }
 }
 
-/// Orders by the rule of read committed (`in_order`) or read atomic, without sessions.
+/// Infers version orders by the axiom of read committed (if `in_order`) or read atomic, ignoring
+/// sessions.
 pub(crate) fn direct(history: &TransactionHistory, observed: &Observed, in_order: bool, out: &mut Vec<Inferred>) {
     let mut sources = Sources::new(history);
     for (id, _) in history.iter() {
@@ -71,7 +77,7 @@ pub(crate) fn direct(history: &TransactionHistory, observed: &Observed, in_order
         if reads.len() < 2 {
             continue;
         }
-        sources.of(id.0, reads);
+        sources.load(id.0, reads);
         for (earlier, first) in &sources.first {
             let from = if in_order { *first as usize + 1 } else { 0 };
             let (writes, rest) = (observed.writes.of(*earlier), &reads[from..]);
@@ -95,7 +101,8 @@ pub(crate) fn direct(history: &TransactionHistory, observed: &Observed, in_order
     }
 }
 
-/// Orders by the rule of read atomic along sessions: the last writer of the session is seen.
+/// Infers version orders by the session rule of read atomic: the session's last writer of a key is
+/// visible.
 pub(crate) fn session(history: &TransactionHistory, observed: &Observed, out: &mut Vec<Inferred>) {
     let mut by_session: Vec<Vec<u32>> = vec![Vec::new(); history.session_count()];
     for (id, transaction) in history.iter().filter(|(id, _)| observed.participates[id.0 as usize]) {
@@ -105,8 +112,8 @@ pub(crate) fn session(history: &TransactionHistory, observed: &Observed, out: &m
     for (session, transactions) in (0_u32..).zip(&by_session) {
         for id in transactions {
             for read in observed.reads.of(*id) {
-                let (of, earlier) = last[read.key as usize];
-                if of == session && earlier != read.from {
+                let (writer_session, earlier) = last[read.key as usize];
+                if writer_session == session && earlier != read.from {
                     out.push(Inferred { key: read.key, earlier, later: read.from, reader: *id });
                 }
             }
@@ -119,20 +126,22 @@ pub(crate) fn session(history: &TransactionHistory, observed: &Observed, out: &m
     }
 }
 
-/// Columns of vector clocks that are computed at once.
+/// The number of vector clock entries that one pass computes.
 const COLUMNS: usize = 16;
 
-/// Which orders of versions are of interest.
+/// The version orders that `closure` reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Extent {
-    /// Those that do not follow from the order itself: what makes a cycle of it.
+    /// Only orders that the graph does not already imply, which are the ones that can close a
+    /// cycle.
     New,
-    /// All, also those between a writer and the writers that it follows.
+    /// All orders, including those between a writer and the writers that precede it.
     Writers,
 }
 
-/// Orders by the causal rule, or by that of any other order: `before` is a graph without cycles, `mask` its edges. Returns
-/// whether all were found; beyond `max`, or when the effort ends, the rest is left out.
+/// Infers version orders by the causal axiom, where visibility is reachability in `before` along
+/// the edges in `mask`. These edges must be acyclic. Returns false if it stopped early, at `max`
+/// results or at the step limit.
 #[expect(clippy::too_many_arguments, reason = "what it may cost is said by the caller")]
 pub(crate) fn closure(
     history: &TransactionHistory,
@@ -142,25 +151,25 @@ pub(crate) fn closure(
     extent: Extent,
     max: usize,
     out: &mut Vec<Inferred>,
-    effort: &mut Effort<'_>,
+    step_budget: &mut StepBudget<'_>,
 ) -> bool {
     let order = topological(before, mask);
     let chains = Chains::new(history, observed);
     let mut clocks = vec![[0_u32; COLUMNS]; before.nodes() as usize];
     for block in 0..chains.count.div_ceil(COLUMNS as u32) {
         clocks.iter_mut().for_each(|clock| *clock = [0; COLUMNS]);
-        if !effort.spend(order.len() as u64 * COLUMNS as u64) {
+        if !step_budget.spend(order.len() as u64 * COLUMNS as u64) {
             return false;
         }
         for node in &order {
             let mut clock = clocks[*node as usize];
-            if let Some((chain, position)) = chains.of.get(*node as usize)
+            if let Some((chain, position)) = chains.positions.get(*node as usize)
                 && chain / COLUMNS as u32 == block
             {
                 let column = &mut clock[*chain as usize % COLUMNS];
                 *column = (*column).max(position + 1);
             }
-            for arc in before.leaving(*node).iter().filter(|arc| arc.kind & mask != 0) {
+            for arc in before.outgoing(*node).iter().filter(|arc| arc.kind & mask != 0) {
                 let to = &mut clocks[arc.to as usize];
                 to.iter_mut().zip(clock).for_each(|(to, from)| *to = (*to).max(from));
             }
@@ -170,15 +179,15 @@ pub(crate) fn closure(
             for read in observed.reads.of(id.0) {
                 let later = if read.from == INITIAL { None } else { Some(&clocks[read.from as usize]) };
                 for group in chains.groups(read.key, block) {
-                    // The last writer of the key in that chain which the reader follows.
+                    // Find the last writer of the key in this chain that is visible to the reader.
                     let column = group.chain as usize % COLUMNS;
-                    let (seen, known) = (clock[column], later.map_or(0, |later| later[column]));
-                    if extent == Extent::New && seen <= known {
+                    let (seen, implied) = (clock[column], later.map_or(0, |later| later[column]));
+                    if extent == Extent::New && seen <= implied {
                         continue;
                     }
                     let Some(last) = chains.last(group, seen) else { continue };
-                    let is_known = extent == Extent::New && last.position < known;
-                    if last.transaction == read.from || is_known {
+                    let is_implied = extent == Extent::New && last.position < implied;
+                    if last.transaction == read.from || is_implied {
                         continue;
                     }
                     if out.len() >= max {
@@ -190,7 +199,7 @@ pub(crate) fn closure(
             if extent == Extent::New {
                 continue;
             }
-            let own = chains.of[id.0 as usize];
+            let own = chains.positions[id.0 as usize];
             for key in observed.writes.of(id.0) {
                 for group in chains.groups(*key, block) {
                     let seen = if own.0 == group.chain { own.1 } else { clock[group.chain as usize % COLUMNS] };
@@ -206,22 +215,22 @@ pub(crate) fn closure(
     true
 }
 
-/// Every node after those that lead to it.
+/// Sorts the nodes topologically.
 fn topological(graph: &Graph, mask: u8) -> Vec<u32> {
     let nodes = graph.nodes();
-    let mut missing = vec![0_u32; nodes as usize];
+    let mut in_degree = vec![0_u32; nodes as usize];
     for node in 0..nodes {
-        for arc in graph.leaving(node).iter().filter(|arc| arc.kind & mask != 0) {
-            missing[arc.to as usize] += 1;
+        for arc in graph.outgoing(node).iter().filter(|arc| arc.kind & mask != 0) {
+            in_degree[arc.to as usize] += 1;
         }
     }
-    let mut order: Vec<u32> = (0..nodes).filter(|node| missing[*node as usize] == 0).collect();
+    let mut order: Vec<u32> = (0..nodes).filter(|node| in_degree[*node as usize] == 0).collect();
     let mut at = 0;
     while let Some(node) = order.get(at).copied() {
         at += 1;
-        for arc in graph.leaving(node).iter().filter(|arc| arc.kind & mask != 0) {
-            missing[arc.to as usize] -= 1;
-            if missing[arc.to as usize] == 0 {
+        for arc in graph.outgoing(node).iter().filter(|arc| arc.kind & mask != 0) {
+            in_degree[arc.to as usize] -= 1;
+            if in_degree[arc.to as usize] == 0 {
                 order.push(arc.to);
             }
         }
@@ -230,17 +239,18 @@ fn topological(graph: &Graph, mask: u8) -> Vec<u32> {
     order
 }
 
-/// Sessions as chains. An indeterminate transaction that is not the last of its session is a chain by itself: later ones
-/// of its session do not follow it.
+/// A partition of the transactions into totally ordered chains. The committed transactions of a
+/// session form a chain. Each indeterminate transaction is its own chain, because the rest of its
+/// session does not follow it.
 struct Chains {
     count: u32,
-    /// Per transaction: chain, and position in it.
-    of: Vec<(u32, u32)>,
-    /// By key, chain and position.
+    /// The chain and position of each transaction.
+    positions: Vec<(u32, u32)>,
+    /// The writers, sorted by key, chain and position.
     writers: Vec<ChainWriter>,
-    /// Per key: where its groups begin.
+    /// The start of each key's range in `groups`.
     keys: Vec<u32>,
-    /// By key and chain.
+    /// The groups, sorted by key and chain.
     groups: Vec<Group>,
 }
 
@@ -262,18 +272,18 @@ impl Chains {
     fn new(history: &TransactionHistory, observed: &Observed) -> Chains {
         let mut count = history.session_count() as u32;
         let mut lengths = vec![0_u32; count as usize];
-        let mut of = vec![(NONE, 0); history.transactions().len()];
+        let mut positions = vec![(NONE, 0); history.transactions().len()];
         for (id, transaction) in history.iter().filter(|(id, _)| observed.participates[id.0 as usize]) {
             let session = transaction.session as usize;
             if transaction.outcome == Outcome::Ok {
-                of[id.0 as usize] = (session as u32, lengths[session]);
+                positions[id.0 as usize] = (session as u32, lengths[session]);
                 lengths[session] += 1;
             } else {
-                of[id.0 as usize] = (count, 0);
+                positions[id.0 as usize] = (count, 0);
                 count += 1;
             }
         }
-        // Counting sort by key; a stable sort by chain within each.
+        // Counting sort by key, then sort each key's writers by chain.
         let mut keys = vec![0_u32; history.key_count() + 1];
         for key in observed.writes.all() {
             keys[*key as usize + 1] += 1;
@@ -285,30 +295,30 @@ impl Chains {
         let mut writers = vec![ChainWriter { position: 0, transaction: 0 }; observed.writes.all().len()];
         for (id, _) in history.iter() {
             for key in observed.writes.of(id.0) {
-                let position = of[id.0 as usize].1;
+                let position = positions[id.0 as usize].1;
                 writers[next[*key as usize] as usize] = ChainWriter { position, transaction: id.0 };
                 next[*key as usize] += 1;
             }
         }
-        let chain_of = |writer: &ChainWriter| of[writer.transaction as usize].0;
+        let chain_of = |writer: &ChainWriter| positions[writer.transaction as usize].0;
         let mut groups: Vec<Group> = Vec::new();
         let mut first_groups = Vec::with_capacity(keys.len());
         for key in keys.windows(2) {
             first_groups.push(groups.len() as u32);
-            let of_key = &mut writers[key[0] as usize..key[1] as usize];
-            of_key.sort_unstable_by_key(|writer| (chain_of(writer), writer.position));
+            let key_writers = &mut writers[key[0] as usize..key[1] as usize];
+            key_writers.sort_unstable_by_key(|writer| (chain_of(writer), writer.position));
             let mut from = key[0];
-            for writers in of_key.chunk_by(|one, other| chain_of(one) == chain_of(other)) {
+            for writers in key_writers.chunk_by(|one, other| chain_of(one) == chain_of(other)) {
                 let to = from + writers.len() as u32;
                 groups.push(Group { chain: chain_of(&writers[0]), from, to });
                 from = to;
             }
         }
         first_groups.push(groups.len() as u32);
-        Chains { count, of, writers, keys: first_groups, groups }
+        Chains { count, positions, writers, keys: first_groups, groups }
     }
 
-    /// The chains of a block that have writers of a key.
+    /// Returns the groups of a key whose chains are in the given block of `COLUMNS` chains.
     fn groups(&self, key: u32, block: u32) -> &[Group] {
         let all = &self.groups[self.keys[key as usize] as usize..self.keys[key as usize + 1] as usize];
         let columns = COLUMNS as u32;
@@ -317,7 +327,7 @@ impl Chains {
         &all[from..to]
     }
 
-    /// The last writer of a group among the first `seen` transactions of its chain.
+    /// Returns the last writer of a group among the first `seen` transactions of its chain.
     fn last(&self, group: &Group, seen: u32) -> Option<ChainWriter> {
         let writers = &self.writers[group.from as usize..group.to as usize];
         let count = partition_near(writers, seen);
@@ -325,8 +335,8 @@ impl Chains {
     }
 }
 
-/// How many writers stand before a position. They are spread evenly as a rule, so the place is guessed, and looked for from
-/// there in growing steps.
+/// Counts the writers before position `seen`. Writers are usually spread evenly, so this
+/// interpolates a position and gallops from there.
 fn partition_near(writers: &[ChainWriter], seen: u32) -> usize {
     let Some(last) = writers.last() else { return 0 };
     if seen > last.position {
@@ -364,7 +374,7 @@ mod tests {
     use super::{ChainWriter, partition_near};
 
     #[test]
-    fn the_guess_finds_what_counting_finds() {
+    fn galloping_search_matches_linear_count() {
         for positions in [vec![], vec![0], vec![7], (0..40).collect(), (0..40).map(|at| at * at).collect::<Vec<u32>>()]
         {
             let writers: Vec<ChainWriter> =

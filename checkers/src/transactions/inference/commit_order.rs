@@ -1,14 +1,17 @@
-//! Commit numbers of the history: the order of writers, where every writer of a key has one.
+//! Derives version orders from the commit numbers in a history.
 //!
-//! A number ([`TransactionHistory::version`]) says of a writer which commit it was, and of a transaction that only read the
-//! snapshot that it saw. Some systems count for each key, others for all; some give a reader the number of what it read, others
-//! that of the whole store. So only what is certain under each of these is concluded: numbers of writers of *one* key are
-//! compared, and that of a reader with those of the keys that it read.
+//! The number of a writer ([`TransactionHistory::version`]) identifies its commit, and the number
+//! of a read-only transaction identifies its snapshot. Some systems count per key and others
+//! globally. Some give a reader the number of the version it read, and others that of the whole
+//! store. This module concludes only what holds under every convention: it compares the writers of
+//! a single key, and a reader with the writers of the keys that it read.
 //!
-//! The numbers are what the system says of itself, so they are checked before they are used: against the lists that were
-//! read, the writers that were read from, sessions, and real time. Numbers that contradict what was read order nothing.
+//! The numbers come from the system under test, so they are validated against list contents,
+//! reads-from, sessions and real time. Numbers that contradict the reads of a key are not used to
+//! order it.
 //!
-//! Invariant: with numbers the order of the versions of a register is known as that of a list is, and no search is needed.
+//! If every writer of a register has a distinct valid number, its version order is known and no
+//! search is needed.
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::lists::Lists;
@@ -18,10 +21,10 @@ use crate::history::transactions::{Key, TransactionHistory, TransactionId};
 use crate::transactions::graph::{Edge, RW, WW};
 use crate::verdict::anomaly::{Anomaly, Scope};
 
-/// A writer of a key, by its number.
+/// A commit number and its transaction.
 type Commit = (u64, u32);
 
-/// Checks the numbers, and orders the writers of registers by them.
+/// Validates the commit numbers, and uses them to order the writers of each key.
 pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, lists: &mut Lists, findings: &mut Findings) {
     if !history.has_versions() {
         return;
@@ -29,12 +32,13 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, lists
     let commits = commits(history, observed);
     let mut writers = vec![0; commits.len()];
     observed.writes.all().iter().for_each(|key| writers[*key as usize] += 1);
-    let mut is_wrong = vec![false; commits.len()];
-    check_lists(history, lists, findings, &mut is_wrong);
-    check_reads(history, observed, &commits, findings, &mut is_wrong);
+    let mut is_contradicted = vec![false; commits.len()];
+    check_lists(history, lists, findings, &mut is_contradicted);
+    check_reads(history, observed, &commits, findings, &mut is_contradicted);
     for (key, commits) in (0_u32..).zip(&commits) {
         check_time(history, Key(key), commits, findings);
-        if is_wrong[key as usize] || commits.is_empty() || !commits.windows(2).all(|pair| pair[0].0 < pair[1].0) {
+        if is_contradicted[key as usize] || commits.is_empty() || !commits.windows(2).all(|pair| pair[0].0 < pair[1].0)
+        {
             continue;
         }
         let is_list = observed.is_list[key as usize];
@@ -43,7 +47,8 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, lists
             lists.writers[key as usize] = commits.iter().map(|(_, writer)| *writer).collect();
             continue;
         }
-        // Some writers have no number, or lists have shown the order of most: what is known of the others takes part.
+        // The numbers give only a partial order here, because some writers have none or the list
+        // already orders most writers. Add the edges that they do give.
         let unseen = &lists.unseen[key as usize];
         let open: Vec<u32> =
             commits.iter().map(|(_, writer)| *writer).filter(|writer| !is_list || unseen.contains(writer)).collect();
@@ -54,7 +59,7 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, lists
     link(history, observed, lists);
 }
 
-/// Per key: those of its writers that have a number, in the order of the numbers.
+/// Returns the numbered writers of each key, sorted by commit number.
 fn commits(history: &TransactionHistory, observed: &Observed) -> Vec<Vec<Commit>> {
     let mut commits: Vec<Vec<Commit>> = vec![Vec::new(); history.key_count()];
     for (id, _) in history.iter() {
@@ -66,20 +71,22 @@ fn commits(history: &TransactionHistory, observed: &Observed) -> Vec<Vec<Commit>
     commits
 }
 
-/// How many writers a reader that returned what this one wrote has seen.
+/// Returns how many writers in `order` are visible to a transaction that read from `from`.
 pub(crate) fn seen(history: &TransactionHistory, order: &[u32], from: u32) -> usize {
     let version = history.version(TransactionId(from)).filter(|_| from != INITIAL);
-    version.map_or(0, |version| order.partition_point(|one| history.version(TransactionId(*one)) <= Some(version)))
+    version
+        .map_or(0, |version| order.partition_point(|writer| history.version(TransactionId(*writer)) <= Some(version)))
 }
 
+/// Adds the ww and rw edges of the registers that commit numbers order completely.
 fn link(history: &TransactionHistory, observed: &Observed, lists: &mut Lists) {
-    let is_ours = |key: u32| observed.is_ordered[key as usize] && !observed.is_list[key as usize];
-    for (key, order) in (0_u32..).zip(&lists.writers).filter(|(key, _)| is_ours(*key)) {
+    let is_numbered_register = |key: u32| observed.is_ordered[key as usize] && !observed.is_list[key as usize];
+    for (key, order) in (0_u32..).zip(&lists.writers).filter(|(key, _)| is_numbered_register(*key)) {
         let next = order.windows(2).map(|pair| Edge { from: pair[0], to: pair[1], kind: WW, origin: key });
         lists.edges.extend(next);
     }
     for (id, _) in history.iter() {
-        for read in observed.reads.of(id.0).iter().filter(|read| is_ours(read.key)) {
+        for read in observed.reads.of(id.0).iter().filter(|read| is_numbered_register(read.key)) {
             let order = &lists.writers[read.key as usize];
             let next = order.get(seen(history, order, read.from)).filter(|next| **next != id.0);
             lists.edges.extend(next.map(|to| Edge { from: id.0, to: *to, kind: RW, origin: read.key }));
@@ -87,17 +94,18 @@ fn link(history: &TransactionHistory, observed: &Observed, lists: &mut Lists) {
     }
 }
 
-/// `op 3 (commit 12)`.
+/// Formats a transaction with its commit number, such as `op 3 (commit 12)`.
 fn numbered(history: &TransactionHistory, id: u32) -> String {
     let id = TransactionId(id);
     format!("{} (commit {})", transaction_name(history, id), history.version(id).unwrap_or_default())
 }
 
-/// Lists show who came first.
-fn check_lists(history: &TransactionHistory, lists: &Lists, findings: &mut Findings, is_wrong: &mut [bool]) {
+/// Reports commit numbers that contradict the order of the elements in a list.
+fn check_lists(history: &TransactionHistory, lists: &Lists, findings: &mut Findings, is_contradicted: &mut [bool]) {
     for (key, order) in (0_u32..).zip(&lists.writers) {
         let mut last: Option<Commit> = None;
-        // What the longest list lacks was appended after all that it has, in an order that nobody saw.
+        // Elements that are missing from the longest list were appended after it, in an unknown
+        // order.
         let is_disputed = lists.disputed.contains(&key);
         let unseen = lists.unseen[key as usize].iter().filter(|_| !is_disputed).map(|id| (*id, false));
         for (id, is_shown) in order.iter().map(|id| (*id, true)).chain(unseen) {
@@ -106,7 +114,7 @@ fn check_lists(history: &TransactionHistory, lists: &Lists, findings: &mut Findi
                 last = if is_shown { Some(commit) } else { last };
                 continue;
             };
-            is_wrong[key as usize] = true;
+            is_contradicted[key as usize] = true;
             findings.add(Anomaly::VersionOrder(Scope::Plain), &[TransactionId(before), TransactionId(commit.1)], || {
                 let (first, second) = (numbered(history, before), numbered(history, commit.1));
                 let key = key_text(history, Key(key));
@@ -117,24 +125,26 @@ fn check_lists(history: &TransactionHistory, lists: &Lists, findings: &mut Findi
     }
 }
 
+/// Reports reads from a later commit, and snapshots that miss an earlier commit.
 fn check_reads(
     history: &TransactionHistory,
     observed: &Observed,
     commits: &[Vec<Commit>],
     findings: &mut Findings,
-    is_wrong: &mut [bool],
+    is_contradicted: &mut [bool],
 ) {
     for (id, _) in history.iter().filter(|(_, transaction)| transaction.outcome == Outcome::Ok) {
         let Some(version) = history.version(id) else { continue };
         let (reads, writes) = (observed.reads.of(id.0), observed.writes.of(id.0));
-        let of = |from: u32| history.version(TransactionId(from)).filter(|_| from != INITIAL);
-        // The number of a reader of several keys may be that of any of them.
-        let is_of_one = reads.iter().all(|read| read.key == reads[0].key);
-        let is_certain = |key: u32| if writes.is_empty() { is_of_one } else { writes.binary_search(&key).is_ok() };
+        let version_of = |from: u32| history.version(TransactionId(from)).filter(|_| from != INITIAL);
+        // The number of a transaction that read several keys may refer to any of them.
+        let reads_single_key = reads.iter().all(|read| read.key == reads[0].key);
+        let is_certain =
+            |key: u32| if writes.is_empty() { reads_single_key } else { writes.binary_search(&key).is_ok() };
         for read in reads.iter().filter(|read| is_certain(read.key)) {
             let key = || key_text(history, Key(read.key));
-            if of(read.from).is_some_and(|from| from > version) {
-                is_wrong[read.key as usize] = true;
+            if version_of(read.from).is_some_and(|from| from > version) {
+                is_contradicted[read.key as usize] = true;
                 let ids = [TransactionId(read.from), id];
                 findings.add(Anomaly::VersionOrder(Scope::Plain), &ids, || {
                     let (reader, writer) = (numbered(history, id.0), numbered(history, read.from));
@@ -142,15 +152,15 @@ fn check_reads(
                 });
                 continue;
             }
-            if !writes.is_empty() || (read.from != INITIAL && of(read.from).is_none()) {
+            if !writes.is_empty() || (read.from != INITIAL && version_of(read.from).is_none()) {
                 continue;
             }
-            // The last writer up to the snapshot is the one that must be read.
+            // The read must return the last write at or before the snapshot.
             let commits = &commits[read.key as usize];
-            let up_to = commits.partition_point(|(of, _)| *of <= version);
+            let up_to = commits.partition_point(|(commit_number, _)| *commit_number <= version);
             let Some((last, missed)) = up_to.checked_sub(1).map(|at| commits[at]) else { continue };
-            if missed != read.from && of(read.from).is_none_or(|from| from < last) {
-                is_wrong[read.key as usize] = true;
+            if missed != read.from && version_of(read.from).is_none_or(|from| from < last) {
+                is_contradicted[read.key as usize] = true;
                 findings.add(Anomaly::VersionOrder(Scope::Plain), &[TransactionId(missed), id], || {
                     let (reader, writer) = (numbered(history, id.0), numbered(history, missed));
                     format!(
@@ -163,11 +173,11 @@ fn check_reads(
     }
 }
 
-/// Sessions, and real time, between the writers of a key.
+/// Reports writers of a key whose commit numbers contradict session or real-time order.
 fn check_time(history: &TransactionHistory, key: Key, commits: &[Commit], findings: &mut Findings) {
     let transaction = |id: u32| history.transaction(TransactionId(id));
     let completed = |id: u32| transaction(id).completed.filter(|_| transaction(id).outcome == Outcome::Ok);
-    // Of the later commits that which had completed first.
+    // The higher-numbered commit that completed first.
     let mut first: Option<(u64, Commit)> = None;
     let mut by_session: Vec<(u32, u32, u64)> = Vec::new();
     for (version, id) in commits.iter().rev() {
@@ -175,11 +185,11 @@ fn check_time(history: &TransactionHistory, key: Key, commits: &[Commit], findin
         if let Some((_, (later, before))) = first.filter(|(end, _)| *end < began && history.is_timed())
             && later > *version
         {
-            tell(history, key, Scope::RealTime, before, *id, findings);
+            report_inversion(history, key, Scope::RealTime, before, *id, findings);
         }
         by_session.push((transaction(*id).session, *id, *version));
         if let Some(end) = completed(*id)
-            && first.is_none_or(|(known, _)| end < known)
+            && first.is_none_or(|(earliest, _)| end < earliest)
         {
             first = Some((end, (*version, *id)));
         }
@@ -188,12 +198,19 @@ fn check_time(history: &TransactionHistory, key: Key, commits: &[Commit], findin
     for pair in by_session.windows(2) {
         let is_before = pair[0].0 == pair[1].0 && transaction(pair[0].1).outcome == Outcome::Ok;
         if is_before && pair[0].2 > pair[1].2 {
-            tell(history, key, Scope::Session, pair[0].1, pair[1].1, findings);
+            report_inversion(history, key, Scope::Session, pair[0].1, pair[1].1, findings);
         }
     }
 }
 
-fn tell(history: &TransactionHistory, key: Key, scope: Scope, before: u32, after: u32, findings: &mut Findings) {
+fn report_inversion(
+    history: &TransactionHistory,
+    key: Key,
+    scope: Scope,
+    before: u32,
+    after: u32,
+    findings: &mut Findings,
+) {
     findings.add(Anomaly::VersionOrder(scope), &[TransactionId(before), TransactionId(after)], || {
         let (first, second, key) = (numbered(history, before), numbered(history, after), key_text(history, key));
         let ended =

@@ -9,71 +9,72 @@ use crate::transactions::finding::Finding;
 use crate::util::text::capitalized;
 use crate::verdict::anomaly::Anomaly;
 
-/// Anomalies that are not cycles: of each the first, and how many.
+/// The anomalies other than cycles, with the first occurrence and the count of each kind.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     pub(crate) by_anomaly: BTreeMap<Anomaly, Finding>,
-    /// What `history` was judged, for the texts.
+    /// The transactions of each first occurrence.
     transactions: BTreeMap<Anomaly, Vec<TransactionId>>,
 }
 
 impl Findings {
-    /// Counts an anomaly; the first of a kind is told.
-    pub(crate) fn add(&mut self, anomaly: Anomaly, transactions: &[TransactionId], tell: impl FnOnce() -> String) {
+    /// Counts an anomaly. Only the first occurrence of each kind is described.
+    pub(crate) fn add(&mut self, anomaly: Anomaly, transactions: &[TransactionId], describe: impl FnOnce() -> String) {
         if let Some(finding) = self.by_anomaly.get_mut(&anomaly) {
             finding.count += 1;
             return;
         }
         let mut finding = Finding::new(anomaly);
-        finding.sentences.push(tell());
+        finding.sentences.push(describe());
         self.by_anomaly.insert(anomaly, finding);
-        let mut different: Vec<TransactionId> = Vec::new();
-        different.extend(transactions.iter().filter(|id| !different.contains(id)).copied().collect::<Vec<_>>());
-        different.dedup();
-        self.transactions.insert(anomaly, different);
+        let mut distinct: Vec<TransactionId> = Vec::new();
+        distinct.extend(transactions.iter().filter(|id| !distinct.contains(id)).copied().collect::<Vec<_>>());
+        distinct.dedup();
+        self.transactions.insert(anomaly, distinct);
     }
 
-    /// The findings, with the transactions before the sentences.
+    /// Returns the findings. Each explanation starts with the contents of its transactions.
     pub(crate) fn into_findings(self, history: &TransactionHistory) -> BTreeMap<Anomaly, Finding> {
         let Findings { mut by_anomaly, transactions } = self;
         for (anomaly, ids) in transactions {
             let finding = by_anomaly.get_mut(&anomaly).expect("both are made together");
             finding.operations = ids.iter().map(|id| history.transaction(*id).index).collect();
             finding.transactions.clone_from(&ids);
-            let told = std::mem::take(&mut finding.sentences);
+            let descriptions = std::mem::take(&mut finding.sentences);
             finding.sentences = ids
                 .iter()
                 .map(|id| transaction_text(history, *id))
-                .chain(told.iter().map(|text| capitalized(text)))
+                .chain(descriptions.iter().map(|text| capitalized(text)))
                 .collect();
         }
         by_anomaly
     }
 }
 
-/// `op 12`.
+/// Returns the name of a transaction, such as `op 12`.
 pub(crate) fn transaction_name(history: &TransactionHistory, id: TransactionId) -> String {
     history.transaction(id).index.to_string()
 }
 
-/// `x`, and `key 7` where the bare name would read as a value.
+/// Formats a key, such as `x`. A numeric key becomes `key 7`, so that it does not look like a
+/// value.
 pub(crate) fn key_text(history: &TransactionHistory, key: Key) -> String {
     let name = history.key_name(key);
     let is_number = name.starts_with(|letter: char| letter.is_ascii_digit() || letter == '-');
     if is_number { format!("key {name}") } else { name.to_owned() }
 }
 
-/// Operations of a transaction that are told.
+/// The maximum number of micro-operations to print for one transaction.
 const OPERATIONS_MAX: usize = 12;
 
-/// `Op 12 of process 3: append(x, 1), r(y)=[2].`
+/// Describes a transaction, such as `Op 12 of process 3: append(x, 1), r(y)=[2].`
 pub(crate) fn transaction_text(history: &TransactionHistory, id: TransactionId) -> String {
     let transaction = history.transaction(id);
     let operations = history.operations(id);
-    let mut words: Vec<String> =
+    let mut parts: Vec<String> =
         operations.iter().take(OPERATIONS_MAX).map(|operation| operation_text(history, *operation)).collect();
     if operations.len() > OPERATIONS_MAX {
-        words.push(format!("and {} more", operations.len() - OPERATIONS_MAX));
+        parts.push(format!("and {} more", operations.len() - OPERATIONS_MAX));
     }
     let outcome = match transaction.outcome {
         Outcome::Ok => "",
@@ -81,5 +82,5 @@ pub(crate) fn transaction_text(history: &TransactionHistory, id: TransactionId) 
         Outcome::Info => " (indeterminate)",
     };
     let process = if transaction.is_unnamed() { String::new() } else { format!(" of {}", transaction.process) };
-    format!("Op {}{process}{outcome}: {}.", transaction.index.0, words.join(", "))
+    format!("Op {}{process}{outcome}: {}.", transaction.index.0, parts.join(", "))
 }

@@ -1,9 +1,9 @@
-//! Lists show their history: the longest list that was read of a key is the order of its versions.
+//! Infers the version order of each list from its longest read (Kingsbury and Alvaro, Elle, 2020,
+//! section 4: traceability).
 //!
-//! Appends that no read shows follow all that are in the longest list (otherwise it would contain them); their order among
-//! themselves is not known. Elements of aborted transactions are left out of the order, they are anomalies by themselves.
-//!
-//! Source: Kingsbury and Alvaro, Elle, 2020, section 4 (traceability).
+//! A list contains its own history, so every read must be a prefix of the longest read. Appends
+//! that no read contains come after the longest read, in an unknown order. Elements of aborted
+//! transactions are anomalies and are excluded from the order.
 
 use std::collections::BTreeSet;
 
@@ -15,38 +15,40 @@ use crate::history::transactions::{Key, List, TransactionHistory, TransactionId}
 use crate::transactions::graph::{Edge, RW, WR, WW};
 use crate::verdict::anomaly::Anomaly;
 
-/// Appends of one key that nobody saw are all linked with each other's readers up to this many.
+/// The maximum number of unobserved writers per key that get dependency edges.
 const UNSEEN_MAX: usize = 32;
 
-/// Orders of the versions of lists.
+/// The version orders of the lists, and the dependencies that they imply.
 #[derive(Debug, Default)]
 pub(crate) struct Lists {
-    /// ww, wr and rw.
+    /// The ww, wr and rw edges.
     pub(crate) edges: Vec<Edge>,
-    /// The longest list of each key that is one; of those that contradict each other what they begin with.
+    /// The longest read of each key. If reads contradict each other, only the prefix on which they
+    /// agree.
     pub(crate) longest: Vec<List>,
-    /// Per key: transactions in the order of their versions, once per run of elements.
+    /// The writers of each key in version order, with one entry per run of consecutive elements.
     pub(crate) writers: Vec<Vec<u32>>,
-    /// Per key: transactions whose appends nobody saw.
+    /// The writers of each key whose appends no read observed.
     pub(crate) unseen: Vec<Vec<u32>>,
-    /// Those of [`Lists::edges`] that commit numbers alone say, of keys whose writers have no whole order.
+    /// The subset of [`Lists::edges`] that comes only from commit numbers, on keys without a
+    /// complete order.
     pub(crate) numbered: Vec<Edge>,
-    /// Keys of which more appends were not seen than can be linked.
-    pub(crate) left_out: Option<Key>,
-    /// Keys of which some lists have an element twice: the first place counts.
+    /// A key that has more than `UNSEEN_MAX` unobserved writers, so that some edges are missing.
+    pub(crate) truncated_key: Option<Key>,
+    /// The keys whose longest read contains an element twice. The first occurrence counts.
     pub(crate) repeated: BTreeSet<u32>,
-    /// Keys whose lists contradict each other: only what all of them begin with is an order.
+    /// The keys whose reads contradict each other.
     pub(crate) disputed: BTreeSet<u32>,
 }
 
 impl Lists {
-    /// A key of which several appends were not seen, so that their order is open.
+    /// Returns a key that has several unobserved writers, whose order is therefore unknown.
     pub(crate) fn open_key(&self) -> Option<Key> {
         self.unseen.iter().position(|unseen| unseen.len() > 1).map(|key| Key(key as u32))
     }
 }
 
-/// Orders the versions of every list.
+/// Finds the longest read of each list, and reports reads that contradict it.
 pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findings: &mut Findings) -> Lists {
     let keys = history.key_count();
     let mut lists = Lists {
@@ -55,21 +57,21 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
         unseen: vec![Vec::new(); keys],
         ..Lists::default()
     };
-    // Reads by key, those of one key in the order of the history.
+    // The sort is stable, so the reads of each key stay in history order.
     let mut reads: Vec<ListRead> = observed.list_reads.clone();
     reads.sort_by_key(|read| read.key);
     let mut seen_in = vec![0_u32; observed.writers.by_number.len()];
-    let mut looks = 0;
-    for reads in reads.chunk_by(|one, other| one.key == other.key) {
-        // The first of the longest ones.
+    let mut passes = 0;
+    for reads in reads.chunk_by(|first, other| first.key == other.key) {
+        // Take the first of the longest reads.
         let mut longest = reads[0];
         for read in reads {
             if read.list.len() > longest.list.len() {
                 longest = *read;
             }
         }
-        looks += 1;
-        if element_writers(history, observed, findings, longest, &mut seen_in, looks) {
+        passes += 1;
+        if check_elements(history, observed, findings, longest, &mut seen_in, passes) {
             lists.repeated.insert(longest.key);
         }
         let order = history.list(longest.list);
@@ -77,9 +79,9 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
         for read in reads {
             let list = history.list(read.list);
             if !order.starts_with(list) {
-                looks += 1;
-                element_writers(history, observed, findings, *read, &mut seen_in, looks);
-                agreed = agreed.min(order.iter().zip(list).take_while(|(one, other)| one == other).count());
+                passes += 1;
+                check_elements(history, observed, findings, *read, &mut seen_in, passes);
+                agreed = agreed.min(order.iter().zip(list).take_while(|(first, other)| first == other).count());
                 lists.disputed.insert(read.key);
                 findings.add(
                     Anomaly::IncompatibleOrder,
@@ -100,7 +102,7 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
 fn incompatible(history: &TransactionHistory, longest: ListRead, read: ListRead) -> String {
     let key = key_text(history, Key(read.key));
     let (long, short) = (history.list(longest.list), history.list(read.list));
-    let at = long.iter().zip(short).position(|(one, other)| one != other).expect("none is a prefix of the other");
+    let at = long.iter().zip(short).position(|(first, other)| first != other).expect("none is a prefix of the other");
     format!(
         "{} read {key} = {} and {} read {}. The lists differ at element {}.",
         transaction_name(history, TransactionId(longest.reader)),
@@ -111,26 +113,27 @@ fn incompatible(history: &TransactionHistory, longest: ListRead, read: ListRead)
     )
 }
 
-/// Looks up who appended the elements of a list; they count as seen. Returns whether one of them is there twice.
-fn element_writers(
+/// Marks the elements of a list as observed, and reports anomalies among them. Returns true if an
+/// element occurs twice. `pass` is a unique stamp for `seen_in`.
+fn check_elements(
     history: &TransactionHistory,
     observed: &mut Observed,
     findings: &mut Findings,
     read: ListRead,
     seen_in: &mut [u32],
-    look: u32,
+    pass: u32,
 ) -> bool {
-    let mut has_twice = false;
+    let mut has_duplicate = false;
     let (reader, key) = (TransactionId(read.reader), Key(read.key));
     let elements = history.list(read.list);
     let shown = || format!("{} = {}", key_text(history, key), list_text(history, elements));
-    let (mut aborted, mut is_told) = (None, false);
+    let (mut aborted, mut is_reported) = (None, false);
     for (at, element) in elements.iter().enumerate() {
         let number = observed.writers.number(key.0, *element);
         if let Some(number) = number {
             let writer = observed.writers.by_number[number as usize];
-            if std::mem::replace(&mut seen_in[number as usize], look) == look {
-                has_twice = true;
+            if std::mem::replace(&mut seen_in[number as usize], pass) == pass {
+                has_duplicate = true;
                 observed.anomalous_reads.push((Anomaly::DuplicateElements, read.reader, read.key));
                 findings.add(Anomaly::DuplicateElements, &[reader], || {
                     let element = history.value_text(*element);
@@ -141,7 +144,7 @@ fn element_writers(
                 continue;
             }
             let Writer { transaction, previous, .. } = writer;
-            if seen_in.get(previous as usize).is_some_and(|seen| *seen != look) {
+            if seen_in.get(previous as usize).is_some_and(|seen| *seen != pass) {
                 findings.add(Anomaly::IncompatibleOrder, &[TransactionId(transaction), reader], || {
                     let (writer, element) = (transaction_name(history, TransactionId(transaction)), history.value_text(*element));
                     let previous = value_of(history, observed, previous as usize);
@@ -157,8 +160,8 @@ fn element_writers(
             let outcome = history.transaction(TransactionId(writer.transaction)).outcome;
             if outcome != Outcome::Fail {
                 writer.is_seen = true;
-                if let Some((aborted, value)) = aborted.filter(|_| !is_told) {
-                    is_told = true;
+                if let Some((aborted, value)) = aborted.filter(|_| !is_reported) {
+                    is_reported = true;
                     let writer = TransactionId(writer.transaction);
                     findings.add(Anomaly::DirtyUpdate, &[aborted, writer, reader], || {
                         let (element, value) = (history.value_text(*element), history.value_text(value));
@@ -175,20 +178,21 @@ fn element_writers(
             }
             aborted = Some((TransactionId(writer.transaction), *element));
         }
-        // The last external one was looked at with the read.
+        // The last external element was already checked when the read was collected.
         if at + 1 != elements.len() {
             source(history, observed, findings, reader, key, *element, false, &shown);
         }
     }
-    has_twice
+    has_duplicate
 }
 
-/// The writers of a list in the order of their versions, once per run of elements, and how many of them a read has seen that
-/// returned the first n elements. Whoever saw a part of a run has seen its writer.
+/// Returns the writers of a list in version order, one per run of elements. Also returns, for each
+/// prefix length, the number of those writers that the prefix shows. Part of a run is enough to
+/// show its writer.
 pub(crate) fn runs(history: &TransactionHistory, observed: &Observed, lists: &Lists, key: u32) -> (Vec<u32>, Vec<u32>) {
     let elements = history.list(lists.longest[key as usize]);
     let is_repeated = !lists.repeated.is_empty() && lists.repeated.contains(&key);
-    let mut met = BTreeSet::new();
+    let mut visited = BTreeSet::new();
     let mut order: Vec<u32> = Vec::new();
     let mut seen = Vec::with_capacity(elements.len() + 1);
     seen.push(0);
@@ -197,7 +201,7 @@ pub(crate) fn runs(history: &TransactionHistory, observed: &Observed, lists: &Li
         let writer = number.map(|number| observed.writers.by_number[number as usize].transaction);
         if let Some(writer) = writer.filter(|writer| observed.participates[*writer as usize])
             && order.last() != Some(&writer)
-            && (!is_repeated || number.is_some_and(|number| met.insert(number)))
+            && (!is_repeated || number.is_some_and(|number| visited.insert(number)))
         {
             order.push(writer);
         }
@@ -206,13 +210,13 @@ pub(crate) fn runs(history: &TransactionHistory, observed: &Observed, lists: &Li
     (order, seen)
 }
 
-/// The edges, once it is known who took part.
+/// Adds the dependency edges. The participating transactions must already be known.
 pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mut Lists) {
     let keys = history.key_count();
-    // Per key and number of elements that were read: how many writers that is.
+    // For each key and prefix length, the number of visible writers.
     let mut seen: Vec<Vec<u32>> = vec![Vec::new(); keys];
     let mut is_shown = vec![false; history.transactions().len()];
-    // Transactions that wrote lists, by key.
+    // The transactions that appended to each key.
     let mut by_key: Vec<Vec<u32>> = vec![Vec::new(); keys];
     for (id, _) in history.iter() {
         for key in observed.writes.of(id.0).iter().filter(|key| observed.is_list[**key as usize]) {
@@ -226,7 +230,8 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
         for pair in order.windows(2) {
             lists.edges.push(Edge { from: pair[0], to: pair[1], kind: WW, origin: key as u32 });
         }
-        // Shown is whose last append is, or who appended last of all that was seen: what follows of it changes no order.
+        // A writer counts as observed if its final append was read. So does the last visible
+        // writer, whose remaining appends do not affect the order.
         let finals = elements.iter().filter_map(|element| observed.writers.number(key as u32, *element));
         let finals = finals.map(|number| observed.writers.by_number[number as usize]);
         let finals = finals.filter(|writer| writer.is_final).map(|writer| writer.transaction);
@@ -235,8 +240,9 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
         let mut unseen: Vec<u32> = by_key[key].iter().copied().filter(|writer| !is_shown[*writer as usize]).collect();
         finals.iter().for_each(|writer| is_shown[*writer as usize] = false);
         if unseen.len() > UNSEEN_MAX {
-            lists.left_out.get_or_insert(Key(key as u32));
-            // Who ended first is missed by most: of several that had ended when a read began, that is one.
+            lists.truncated_key.get_or_insert(Key(key as u32));
+            // Prefer the writers that completed first: a read that misses any completed writer also
+            // misses the earliest one.
             let completed = |id: &u32| history.transaction(TransactionId(*id)).completed.unwrap_or(u64::MAX);
             unseen.sort_by_cached_key(|id| (completed(id), *id));
         }
@@ -270,10 +276,12 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
     }
 }
 
-/// Orders appends that no other transaction read, for the levels that forbid cycles with one rw edge.
+/// Orders appends that no other transaction read, for the levels that forbid cycles with one rw
+/// edge.
 ///
-/// If a transaction read the longest list of a key and appended to that key, its element comes directly after that list.
-/// Otherwise it would have both missed and followed another append, which is such a cycle.
+/// If a transaction read the longest list of a key and appended to that key, its element comes
+/// directly after that list. Otherwise it would have both missed and followed another append, which
+/// is such a cycle.
 pub(crate) fn first_unseen(history: &TransactionHistory, observed: &Observed, lists: &Lists) -> Vec<Edge> {
     let mut edges = Vec::new();
     for read in &observed.list_reads {
@@ -287,7 +295,7 @@ pub(crate) fn first_unseen(history: &TransactionHistory, observed: &Observed, li
     edges
 }
 
-/// Who appended the last element of a list that was read, if it is another one that took part.
+/// Returns the writer of the last element of a read, if it is another participating transaction.
 pub(crate) fn last_writer(history: &TransactionHistory, observed: &Observed, read: &ListRead) -> Option<u32> {
     let last = history.list(read.list).last()?;
     let number = observed.writers.number(read.key, *last)?;

@@ -1,82 +1,85 @@
-//! What transactions saw of each other: whom they read from, what they wrote, and what is wrong by itself.
+//! Determines the writer that each read observed, and reports the anomalies that need no dependency
+//! graph.
 //!
-//! A read is *external* if the transaction had not written the key before; other reads say only whether a transaction sees
-//! its own writes. A transaction *took part* if it is ok, or if it is indeterminate and somebody saw a write of it; what
-//! nobody saw of an indeterminate one may as well not have happened.
+//! A read is *external* if its transaction had not yet written the key. Other reads show only
+//! whether a transaction sees its own writes. A transaction *participates* if it committed, or if
+//! it is indeterminate and one of its writes was observed. Other indeterminate transactions can be
+//! assumed to have aborted.
 //!
-//! What is allowed ([`Allowed`]) is an anomaly no more, and must not come back as another one. So the read that shows it says
-//! nothing of others any more ([`Observed::excuse`]), with one exception: a transaction that does not see its own writes has
-//! read the state before itself, which is evidence like that of any other read.
+//! An allowed anomaly ([`Allowed`]) must not reappear as a different anomaly, so the reads that
+//! show it are removed ([`Observed::exempt`]). There is one exception: a read that misses its own
+//! transaction's writes counts as an external read.
 //!
-//! Invariants: reads and writes lie in the order of transactions; readers are ok; writers that are read from took part or
-//! failed (and the latter is an anomaly).
+//! Invariants: reads and writes are stored in transaction order, and all readers committed. A
+//! writer that was read from either participates or aborted, and the latter is an anomaly.
 
 use super::findings::{Findings, key_text, transaction_name};
-use super::write_index::{Places, Written};
+use super::write_index::{ValueRanges, WriteIndex};
 use crate::history::event::Outcome;
 use crate::history::transactions::notation::list_text;
 use crate::history::transactions::{Key, List, MicroOp, TransactionHistory, TransactionId, Value};
 use crate::verdict::allowed_anomalies::Allowed;
 use crate::verdict::anomaly::Anomaly;
 
-/// In place of a writer: the state before all transactions.
+/// The writer ID of the initial state.
 pub(crate) const INITIAL: u32 = u32::MAX;
 
 /// An external read of a register or a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ExternalRead {
     pub(crate) key: u32,
-    /// Who wrote what was read: a transaction, or [`INITIAL`].
+    /// The transaction that wrote the value, or [`INITIAL`].
     pub(crate) from: u32,
 }
 
-/// An external part of a list that was read.
+/// The external part of a list read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ListRead {
     pub(crate) key: u32,
     pub(crate) reader: u32,
-    /// What was read, without own elements at the end: those show what the transaction sees, not what others will.
+    /// The elements that were read, without the reader's own appends at the end.
     pub(crate) list: List,
 }
 
-/// Who wrote a value.
+/// One write of a value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Writer {
     pub(crate) transaction: u32,
     pub(crate) key: u32,
-    /// Number of what its transaction wrote to the key before; [`INITIAL`]: nothing.
+    /// The index of this transaction's previous write to the key, or [`INITIAL`] if there is none.
     pub(crate) previous: u32,
-    /// Whether its transaction wrote the key no more.
+    /// Whether this is the transaction's last write to the key.
     pub(crate) is_final: bool,
-    /// Whether an ok transaction saw it.
+    /// Whether a committed transaction observed the value.
     pub(crate) is_seen: bool,
 }
 
-/// Values by number, and their writers.
+/// All writes, numbered in history order and indexed by key and value.
 #[derive(Debug, Default)]
 pub(crate) struct Writers {
-    places: Places,
+    places: WriteIndex,
     pub(crate) by_number: Vec<Writer>,
 }
 
 impl Writers {
-    /// Room for all values that the transactions of a history write.
+    /// Allocates capacity for all writes of a history.
     fn new(history: &TransactionHistory) -> Writers {
-        let mut written = Written::new(history.key_count());
+        let mut written = ValueRanges::new(history.key_count());
         for operation in history.iter().flat_map(|(id, _)| history.operations(id)) {
             if let MicroOp::Append(key, value) | MicroOp::Write(key, value) = operation {
                 written.add(key.0, value.0);
             }
         }
         let by_number = Vec::with_capacity(written.count());
-        Writers { places: Places::new(written), by_number }
+        Writers { places: WriteIndex::new(written), by_number }
     }
 
     pub(crate) fn number(&self, key: u32, value: Value) -> Option<u32> {
         self.places.find(key, value.0, |number| self.by_number[number as usize].key)
     }
 
-    /// Numbers a value, unless it was written before: then the number that it has.
+    /// Adds a write and returns its index. If the value was already written to the key, the error
+    /// is the index of that write.
     fn add(&mut self, writer: Writer, value: Value) -> Result<u32, u32> {
         let number = self.by_number.len() as u32;
         let Writers { places, by_number } = self;
@@ -86,7 +89,7 @@ impl Writers {
     }
 }
 
-/// Slices of one vector, one per transaction.
+/// One slice per transaction, stored in a single vector.
 #[derive(Debug)]
 pub(crate) struct ByTransaction<T> {
     items: Vec<T>,
@@ -112,48 +115,49 @@ impl<T> ByTransaction<T> {
     }
 }
 
-/// What was found in a history before anything is ordered.
+/// The reads and writes of a history, before any version order is inferred.
 #[derive(Debug)]
 pub(crate) struct Observed {
     pub(crate) writers: Writers,
     pub(crate) reads: ByTransaction<ExternalRead>,
-    /// Keys that each transaction that took part wrote, each once, sorted; valid after [`resolve_participants`].
+    /// The sorted, distinct keys that each participating transaction wrote. Valid after
+    /// [`resolve_participants`].
     pub(crate) writes: ByTransaction<u32>,
     pub(crate) list_reads: Vec<ListRead>,
-    /// Whether the transaction took part; valid after [`resolve_participants`].
+    /// Whether each transaction participates. Valid after [`resolve_participants`].
     pub(crate) participates: Vec<bool>,
-    /// Which keys hold lists.
+    /// Whether each key holds a list.
     pub(crate) is_list: Vec<bool>,
-    /// Keys of which the order of versions is known: lists, and registers with commit numbers.
+    /// Whether each key has a known version order, as lists and registers with commit numbers do.
     pub(crate) is_ordered: Vec<bool>,
-    /// Why the history can't be judged at all: a value that was written twice.
+    /// The reason why no dependency graph can be built, such as a value that was written twice.
     pub(crate) ambiguous: Option<String>,
     /// Whether a key is used both as a list and as a register, which no search can interpret.
     pub(crate) mixes_types: bool,
-    /// Readers and keys whose reads say nothing of others if that anomaly is allowed.
+    /// The anomaly, reader and key of each read that is removed if its anomaly is allowed.
     pub(crate) anomalous_reads: Vec<(Anomaly, u32, u32)>,
 }
 
 impl Observed {
-    /// Takes out the reads of transactions, each with a key. The lists that they returned keep showing the order of versions,
-    /// where that was settled before.
+    /// Removes the reads with the given (reader, key) pairs. Version orders that were already
+    /// inferred from them remain.
     pub(crate) fn exempt(&mut self, mut reads: Vec<(u32, u32)>) {
         if reads.is_empty() {
             return;
         }
         reads.sort_unstable();
-        let is_excused = |reader: u32, key: u32| reads.binary_search(&(reader, key)).is_ok();
-        self.list_reads.retain(|read| !is_excused(read.reader, read.key));
-        let mut left = ByTransaction::new();
+        let is_exempt = |reader: u32, key: u32| reads.binary_search(&(reader, key)).is_ok();
+        self.list_reads.retain(|read| !is_exempt(read.reader, read.key));
+        let mut remaining = ByTransaction::new();
         for reader in 0..self.participates.len() as u32 {
-            left.items.extend(self.reads.of(reader).iter().filter(|read| !is_excused(reader, read.key)));
-            left.end_transaction();
+            remaining.items.extend(self.reads.of(reader).iter().filter(|read| !is_exempt(reader, read.key)));
+            remaining.end_transaction();
         }
-        self.reads = left;
+        self.reads = remaining;
     }
 }
 
-/// Per key, valid for one transaction only.
+/// A map from keys to values that is valid for one transaction and needs no clearing.
 struct Scratch<T> {
     slots: Vec<(u32, T)>,
 }
@@ -164,8 +168,8 @@ impl<T: Copy> Scratch<T> {
     }
 
     fn get(&self, transaction: u32, key: u32) -> Option<T> {
-        let (of, value) = self.slots[key as usize];
-        (of == transaction).then_some(value)
+        let (owner, value) = self.slots[key as usize];
+        (owner == transaction).then_some(value)
     }
 
     fn set(&mut self, transaction: u32, key: u32, value: T) {
@@ -173,7 +177,8 @@ impl<T: Copy> Scratch<T> {
     }
 }
 
-/// Looks at every operation once or twice. The order of lists comes next, then [`resolve_participants`].
+/// Collects all reads and writes in linear time. The caller must then order the lists and call
+/// [`resolve_participants`].
 pub(crate) fn observe(history: &TransactionHistory, allowed: &Allowed, findings: &mut Findings) -> Observed {
     let mut observed = Observed {
         writers: Writers::new(history),
@@ -193,13 +198,13 @@ pub(crate) fn observe(history: &TransactionHistory, allowed: &Allowed, findings:
     observed
 }
 
-/// Decides who took part, once all reads have been looked at.
+/// Determines the participating transactions and their writes, after all reads have been processed.
 pub(crate) fn resolve_participants(history: &TransactionHistory, observed: &mut Observed) {
     for writer in &observed.writers.by_number {
         let outcome = history.transaction(TransactionId(writer.transaction)).outcome;
         observed.participates[writer.transaction as usize] |= writer.is_seen && outcome == Outcome::Info;
     }
-    // Values are numbered in the order of the history, so each transaction's are a range.
+    // Writes are numbered in history order, so those of one transaction are contiguous.
     let mut written = observed.writers.by_number.iter().peekable();
     for (id, _) in history.iter() {
         let from = observed.writes.items.len();
@@ -213,7 +218,7 @@ pub(crate) fn resolve_participants(history: &TransactionHistory, observed: &mut 
     }
 }
 
-/// Numbers every written value, in the order of the history.
+/// Numbers every write in history order.
 fn collect_writes(history: &TransactionHistory, observed: &mut Observed) {
     let mut last: Scratch<u32> = Scratch::new(history.key_count(), 0);
     let mut is_register = vec![false; history.key_count()];
@@ -242,7 +247,7 @@ fn collect_writes(history: &TransactionHistory, observed: &mut Observed) {
                 Err(number) => {
                     let (is_list, value) = (observed.is_list[key.0 as usize], history.value_text(value));
                     let key = key_text(history, key);
-                    let what = if is_list {
+                    let subject = if is_list {
                         format!("The value {value} is appended to {key}")
                     } else {
                         format!("The value {value} is written to {key}")
@@ -250,7 +255,7 @@ fn collect_writes(history: &TransactionHistory, observed: &mut Observed) {
                     let first = TransactionId(observed.writers.by_number[number as usize].transaction);
                     let (first, second) = (transaction_name(history, first), transaction_name(history, id));
                     observed.ambiguous.get_or_insert_with(|| {
-                        format!("{what} twice, by {first} and by {second}, so a read does not identify its writer.")
+                        format!("{subject} twice, by {first} and by {second}, so a read does not identify its writer.")
                     });
                     continue;
                 }
@@ -299,7 +304,7 @@ fn collect_reads(history: &TransactionHistory, observed: &mut Observed, allowed:
     }
 }
 
-/// What an external read of the transaction has returned before.
+/// The result of a transaction's previous external read of a key.
 #[derive(Clone, Copy)]
 enum Seen {
     Nothing,
@@ -308,10 +313,10 @@ enum Seen {
 }
 
 struct ReadScratch {
-    /// What the transaction itself wrote last; `None` for a list.
+    /// The transaction's own last write to each key. The value is `None` for an append.
     own: Scratch<Option<Value>>,
     seen: Scratch<Seen>,
-    /// Whether a transaction that misses its own writes has read the state before itself.
+    /// Whether a read that misses its own transaction's writes counts as external.
     may_miss_own: bool,
 }
 
@@ -339,7 +344,7 @@ fn read_register(
                 text(value)
             )
         });
-        // An own write that it had overwritten itself says nothing of others.
+        // A read of an own overwritten value says nothing about other transactions.
         let number = |value: Option<Value>| value.and_then(|value| observed.writers.number(key.0, value));
         let is_own = number(value).is_some_and(|number_read| {
             observed.writers.by_number[number_read as usize].transaction == id.0 && Some(number_read) < number(own)
@@ -373,7 +378,8 @@ fn read_register(
     }
 }
 
-/// Who wrote a value that was read; `None`, with a finding, if it can't be read from anybody.
+/// Returns the transaction that wrote a value that was read. If it has no valid writer, reports an
+/// anomaly and returns `None`.
 #[expect(clippy::too_many_arguments, reason = "two callers; a struct of them would be named once")]
 pub(crate) fn source(
     history: &TransactionHistory,
@@ -428,13 +434,13 @@ pub(crate) fn source(
             let next = next.and_then(|next| value_of(history, observed, next));
             let next = next.map_or_else(|| "more".to_owned(), |next| history.value_text(next));
             let (reader, key) = (transaction_name(history, reader), key_text(history, key));
-            let went_on = if is_list {
+            let later_write = if is_list {
                 format!("{from} appended {next} to {key} after {value}")
             } else {
                 format!("{from} wrote {next} to {key} after {value}")
             };
             format!(
-                "{reader} read {}, but {went_on} in the same transaction, so that state was never committed.",
+                "{reader} read {}, but {later_write} in the same transaction, so that state was never committed.",
                 shown()
             )
         });
@@ -442,7 +448,7 @@ pub(crate) fn source(
     Some(from.0)
 }
 
-/// The value of a number, for texts.
+/// Returns the value of the write with this index, for use in explanations.
 pub(crate) fn value_of(history: &TransactionHistory, observed: &Observed, number: usize) -> Option<Value> {
     let writer = observed.writers.by_number[number];
     history.operations(TransactionId(writer.transaction)).iter().find_map(|operation| match *operation {
@@ -467,8 +473,8 @@ fn read_list(
     if scratch.own.get(id.0, key.0).is_some() {
         let mut is_missed = false;
         for operation in history.operations(id)[..at].iter().rev() {
-            let MicroOp::Append(of, value) = *operation else { continue };
-            if of != key {
+            let MicroOp::Append(appended_key, value) = *operation else { continue };
+            if appended_key != key {
                 continue;
             }
             if external > 0 && elements[external - 1] == value {
@@ -500,7 +506,8 @@ fn read_list(
     scratch.seen.set(id.0, key.0, Seen::List(list, external as u32));
     let list = list.unwrap_or(List::EMPTY).first(external as u32);
     observed.list_reads.push(ListRead { key: key.0, reader: id.0, list });
-    // Whom the last element is from; the others are looked at once per key, in the order of versions.
+    // Resolve only the last element here. The others are checked once per key when the list is
+    // ordered.
     let Some(last) = external.checked_sub(1).map(|last| elements[last]) else {
         observed.reads.items.push(ExternalRead { key: key.0, from: INITIAL });
         return;

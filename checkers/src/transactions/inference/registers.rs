@@ -1,8 +1,11 @@
-//! Registers tell who read from whom, not which version followed which. Some of that follows from what is read.
+//! Derives partial version orders for registers, whose reads reveal a writer but not the order of
+//! versions.
 //!
-//! If T' and T write x, and T' comes before T in the order that a level promises (reading, sessions, real time), T' wrote the
-//! earlier version. The same if somebody follows T' and reads x from T. Who read the earlier version then comes before T. All
-//! of this holds at consistent view and above; the orders that do not follow from it are for [`crate::transactions::isolation::search`].
+//! Suppose that T' and T both write x. The version of T' is earlier if T' precedes T in the order
+//! that the level guarantees (reads-from, sessions or real time). It is also earlier if a
+//! transaction that follows T' reads x from T. Every reader of the earlier version then precedes T.
+//! These rules are sound for consistent view and stronger levels. The remaining orders are left to
+//! [`crate::transactions::isolation::search`].
 //!
 //! Sources: Kingsbury and Alvaro, Elle, 2020, section 5 (registers); Biswas and Enea 2019.
 
@@ -11,15 +14,15 @@ use super::findings::{Findings, key_text, transaction_name};
 use super::observations::{INITIAL, Observed};
 use crate::history::event::Outcome;
 use crate::history::transactions::{Key, TransactionHistory, TransactionId};
-use crate::transactions::budget::Effort;
+use crate::transactions::budget::StepBudget;
 use crate::transactions::graph::{Edge, Graph, INFERRED, RW, WR, WW};
 use crate::verdict::anomaly::{Anomaly, Scope};
 use crate::verdict::budget::Budget;
 
-/// Orders of versions, and edges, that are derived at most; what is beyond is left to the search.
+/// The maximum number of version orders and of edges to derive. The search handles the rest.
 const DERIVED_MAX: usize = 4_000_000;
 
-/// Edges from writers to readers, of registers.
+/// Returns the wr edges of all registers.
 pub(crate) fn reads_from(history: &TransactionHistory, observed: &Observed) -> Vec<Edge> {
     let mut edges = Vec::with_capacity(observed.reads.all().len());
     for (id, _) in history.iter() {
@@ -32,14 +35,15 @@ pub(crate) fn reads_from(history: &TransactionHistory, observed: &Observed) -> V
     edges
 }
 
-/// Orders of versions that follow, with the edges that follow from them.
+/// The derived version orders, and the edges that they imply.
 #[derive(Debug, Default)]
 pub(crate) struct Derived {
     pub(crate) inferred: Vec<Inferred>,
     pub(crate) edges: Vec<Edge>,
 }
 
-/// Derives what it can; `before` has the edges of reading and of the scope, without cycles.
+/// Derives version orders and their edges. `before` contains the reads-from and scope edges, which
+/// must be acyclic.
 pub(crate) fn derive(
     history: &TransactionHistory,
     observed: &Observed,
@@ -49,30 +53,37 @@ pub(crate) fn derive(
     budget: &Budget,
 ) -> Derived {
     let max = DERIVED_MAX.min(budget.memory_bytes_max as usize / (2 * size_of::<Edge>()));
-    let mut effort = Effort::new(budget, u64::MAX);
+    let mut step_budget = StepBudget::new(budget, u64::MAX);
     let mut inferred: Vec<Inferred> = Vec::new();
     if scope == Scope::Plain {
         axioms::direct(history, observed, false, &mut inferred);
         writes_follow_reads(history, observed, &mut inferred);
     } else {
         let extent = Extent::Writers;
-        axioms::closure(history, observed, before, mask, extent, max, &mut inferred, &mut effort);
+        axioms::closure(history, observed, before, mask, extent, max, &mut inferred, &mut step_budget);
     }
-    inferred.retain(|one| !observed.is_ordered[one.key as usize]);
-    // A reader that returned the older of two versions follows from no order of them: it is the one who is wrong.
-    // Who came first has the smaller number.
-    for one in inferred.iter_mut().filter(|one| one.later < one.earlier && one.reader != one.later) {
-        if is_before(history, scope, one.later, one.earlier) {
-            *one = Inferred { key: one.key, earlier: one.later, later: one.earlier, reader: one.earlier };
+    inferred.retain(|order| !observed.is_ordered[order.key as usize]);
+    // If the scope orders two writers and a read implies the opposite, trust the scope, so that the
+    // reader gets the blame. The earlier transaction has the smaller ID.
+    for order in inferred.iter_mut().filter(|order| order.later < order.earlier && order.reader != order.later) {
+        if is_before(history, scope, order.later, order.earlier) {
+            *order = Inferred { key: order.key, earlier: order.later, later: order.earlier, reader: order.earlier };
         }
     }
-    // What follows from the order itself first: it is easier to explain.
-    inferred.sort_unstable_by_key(|one| (one.key, one.earlier, one.later, one.reader != one.later, one.reader));
-    inferred.dedup_by_key(|one| (one.key, one.earlier, one.later));
-    // Where the order itself says the opposite, the reader is on a shorter cycle.
-    let known: Vec<(u32, u32, u32)> =
-        inferred.iter().filter(|one| one.reader == one.later).map(|one| (one.key, one.earlier, one.later)).collect();
-    inferred.retain(|one| one.reader == one.later || known.binary_search(&(one.key, one.later, one.earlier)).is_err());
+    // Prefer orders that need no third transaction, because they are easier to explain.
+    inferred.sort_unstable_by_key(|order| {
+        (order.key, order.earlier, order.later, order.reader != order.later, order.reader)
+    });
+    inferred.dedup_by_key(|order| (order.key, order.earlier, order.later));
+    // Drop an order that a direct order contradicts, because its reader is then on a shorter cycle.
+    let direct_orders: Vec<(u32, u32, u32)> = inferred
+        .iter()
+        .filter(|order| order.reader == order.later)
+        .map(|order| (order.key, order.earlier, order.later))
+        .collect();
+    inferred.retain(|order| {
+        order.reader == order.later || direct_orders.binary_search(&(order.key, order.later, order.earlier)).is_err()
+    });
     let mut readers: Vec<(u32, u32, u32)> = Vec::new();
     for (id, _) in history.iter() {
         let reads = observed.reads.of(id.0).iter().filter(|read| !observed.is_ordered[read.key as usize]);
@@ -82,31 +93,31 @@ pub(crate) fn derive(
     readers.dedup();
     let mut edges = Vec::new();
     let mut link = |edge: Edge| {
-        if edge.from != edge.to && edges.len() < max && effort.spend(1) {
+        if edge.from != edge.to && edges.len() < max && step_budget.spend(1) {
             edges.push(edge);
         }
     };
-    for (at, one) in (0_u32..).zip(&inferred) {
-        if one.later == INITIAL {
-            link(Edge { from: one.reader, to: one.earlier, kind: RW, origin: one.key });
+    for (at, order) in (0_u32..).zip(&inferred) {
+        if order.later == INITIAL {
+            link(Edge { from: order.reader, to: order.earlier, kind: RW, origin: order.key });
             continue;
         }
-        link(Edge { from: one.earlier, to: one.later, kind: WW | INFERRED, origin: at });
-        let from = readers.partition_point(|reader| (reader.0, reader.1) < (one.key, one.earlier));
-        let readers = readers[from..].iter().take_while(|reader| (reader.0, reader.1) == (one.key, one.earlier));
+        link(Edge { from: order.earlier, to: order.later, kind: WW | INFERRED, origin: at });
+        let from = readers.partition_point(|reader| (reader.0, reader.1) < (order.key, order.earlier));
+        let readers = readers[from..].iter().take_while(|reader| (reader.0, reader.1) == (order.key, order.earlier));
         for (_, _, reader) in readers {
-            link(Edge { from: *reader, to: one.later, kind: RW | INFERRED, origin: at });
+            link(Edge { from: *reader, to: order.later, kind: RW | INFERRED, origin: at });
         }
     }
-    // Whoever read a key before it was written comes before its first writers.
+    // A reader of the initial version precedes the first writers of the key.
     let mut is_later = vec![false; observed.writes.all().len()];
     let mut writers: Vec<(u32, u32)> = Vec::with_capacity(is_later.len());
     for (id, _) in history.iter() {
         writers.extend(observed.writes.of(id.0).iter().map(|key| (*key, id.0)));
     }
     writers.sort_unstable();
-    for one in inferred.iter().filter(|one| one.later != INITIAL) {
-        if let Ok(at) = writers.binary_search(&(one.key, one.later)) {
+    for order in inferred.iter().filter(|order| order.later != INITIAL) {
+        if let Ok(at) = writers.binary_search(&(order.key, order.later)) {
             is_later[at] = true;
         }
     }
@@ -121,19 +132,20 @@ pub(crate) fn derive(
     Derived { inferred, edges }
 }
 
-/// Whether a transaction came first by its session or by time alone; it has the smaller number.
-fn is_before(history: &TransactionHistory, scope: Scope, one: u32, other: u32) -> bool {
-    let (one, other) = (history.transaction(TransactionId(one)), history.transaction(TransactionId(other)));
-    let ended = one.completed.filter(|_| one.outcome == Outcome::Ok);
+/// Returns true if session or real-time order alone puts `first` before `other`. `first` must have
+/// the smaller ID.
+fn is_before(history: &TransactionHistory, scope: Scope, first: u32, other: u32) -> bool {
+    let (first, other) = (history.transaction(TransactionId(first)), history.transaction(TransactionId(other)));
+    let ended = first.completed.filter(|_| first.outcome == Outcome::Ok);
     match scope {
         Scope::Plain => false,
-        _ if ended.is_some() && one.session == other.session => true,
+        _ if ended.is_some() && first.session == other.session => true,
         Scope::Session => false,
         Scope::RealTime => ended.is_some_and(|ended| ended < other.invoked),
     }
 }
 
-/// Who read from a transaction and wrote a key that it wrote too.
+/// Orders a transaction after each transaction that it read from, on every key that both wrote.
 fn writes_follow_reads(history: &TransactionHistory, observed: &Observed, out: &mut Vec<Inferred>) {
     for (id, _) in history.iter() {
         let writes = observed.writes.of(id.0);
@@ -144,8 +156,8 @@ fn writes_follow_reads(history: &TransactionHistory, observed: &Observed, out: &
     }
 }
 
-/// Versions that two ok transactions read before both wrote the key.
-/// Returns all such reads, each with its reader.
+/// Reports each version that several committed transactions read before they wrote its key. Returns
+/// those reads as (reader, key) pairs.
 pub(crate) fn lost_updates(
     history: &TransactionHistory,
     observed: &Observed,

@@ -1,25 +1,26 @@
-//! Written values by their place: a table of numbers, without hashing where values are close to each other.
+//! Maps each written (key, value) pair to its write, by direct addressing if the values are dense.
 //!
-//! Clients count what they write, key by key or all over, so that values that are written or read at about the same time
-//! lie side by side. The table is chosen by the span of the values: one part for each key where all parts together are not
-//! much longer than there are values, else one for all keys. What finds its place taken, or has none, is hashed.
+//! Clients usually write counter values, so operations that are close in time use nearby slots.
+//! Each key gets its own range of slots if the ranges together are not much larger than the number
+//! of writes. Otherwise all keys share one range, if that is small enough. A pair whose slot is
+//! taken, or that has no slot, goes into a hash table.
 
 use crate::util::hash::PairInterner;
 
-/// Places for each value that is written.
-const PLACES_PER_VALUE: u64 = 4;
+/// The maximum number of table slots per write.
+const SLOTS_PER_VALUE: u64 = 4;
 const NONE: u32 = u32::MAX;
 
-/// What is written: how much, and between which values.
-pub(crate) struct Written {
+/// The number of writes and the range of their values.
+pub(crate) struct ValueRanges {
     count: u64,
-    /// Of each key: the smallest and the greatest value.
+    /// The minimum and maximum value of each key.
     spans: Vec<(i64, i64)>,
 }
 
-impl Written {
-    pub(crate) fn new(keys: usize) -> Written {
-        Written { count: 0, spans: vec![(i64::MAX, i64::MIN); keys] }
+impl ValueRanges {
+    pub(crate) fn new(keys: usize) -> ValueRanges {
+        ValueRanges { count: 0, spans: vec![(i64::MAX, i64::MIN); keys] }
     }
 
     pub(crate) fn add(&mut self, key: u32, value: i64) {
@@ -33,25 +34,25 @@ impl Written {
     }
 }
 
-/// The numbers of keys with values.
+/// A map from (key, value) pairs to write indices.
 #[derive(Debug, Default)]
-pub(crate) struct Places {
-    /// Of each key: its smallest value, the place of that and how many places there are.
+pub(crate) struct WriteIndex {
+    /// For each key, its minimum value, the slot of that value, and the number of slots.
     parts: Vec<(i64, u32, u32)>,
     table: Vec<u32>,
-    /// Of what the table does not have: their numbers.
+    /// The pairs that are not in `table`. `numbers` holds their write indices.
     others: PairInterner,
     numbers: Vec<u32>,
 }
 
-impl Places {
-    pub(crate) fn new(written: Written) -> Places {
-        let length = |(least, greatest): (i64, i64)| match greatest.checked_sub(least) {
-            _ if least > greatest => 0,
+impl WriteIndex {
+    pub(crate) fn new(written: ValueRanges) -> WriteIndex {
+        let length = |(min, max): (i64, i64)| match max.checked_sub(min) {
+            _ if min > max => 0,
             Some(length) => length.unsigned_abs().saturating_add(1),
             None => u64::MAX,
         };
-        let longest = (PLACES_PER_VALUE * written.count).min(u64::from(NONE));
+        let longest = (SLOTS_PER_VALUE * written.count).min(u64::from(NONE));
         let all = written.spans.iter().fold((i64::MAX, i64::MIN), |all, span| (all.0.min(span.0), all.1.max(span.1)));
         let by_key = written.spans.iter().fold(0, |sum: u64, span| sum.saturating_add(length(*span)));
         let mut parts = Vec::new();
@@ -68,37 +69,38 @@ impl Places {
         } else {
             parts = vec![(0, 0, 0); written.spans.len()];
         }
-        Places { parts, table: vec![NONE; places as usize], others: PairInterner::default(), numbers: Vec::new() }
+        WriteIndex { parts, table: vec![NONE; places as usize], others: PairInterner::default(), numbers: Vec::new() }
     }
 
-    fn place(&self, key: u32, value: i64) -> Option<usize> {
-        let (least, first, length) = self.parts[key as usize];
-        let at = value.checked_sub(least).filter(|at| (0..i64::from(length)).contains(at))?;
+    fn slot(&self, key: u32, value: i64) -> Option<usize> {
+        let (min, first, length) = self.parts[key as usize];
+        let at = value.checked_sub(min).filter(|at| (0..i64::from(length)).contains(at))?;
         Some(first as usize + at as usize)
     }
 
-    /// The number of a key with a value; `key_of` gives the key of a number.
+    /// Returns the index of the write of `value` to `key`. `key_of` returns the key of a write
+    /// index.
     pub(crate) fn find(&self, key: u32, value: i64, key_of: impl Fn(u32) -> u32) -> Option<u32> {
-        let known = self.place(key, value).map(|place| self.table[place]);
-        match known {
+        let existing = self.slot(key, value).map(|slot| self.table[slot]);
+        match existing {
             Some(NONE) => None,
             Some(number) if key_of(number) == key => Some(number),
             _ => self.others.find(u64::from(key), value as u64).map(|other| self.numbers[other as usize]),
         }
     }
 
-    /// Adds a key with a value.
+    /// Adds the write with index `number`.
     ///
     /// # Errors
-    /// It has a number: which.
+    /// Returns the index of the existing write if the pair is already present.
     pub(crate) fn add(&mut self, key: u32, value: i64, number: u32, key_of: impl Fn(u32) -> u32) -> Result<(), u32> {
-        if let Some(place) = self.place(key, value) {
-            match self.table[place] {
+        if let Some(slot) = self.slot(key, value) {
+            match self.table[slot] {
                 NONE => {
-                    self.table[place] = number;
+                    self.table[slot] = number;
                     return Ok(());
                 }
-                known if key_of(known) == key => return Err(known),
+                existing if key_of(existing) == key => return Err(existing),
                 _ => {}
             }
         }
@@ -115,10 +117,10 @@ impl Places {
 mod tests {
     use std::collections::BTreeMap;
 
-    use super::{Places, Written};
+    use super::{ValueRanges, WriteIndex};
 
     #[test]
-    fn all_that_was_written_is_found_and_nothing_else() {
+    fn finds_exactly_the_written_pairs() {
         type Shape = (&'static str, fn(i64) -> (u32, i64));
         let shapes: [Shape; 6] = [
             ("counted by key", |at| ((at % 7) as u32, at / 7)),
@@ -130,14 +132,14 @@ mod tests {
         ];
         for (shape, pair) in shapes {
             let pairs: Vec<(u32, i64)> = (0..1_000).map(pair).collect();
-            let mut written = Written::new(8);
+            let mut written = ValueRanges::new(8);
             pairs.iter().for_each(|(key, value)| written.add(*key, *value));
-            let mut places = Places::new(written);
-            let (mut known, mut keys) = (BTreeMap::new(), Vec::new());
+            let mut places = WriteIndex::new(written);
+            let (mut existing, mut keys) = (BTreeMap::new(), Vec::new());
             for (key, value) in &pairs {
                 let number = keys.len() as u32;
                 let added = places.add(*key, *value, number, |number| keys[number as usize]);
-                let first = *known.entry((*key, *value)).or_insert(number);
+                let first = *existing.entry((*key, *value)).or_insert(number);
                 assert_eq!(added, if first == number { Ok(()) } else { Err(first) }, "{shape}: {key} = {value}");
                 if added.is_ok() {
                     keys.push(*key);
@@ -146,7 +148,7 @@ mod tests {
             for (key, value) in pairs {
                 for (key, value) in [(key, value), (key, value.wrapping_add(1)), (7, value), (0, i64::MAX)] {
                     let found = places.find(key, value, |number| keys[number as usize]);
-                    assert_eq!(found, known.get(&(key, value)).copied(), "{shape}: {key} = {value}");
+                    assert_eq!(found, existing.get(&(key, value)).copied(), "{shape}: {key} = {value}");
                 }
             }
         }

@@ -1,12 +1,14 @@
-//! One level judged: what is forbidden is looked for, and what holds is shown by an order of versions.
+//! Decides one isolation level by searching the dependency graph for forbidden cycles.
 //!
-//! Where the order of versions is known (lists, commit numbers) a level holds if the graph has no forbidden cycle. For other
-//! registers the levels up to causal are decided by axioms ([`crate::transactions::inference::axioms`]); above, cycles of what can be derived prove a
-//! violation, and an order of all transactions, searched with a budget, proves that the level holds. Between the two the
-//! verdict is unknown.
+//! If all version orders are known (lists, or commit numbers), the level holds exactly if the graph
+//! has no forbidden cycle. For other registers, the levels up to causal are decided by axioms
+//! ([`crate::transactions::inference::axioms`]). For stronger levels the graph has only the edges
+//! that every version order implies. A cycle then proves a violation, but its absence proves
+//! nothing, so a budgeted search must find a valid order of the transactions. If neither succeeds,
+//! the verdict is unknown.
 //!
-//! Whether a level is violated and how that is told are two things: once it is sure, [`crate::transactions::isolation::shortest_cycle`] looks for the shortest
-//! cycle, and if the time ends, one that is at hand is told.
+//! Once a violation is proven, [`crate::transactions::isolation::shortest_cycle`] looks for a
+//! shorter cycle to report. If the budget runs out, the cycle at hand is reported.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +19,7 @@ use super::search::{self, Search};
 use super::shortest_cycle::{self, Proof};
 use crate::history::event::Outcome;
 use crate::history::transactions::{TransactionHistory, TransactionId};
-use crate::transactions::budget::{Effort, out_of_budget};
+use crate::transactions::budget::{StepBudget, out_of_budget};
 use crate::transactions::finding::{Finding, FindingEdge, LevelVerdict};
 use crate::transactions::graph::cycles::{self, OneRw, Step, class_mask, scope_mask};
 use crate::transactions::graph::{Edge, Graph, INFERRED, RW, Rule, SESSION, WR, WW, precedence};
@@ -34,41 +36,42 @@ use crate::verdict::options::{CheckOptions, TransactionOptions};
 use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, budget};
 
-/// A history that was looked at, ready to be judged by any level.
+/// The facts inferred from a history, which the checks of all levels share.
 pub(crate) struct LevelChecker<'a> {
     pub(crate) history: &'a TransactionHistory,
     pub(crate) observed: Observed,
     pub(crate) lists: Lists,
     pub(crate) findings: BTreeMap<Anomaly, Finding>,
-    /// From writers to readers of registers.
+    /// The wr edges of the registers.
     reads_from: Vec<Edge>,
-    /// Registers were written whose versions have no known order.
+    /// Whether some written register has no known version order.
     has_registers: bool,
 }
 
-/// What was found against a level.
+/// The result of a search for violations of a level.
 enum Found {
     Nothing,
-    Cycle(Proven),
-    /// Somebody read the state before all writes who had seen one.
-    Before(Inferred, Cycles),
+    Cycle(ProvenCycle),
+    /// A transaction read the initial state of a key although a write of that key was visible to
+    /// it.
+    InitialRead(Inferred, Cycles),
     /// No order of the transactions explains all reads.
     NoOrder,
-    /// It was not found out.
+    /// The search was inconclusive.
     Unknown(Inconclusive),
 }
 
-/// A cycle that is told.
-struct Proven {
+/// A forbidden cycle, with the data that is needed to explain it.
+struct ProvenCycle {
     cycle: Vec<Step>,
     inferred: Vec<Inferred>,
-    /// What the level calls it, if that is not what its edges say.
+    /// The class whose axiom names the anomaly, or `None` if the edge kinds name it.
     named: Option<Cycles>,
-    /// The effort ended before the shortest one was found.
-    is_cut: bool,
+    /// Whether the budget ran out before the shortest cycle was found.
+    is_cut_short: bool,
 }
 
-/// A level's verdict, and the reads without which what breaks it would not be there, each with its reader.
+/// The verdict of a level, and the (reader, key) pairs of the reads on which its violation depends.
 pub(crate) type LevelResult = (LevelVerdict, Vec<(u32, u32)>);
 
 impl<'a> LevelChecker<'a> {
@@ -76,11 +79,11 @@ impl<'a> LevelChecker<'a> {
         LevelChecker::without(history, options, Vec::new())
     }
 
-    /// Looks at a history as if these reads, each with its reader, said nothing of others.
+    /// Analyzes a history, ignoring the reads with the given (reader, key) pairs.
     pub(crate) fn without(
         history: &'a TransactionHistory,
         options: &TransactionOptions,
-        excused: Vec<(u32, u32)>,
+        exempt_reads: Vec<(u32, u32)>,
     ) -> LevelChecker<'a> {
         let mut findings = Findings::default();
         let mut observed = observations::observe(history, &options.allow, &mut findings);
@@ -95,10 +98,10 @@ impl<'a> LevelChecker<'a> {
             };
         }
         let mut lists = lists::order(history, &mut observed, &mut findings);
-        let odd = std::mem::take(&mut observed.anomalous_reads)
+        let allowed_reads = std::mem::take(&mut observed.anomalous_reads)
             .into_iter()
             .filter(|(anomaly, ..)| options.allow.covers(*anomaly));
-        observed.exempt(odd.map(|(_, reader, key)| (reader, key)).chain(excused).collect());
+        observed.exempt(allowed_reads.map(|(_, reader, key)| (reader, key)).chain(exempt_reads).collect());
         observations::resolve_participants(history, &mut observed);
         let lost = registers::lost_updates(history, &observed, &mut findings);
         if options.allow.covers(Anomaly::LostUpdate) {
@@ -113,31 +116,31 @@ impl<'a> LevelChecker<'a> {
         LevelChecker { history, observed, lists, findings: findings.into_findings(history), reads_from, has_registers }
     }
 
-    /// Transactions that took part, and those of them that are indeterminate.
+    /// Returns the number of participating transactions, and how many of them are indeterminate.
     pub(crate) fn counts(&self) -> (u64, u64) {
-        let took_part = self.history.iter().filter(|(id, _)| self.observed.participates[id.0 as usize]);
-        let (mut all, mut open) = (0, 0);
-        for (_, transaction) in took_part {
+        let participates = self.history.iter().filter(|(id, _)| self.observed.participates[id.0 as usize]);
+        let (mut all, mut indeterminate) = (0, 0);
+        for (_, transaction) in participates {
             all += 1;
-            open += u64::from(transaction.outcome == Outcome::Info);
+            indeterminate += u64::from(transaction.outcome == Outcome::Info);
         }
-        (all, open)
+        (all, indeterminate)
     }
 
-    /// External reads, and keys written by transactions.
+    /// Returns the number of external reads, and the number of (transaction, key) pairs written.
     pub(crate) fn operations(&self) -> (u64, u64) {
         (self.observed.reads.all().len() as u64, self.observed.writes.all().len() as u64)
     }
 
-    /// Judges one level, as far as it promises no more order than `scope`.
+    /// Checks one level, using only the session and real-time edges that `scope` includes.
     pub(crate) fn check(&self, level: Level, scope: Scope, options: &CheckOptions) -> LevelResult {
         let verdict =
             |judgement, reason, broken_by| LevelVerdict { level, judgement, reason, unknown: None, broken_by };
         let without_reads = |verdict| (verdict, Vec::new());
-        let not_known = |why| (verdict(Judgement::Unknown, String::new(), None).inconclusive(why), Vec::new());
+        let inconclusive = |why| (verdict(Judgement::Unknown, String::new(), None).inconclusive(why), Vec::new());
         if let Some(sentence) = &self.observed.ambiguous {
             if self.observed.mixes_types {
-                return not_known(Inconclusive::new(Reason::Ambiguous, sentence));
+                return inconclusive(Inconclusive::new(Reason::Ambiguous, sentence));
             }
             return without_reads(duplicate_writes::check_level(self.history, (level, scope), sentence, options));
         }
@@ -148,17 +151,19 @@ impl<'a> LevelChecker<'a> {
         }
         if self.observed.reads.all().is_empty() {
             let sentence = "No committed transaction read a key that another transaction could have written.";
-            return not_known(Inconclusive::new(Reason::NothingToJudge, sentence));
+            return inconclusive(Inconclusive::new(Reason::NothingToJudge, sentence));
         }
         let is_timed = scope != Scope::RealTime || self.history.is_timed();
         let scope = if is_timed { scope } else { Scope::Session };
         let broken = |finding: Finding, reads| (verdict(Judgement::Violated, finding.reason(), Some(finding)), reads);
-        match self.look(level, scope, options) {
+        match self.find_violation(level, scope, options) {
             Found::Cycle(proven) => {
                 let reads = reads_of(&proven);
-                broken(self.told(scope, &proven), reads)
+                broken(self.cycle_finding(scope, &proven), reads)
             }
-            Found::Before(one, class) => broken(self.read_before(scope, one, class), vec![(one.reader, one.key)]),
+            Found::InitialRead(order, class) => {
+                broken(self.read_before(scope, order, class), vec![(order.reader, order.key)])
+            }
             Found::NoOrder => {
                 let mut finding = Finding::new(Anomaly::NoOrder(scope));
                 let (all, _) = self.counts();
@@ -167,25 +172,26 @@ impl<'a> LevelChecker<'a> {
                 )];
                 broken(finding, Vec::new())
             }
-            Found::Unknown(why) => not_known(why),
+            Found::Unknown(why) => inconclusive(why),
             Found::Nothing if !is_timed => {
                 let sentence = "The history does not record the real-time order of the transactions.";
-                not_known(Inconclusive::new(Reason::NoRealTime, sentence))
+                inconclusive(Inconclusive::new(Reason::NoRealTime, sentence))
             }
             Found::Nothing => without_reads(verdict(Judgement::Holds, self.holds(level), None)),
         }
     }
 
     fn holds(&self, level: Level) -> String {
-        let ((all, open), (reads, writes)) = (self.counts(), self.operations());
-        let open = if open > 0 { format!(" ({open} indeterminate but observed)") } else { String::new() };
+        let ((all, indeterminate), (reads, writes)) = (self.counts(), self.operations());
+        let indeterminate =
+            if indeterminate > 0 { format!(" ({indeterminate} indeterminate but observed)") } else { String::new() };
         let shown = if level.cycles() >= Cycles::OneRw && self.needs_search(level).is_some() {
             "one order of the transactions explains every read"
         } else {
             "there is no forbidden cycle"
         };
         format!(
-            "Checked {}{open} with {} and {} on {}: {shown}.",
+            "Checked {}{indeterminate} with {} and {} on {}: {shown}.",
             counted(all, "transaction"),
             counted(reads, "external read"),
             counted(writes, "write"),
@@ -193,50 +199,52 @@ impl<'a> LevelChecker<'a> {
         )
     }
 
-    /// A key whose order of versions is open, where the level depends on it.
+    /// Returns the reason for a search if the level depends on an unknown version order.
     fn needs_search(&self, level: Level) -> Option<String> {
         if self.has_registers {
             return Some("the version order of the registers is unknown".to_owned());
         }
-        let open = if level.cycles() == Cycles::Any { self.lists.left_out } else { self.lists.open_key() };
+        let open = if level.cycles() == Cycles::Any { self.lists.truncated_key } else { self.lists.open_key() };
         open.map(|key| format!("no read shows the order of several appends to {}", key_text(self.history, key)))
     }
 
-    fn look(&self, level: Level, scope: Scope, options: &CheckOptions) -> Found {
+    fn find_violation(&self, level: Level, scope: Scope, options: &CheckOptions) -> Found {
         let class = level.cycles();
         if class <= Cycles::AtomicReads && self.lists.edges.is_empty() && scope != Scope::RealTime {
-            // Registers: an order of all that keeps more than is asked for, sessions, says that nothing is wrong.
+            // Fast path for registers: a topological order that also respects sessions rules out
+            // any cycle.
             let mut inferred = Vec::new();
             self.infer_directly(class, scope, &mut inferred);
-            let is_fine = inferred.iter().all(|one| one.later != INITIAL)
+            let is_acyclic = inferred.iter().all(|order| order.later != INITIAL)
                 && schedule(self.history, &self.observed, &[&inferred_edges(&inferred)]).is_some();
-            if is_fine {
-                return self.unless_left_out();
+            if is_acyclic {
+                return self.result_without_cycle();
             }
         }
         let (mut extra, nodes) = self.scope_edges(scope);
         let transactions = self.history.transactions().len() as u32;
         let mask = class_mask(class, scope);
-        // What has a cycle without rw is broken for all levels that look at wr.
+        // Check first for cycles without rw edges, which need no inferred version order.
         let deps = Graph::new(transactions, nodes, &[&self.lists.edges, &self.reads_from, &extra]);
         let deps_mask = mask & !RW;
         let components = deps.components(deps_mask, Rule::Any);
-        if !components.are_none() {
-            let some = cycles::find_any(&deps, &components, if class == Cycles::Writes { class } else { Cycles::Deps });
-            return self.proven(class, scope, some, Derived::default(), options);
+        if !components.is_empty() {
+            let found_cycle =
+                cycles::find_any(&deps, &components, if class == Cycles::Writes { class } else { Cycles::Deps });
+            return self.proven(class, scope, found_cycle, Derived::default(), options);
         }
         let mut inferred = Vec::new();
         match class {
-            Cycles::Writes | Cycles::Deps => return self.unless_left_out(),
+            Cycles::Writes | Cycles::Deps => return self.result_without_cycle(),
             Cycles::CommittedReads | Cycles::AtomicReads => self.infer_directly(class, scope, &mut inferred),
             Cycles::Causal => {
-                let mut effort = Effort::new(&options.budget, u64::MAX);
+                let mut step_budget = StepBudget::new(&options.budget, u64::MAX);
                 let max = INFERRED_MAX.min(options.budget.memory_bytes_max as usize / size_of::<Inferred>());
                 let mask = WR | SESSION;
                 let extent = Extent::New;
                 let (history, observed) = (self.history, &self.observed);
-                if !axioms::closure(history, observed, &deps, mask, extent, max, &mut inferred, &mut effort) {
-                    return Found::Unknown(if effort.is_over() {
+                if !axioms::closure(history, observed, &deps, mask, extent, max, &mut inferred, &mut step_budget) {
+                    return Found::Unknown(if step_budget.is_over() {
                         budget::time_limit_reached()
                     } else {
                         Inconclusive::new(
@@ -253,21 +261,21 @@ impl<'a> LevelChecker<'a> {
                 drop(deps);
                 extra.extend(&derived.edges);
                 let graph = Graph::new(transactions, nodes, &[&self.lists.edges, &self.reads_from, &extra]);
-                return self.look_at_all(level, scope, &graph, derived, options);
+                return self.check_with_rw_edges(level, scope, &graph, derived, options);
             }
         }
-        if let Some(one) = inferred.iter().find(|one| one.later == INITIAL) {
-            return Found::Before(*one, class);
+        if let Some(order) = inferred.iter().find(|order| order.later == INITIAL) {
+            return Found::InitialRead(*order, class);
         }
         let edges = inferred_edges(&inferred);
         extra.extend(&edges);
         let graph = Graph::new(transactions, nodes, &[&self.lists.edges, &self.reads_from, &extra]);
         let components = graph.components(mask, Rule::Any);
-        if components.are_none() {
-            return self.unless_left_out();
+        if components.is_empty() {
+            return self.result_without_cycle();
         }
-        let some = cycles::find_any(&graph, &components, Cycles::Deps);
-        self.proven(class, scope, some, Derived { inferred, edges }, options)
+        let found_cycle = cycles::find_any(&graph, &components, Cycles::Deps);
+        self.proven(class, scope, found_cycle, Derived { inferred, edges }, options)
     }
 
     fn derive(&self, scope: Scope, before: &Graph, mask: u8, options: &CheckOptions) -> Derived {
@@ -277,7 +285,7 @@ impl<'a> LevelChecker<'a> {
         registers::derive(self.history, &self.observed, scope, before, mask, &options.budget)
     }
 
-    /// Orders of versions by the rules of read committed and read atomic.
+    /// Infers version orders by the axioms of read committed and read atomic.
     fn infer_directly(&self, class: Cycles, scope: Scope, inferred: &mut Vec<Inferred>) {
         match class {
             Cycles::CommittedReads => axioms::direct(self.history, &self.observed, true, inferred),
@@ -291,8 +299,8 @@ impl<'a> LevelChecker<'a> {
         }
     }
 
-    /// Levels above causal, on a graph with all that is known.
-    fn look_at_all(
+    /// Checks a level whose forbidden cycles include rw edges, on a graph with all known edges.
+    fn check_with_rw_edges(
         &self,
         level: Level,
         scope: Scope,
@@ -303,13 +311,14 @@ impl<'a> LevelChecker<'a> {
         let class = level.cycles();
         let components = graph.components(class_mask(class, scope), cycles::rule(class));
         if class == Cycles::OneRw {
-            // Without rw there is no cycle in the dependencies; derived orders may make one.
+            // The direct dependencies are acyclic without rw edges, but derived version orders may
+            // close such a cycle.
             let without = graph.components(class_mask(Cycles::Deps, scope), Rule::Any);
-            if !without.are_none() {
-                let some = cycles::find_any(graph, &without, Cycles::Deps);
-                return self.proven(class, scope, some, derived, options);
+            if !without.is_empty() {
+                let found_cycle = cycles::find_any(graph, &without, Cycles::Deps);
+                return self.proven(class, scope, found_cycle, derived, options);
             }
-            match cycles::one_rw(graph, &components, Effort::new(&options.budget, cycles::ONE_RW_STEPS_MAX)) {
+            match cycles::one_rw(graph, &components, StepBudget::new(&options.budget, cycles::ONE_RW_STEPS_MAX)) {
                 OneRw::Found(cycle) => return self.proven(class, scope, cycle, derived, options),
                 OneRw::Unknown => {
                     let reason = "The history has cycles, and the search for a cycle with a single rw edge exceeded its budget. If you set `--budget`, raise it; otherwise check a shorter history, or set a shorter `key_life` in the campaign.";
@@ -317,17 +326,20 @@ impl<'a> LevelChecker<'a> {
                 }
                 OneRw::None => {}
             }
-        } else if !components.are_none() {
-            let some = cycles::find_any(graph, &components, class);
-            return self.proven(class, scope, some, derived, options);
+        } else if !components.is_empty() {
+            let found_cycle = cycles::find_any(graph, &components, class);
+            return self.proven(class, scope, found_cycle, derived, options);
         }
         let Some(open) = self.needs_search(level) else { return Found::Nothing };
-        if !self.has_registers && self.lists.left_out.is_none() && self.is_fine_as_completed(level, scope, options) {
+        if !self.has_registers
+            && self.lists.truncated_key.is_none()
+            && self.holds_in_completion_order(level, scope, options)
+        {
             return Found::Nothing;
         }
         if class == Cycles::OneRw
             && options.transactions.allow.is_empty()
-            && let Some(found) = self.look_after_read_prefixes(scope, &derived, options)
+            && let Some(found) = self.find_cycle_after_read_prefixes(scope, &derived, options)
         {
             return found;
         }
@@ -351,20 +363,20 @@ impl<'a> LevelChecker<'a> {
         }
     }
 
-    /// Looks for a cycle with at most one rw edge, using the order in [`lists::first_unseen`](crate::transactions::inference::lists::first_unseen).
-    fn look_after_read_prefixes(&self, scope: Scope, derived: &Derived, options: &CheckOptions) -> Option<Found> {
+    /// Searches for a cycle with at most one rw edge, using the order from [`lists::first_unseen`].
+    fn find_cycle_after_read_prefixes(&self, scope: Scope, derived: &Derived, options: &CheckOptions) -> Option<Found> {
         let mut edges = lists::first_unseen(self.history, &self.observed, &self.lists);
         if edges.is_empty() {
             return None;
         }
         edges.extend(&derived.edges);
-        let (of_scope, nodes) = self.scope_edges(scope);
+        let (ordering_edges, nodes) = self.scope_edges(scope);
         let transactions = self.history.transactions().len() as u32;
-        let graph = Graph::new(transactions, nodes, &[&self.lists.edges, &self.reads_from, &of_scope, &edges]);
+        let graph = Graph::new(transactions, nodes, &[&self.lists.edges, &self.reads_from, &ordering_edges, &edges]);
         let without_rw = graph.components(class_mask(Cycles::Deps, scope), Rule::Any);
-        let cycle = if without_rw.are_none() {
+        let cycle = if without_rw.is_empty() {
             let components = graph.components(class_mask(Cycles::OneRw, scope), cycles::rule(Cycles::OneRw));
-            match cycles::one_rw(&graph, &components, Effort::new(&options.budget, cycles::ONE_RW_STEPS_MAX)) {
+            match cycles::one_rw(&graph, &components, StepBudget::new(&options.budget, cycles::ONE_RW_STEPS_MAX)) {
                 OneRw::Found(cycle) => cycle,
                 OneRw::None | OneRw::Unknown => return None,
             }
@@ -374,7 +386,7 @@ impl<'a> LevelChecker<'a> {
         Some(self.proven(Cycles::OneRw, scope, cycle, Derived { inferred: derived.inferred.clone(), edges }, options))
     }
 
-    /// The search for an order of all transactions, one after the other.
+    /// Prepares the search for a serial order of all transactions.
     pub(crate) fn serial(&self, scope: Scope, options: &CheckOptions) -> Search {
         let (mut extra, nodes) = self.scope_edges(scope);
         let transactions = self.history.transactions().len() as u32;
@@ -384,8 +396,8 @@ impl<'a> LevelChecker<'a> {
         Search::new(self.history, &self.observed, &graph(&extra), scope_mask(scope), Cycles::Any)
     }
 
-    /// Whether nothing is forbidden if appends that nobody saw came in the order of their completions.
-    fn is_fine_as_completed(&self, level: Level, scope: Scope, options: &CheckOptions) -> bool {
+    /// Returns true if ordering the unobserved appends by completion time gives no forbidden cycle.
+    fn holds_in_completion_order(&self, level: Level, scope: Scope, options: &CheckOptions) -> bool {
         let class = level.cycles();
         let (mut edges, nodes) = self.scope_edges(scope);
         for (key, unseen) in (0_u32..).zip(&self.lists.unseen) {
@@ -397,15 +409,17 @@ impl<'a> LevelChecker<'a> {
         let transactions = self.history.transactions().len() as u32;
         let graph = Graph::new(transactions, nodes, &[&self.lists.edges, &self.reads_from, &edges]);
         let components = graph.components(class_mask(class, scope), cycles::rule(class));
-        let effort = || Effort::new(&options.budget, cycles::ONE_RW_STEPS_MAX);
-        components.are_none()
+        let step_budget = || StepBudget::new(&options.budget, cycles::ONE_RW_STEPS_MAX);
+        components.is_empty()
             || (class == Cycles::OneRw
-                && matches!(cycles::one_rw(&graph, &components, effort()), OneRw::None)
-                && graph.components(class_mask(Cycles::Deps, scope), Rule::Any).are_none())
+                && matches!(cycles::one_rw(&graph, &components, step_budget()), OneRw::None)
+                && graph.components(class_mask(Cycles::Deps, scope), Rule::Any).is_empty())
     }
 
-    fn unless_left_out(&self) -> Found {
-        self.lists.left_out.map_or(Found::Nothing, |key| {
+    /// Returns the result for a graph without forbidden cycles, which is unknown if edges were
+    /// omitted.
+    fn result_without_cycle(&self) -> Found {
+        self.lists.truncated_key.map_or(Found::Nothing, |key| {
             let key = key_text(self.history, key);
             let sentence = format!("Most appends to {key} were never read, so their order is unknown.");
             Found::Unknown(Inconclusive::new(Reason::Ambiguous, sentence))
@@ -424,16 +438,28 @@ impl<'a> LevelChecker<'a> {
         (edges, nodes)
     }
 
-    /// The shortest cycle that breaks a level which is broken by `some` cycle.
-    fn proven(&self, class: Cycles, scope: Scope, some: Vec<Step>, derived: Derived, options: &CheckOptions) -> Found {
+    /// Shortens `found_cycle`, which already proves the violation, within a step budget.
+    fn proven(
+        &self,
+        class: Cycles,
+        scope: Scope,
+        found_cycle: Vec<Step>,
+        derived: Derived,
+        options: &CheckOptions,
+    ) -> Found {
         let Derived { inferred, edges } = derived;
         let by_axiom = matches!(class, Cycles::CommittedReads | Cycles::AtomicReads | Cycles::Causal);
         let named = (by_axiom && !edges.is_empty()).then_some(class);
-        // In the longest histories a few looks at everything must be possible.
-        let steps_max = shortest_cycle::STEPS_MAX.max(LOOKS_MAX * self.history.operation_count() as u64);
-        let mut effort = Effort::new(&options.budget, steps_max);
-        if !effort.spend(1) {
-            return Found::Cycle(Proven { is_cut: some.len() > 2, cycle: some, inferred, named });
+        // Even for a very long history, allow several passes over all operations.
+        let steps_max = shortest_cycle::STEPS_MAX.max(MIN_PASSES * self.history.operation_count() as u64);
+        let mut step_budget = StepBudget::new(&options.budget, steps_max);
+        if !step_budget.spend(1) {
+            return Found::Cycle(ProvenCycle {
+                is_cut_short: found_cycle.len() > 2,
+                cycle: found_cycle,
+                inferred,
+                named,
+            });
         }
         let proof = Proof::new(
             self.history,
@@ -442,50 +468,56 @@ impl<'a> LevelChecker<'a> {
             scope,
             &[&self.reads_from, &self.lists.numbered, &edges],
         );
-        let mut shortest = proof.shortest(class, scope, &mut effort).filter(|cycle| cycle.len() <= some.len());
-        // Two orders of versions that follow from readers are short to write down and long to follow: what one of those readers
-        // missed is easier, if that is a cycle too.
-        if named.is_none() && shortest.as_ref().is_some_and(|cycle| is_of_versions(cycle)) {
+        let mut shortest =
+            proof.shortest(class, scope, &mut step_budget).filter(|cycle| cycle.len() <= found_cycle.len());
+        // A cycle of only inferred ww edges is short but hard to follow. Prefer a small cycle
+        // through a read that missed a write.
+        if named.is_none() && shortest.as_ref().is_some_and(|cycle| is_version_cycle(cycle)) {
             let edges: Vec<Edge> = edges.iter().filter(|edge| edge.kind & WW == 0).copied().collect();
             let others = [&self.reads_from[..], &self.lists.numbered, &edges];
             let proof = Proof::new(self.history, &self.observed, &self.lists, scope, &others);
-            let easier = proof.shortest(class, scope, &mut effort).filter(|cycle| cycle.len() <= EASY_MAX);
+            let easier =
+                proof.shortest(class, scope, &mut step_budget).filter(|cycle| cycle.len() <= READABLE_CYCLE_MAX);
             shortest = easier.or(shortest);
         }
-        let is_cut = effort.is_over() && shortest.as_ref().unwrap_or(&some).len() > 2;
-        Found::Cycle(Proven { cycle: shortest.unwrap_or(some), inferred, named, is_cut })
+        let is_cut_short = step_budget.is_over() && shortest.as_ref().unwrap_or(&found_cycle).len() > 2;
+        Found::Cycle(ProvenCycle { cycle: shortest.unwrap_or(found_cycle), inferred, named, is_cut_short })
     }
 
-    /// The way by which the reader of an inferred order follows the earlier writer, with as little order as it takes.
-    fn way(&self, scope: Scope, one: Inferred) -> Option<Vec<Step>> {
+    /// Returns the path that makes the earlier writer of an inferred order visible to its reader,
+    /// in the weakest possible scope.
+    fn visibility_path(&self, scope: Scope, order: Inferred) -> Option<Vec<Step>> {
         let transactions = self.history.transactions().len() as u32;
         Scope::ALL.into_iter().filter(|needed| *needed <= scope).find_map(|needed| {
             let (edges, nodes) = self.scope_edges(needed);
             let graph = Graph::new(transactions, nodes, &[&self.reads_from, &self.lists.edges, &edges]);
-            cycles::path(&graph, WR | scope_mask(needed), one.earlier, one.reader)
+            cycles::path(&graph, WR | scope_mask(needed), order.earlier, order.reader)
         })
     }
 
-    /// What explains edges; for inferred orders with the way from the earlier writer to the reader.
-    fn reasons<'b>(&'b self, scope: Scope, inferred: &'b [Inferred], told: &[Inferred]) -> Reasons<'b> {
-        let ways =
-            told.iter().take(WAYS_MAX).filter_map(|one| Some(((one.earlier, one.reader), self.way(scope, *one)?)));
-        let paths = ways.collect();
+    /// Prepares the explanation of edges, with the visibility paths of the `explained` orders.
+    fn reasons<'b>(&'b self, scope: Scope, inferred: &'b [Inferred], explained: &[Inferred]) -> Reasons<'b> {
+        let found_paths = explained
+            .iter()
+            .take(EXPLAINED_PATHS_MAX)
+            .filter_map(|order| Some(((order.earlier, order.reader), self.visibility_path(scope, *order)?)));
+        let paths = found_paths.collect();
         Reasons { history: self.history, lists: &self.lists, is_list: &self.observed.is_list, inferred, paths }
     }
 
-    /// A cycle as a finding.
-    fn told(&self, scope: Scope, proven: &Proven) -> Finding {
-        let Proven { cycle, inferred, named, is_cut } = proven;
+    /// Converts a cycle to a finding.
+    fn cycle_finding(&self, scope: Scope, proven: &ProvenCycle) -> Finding {
+        let ProvenCycle { cycle, inferred, named, is_cut_short } = proven;
         let cycle = cycles::rotated(cycle.clone());
         let steps = cycle.iter().filter(|step| step.kind & INFERRED != 0);
-        let told: Vec<Inferred> = steps.map(|step| inferred[step.origin as usize]).collect();
-        let reasons = self.reasons(scope, inferred, &told);
-        // An order of versions that follows from a session or from time makes the cycle one of those.
-        let ways = reasons.paths.values().flatten().chain(&cycle);
-        let needed = ways.map(|step| step.scope()).max().unwrap_or(Scope::Plain);
+        let explained: Vec<Inferred> = steps.map(|step| inferred[step.origin as usize]).collect();
+        let reasons = self.reasons(scope, inferred, &explained);
+        // If an inferred order depends on session or real-time edges, the anomaly has that scope
+        // too.
+        let all_steps = reasons.paths.values().flatten().chain(&cycle);
+        let needed = all_steps.map(|step| step.scope()).max().unwrap_or(Scope::Plain);
         let anomaly = match named {
-            Some(class) if !told.is_empty() => axiom_anomaly(*class, needed),
+            Some(class) if !explained.is_empty() => axiom_anomaly(*class, needed),
             _ => renamed(&cycle, cycles::classify(&cycle)).within(needed),
         };
         let mut finding = Finding::new(anomaly);
@@ -499,25 +531,26 @@ impl<'a> LevelChecker<'a> {
         };
         finding.edges = cycle.iter().map(edge).collect();
         finding.sentences = reasons.cycle(&cycle);
-        if *is_cut {
+        if *is_cut_short {
             let sentence = "The violation is certain, but the search for a shorter cycle exceeded its budget.";
             finding.sentences.insert(finding.sentences.len() - 1, sentence.to_owned());
         }
         finding
     }
 
-    /// A read of the state before all writes, by somebody who has seen one.
-    fn read_before(&self, scope: Scope, one: Inferred, class: Cycles) -> Finding {
-        let reasons = self.reasons(scope, &[], &[one]);
+    /// Builds the finding for a read of the initial state by a transaction to which a write was
+    /// visible.
+    fn read_before(&self, scope: Scope, order: Inferred, class: Cycles) -> Finding {
+        let reasons = self.reasons(scope, &[], &[order]);
         let needed = reasons.paths.values().flatten().map(|step| step.scope()).max().unwrap_or(Scope::Plain);
         let mut finding = Finding::new(axiom_anomaly(class, needed));
-        finding.transactions = vec![TransactionId(one.earlier), TransactionId(one.reader)];
+        finding.transactions = vec![TransactionId(order.earlier), TransactionId(order.reader)];
         finding.operations = finding.transactions.iter().map(|id| self.history.transaction(*id).index).collect();
-        finding.sentences = reasons.read_before(one);
+        finding.sentences = reasons.read_before(order);
         finding
     }
 
-    /// Looks for each anomaly that is a cycle by its name.
+    /// Searches for each kind of cyclic anomaly separately, and adds those found to `findings`.
     pub(crate) fn named_cycles(&self, findings: &mut BTreeMap<Anomaly, Finding>, options: &CheckOptions) {
         if self.observed.ambiguous.is_some() {
             return;
@@ -531,7 +564,7 @@ impl<'a> LevelChecker<'a> {
             let mask = class_mask(Cycles::Any, scope);
             let graph = Graph::new(transactions, nodes, &[&self.lists.edges, &self.reads_from, &extra]);
             let mut derived = Derived::default();
-            let is_acyclic = || graph.components(mask & !RW, Rule::Any).are_none();
+            let is_acyclic = || graph.components(mask & !RW, Rule::Any).is_empty();
             let graph = if self.has_registers && is_acyclic() {
                 derived = self.derive(scope, &graph, mask & !(RW | WW), options);
                 extra.extend(&derived.edges);
@@ -540,7 +573,7 @@ impl<'a> LevelChecker<'a> {
                 graph
             };
             let components = graph.components(mask, Rule::Any);
-            if components.are_none() {
+            if components.is_empty() {
                 continue;
             }
             for anomaly in [
@@ -550,10 +583,11 @@ impl<'a> LevelChecker<'a> {
                 Anomaly::GNonadjacent(scope),
                 Anomaly::G2Item(scope),
             ] {
-                let effort = Effort::new(&options.budget, cycles::NAMED_STEPS_MAX);
-                if let Some(cycle) = cycles::find_named(&graph, &components, anomaly, effort) {
+                let step_budget = StepBudget::new(&options.budget, cycles::NAMED_STEPS_MAX);
+                if let Some(cycle) = cycles::find_named(&graph, &components, anomaly, step_budget) {
                     let inferred = derived.inferred.clone();
-                    let found = self.told(scope, &Proven { cycle, inferred, named: None, is_cut: false });
+                    let found =
+                        self.cycle_finding(scope, &ProvenCycle { cycle, inferred, named: None, is_cut_short: false });
                     findings.entry(found.anomaly).or_insert(found);
                 }
             }
@@ -561,49 +595,53 @@ impl<'a> LevelChecker<'a> {
     }
 }
 
-/// Orders of versions that the causal rule may give.
+/// The maximum number of version orders that the causal axiom may infer.
 const INFERRED_MAX: usize = 50_000_000;
 
-/// How often all of a history may be looked at for a short proof.
-const LOOKS_MAX: u64 = 20;
+/// The number of passes over the history that the search for a short cycle may always make.
+const MIN_PASSES: u64 = 20;
 
-/// Transactions of a cycle that is easier to follow than two orders of versions.
-const EASY_MAX: usize = 4;
+/// The maximum length of a cycle that is preferred to a cycle of inferred version orders.
+const READABLE_CYCLE_MAX: usize = 4;
 
-/// Inferred orders of one cycle that are explained.
-const WAYS_MAX: usize = 12;
+/// The maximum number of inferred orders per cycle whose visibility path is explained.
+const EXPLAINED_PATHS_MAX: usize = 12;
 
-/// The reads that a cycle rests on, each with its reader: those that missed something, else those that saw something.
-fn reads_of(proven: &Proven) -> Vec<(u32, u32)> {
+/// Returns the (reader, key) pairs on which a cycle depends: the reads that missed a write or, if
+/// there are none, the reads of its wr edges.
+fn reads_of(proven: &ProvenCycle) -> Vec<(u32, u32)> {
     let inferred = |step: &Step| (step.kind & INFERRED != 0).then(|| proven.inferred[step.origin as usize]);
-    let of = |kind: u8| {
+    let reads_of_kind = |kind: u8| {
         let steps = proven.cycle.iter().filter(move |step| step.base() == kind);
         steps.map(move |step| {
-            (if kind == RW { step.from } else { step.to }, inferred(step).map_or(step.origin, |one| one.key))
+            (if kind == RW { step.from } else { step.to }, inferred(step).map_or(step.origin, |order| order.key))
         })
     };
     let seen_late = proven.cycle.iter().filter(|step| step.base() == WW).filter_map(inferred);
-    let mut reads: Vec<(u32, u32)> = of(RW).chain(seen_late.map(|one| (one.reader, one.key))).collect();
+    let mut reads: Vec<(u32, u32)> =
+        reads_of_kind(RW).chain(seen_late.map(|order| (order.reader, order.key))).collect();
     if reads.is_empty() {
-        reads = of(WR).collect();
+        reads = reads_of_kind(WR).collect();
     }
     reads
 }
 
 fn inferred_edges(inferred: &[Inferred]) -> Vec<Edge> {
     let numbered = (0_u32..).zip(inferred);
-    let edge = |(at, one): (u32, &Inferred)| Edge { from: one.earlier, to: one.later, kind: WW | INFERRED, origin: at };
+    let edge =
+        |(at, order): (u32, &Inferred)| Edge { from: order.earlier, to: order.later, kind: WW | INFERRED, origin: at };
     numbered.map(edge).collect()
 }
 
-/// Whether a cycle has nothing but inferred orders of versions.
-fn is_of_versions(cycle: &[Step]) -> bool {
+/// Returns true if the cycle consists only of inferred ww edges.
+fn is_version_cycle(cycle: &[Step]) -> bool {
     cycle.iter().all(|step| step.kind & INFERRED != 0 && step.base() == WW)
 }
 
-/// A cycle of nothing but inferred orders is no dirty write: nobody saw two writers overwrite each other.
+/// Renames a cycle of only inferred ww edges. It is not a dirty write, because no read showed the
+/// writers overwriting each other.
 fn renamed(cycle: &[Step], anomaly: Anomaly) -> Anomaly {
-    if is_of_versions(cycle) { Anomaly::CyclicVersions } else { anomaly }
+    if is_version_cycle(cycle) { Anomaly::CyclicVersions } else { anomaly }
 }
 
 fn axiom_anomaly(class: Cycles, scope: Scope) -> Anomaly {

@@ -1,17 +1,19 @@
 //! Checks transactions that write the same value to a key more than once.
 //!
-//! A read then does not identify its writer, so there is no dependency graph. Instead, a depth-first search executes the
-//! transactions in every admissible serial order (Wing and Gong, 1993, with Lowe's memoization). If it finds an order, the level
-//! holds. If there is none, the serializable levels are violated, and the weaker levels stay undecided.
+//! A read then does not identify its writer, so there is no dependency graph. Instead, a
+//! depth-first search executes the transactions in every admissible serial order (Wing and Gong,
+//! 1993, with Lowe's memoization). If it finds an order, the level holds. If there is none, the
+//! serializable levels are violated, and the weaker levels stay undecided.
 //!
-//! Groups of transactions that share no key (and no session, where sessions matter) are searched separately.
+//! Groups of transactions that share no key (and no session, where sessions matter) are searched
+//! separately.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::event::Outcome;
 use crate::history::transactions::notation::operation_text;
 use crate::history::transactions::{MicroOp, Transaction, TransactionHistory, TransactionId, Value};
-use crate::transactions::budget::{Effort, out_of_budget};
+use crate::transactions::budget::{StepBudget, out_of_budget};
 use crate::transactions::finding::{Finding, LevelVerdict};
 use crate::transactions::inference::findings::transaction_name;
 use crate::transactions::level::{Cycles, Level};
@@ -22,7 +24,8 @@ use crate::verdict::budget::Budget;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 
-/// The steps that each transaction adds to the budget, so that a long history without much backtracking is decided.
+/// The steps that each transaction adds to the budget, so that a long history without much
+/// backtracking is decided.
 const STEPS_PER_TRANSACTION: u64 = 200;
 /// The factor by which the budget is smaller for a level below serializability.
 const WEAKER_LEVEL_DIVISOR: u64 = 16;
@@ -52,14 +55,15 @@ pub(crate) fn check_level(
     };
     let reads = |(id, transaction): (TransactionId, &Transaction)| {
         transaction.outcome == Outcome::Ok
-            && history.operations(id).iter().any(|it| matches!(it, MicroOp::Read(..) | MicroOp::ReadList(..)))
+            && history.operations(id).iter().any(|item| matches!(item, MicroOp::Read(..) | MicroOp::ReadList(..)))
     };
     if !history.iter().any(reads) {
         return unknown(Reason::NothingToJudge, " No committed transaction read anything.");
     }
     let is_timed = scope != Scope::RealTime || history.is_timed();
     let scope = if is_timed { scope } else { Scope::Session };
-    // For a weaker level, the search can only find a proof that it holds, which is not worth the full budget.
+    // For a weaker level, the search can only find a proof that it holds, which is not worth the
+    // full budget.
     let steps = steps(history, options) / if level.cycles() == Cycles::Any { 1 } else { WEAKER_LEVEL_DIVISOR };
     match search(history, scope, steps, &options.budget) {
         Searched::Order(_) if !is_timed => unknown(Reason::NoRealTime, " The history has no real-time order."),
@@ -95,13 +99,15 @@ fn finding(history: &TransactionHistory, scope: Scope, blocked: TransactionId) -
         Scope::Session => " that respects the sessions",
         Scope::RealTime => " that respects real time",
     };
-    let operations: Vec<String> = history.operations(blocked).iter().map(|it| operation_text(history, *it)).collect();
+    let operations: Vec<String> =
+        history.operations(blocked).iter().map(|item| operation_text(history, *item)).collect();
     let (name, operations) = (transaction_name(history, blocked), operations.join(" "));
     finding.sentences = vec![
         format!("The longest partial order cannot be extended with {name}: {operations}."),
         format!("No serial order{constraint} explains every read."),
     ];
-    // Only in real time does the blocked transaction bound the part of the history that is inconsistent.
+    // Only in real time does the blocked transaction bound the part of the history that is
+    // inconsistent.
     if scope == Scope::RealTime {
         finding.operations = vec![history.transaction(blocked).index];
     }
@@ -118,17 +124,17 @@ fn steps(history: &TransactionHistory, options: &CheckOptions) -> u64 {
     options.transactions.search_steps_max.saturating_add(extra).min(options.budget.memory_bytes_max / BYTES_PER_STEP)
 }
 
-/// Each group gets `steps` for a real-time order, which is the quickest to find and satisfies every scope. All groups share
-/// another `steps` for the orders of a weaker scope.
+/// Each group gets `steps` for a real-time order, which is the quickest to find and satisfies every
+/// scope. All groups share another `steps` for the orders of a weaker scope.
 fn search(history: &TransactionHistory, scope: Scope, steps: u64, budget: &Budget) -> Searched {
     let keys = history.key_count();
     let mut state = State { values: vec![Vec::new(); keys], hashes: vec![0; keys], hash: 0 };
-    let mut shared = Effort::new(budget, steps);
+    let mut shared = StepBudget::new(budget, steps);
     let (mut all, mut is_complete) = (Vec::new(), true);
     for members in groups(history, scope) {
-        let in_real_time = history
-            .is_timed()
-            .then(|| Search::new(history, Scope::RealTime, &members).run(&mut state, &mut Effort::new(budget, steps)));
+        let in_real_time = history.is_timed().then(|| {
+            Search::new(history, Scope::RealTime, &members).run(&mut state, &mut StepBudget::new(budget, steps))
+        });
         let found = in_real_time.filter(|found| scope == Scope::RealTime || matches!(found, Searched::Order(_)));
         match found.unwrap_or_else(|| Search::new(history, scope, &members).run(&mut state, &mut shared)) {
             Searched::Order(order) => {
@@ -148,10 +154,11 @@ fn search(history: &TransactionHistory, scope: Scope, steps: u64, budget: &Budge
 }
 
 fn writes(history: &TransactionHistory, id: u32) -> bool {
-    history.operations(TransactionId(id)).iter().any(|it| matches!(it, MicroOp::Write(..) | MicroOp::Append(..)))
+    history.operations(TransactionId(id)).iter().any(|item| matches!(item, MicroOp::Write(..) | MicroOp::Append(..)))
 }
 
-/// Divides the transactions that may have had an effect into groups that do not constrain each other.
+/// Divides the transactions that may have had an effect into groups that do not constrain each
+/// other.
 fn groups(history: &TransactionHistory, scope: Scope) -> Vec<Vec<u32>> {
     fn root(parents: &mut [usize], mut node: usize) -> usize {
         while parents[node] != node {
@@ -181,7 +188,8 @@ fn groups(history: &TransactionHistory, scope: Scope) -> Vec<Vec<u32>> {
     groups.into_values().collect()
 }
 
-/// Mixes a number into a 128-bit hash, which is wide enough that collisions between states are negligible.
+/// Mixes a number into a 128-bit hash, which is wide enough that collisions between states are
+/// negligible.
 fn mix(hash: u128, number: u64) -> u128 {
     let scramble = |value: u128| (value ^ (value >> 67)).wrapping_mul(0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645);
     scramble(scramble(scramble(hash.wrapping_add(0x9e37_79b9_7f4a_7c15)) ^ u128::from(number)))
@@ -195,7 +203,8 @@ struct State {
     hash: u128,
 }
 
-/// The information needed to undo a write: the key, its previous hash, and its previous value unless the write appended.
+/// The information needed to undo a write: the key, its previous hash, and its previous value
+/// unless the write appended.
 type Undo = (usize, u128, Option<Vec<Value>>);
 
 impl State {
@@ -257,7 +266,8 @@ struct Search<'h> {
     previous: BTreeMap<u32, u32>,
     /// The indeterminate transactions that have been executed.
     used: BTreeSet<u32>,
-    /// For each state, the values of `used` with which it was reached. Reaching it with a superset cannot help.
+    /// For each state, the values of `used` with which it was reached. Reaching it with a superset
+    /// cannot help.
     visited: BTreeMap<u128, Vec<Vec<u32>>>,
 }
 
@@ -301,15 +311,15 @@ impl<'h> Search<'h> {
     }
 
     /// Returns the transactions to try next, the most promising one last.
-    fn candidates(&self, state: &mut State, effort: &mut Effort<'_>) -> Vec<u32> {
+    fn candidates(&self, state: &mut State, step_budget: &mut StepBudget<'_>) -> Vec<u32> {
         let deadline =
             self.required.first().filter(|_| self.scope == Scope::RealTime).map_or(u64::MAX, |(end, _)| *end);
         let mut candidates = Vec::new();
         for &id in
             self.waiting.iter().take_while(|id| self.history.transaction(TransactionId(**id)).invoked <= deadline)
         {
-            effort.spend(1);
-            if self.scope != Scope::Plain && self.previous.get(&id).is_some_and(|it| self.waiting.contains(it)) {
+            step_budget.spend(1);
+            if self.scope != Scope::Plain && self.previous.get(&id).is_some_and(|item| self.waiting.contains(item)) {
                 continue;
             }
             if writes(self.history, id) {
@@ -324,23 +334,23 @@ impl<'h> Search<'h> {
     }
 
     /// Records the current state, and returns whether it is worth exploring.
-    fn is_new(&mut self, state: &State, effort: &mut Effort<'_>) -> bool {
-        let known = self.visited.entry(state.hash).or_default();
-        effort.spend((1 + known.len() + self.used.len()) as u64);
-        let is_new = !known.iter().any(|used| used.iter().all(|id| self.used.contains(id)));
+    fn is_new(&mut self, state: &State, step_budget: &mut StepBudget<'_>) -> bool {
+        let reached_with = self.visited.entry(state.hash).or_default();
+        step_budget.spend((1 + reached_with.len() + self.used.len()) as u64);
+        let is_new = !reached_with.iter().any(|used| used.iter().all(|id| self.used.contains(id)));
         if is_new {
-            known.push(self.used.iter().copied().collect());
+            reached_with.push(self.used.iter().copied().collect());
         }
         is_new
     }
 
-    fn run(mut self, state: &mut State, effort: &mut Effort<'_>) -> Searched {
+    fn run(mut self, state: &mut State, step_budget: &mut StepBudget<'_>) -> Searched {
         let mut path: Vec<(u32, Vec<Undo>, Vec<u32>)> = Vec::new();
-        let mut candidates = self.candidates(state, effort);
+        let mut candidates = self.candidates(state, step_budget);
         let mut furthest = (0, 0);
         while let Some(&next) = self.required.first() {
             furthest = furthest.max(next);
-            if !effort.spend(1) {
+            if !step_budget.spend(1) {
                 path.into_iter().rev().for_each(|(_, undo, _)| state.undo(undo));
                 return Searched::OutOfBudget;
             }
@@ -353,7 +363,8 @@ impl<'h> Search<'h> {
             };
             let Some(undo) = state.execute(self.history, id) else { continue };
             self.toggle(id, state);
-            let following = if self.is_new(state, effort) { self.candidates(state, effort) } else { Vec::new() };
+            let following =
+                if self.is_new(state, step_budget) { self.candidates(state, step_budget) } else { Vec::new() };
             path.push((id, undo, std::mem::replace(&mut candidates, following)));
         }
         Searched::Order(path.into_iter().map(|(id, ..)| id).collect())

@@ -1,10 +1,12 @@
-//! A level without the anomalies that are allowed ([`Allowed`]).
+//! Checks a level while ignoring the allowed anomalies ([`Allowed`]).
 //!
-//! Anomalies that are no cycles are left out by [`crate::transactions::inference::observations`]. A cycle that is allowed rests on reads: those say nothing
-//! of others any more, and the history is judged again, until nothing allowed is left. So what follows from an allowed read is
-//! no violation of another class, and whatever the other reads prove still is one.
+//! [`crate::transactions::inference::observations`] handles allowed anomalies that are not cycles.
+//! For an allowed cycle, the reads on which it depends are removed and the history is checked
+//! again, until no allowed cycle remains. An allowed read therefore cannot reappear as another
+//! anomaly, and violations among the other reads are still found.
 //!
-//! Invariant: a level that holds holds for all reads but those that were excused, and the verdict says how many those are.
+//! Invariant: `holds` applies to all reads except the exempt ones, and the verdict reports their
+//! number.
 
 use std::collections::BTreeMap;
 
@@ -20,63 +22,69 @@ use crate::verdict::anomaly::{Anomaly, Scope};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 
-/// How often the reads of an allowed cycle are excused and the history is judged again.
+/// The maximum number of rounds of exempting reads and checking again.
 const ROUNDS_MAX: usize = 1_000;
 
-/// Rounds after which all stale reads are excused at once where they are allowed: there are many.
+/// The number of rounds after which all stale reads are exempted at once, if they are allowed.
 const SINGLE_ROUNDS_MAX: usize = 50;
 
-/// A verdict, and what was allowed of all that was found.
+/// A verdict, with the allowed anomalies that were encountered.
 pub(crate) struct ExemptedVerdict {
     pub(crate) verdict: LevelVerdict,
-    /// Anomalies that the level forbids, and how often each was seen.
+    /// The number of occurrences of each allowed anomaly that the level would otherwise forbid.
     pub(crate) seen: BTreeMap<Anomaly, u64>,
 }
 
-/// Judges a level by a study, and by new ones where something is allowed.
-pub(crate) fn check_with_exemptions(study: &LevelChecker<'_>, level: Level, options: &CheckOptions) -> ExemptedVerdict {
+/// Checks a level, and repeats the check without the responsible reads whenever it finds an allowed
+/// anomaly.
+pub(crate) fn check_with_exemptions(
+    level_checker: &LevelChecker<'_>,
+    level: Level,
+    options: &CheckOptions,
+) -> ExemptedVerdict {
     let allowed = &options.transactions.allow;
-    let of_data = study.findings.values().filter(|finding| level.forbids(finding.anomaly));
-    let of_data = of_data.filter(|finding| allowed.covers(finding.anomaly));
-    let mut seen: BTreeMap<Anomaly, u64> = of_data.map(|finding| (finding.anomaly, finding.count)).collect();
+    let non_cycles = level_checker.findings.values().filter(|finding| level.forbids(finding.anomaly));
+    let non_cycles = non_cycles.filter(|finding| allowed.covers(finding.anomaly));
+    let mut seen: BTreeMap<Anomaly, u64> = non_cycles.map(|finding| (finding.anomaly, finding.count)).collect();
     let is_allowed = |verdict: &LevelVerdict| {
         let anomaly = verdict.broken_by.as_ref().map(|finding| finding.anomaly);
         anomaly.filter(|anomaly| allowed.covers(*anomaly))
     };
-    let (mut verdict, _) = study.check(level, level.scope(), options);
+    let (mut verdict, _) = level_checker.check(level, level.scope(), options);
     if is_allowed(&verdict).is_none() {
         return ExemptedVerdict { verdict, seen };
     }
-    // What is wrong without real time, or without sessions, is found before reads are excused for the sake of those.
-    let mut excused: Vec<(u32, u32)> = Vec::new();
-    let mut again: Option<LevelChecker<'_>> = None;
+    // Check the weaker scopes first, so that reads exempted for session or real-time anomalies
+    // cannot hide their violations.
+    let mut exempt_reads: Vec<(u32, u32)> = Vec::new();
+    let mut rechecked: Option<LevelChecker<'_>> = None;
     for scope in Scope::ALL.into_iter().filter(|scope| *scope <= level.scope()) {
         for round in 0.. {
             let mut reads;
-            (verdict, reads) = again.as_ref().unwrap_or(study).check(level, scope, options);
+            (verdict, reads) = rechecked.as_ref().unwrap_or(level_checker).check(level, scope, options);
             let Some(anomaly) = is_allowed(&verdict) else { break };
             if anomaly == Anomaly::GSingle(Scope::RealTime)
                 || (round > SINGLE_ROUNDS_MAX && allowed.covers(Anomaly::GSingle(Scope::RealTime)))
             {
-                reads.extend(stale(study));
+                reads.extend(stale_reads(level_checker));
             }
             reads.sort_unstable();
             reads.dedup();
-            reads.retain(|read| excused.binary_search(read).is_err());
+            reads.retain(|read| exempt_reads.binary_search(read).is_err());
             *seen.entry(anomaly).or_default() += reads.len().max(1) as u64;
-            let is_over = round == ROUNDS_MAX || options.budget.is_over();
-            if reads.is_empty() || is_over {
-                return ExemptedVerdict { verdict: undecided(verdict, anomaly, is_over), seen };
+            let is_exhausted = round == ROUNDS_MAX || options.budget.is_over();
+            if reads.is_empty() || is_exhausted {
+                return ExemptedVerdict { verdict: undecided(verdict, anomaly, is_exhausted), seen };
             }
-            excused.append(&mut reads);
-            excused.sort_unstable();
-            again = Some(LevelChecker::without(study.history, &options.transactions, excused.clone()));
+            exempt_reads.append(&mut reads);
+            exempt_reads.sort_unstable();
+            rechecked = Some(LevelChecker::without(level_checker.history, &options.transactions, exempt_reads.clone()));
         }
         if verdict.judgement == Judgement::Violated {
             break;
         }
     }
-    let has_reads = again.is_none_or(|again| !again.observed.reads.all().is_empty());
+    let has_reads = rechecked.is_none_or(|rechecked| !rechecked.observed.reads.all().is_empty());
     if verdict.judgement == Judgement::Unknown && !has_reads {
         let sentence = "Every external read is part of an allowed anomaly, so nothing is left to check.";
         verdict = verdict.inconclusive(Inconclusive::new(Reason::TooLittle, sentence));
@@ -84,16 +92,17 @@ pub(crate) fn check_with_exemptions(study: &LevelChecker<'_>, level: Level, opti
     ExemptedVerdict { verdict, seen }
 }
 
-/// The verdict where something allowed was found that rests on no read, or too much of it.
-fn undecided(mut verdict: LevelVerdict, anomaly: Anomaly, is_over: bool) -> LevelVerdict {
-    let is_all = verdict.level == Level::ReadUncommitted || matches!(anomaly, Anomaly::NoOrder(_));
-    if is_over {
+/// Returns the verdict when an allowed anomaly depends on no removable read, or when the limit on
+/// rounds or time is reached.
+fn undecided(mut verdict: LevelVerdict, anomaly: Anomaly, is_exhausted: bool) -> LevelVerdict {
+    let is_conclusive = verdict.level == Level::ReadUncommitted || matches!(anomaly, Anomaly::NoOrder(_));
+    if is_exhausted {
         let sentence = format!(
             "The check reached its limit while it was still finding cases of the allowed anomaly {anomaly}. If you set `--budget`, raise it; otherwise check a shorter history."
         );
         return verdict.inconclusive(Inconclusive::new(Reason::Time, sentence));
     }
-    if !is_all {
+    if !is_conclusive {
         let sentence = format!("{anomaly} is allowed, and other anomalies cannot be distinguished from it.");
         return verdict.inconclusive(Inconclusive::new(Reason::Ambiguous, sentence));
     }
@@ -103,27 +112,29 @@ fn undecided(mut verdict: LevelVerdict, anomaly: Anomaly, is_over: bool) -> Leve
     verdict
 }
 
-/// Reads that miss what had been acknowledged before they began, each with its reader: found in one look at the history.
-fn stale(study: &LevelChecker<'_>) -> Vec<(u32, u32)> {
-    let (history, observed) = (study.history, &study.observed);
+/// Returns the (reader, key) pairs of all reads that miss a write acknowledged before they started.
+fn stale_reads(level_checker: &LevelChecker<'_>) -> Vec<(u32, u32)> {
+    let (history, observed) = (level_checker.history, &level_checker.observed);
     let transaction = |id: u32| history.transaction(TransactionId(id));
     let ended = |id: u32| transaction(id).completed.filter(|_| transaction(id).outcome == Outcome::Ok);
     let mut writers: Vec<Vec<u32>> = vec![Vec::new(); history.key_count()];
     for (id, _) in history.iter() {
         observed.writes.of(id.0).iter().for_each(|key| writers[*key as usize].push(id.0));
     }
-    // Of each key: after so many writers in its order the earliest end of a later one.
+    // For each position in a key's version order, the earliest completion of a writer from that
+    // position on.
     let earliest = |key: usize| {
-        let unseen = study.lists.unseen[key].iter().filter_map(|id| ended(*id)).min();
+        let unseen = level_checker.lists.unseen[key].iter().filter_map(|id| ended(*id)).min();
         let mut ends = vec![unseen.unwrap_or(u64::MAX)];
-        for writer in study.lists.writers[key].iter().rev() {
+        for writer in level_checker.lists.writers[key].iter().rev() {
             let before = ends[ends.len() - 1];
             ends.push(ended(*writer).map_or(before, |end| end.min(before)));
         }
         ends.reverse();
         ends
     };
-    // Of registers without a known order: by end, and the last beginning up to there.
+    // For a register without a known order, the sorted completion times with the latest invocation
+    // so far.
     let by_end = |key: usize| {
         let mut ends: Vec<(u64, u64)> =
             writers[key].iter().filter_map(|id| Some((ended(*id)?, transaction(*id).invoked))).collect();
@@ -142,14 +153,18 @@ fn stale(study: &LevelChecker<'_>) -> Vec<(u32, u32)> {
         keys.clone().map(|key| if observed.is_ordered[key] { Vec::new() } else { by_end(key) }).collect();
     let seen: Vec<Vec<u32>> = keys
         .map(|key| {
-            if observed.is_list[key] { lists::runs(history, observed, &study.lists, key as u32).1 } else { Vec::new() }
+            if observed.is_list[key] {
+                lists::runs(history, observed, &level_checker.lists, key as u32).1
+            } else {
+                Vec::new()
+            }
         })
         .collect();
     let mut found = Vec::new();
     for read in &observed.list_reads {
         let key = read.key as usize;
         let list = history.list(read.list);
-        let is_stale = history.list(study.lists.longest[key]).starts_with(list)
+        let is_stale = history.list(level_checker.lists.longest[key]).starts_with(list)
             && ends[key][seen[key][list.len()] as usize] < transaction(read.reader).invoked;
         found.extend(is_stale.then_some((read.reader, read.key)));
     }
@@ -157,7 +172,7 @@ fn stale(study: &LevelChecker<'_>) -> Vec<(u32, u32)> {
         for read in observed.reads.of(id.0).iter().filter(|read| !observed.is_list[read.key as usize]) {
             let key = read.key as usize;
             let is_stale = if observed.is_ordered[key] {
-                ends[key][commit_order::seen(history, &study.lists.writers[key], read.from)] < reader.invoked
+                ends[key][commit_order::seen(history, &level_checker.lists.writers[key], read.from)] < reader.invoked
             } else {
                 let before = spans[key].partition_point(|(end, _)| *end < reader.invoked);
                 let last = before.checked_sub(1).map(|at| spans[key][at].1);

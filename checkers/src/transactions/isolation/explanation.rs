@@ -1,4 +1,5 @@
-//! Anomalies in sentences: the transactions, why each comes before the next, and the contradiction.
+//! Explains a cycle in sentences: the transactions, the reason for each edge, and the
+//! contradiction.
 
 use std::collections::BTreeMap;
 
@@ -11,47 +12,48 @@ use crate::transactions::inference::findings::{key_text, transaction_name, trans
 use crate::transactions::inference::lists::Lists;
 use crate::util::text::capitalized;
 
-/// What the reasons for edges are looked up in.
+/// The data that is needed to explain edges.
 pub(crate) struct Reasons<'a> {
     pub(crate) history: &'a TransactionHistory,
     pub(crate) lists: &'a Lists,
     pub(crate) is_list: &'a [bool],
     pub(crate) inferred: &'a [Inferred],
-    /// How the reader of an inferred order follows the earlier writer, by both.
+    /// The visibility path of each inferred order, keyed by its earlier writer and its reader.
     pub(crate) paths: BTreeMap<(u32, u32), Vec<Step>>,
 }
 
-/// Longer ways from a writer to a reader are not told.
+/// The maximum length of a visibility path that is explained.
 const PATH_MAX: usize = 5;
 
-/// Steps of a cycle that are told at each end; those between them are counted.
-const STEPS_TOLD: usize = 6;
+/// The number of edges that are explained at each end of a long cycle. The others are only counted.
+const STEPS_SHOWN: usize = 6;
 
 impl Reasons<'_> {
-    /// A cycle in sentences.
+    /// Returns the sentences that explain a cycle.
     pub(crate) fn cycle(&self, cycle: &[Step]) -> Vec<String> {
-        let is_told = |at: usize| cycle.len() <= 2 * STEPS_TOLD || at < STEPS_TOLD || at + STEPS_TOLD >= cycle.len();
-        let shown = || cycle.iter().enumerate().filter(|(at, _)| is_told(*at)).map(|(_, step)| step);
-        let mut told: Vec<u32> = shown().map(|step| step.from).collect();
-        let mut ways: Vec<&[Step]> = Vec::new();
+        let is_printed =
+            |at: usize| cycle.len() <= 2 * STEPS_SHOWN || at < STEPS_SHOWN || at + STEPS_SHOWN >= cycle.len();
+        let shown = || cycle.iter().enumerate().filter(|(at, _)| is_printed(*at)).map(|(_, step)| step);
+        let mut mentioned: Vec<u32> = shown().map(|step| step.from).collect();
+        let mut visibility_paths: Vec<&[Step]> = Vec::new();
         for step in shown().filter(|step| step.kind & INFERRED != 0) {
-            let one = self.inferred[step.origin as usize];
-            let way = self.paths.get(&(one.earlier, one.reader)).map_or(&[][..], Vec::as_slice);
-            if (1..=PATH_MAX).contains(&way.len()) && !ways.contains(&way) {
-                ways.push(way);
-                told.extend(way.iter().flat_map(|step| [step.from, step.to]));
+            let inference = self.inferred[step.origin as usize];
+            let path = self.paths.get(&(inference.earlier, inference.reader)).map_or(&[][..], Vec::as_slice);
+            if (1..=PATH_MAX).contains(&path.len()) && !visibility_paths.contains(&path) {
+                visibility_paths.push(path);
+                mentioned.extend(path.iter().flat_map(|step| [step.from, step.to]));
             }
-            told.extend([one.earlier, one.reader]);
+            mentioned.extend([inference.earlier, inference.reader]);
         }
-        let mut sentences = self.contents(&told);
-        for step in ways.into_iter().flatten() {
+        let mut sentences = self.contents(&mentioned);
+        for step in visibility_paths.into_iter().flatten() {
             sentences.push(self.follows(*step));
         }
-        for (at, step) in cycle.iter().enumerate().filter(|(at, _)| is_told(*at)) {
+        for (at, step) in cycle.iter().enumerate().filter(|(at, _)| is_printed(*at)) {
             let (from, to) = (self.name(step.from), self.name(step.to));
             let why = self.why(*step);
-            if at > 0 && !is_told(at - 1) {
-                let between = cycle.len() - 2 * STEPS_TOLD;
+            if at > 0 && !is_printed(at - 1) {
+                let between = cycle.len() - 2 * STEPS_SHOWN;
                 sentences.push(format!("The chain continues through {between} more transactions to {from}."));
             }
             sentences.push(if at + 1 == cycle.len() {
@@ -63,34 +65,34 @@ impl Reasons<'_> {
         sentences
     }
 
-    /// A read of the state before all writes, by somebody who has seen one, in sentences.
-    pub(crate) fn read_before(&self, one: Inferred) -> Vec<String> {
-        let way = self.paths.get(&(one.earlier, one.reader)).map_or(&[][..], Vec::as_slice);
-        let way = if way.len() <= PATH_MAX { way } else { &[] };
-        let mut told = vec![one.earlier, one.reader];
-        told.extend(way.iter().map(|step| step.to));
-        let mut sentences = self.contents(&told);
-        sentences.extend(way.iter().map(|step| self.follows(*step)));
-        let (reader, earlier) = (self.name(one.reader), self.name(one.earlier));
-        let missed = self.writes(one.earlier, one.key).first().copied();
-        let wrote = if self.is_list[one.key as usize] { "appended to" } else { "written" };
+    /// Explains a read of the initial state by a transaction to which a write was visible.
+    pub(crate) fn read_before(&self, inference: Inferred) -> Vec<String> {
+        let path = self.paths.get(&(inference.earlier, inference.reader)).map_or(&[][..], Vec::as_slice);
+        let path = if path.len() <= PATH_MAX { path } else { &[] };
+        let mut mentioned = vec![inference.earlier, inference.reader];
+        mentioned.extend(path.iter().map(|step| step.to));
+        let mut sentences = self.contents(&mentioned);
+        sentences.extend(path.iter().map(|step| self.follows(*step)));
+        let (reader, earlier) = (self.name(inference.reader), self.name(inference.earlier));
+        let missed = self.writes(inference.earlier, inference.key).first().copied();
+        let wrote = if self.is_list[inference.key as usize] { "appended to" } else { "written" };
         let last = format!(
             "but {reader} read {}, as if {earlier} had not {wrote} it.",
-            self.read(one.reader, one.key, missed, false)
+            self.read(inference.reader, inference.key, missed, false)
         );
         sentences.push(capitalized(&last));
         sentences
     }
 
-    /// Each transaction once.
+    /// Describes each distinct transaction.
     fn contents(&self, transactions: &[u32]) -> Vec<String> {
-        let mut told: Vec<u32> = Vec::new();
+        let mut mentioned: Vec<u32> = Vec::new();
         for transaction in transactions {
-            if !told.contains(transaction) {
-                told.push(*transaction);
+            if !mentioned.contains(transaction) {
+                mentioned.push(*transaction);
             }
         }
-        told.into_iter().map(|transaction| transaction_text(self.history, TransactionId(transaction))).collect()
+        mentioned.into_iter().map(|transaction| transaction_text(self.history, TransactionId(transaction))).collect()
     }
 
     fn follows(&self, step: Step) -> String {
@@ -106,7 +108,7 @@ impl Reasons<'_> {
         key_text(self.history, Key(key))
     }
 
-    /// Why an edge is there.
+    /// Returns the reason for an edge, as a clause.
     pub(crate) fn why(&self, step: Step) -> String {
         let (from, to) = (self.name(step.from), self.name(step.to));
         if step.kind & INFERRED != 0 {
@@ -120,7 +122,8 @@ impl Reasons<'_> {
             }
             TIME => format!("{from} completed before {to} started"),
             WR => {
-                // Of several writes of one transaction the last one that was seen.
+                // If the transaction wrote the key several times, cite the last write that was
+                // read.
                 let writes = self.writes(step.from, step.origin);
                 let seen = writes.iter().rev().find(|value| self.has_read(step.to, step.origin, **value));
                 let seen = seen.or(writes.last()).copied();
@@ -168,46 +171,50 @@ impl Reasons<'_> {
         }
     }
 
-    /// The commit number that the history gives a transaction.
+    /// Returns the commit number of a transaction, if the history has one.
     fn version(&self, transaction: u32) -> Option<u64> {
         self.history.version(TransactionId(transaction))
     }
 
     fn why_inferred(&self, step: Step) -> String {
-        let one = self.inferred[step.origin as usize];
-        let (earlier, later, reader) = (self.name(one.earlier), self.name(one.later), self.name(one.reader));
-        let (first, second) = (self.wrote(one.earlier, one.key), self.wrote(one.later, one.key));
-        let of_later = self.writes(one.later, one.key).last().copied();
-        let order = if one.reader == one.later {
+        let inference = self.inferred[step.origin as usize];
+        let (earlier, later, reader) =
+            (self.name(inference.earlier), self.name(inference.later), self.name(inference.reader));
+        let (first, second) =
+            (self.wrote(inference.earlier, inference.key), self.wrote(inference.later, inference.key));
+        let later_value = self.writes(inference.later, inference.key).last().copied();
+        let order = if inference.reader == inference.later {
             format!("{later} {second} and follows {earlier}, which {first}")
         } else {
-            let read = self.read(one.reader, one.key, of_later, true);
+            let read = self.read(inference.reader, inference.key, later_value, true);
             format!("{reader} follows {earlier}, which {first}, but read {read} from {later}")
         };
         if step.base() == WW {
             return order;
         }
         let from = self.name(step.from);
-        let read = self.read(step.from, one.key, of_later, false);
-        let value = self.value(of_later);
-        if one.reader == one.later {
+        let read = self.read(step.from, inference.key, later_value, false);
+        let value = self.value(later_value);
+        if inference.reader == inference.later {
             format!("{from} read {read}, and {later}, which follows {earlier}, overwrote it with {value}")
         } else {
             format!("{from} read {read} from {earlier}, and {later} wrote {value} later: {order}")
         }
     }
 
-    /// What a transaction wrote to a key, in its order.
+    /// Returns the values that a transaction wrote to a key, in order.
     fn writes(&self, transaction: u32, key: u32) -> Vec<Value> {
         let operations = self.history.operations(TransactionId(transaction)).iter();
-        let of_key = operations.filter_map(|operation| match operation {
-            MicroOp::Append(of, value) | MicroOp::Write(of, value) if of.0 == key => Some(*value),
+        let values = operations.filter_map(|operation| match operation {
+            MicroOp::Append(written_key, value) | MicroOp::Write(written_key, value) if written_key.0 == key => {
+                Some(*value)
+            }
             _ => None,
         });
-        of_key.collect()
+        values.collect()
     }
 
-    /// `appended 2 to x`, `wrote x = 2`.
+    /// Describes a transaction's last write to a key, such as `appended 2 to x` or `wrote x = 2`.
     fn wrote(&self, transaction: u32, key: u32) -> String {
         let value = self.value(self.writes(transaction, key).last().copied());
         let name = self.key(key);
@@ -222,7 +229,8 @@ impl Reasons<'_> {
         value.map_or_else(|| "value".to_owned(), |value| self.history.value_text(value))
     }
 
-    /// Reads of a key in a transaction: the text of each, and whether a value is in it.
+    /// Returns the text of each read of a key in a transaction, and whether the read contains
+    /// `value`.
     fn reads(&self, transaction: u32, key: u32, value: Option<Value>) -> impl Iterator<Item = (String, bool)> {
         let operations = self.history.operations(TransactionId(transaction)).iter();
         operations.filter(move |operation| operation.key().0 == key).filter_map(move |operation| match *operation {
@@ -242,11 +250,12 @@ impl Reasons<'_> {
         self.reads(transaction, key, Some(value)).any(|(_, has)| has)
     }
 
-    /// `x = [1, 2]`: what a transaction read of a key, of several reads the first that has a value, or lacks it.
+    /// Describes a read, such as `x = [1, 2]`. Prefers the first read that contains `value` if
+    /// `has` is true, or that lacks it otherwise.
     fn read(&self, transaction: u32, key: u32, value: Option<Value>, has: bool) -> String {
         let mut reads = self.reads(transaction, key, value);
         let first = reads.next();
-        let fits = first.clone().into_iter().chain(reads).find(|(_, it_has)| *it_has == has);
+        let fits = first.clone().into_iter().chain(reads).find(|(_, contains_value)| *contains_value == has);
         let text = fits.or(first).map_or_else(|| "nothing".to_owned(), |(text, _)| text);
         format!("{} = {text}", self.key(key))
     }

@@ -1,8 +1,10 @@
-//! An order of transactions that keeps sessions, reading and some other edges: where there is one, there is no cycle of them.
+//! Sorts transactions topologically by session order, reads-from and extra edges, without building
+//! a graph.
 //!
-//! Sessions take turns. A transaction is put into the order when all that it read from, and all that else leads to it, are in
-//! it; a session that has to wait goes on when what it waits for is put in. Looks once at every read, in the order of
-//! sessions, and needs no graph; who stands in a cycle is not said ([`crate::transactions::graph`] does that).
+//! Each session runs until its next transaction needs a predecessor that is not yet scheduled. It
+//! resumes when that predecessor is scheduled. The algorithm visits each read once. Success proves
+//! that the edges are acyclic. It does not identify a cycle on failure;
+//! [`crate::transactions::graph`] does that.
 
 use crate::history::transactions::TransactionHistory;
 use crate::transactions::graph::Edge;
@@ -10,37 +12,38 @@ use crate::transactions::inference::observations::{INITIAL, Observed};
 
 const NONE: u32 = u32::MAX;
 
-/// All transactions that took part, each after those that it read from, those before it in its session and those from which
-/// one of the edges in `also` leads to it. `None`: there is no such order that also has indeterminate ones before the next of their session.
-pub(crate) fn schedule(history: &TransactionHistory, observed: &Observed, also: &[&[Edge]]) -> Option<Vec<u32>> {
+/// Orders the participating transactions so that each follows its writers, its session predecessors
+/// and its predecessors in `extra_edges`. Returns `None` if there is no such order, which does not
+/// prove a cycle (see `Sessions`).
+pub(crate) fn schedule(history: &TransactionHistory, observed: &Observed, extra_edges: &[&[Edge]]) -> Option<Vec<u32>> {
     let count = history.transactions().len();
     let mut sessions = Sessions::new(history, observed);
-    let before = Before::new(count, also);
-    let mut is_in = vec![false; count];
-    // Of each transaction the session that waits for it first, of each session the next one that waits for the same.
-    let (mut waiting, mut next_waiting) = (vec![NONE; count], vec![NONE; sessions.now.len()]);
-    // Of each session: how much of what its transaction needs is in.
-    let mut seen = vec![0_u32; sessions.now.len()];
+    let before = Predecessors::new(count, extra_edges);
+    let mut is_scheduled = vec![false; count];
+    // Linked lists of blocked sessions: a head for each transaction, and a link for each session.
+    let (mut waiting, mut next_waiting) = (vec![NONE; count], vec![NONE; sessions.current.len()]);
+    // For each session, how many predecessors of its current transaction have been examined.
+    let mut seen = vec![0_u32; sessions.current.len()];
     let mut order = Vec::with_capacity(sessions.transactions);
-    let mut ready: Vec<u32> = (0..sessions.now.len() as u32).rev().collect();
+    let mut ready: Vec<u32> = (0..sessions.current.len() as u32).rev().collect();
     while let Some(session) = ready.pop() {
         let at = session as usize;
-        while sessions.now[at] != NONE {
-            let transaction = sessions.now[at];
+        while sessions.current[at] != NONE {
+            let transaction = sessions.current[at];
             let reads = observed.reads.of(transaction).iter().map(|read| read.from);
             let mut needed = reads.chain(before.of(transaction).iter().copied()).skip(seen[at] as usize);
             let missing = needed.find(|needed| {
                 seen[at] += 1;
-                *needed != INITIAL && !is_in[*needed as usize]
+                *needed != INITIAL && !is_scheduled[*needed as usize]
             });
             if let Some(missing) = missing {
                 next_waiting[at] = std::mem::replace(&mut waiting[missing as usize], session);
                 break;
             }
-            is_in[transaction as usize] = true;
+            is_scheduled[transaction as usize] = true;
             order.push(transaction);
             seen[at] = 0;
-            sessions.now[at] = sessions.next[transaction as usize];
+            sessions.current[at] = sessions.next[transaction as usize];
             let mut woken = waiting[transaction as usize];
             while woken != NONE {
                 ready.push(woken);
@@ -51,42 +54,42 @@ pub(crate) fn schedule(history: &TransactionHistory, observed: &Observed, also: 
     (order.len() == sessions.transactions).then_some(order)
 }
 
-/// What took part, session by session. Nothing follows an indeterminate transaction in its session, and it stands before the
-/// next one all the same: what has no order because of that may have one.
+/// The participating transactions of each session. An indeterminate transaction is ordered before
+/// the rest of its session, which is stricter than the levels require.
 struct Sessions {
-    /// Of each session: its next transaction.
-    now: Vec<u32>,
-    /// Of each transaction: the next of its session.
+    /// The current transaction of each session.
+    current: Vec<u32>,
+    /// The successor of each transaction in its session.
     next: Vec<u32>,
     transactions: usize,
 }
 
 impl Sessions {
     fn new(history: &TransactionHistory, observed: &Observed) -> Sessions {
-        let mut now = vec![NONE; history.session_count()];
+        let mut current = vec![NONE; history.session_count()];
         let mut next = vec![NONE; history.transactions().len()];
         let mut transactions = 0;
         for (at, transaction) in history.transactions().iter().enumerate().rev() {
             if observed.participates[at] {
-                next[at] = std::mem::replace(&mut now[transaction.session as usize], at as u32);
+                next[at] = std::mem::replace(&mut current[transaction.session as usize], at as u32);
                 transactions += 1;
             }
         }
-        Sessions { now, next, transactions }
+        Sessions { current, next, transactions }
     }
 }
 
-/// Beginnings of edges by their ends.
-struct Before {
+/// The source nodes of the edges, grouped by target.
+struct Predecessors {
     offsets: Vec<u32>,
     from: Vec<u32>,
 }
 
-impl Before {
-    fn new(nodes: usize, parts: &[&[Edge]]) -> Before {
+impl Predecessors {
+    fn new(nodes: usize, parts: &[&[Edge]]) -> Predecessors {
         let all = || parts.iter().copied().flatten();
         if all().next().is_none() {
-            return Before { offsets: Vec::new(), from: Vec::new() };
+            return Predecessors { offsets: Vec::new(), from: Vec::new() };
         }
         let mut offsets = vec![0_u32; nodes + 1];
         all().for_each(|edge| offsets[edge.to as usize + 1] += 1);
@@ -100,7 +103,7 @@ impl Before {
             from[*at as usize] = edge.from;
             *at += 1;
         }
-        Before { offsets, from }
+        Predecessors { offsets, from }
     }
 
     fn of(&self, node: u32) -> &[u32] {
@@ -127,7 +130,8 @@ mod tests {
         (place * place + place / 3) % 4
     }
 
-    /// Transactions, session after session, each with its place in an order; those at some places read what the one before wrote.
+    /// Builds a history that is sorted by session, and returns the intended position of each
+    /// transaction. A transaction selected by `reads` reads the write of the previous position.
     fn history(reads: impl Fn(u64) -> bool) -> (TransactionHistory, Vec<u64>) {
         let mut places: Vec<u64> = (0..COUNT).collect();
         places.sort_by_cached_key(|place| session(*place));
@@ -147,14 +151,14 @@ mod tests {
     }
 
     #[test]
-    fn sessions_wait_for_what_was_read_and_for_edges() {
+    fn order_respects_reads_and_extra_edges() {
         for read_one_in in [1, 2, 5] {
             let (history, places) = history(|place| place % read_one_in == 0);
             let mut observed = observe(&history, &Allowed::default(), &mut Findings::default());
             resolve_participants(&history, &mut observed);
-            let at = |place: u64| places.iter().position(|known| *known == place).unwrap() as u32;
+            let at = |place: u64| places.iter().position(|other| *other == place).unwrap() as u32;
             let edge = |from: u64, to: u64| Edge { from: at(from), to: at(to), kind: WW, origin: 0 };
-            // What is not read is led to by an edge, so that there is one order only.
+            // Link the transactions without a read by an edge, so that only one order is valid.
             let edges: Vec<Edge> = (1..COUNT).filter(|to| to % read_one_in != 0).map(|to| edge(to - 1, to)).collect();
             let order = schedule(&history, &observed, &[&edges]).unwrap();
             assert_eq!(order.iter().map(|id| places[*id as usize]).collect::<Vec<_>>(), (0..COUNT).collect::<Vec<_>>());

@@ -1,15 +1,17 @@
-//! An order of all transactions that explains every read: searched for depth-first, with a budget of steps.
+//! A depth-first search for an order of the transactions that explains every read (Biswas and Enea,
+//! On the complexity of checking transactional consistency, 2019, section 4).
 //!
-//! For serializability transactions are placed one after the other. A writer may overwrite a version only when all who read it
-//! have been placed; so what a transaction reads is always current, and what is possible next depends only on the *set* of
-//! those placed: a set that led nowhere is never tried again. For snapshots each transaction is two events, taking the
-//! snapshot (its reads) and committing (its writes); under snapshot isolation no two transactions that write a key overlap.
-//! Known orders (the edges of the graph) are kept from the start.
+//! For serializability, transactions are placed one at a time. A writer may overwrite a version
+//! only after all of its readers are placed, so every read sees the current version. The possible
+//! continuations then depend only on the *set* of placed transactions, and a set that was a dead
+//! end is never explored again.
 //!
-//! Some moves never hurt: a transaction that writes nothing, a commit under snapshot isolation. They are made at once.
+//! For snapshot levels, each transaction is split into a start event with its reads and a commit
+//! event with its writes. Under snapshot isolation, two writers of a key must not overlap. The
+//! edges of the dependency graph constrain the order in all cases.
 //!
-//! Source: Biswas and Enea, On the complexity of checking transactional consistency, 2019, section 4 (sets of placed
-//! transactions; snapshots as two halves).
+//! Placing a read-only transaction, or a commit under snapshot isolation, never rules out an order.
+//! Such moves are made without backtracking.
 
 use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -20,70 +22,74 @@ use crate::transactions::inference::observations::{INITIAL, Observed};
 use crate::transactions::level::Cycles;
 use crate::verdict::options::CheckOptions;
 
-/// How a search ended.
+/// The result of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// There is an order, this one of events: of transactions, where each is one.
+    /// A valid order of the events. In a serial search, each event is a transaction ID.
     Order(Vec<Event>),
-    /// There is none.
+    /// No valid order exists.
     None,
-    /// The steps ran out.
+    /// The step, time or memory budget ran out.
     Budget,
 }
 
-/// What kind of order is wanted.
+/// The kind of order to search for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     Serial,
     Snapshots { writers_overlap: bool },
 }
 
-/// A node of the graph of events: a transaction (serial), the two events of one, or a moment of time.
+/// A unit of the order: a whole transaction, the start or commit of a transaction, or a time node.
 pub(crate) type Event = u32;
 
-/// Bytes that a set which led nowhere takes, its share of a tree's nodes included.
-const DEAD_BYTES: u64 = 32;
+/// The bytes that one dead-end set takes, including the overhead of the tree.
+const DEAD_END_BYTES: u64 = 32;
 
-/// Steps between two looks at the caller's clock.
-const STEPS_PER_QUESTION: u64 = 4096;
+/// The number of steps between deadline checks.
+const STEPS_PER_DEADLINE_CHECK: u64 = 4096;
 
-/// A search, ready to run.
+/// The state of a search.
 pub(crate) struct Search {
     kind: Kind,
-    /// Events from here on are moments: they happen as soon as they can.
-    moments: u32,
+    /// The first event that is a time node. Time nodes are placed without backtracking.
+    first_time_node: u32,
     followers: Vec<Vec<Event>>,
-    /// Events that must come before each and are not placed yet.
-    missing: Vec<u32>,
+    /// The number of unplaced predecessors of each event.
+    unplaced_predecessors: Vec<u32>,
+    /// The priority of each event. Lower ranks are tried first.
     ranks: Vec<u64>,
-    /// Per transaction: versions that it reads; versions that it writes, with their keys.
+    /// The versions that each transaction reads.
     reads: Vec<Vec<u32>>,
+    /// The (key, version) pairs that each transaction writes.
     writes: Vec<Vec<(u32, u32)>>,
-    /// Per version: who reads it and is not placed yet.
+    /// The number of unplaced readers of each version.
     pending: Vec<u32>,
-    /// Per key: its version.
+    /// The current version of each key.
     current: Vec<u32>,
-    /// Per key: a transaction that writes it is under way.
+    /// Whether a writer of each key has started but not committed.
     is_being_written: Vec<bool>,
     ready: BTreeSet<(u64, Event)>,
-    /// Events to place.
-    left: u32,
+    /// The number of transaction events that remain to be placed.
+    remaining: u32,
+    /// The hash of the set of placed events.
     state: u128,
 }
 
-/// A placed event, and how to take it back.
+/// A placed event, with the data to undo it.
 struct Placed {
     rank: u64,
     event: Event,
-    /// Versions that it replaced, by key.
+    /// The (key, version) pairs that the event overwrote.
     replaced: Vec<(u32, u32)>,
-    /// No other move needs to be tried in its place.
+    /// Whether no alternative to this move needs to be tried.
     is_forced: bool,
 }
 
 impl Search {
-    /// Prepares the search for an order that shows that cycles of the class are none, for cycles with one rw by that of
-    /// snapshot isolation. `scope` has the kinds of edges beyond dependencies.
+    /// Prepares a search for an order that rules out cycles of `class`. The class with one rw edge
+    /// uses snapshot isolation, which is stronger. `scope` is the mask of session and real-time
+    /// edges.
     pub(crate) fn new(
         history: &TransactionHistory,
         observed: &Observed,
@@ -98,13 +104,13 @@ impl Search {
         };
         let transactions = graph.transactions;
         let events_per = if kind == Kind::Serial { 1 } else { 2 };
-        let moments = transactions * events_per;
-        let events = (moments + graph.nodes() - transactions) as usize;
+        let first_time_node = transactions * events_per;
+        let events = (first_time_node + graph.nodes() - transactions) as usize;
         let mut search = Search {
             kind,
-            moments,
+            first_time_node,
             followers: vec![Vec::new(); events],
-            missing: vec![0; events],
+            unplaced_predecessors: vec![0; events],
             ranks: vec![0; events],
             reads: vec![Vec::new(); transactions as usize],
             writes: vec![Vec::new(); transactions as usize],
@@ -112,17 +118,17 @@ impl Search {
             current: (0..history.key_count() as u32).collect(),
             is_being_written: vec![false; history.key_count()],
             ready: BTreeSet::new(),
-            left: 0,
+            remaining: 0,
             state: 0,
         };
         search.versions(history, observed);
         search.edges(graph, scope);
         let mut turns = vec![0_u64; history.session_count()];
         for (id, transaction) in history.iter().filter(|(id, _)| observed.participates[id.0 as usize]) {
-            search.left += events_per;
-            // A transaction that writes nothing goes first, and so does a commit that may.
+            search.remaining += events_per;
+            // Read-only transactions and forced commits go first.
             let is_reader = search.writes[id.0 as usize].is_empty();
-            // Where times say nothing, sessions take turns.
+            // Without timestamps, interleave the sessions round-robin.
             let turn = &mut turns[transaction.session as usize];
             *turn += 1;
             let end = if history.is_timed() { transaction.completed.unwrap_or(transaction.invoked) } else { *turn };
@@ -131,21 +137,22 @@ impl Search {
                 continue;
             }
             let (start, commit) = (id.0 * 2, id.0 * 2 + 1);
-            search.follow(start, commit);
-            // As late as it can be: a writer that begins early keeps others from writing its keys.
+            search.add_edge(start, commit);
+            // Start a writer as late as possible, because it blocks other writers of its keys.
             search.ranks[start as usize] = if is_reader { 0 } else { end.max(1) };
             search.ranks[commit as usize] = if search.is_forced(commit) { 0 } else { end };
         }
         for event in 0..events as u32 {
-            let took_part = event >= moments || observed.participates[(event / events_per) as usize];
-            if search.missing[event as usize] == 0 && took_part {
+            let participates = event >= first_time_node || observed.participates[(event / events_per) as usize];
+            if search.unplaced_predecessors[event as usize] == 0 && participates {
                 search.ready.insert((search.ranks[event as usize], event));
             }
         }
         search
     }
 
-    /// Numbers versions: first the initial one of each key, then one per write.
+    /// Numbers the versions, first the initial version of each key and then one per write, and
+    /// counts their readers.
     fn versions(&mut self, history: &TransactionHistory, observed: &Observed) {
         let mut version = history.key_count() as u32;
         for (id, _) in history.iter() {
@@ -171,17 +178,17 @@ impl Search {
         }
     }
 
-    fn follow(&mut self, from: Event, to: Event) {
+    fn add_edge(&mut self, from: Event, to: Event) {
         self.followers[from as usize].push(to);
-        self.missing[to as usize] += 1;
+        self.unplaced_predecessors[to as usize] += 1;
     }
 
     fn edges(&mut self, graph: &Graph, scope: u8) {
         let transactions = graph.transactions;
         let serial = self.kind == Kind::Serial;
-        let moments = self.moments;
+        let first_time_node = self.first_time_node;
         let start = |node: u32| match node {
-            moment if moment >= transactions => moments + moment - transactions,
+            moment if moment >= transactions => first_time_node + moment - transactions,
             node if serial => node,
             node => node * 2,
         };
@@ -190,7 +197,7 @@ impl Search {
             node => node * 2 + 1,
         };
         for node in 0..graph.nodes() {
-            for arc in graph.leaving(node).iter().filter(|arc| arc.kind & (WW | WR | RW | scope) != 0) {
+            for arc in graph.outgoing(node).iter().filter(|arc| arc.kind & (WW | WR | RW | scope) != 0) {
                 let (from, to) = match arc.kind {
                     kind if kind & RW != 0 => (start(node), commit(arc.to)),
                     kind if kind & WW != 0 && self.kind == (Kind::Snapshots { writers_overlap: true }) => {
@@ -199,33 +206,36 @@ impl Search {
                     kind if kind & (TIME | PASS) != 0 => (commit(node), start(arc.to)),
                     _ => (commit(node), start(arc.to)),
                 };
-                self.follow(from, to);
+                self.add_edge(from, to);
             }
         }
     }
 
-    /// Searches.
+    /// Runs the search until it finds an order, exhausts all orders or exceeds the budget.
     pub(crate) fn run(mut self, options: &CheckOptions) -> Outcome {
         let steps_max = options.transactions.search_steps_max.min(options.budget.steps_max);
-        let dead_max = options.budget.memory_bytes_max / DEAD_BYTES;
-        let mut dead: BTreeSet<u128> = BTreeSet::new();
+        let dead_ends_max = options.budget.memory_bytes_max / DEAD_END_BYTES;
+        let mut dead_ends: BTreeSet<u128> = BTreeSet::new();
         let mut path: Vec<Placed> = Vec::new();
         let mut last: Option<(u64, Event)> = None;
         let mut steps = 0;
         loop {
-            if self.left == 0 {
+            if self.remaining == 0 {
                 let events = path.iter().map(|placed| placed.event);
-                return Outcome::Order(events.filter(|event| *event < self.moments).collect());
+                return Outcome::Order(events.filter(|event| *event < self.first_time_node).collect());
             }
             let from = last.take().map_or(Unbounded, Excluded);
             let mut next = None;
             for (rank, event) in self.ready.range((from, Unbounded)) {
                 steps += 1;
-                let asks = steps % STEPS_PER_QUESTION == 0;
-                if steps > steps_max || (asks && options.budget.is_over()) || dead.len() as u64 > dead_max {
+                let is_check_due = steps % STEPS_PER_DEADLINE_CHECK == 0;
+                if steps > steps_max
+                    || (is_check_due && options.budget.is_over())
+                    || dead_ends.len() as u64 > dead_ends_max
+                {
                     return Outcome::Budget;
                 }
-                if self.may_happen(*event) && !dead.contains(&(self.state ^ mark(*event))) {
+                if self.may_happen(*event) && !dead_ends.contains(&(self.state ^ event_hash(*event))) {
                     next = Some((*rank, *event));
                     break;
                 }
@@ -235,12 +245,13 @@ impl Search {
                 path.push(placed);
                 continue;
             }
-            // Nothing is possible, or all that is was tried: this set leads nowhere, nor do those that had to lead here.
+            // No move remains, so this set is a dead end. So is every set that led here by a forced
+            // move.
             loop {
-                dead.insert(self.state);
+                dead_ends.insert(self.state);
                 let Some(placed) = path.pop() else { return Outcome::None };
                 let (is_forced, place) = (placed.is_forced, (placed.rank, placed.event));
-                self.take_back(placed);
+                self.undo(placed);
                 if !is_forced {
                     last = Some(place);
                     break;
@@ -258,14 +269,14 @@ impl Search {
     }
 
     fn is_forced(&self, event: Event) -> bool {
-        event >= self.moments
+        event >= self.first_time_node
             || self.writes[self.transaction(event)].is_empty()
             || (self.is_commit(event) && self.kind == Kind::Snapshots { writers_overlap: false })
     }
 
-    /// Whether an event whose predecessors are placed may come next.
+    /// Returns true if an event whose predecessors are placed may come next.
     fn may_happen(&self, event: Event) -> bool {
-        if event >= self.moments {
+        if event >= self.first_time_node {
             return true;
         }
         let transaction = self.transaction(event);
@@ -285,8 +296,8 @@ impl Search {
     fn place(&mut self, rank: u64, event: Event) -> Placed {
         self.ready.remove(&(rank, event));
         let mut replaced = Vec::new();
-        if event < self.moments {
-            self.left -= 1;
+        if event < self.first_time_node {
+            self.remaining -= 1;
             let transaction = self.transaction(event);
             if self.kind == Kind::Serial || !self.is_commit(event) {
                 for version in &self.reads[transaction] {
@@ -300,27 +311,27 @@ impl Search {
                 self.is_being_written[*key as usize] = !self.is_commit(event);
             }
         }
-        self.state ^= mark(event);
+        self.state ^= event_hash(event);
         for to in &self.followers[event as usize] {
-            self.missing[*to as usize] -= 1;
-            if self.missing[*to as usize] == 0 {
+            self.unplaced_predecessors[*to as usize] -= 1;
+            if self.unplaced_predecessors[*to as usize] == 0 {
                 self.ready.insert((self.ranks[*to as usize], *to));
             }
         }
         Placed { rank, event, replaced, is_forced: self.is_forced(event) }
     }
 
-    fn take_back(&mut self, placed: Placed) {
+    fn undo(&mut self, placed: Placed) {
         let event = placed.event;
         for to in &self.followers[event as usize] {
-            if self.missing[*to as usize] == 0 {
+            if self.unplaced_predecessors[*to as usize] == 0 {
                 self.ready.remove(&(self.ranks[*to as usize], *to));
             }
-            self.missing[*to as usize] += 1;
+            self.unplaced_predecessors[*to as usize] += 1;
         }
-        self.state ^= mark(event);
-        if event < self.moments {
-            self.left += 1;
+        self.state ^= event_hash(event);
+        if event < self.first_time_node {
+            self.remaining += 1;
             let transaction = self.transaction(event);
             if self.kind == Kind::Serial || !self.is_commit(event) {
                 for version in &self.reads[transaction] {
@@ -338,8 +349,8 @@ impl Search {
     }
 }
 
-/// A number for an event; those of a set, added without carry, stand for the set.
-fn mark(event: Event) -> u128 {
+/// Returns the Zobrist hash of an event. The hash of a set is the XOR of the hashes of its events.
+fn event_hash(event: Event) -> u128 {
     let mix = |seed: u64| {
         let mut number = (u64::from(event) + 1).wrapping_mul(seed);
         number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

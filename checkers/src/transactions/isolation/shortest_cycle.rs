@@ -1,23 +1,23 @@
-//! The shortest cycle: the proof that a person reads.
+//! Finds the shortest forbidden cycle, so that a violation is easy to read.
 //!
-//! Whether something forbidden is there is found out on a graph whose edges lead from each version to the next
-//! ([`crate::transactions::graph::cycles`]). Told by those, a read that misses the first of a thousand appends would take a thousand transactions.
-//! Here every order is a chain of helper nodes beside the transactions: who stands in an order enters its chain at one step,
-//! and goes on along it for nothing. So whatever comes *later* in the order of versions or in a session is one step away, and
-//! the graph is still as long as the history.
+//! The graph that decides a level links each version only to the next
+//! ([`crate::transactions::graph::cycles`]). There, a read that misses the first of 1,000 appends
+//! can give a cycle of 1,000 transactions. This module represents each version order and each
+//! session as a chain of helper nodes. Entering a chain costs one step and following it is free.
+//! Every later transaction is thus one step away, while the graph stays linear in size.
 //!
-//! Real time takes no edges at all. Of a cycle with several edges of real time a part is a cycle with one (intervals: if A
-//! ended before B began and C before D, then also A before D or C before B), so the shortest has at most one. For every
-//! transaction the earliest completion that it leads to within n steps is computed, n = 1, 2, ..: if that is before its own
-//! invocation, the cycle is closed.
+//! Real time needs no edges. If A ended before B began and C ended before D began, then A ended
+//! before D began or C ended before B began. So a shortest cycle has at most one real-time edge.
+//! For n = 1, 2, ..., the search computes the earliest completion that each transaction reaches
+//! within n steps. If that precedes the transaction's own invocation, a cycle closes.
 //!
-//! Invariants: a cycle that is returned is of the class that was asked for and meets no transaction twice; shorter ones come
-//! first, of equally short ones those that need less of an order (none, sessions, real time). If the effort ends, nothing or
-//! a longer one is returned.
+//! Invariants: a returned cycle is simple and belongs to the requested class. Among equally short
+//! cycles, a weaker scope is preferred. If the budget runs out, the result may be a longer cycle or
+//! none.
 
 use crate::history::event::Outcome;
 use crate::history::transactions::TransactionHistory;
-use crate::transactions::budget::Effort;
+use crate::transactions::budget::StepBudget;
 use crate::transactions::graph::cycles::{Step, classify, is_in_class, scope_mask, simple_cycle};
 use crate::transactions::graph::{Edge, Graph, INFERRED, PASS, RW, Rule, SESSION, TIME, WR, WW};
 use crate::transactions::inference::commit_order;
@@ -26,23 +26,25 @@ use crate::transactions::inference::observations::Observed;
 use crate::transactions::level::Cycles;
 use crate::verdict::anomaly::Scope;
 
-/// Edges that are looked at for the sake of a short proof.
+/// The base limit on the number of edges that the search for a short cycle visits.
 pub(crate) const STEPS_MAX: u64 = 40_000_000;
 
-/// Lengths up to which cycles are looked for from every transaction, before longer ones are.
+/// The length limits for iterative deepening.
 const LENGTHS: [u32; 5] = [2, 3, 5, 9, u32::MAX];
 
-/// A history as a graph with chains.
+/// The dependency graph, with version orders and sessions as chains of helper nodes.
 pub(crate) struct Proof<'a> {
     history: &'a TransactionHistory,
     graph: Graph,
-    /// Ok transactions by completion, and the place of each there; `u32::MAX`: none.
+    /// The committed transactions, sorted by completion time.
     by_completion: Vec<u32>,
+    /// The index of each transaction in `by_completion`, or `u32::MAX`.
     places: Vec<u32>,
 }
 
 impl<'a> Proof<'a> {
-    /// `others` are edges that belong to no known order: reading from registers, and orders that were inferred.
+    /// Builds the graph. `others` are the edges that belong to no chain, such as register reads and
+    /// inferred orders.
     pub(crate) fn new(
         history: &'a TransactionHistory,
         observed: &Observed,
@@ -97,16 +99,16 @@ impl<'a> Proof<'a> {
         Proof { history, graph, by_completion, places }
     }
 
-    /// The shortest cycle of the class.
-    pub(crate) fn shortest(&self, class: Cycles, scope: Scope, effort: &mut Effort<'_>) -> Option<Vec<Step>> {
-        let mut best = if scope == Scope::RealTime { self.in_time(class, effort) } else { None };
+    /// Returns the shortest cycle of the class.
+    pub(crate) fn shortest(&self, class: Cycles, scope: Scope, step_budget: &mut StepBudget<'_>) -> Option<Vec<Step>> {
+        let mut best = if scope == Scope::RealTime { self.shortest_real_time_cycle(class, step_budget) } else { None };
         let scopes = [Scope::Plain, Scope::Session];
         let scopes = &scopes[..if scope == Scope::Plain { 1 } else { 2 }];
         let components = |scope: &Scope| {
             let mask = mask(class) | (scope_mask(*scope) & SESSION) | PASS;
             (*scope, mask, self.graph.components(mask, Rule::Any))
         };
-        let parts: Vec<_> = scopes.iter().map(components).filter(|(_, _, components)| !components.are_none()).collect();
+        let parts: Vec<_> = scopes.iter().map(components).filter(|(_, _, components)| !components.is_empty()).collect();
         let mut walks = Walks::new(&self.graph, class);
         for length in LENGTHS {
             for (scope, mask, components) in &parts {
@@ -115,16 +117,16 @@ impl<'a> Proof<'a> {
                     let max = length.min(best.as_ref().map_or(u32::MAX, |best| best.len() as u32));
                     for state in 0..if class == Cycles::OneRw { 1 } else { walks.states } {
                         let may_end = |end: u32| class == Cycles::OneRw || end <= state;
-                        let found = walks.shortest((*start, state), *start, max, &may_end, effort);
+                        let found = walks.shortest((*start, state), *start, max, &may_end, step_budget);
                         let found = found
                             .and_then(|walk| simple_cycle(walk, &|part| part.len() > 1 && is_in_class(class, part)));
-                        best = nearer(best, found);
+                        best = more_readable(best, found);
                     }
-                    if effort.is_over() {
+                    if step_budget.is_over() {
                         return best;
                     }
                 }
-                if best.as_ref().is_some_and(|best| best.len() as u32 <= length && is_of(best, *scope)) {
+                if best.as_ref().is_some_and(|best| best.len() as u32 <= length && is_within_scope(best, *scope)) {
                     return best;
                 }
             }
@@ -135,35 +137,36 @@ impl<'a> Proof<'a> {
         best
     }
 
-    /// The shortest cycle with an edge of real time.
-    fn in_time(&self, class: Cycles, effort: &mut Effort<'_>) -> Option<Vec<Step>> {
+    /// Returns the shortest cycle that contains a real-time edge.
+    fn shortest_real_time_cycle(&self, class: Cycles, step_budget: &mut StepBudget<'_>) -> Option<Vec<Step>> {
         let (transactions, nodes, states) = (self.graph.transactions, self.graph.nodes(), states(class));
         let mask = mask(class) | SESSION | PASS;
         let place = |node: u32, state: u32| (node * states + state) as usize;
-        // Of each node and state: the place of the earliest completion that it leads to.
+        // For each node and state, the rank of the earliest completion that it reaches.
         let mut earliest = vec![u32::MAX; nodes as usize * states as usize];
         for (node, completion) in (0_u32..).zip(&self.places) {
             (0..states).for_each(|state| earliest[place(node, state)] = *completion);
         }
         for steps in 1_u32.. {
-            if !effort.spend(u64::from(nodes) * u64::from(states)) {
+            if !step_budget.spend(u64::from(nodes) * u64::from(states)) {
                 return None;
             }
             let mut next = earliest.clone();
-            // Helper nodes lead to greater ones and to transactions, at no cost.
+            // Helper nodes lead at no cost to transactions and higher helper nodes, so process them
+            // in reverse.
             for node in (transactions..nodes).rev() {
                 for state in 0..states {
-                    let first = self.graph.leaving(node).iter().map(|arc| next[place(arc.to, state)]).min();
+                    let first = self.graph.outgoing(node).iter().map(|arc| next[place(arc.to, state)]).min();
                     next[place(node, state)] = first.unwrap_or(u32::MAX);
                 }
             }
             for node in 0..transactions {
                 for state in 0..states {
                     let mut first = earliest[place(node, state)];
-                    for arc in self.graph.leaving(node).iter().filter(|arc| arc.kind & mask != 0) {
+                    for arc in self.graph.outgoing(node).iter().filter(|arc| arc.kind & mask != 0) {
                         let Some(to) = step(class, state, arc.kind) else { continue };
-                        let of = if arc.to < transactions { &earliest } else { &next };
-                        first = first.min(of[place(arc.to, to)]);
+                        let source = if arc.to < transactions { &earliest } else { &next };
+                        first = first.min(source[place(arc.to, to)]);
                     }
                     next[place(node, state)] = first;
                 }
@@ -177,8 +180,8 @@ impl<'a> Proof<'a> {
                 let to = self.by_completion[next[place(from, 0)] as usize];
                 let mut walks = Walks::new(&self.graph, class);
                 walks.mask = mask;
-                // It is there, and one look at every edge finds it.
-                let mut cycle = walks.shortest((from, 0), to, steps, &|_| true, &mut Effort::endless())?;
+                // The path is known to exist, and finding it takes linear time.
+                let mut cycle = walks.shortest((from, 0), to, steps, &|_| true, &mut StepBudget::unlimited())?;
                 cycle.push(Step { from: to, to: from, kind: TIME, origin: 0 });
                 return simple_cycle(cycle, &|part| part.len() > 1 && is_in_class(class, part));
             }
@@ -191,22 +194,24 @@ impl<'a> Proof<'a> {
     }
 }
 
-/// Whether a cycle needs no more order than the scope has. What an inferred order needs is found out when it is told.
-fn is_of(cycle: &[Step], scope: Scope) -> bool {
+/// Returns true if the cycle needs no edges beyond `scope`. The scope of an inferred edge is not
+/// known yet, so such edges do not qualify.
+fn is_within_scope(cycle: &[Step], scope: Scope) -> bool {
     cycle.iter().all(|step| step.kind & INFERRED == 0 && step.scope() <= scope)
 }
 
-/// The better of two cycles: short, without orders that follow from what somebody else read, with little order.
-fn nearer(one: Option<Vec<Step>>, other: Option<Vec<Step>>) -> Option<Vec<Step>> {
+/// Returns the more readable cycle: the shorter one, then the one with fewer inferred ww edges,
+/// then the one with the weaker scope.
+fn more_readable(first: Option<Vec<Step>>, other: Option<Vec<Step>>) -> Option<Vec<Step>> {
     let rank = |cycle: &Vec<Step>| {
         let versions = cycle.iter().filter(|step| step.kind & INFERRED != 0 && step.base() == WW).count();
         let inferred = cycle.iter().filter(|step| step.kind & INFERRED != 0).count();
         (cycle.len(), versions, cycle.iter().map(|step| step.scope()).max(), classify(cycle), inferred)
     };
-    one.into_iter().chain(other).min_by_key(rank)
+    first.into_iter().chain(other).min_by_key(rank)
 }
 
-/// Kinds of dependencies that a class has.
+/// Returns the mask of the dependency kinds that a class includes.
 fn mask(class: Cycles) -> u8 {
     match class {
         Cycles::Writes => WW,
@@ -215,7 +220,8 @@ fn mask(class: Cycles) -> u8 {
     }
 }
 
-/// How much a walk has to remember. A state allows all that a greater one does.
+/// Returns the number of automaton states of a class. A lower state allows every edge that a higher
+/// state allows.
 fn states(class: Cycles) -> u32 {
     match class {
         Cycles::OneRw | Cycles::Prefix | Cycles::Nonadjacent => 2,
@@ -233,7 +239,7 @@ fn step(class: Cycles, state: u32, kind: u8) -> Option<u32> {
     }
 }
 
-/// Chains under construction.
+/// A builder for chains of helper nodes.
 struct Chains {
     nodes: u32,
     edges: Vec<Edge>,
@@ -244,7 +250,8 @@ impl Chains {
         self.edges.push(Edge { from, to, kind: PASS, origin: 0 });
     }
 
-    /// The chain of a key; gives its first node. The last one leads to all whose place behind the others is not known.
+    /// Adds the chain of a key's versions and returns its first node. The last node leads to all
+    /// unobserved writers.
     fn versions(&mut self, key: u32, order: &[u32], unseen: &[u32]) -> u32 {
         let first = self.nodes;
         for (at, writer) in (first..).zip(order) {
@@ -257,10 +264,10 @@ impl Chains {
         first
     }
 
-    /// A chain for each session. Nothing follows an indeterminate transaction.
-    fn sessions(&mut self, history: &TransactionHistory, took_part: &[bool]) {
+    /// Adds a chain for each session. No transaction follows an indeterminate transaction.
+    fn sessions(&mut self, history: &TransactionHistory, participates: &[bool]) {
         let mut by_session: Vec<Vec<u32>> = vec![Vec::new(); history.session_count()];
-        for (id, transaction) in history.iter().filter(|(id, _)| took_part[id.0 as usize]) {
+        for (id, transaction) in history.iter().filter(|(id, _)| participates[id.0 as usize]) {
             by_session[transaction.session as usize].push(id.0);
         }
         for session in by_session.iter().filter(|session| session.len() > 1) {
@@ -276,16 +283,16 @@ impl Chains {
     }
 }
 
-/// Walks by their lengths: breadth first, and along chains at no cost.
+/// A 0-1 breadth-first search in which edges along chains are free.
 struct Walks<'a> {
     graph: &'a Graph,
     class: Cycles,
     states: u32,
-    /// Kinds of edges that may be walked.
+    /// The edge kinds that a walk may use.
     mask: u8,
-    /// Per node and state: the walk that met it last, and its length there.
-    met: Vec<(u32, u32)>,
-    /// From where that walk came, and by which edge.
+    /// For each node and state, the last search that reached it and its distance in that search.
+    visited: Vec<(u32, u32)>,
+    /// For each node and state, its predecessor and the index of the edge from there.
     parents: Vec<(u32, u32)>,
     walk: u32,
 }
@@ -294,32 +301,33 @@ impl<'a> Walks<'a> {
     fn new(graph: &'a Graph, class: Cycles) -> Walks<'a> {
         let states = states(class);
         let size = graph.nodes() as usize * states as usize;
-        Walks { graph, class, states, mask: 0, met: vec![(0, 0); size], parents: vec![(0, 0); size], walk: 0 }
+        Walks { graph, class, states, mask: 0, visited: vec![(0, 0); size], parents: vec![(0, 0); size], walk: 0 }
     }
 
-    /// The shortest walk from a node and state to another node, of at most `max` steps; back to itself of at least two.
+    /// Returns the shortest walk of at most `max` steps from a node and state to `to`. A closed
+    /// walk has at least two steps.
     fn shortest(
         &mut self,
         (from, state): (u32, u32),
         to: u32,
         max: u32,
         may_end: &dyn Fn(u32) -> bool,
-        effort: &mut Effort<'_>,
+        step_budget: &mut StepBudget<'_>,
     ) -> Option<Vec<Step>> {
         self.walk += 1;
         let start = from * self.states + state;
-        self.met[start as usize] = (self.walk, 0);
-        let (mut now, mut later) = (vec![start], Vec::new());
-        // The place before the end, the edge from there, and the length.
+        self.visited[start as usize] = (self.walk, 0);
+        let (mut current, mut later) = (vec![start], Vec::new());
+        // The best goal so far: its predecessor, the edge from there, and the distance.
         let mut end: Option<(u32, u32, u32)> = None;
         for length in 0..=max {
-            while let Some(place) = now.pop() {
-                if self.met[place as usize] != (self.walk, length) {
+            while let Some(place) = current.pop() {
+                if self.visited[place as usize] != (self.walk, length) {
                     continue;
                 }
                 let (node, state) = (place / self.states, place % self.states);
-                let arcs = self.graph.leaving(node);
-                if !effort.spend(arcs.len() as u64 + 1) {
+                let arcs = self.graph.outgoing(node);
+                if !step_budget.spend(arcs.len() as u64 + 1) {
                     return None;
                 }
                 for (at, arc) in (0_u32..).zip(arcs).filter(|(_, arc)| arc.kind & self.mask != 0) {
@@ -334,13 +342,13 @@ impl<'a> Walks<'a> {
                         end = Some((place, at, length));
                     }
                     let next = arc.to * self.states + next;
-                    let met = self.met[next as usize];
-                    if met.0 == self.walk && met.1 <= length {
+                    let visited = self.visited[next as usize];
+                    if visited.0 == self.walk && visited.1 <= length {
                         continue;
                     }
-                    self.met[next as usize] = (self.walk, length);
+                    self.visited[next as usize] = (self.walk, length);
                     self.parents[next as usize] = (place, at);
-                    if is_free { now.push(next) } else { later.push(next) }
+                    if is_free { current.push(next) } else { later.push(next) }
                 }
             }
             if let Some((place, at, _)) = end.filter(|(_, _, shortest)| *shortest <= length + 1) {
@@ -349,20 +357,20 @@ impl<'a> Walks<'a> {
             if later.is_empty() {
                 return None;
             }
-            // Those met first are looked at first.
+            // Visit the nodes in order of discovery.
             later.reverse();
-            now = std::mem::take(&mut later);
+            current = std::mem::take(&mut later);
         }
         None
     }
 
-    /// The steps of a walk between transactions: an edge into a chain leads to where the chain is left.
+    /// Converts a walk to edges between transactions, by contracting the helper nodes.
     fn steps(&self, start: u32, mut place: u32, mut at: u32) -> Vec<Step> {
         let mut steps: Vec<Step> = Vec::new();
-        let mut to = self.graph.leaving(place / self.states)[at as usize].to;
+        let mut to = self.graph.outgoing(place / self.states)[at as usize].to;
         loop {
             let node = place / self.states;
-            let arc = self.graph.leaving(node)[at as usize];
+            let arc = self.graph.outgoing(node)[at as usize];
             if arc.kind & PASS == 0 {
                 steps.push(Step { from: node, to, kind: arc.kind, origin: arc.origin });
                 to = node;
