@@ -1,4 +1,5 @@
-//! From what a run left in its directory to its report. `hearsay check` judges by the same function.
+//! Runs the checkers on the results of a run and builds its report. `hearsay check` uses the same
+//! functions.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,10 +22,13 @@ use super::restarts::judge_restarts;
 use super::unexercised::unexercised_operations;
 use super::{RunOutcome, tombstones_collected};
 
-/// The verdicts of these checkers against what is expected of them; `options` by the name of the checker. Left out: `judge_restarts`.
+/// Runs the checkers in `expect` and compares each verdict with its expectation.
+///
+/// `options` returns the options for a checker's name. The `restarts` pseudo-checker is skipped,
+/// because it does not read the history.
 ///
 /// # Errors
-/// There is no checker of that name.
+/// Returns an error if a name is not a checker.
 pub fn judge_case(
     case: &Case,
     expect: &BTreeMap<String, Expectation>,
@@ -41,12 +45,14 @@ pub fn judge_case(
     Ok(judged)
 }
 
-/// What a checker has to assume about the runs of a plan that lasted until `ended`, nanoseconds.
+/// Returns a checker's options for a run of `plan` that ended at `ended` nanoseconds.
 ///
-/// Where the plan has wall clocks disagree, last-write-wins may keep the earlier of two writes. The checkers that are about
-/// that (`ABOUT_REAL_TIME`) say so; no other one may conclude anything from which of two writes came later.
+/// If the plan skews clocks, last-write-wins may keep the earlier of two writes. The checkers of
+/// real-time guarantees (`ABOUT_REAL_TIME`) report that as a violation. No other checker may then
+/// rely on the real-time order of writes.
 pub fn options_of(plan: &Plan, ended: u64, checker: &str) -> CheckOptions {
-    // Under `dcc` a later write replaces only what its client has seen; options count their changes and know no time.
+    // Under `dcc`, a write replaces only the values that its client has read. Options are ordered
+    // by version, not by time.
     let clocks_agree = plan.cluster.conflict == Conflict::Lww
         && plan.workload.kind() != DataKind::Options
         && ActiveFaults::of(plan.faults.iter().map(|planned| &planned.fault)).skewed.is_empty();
@@ -61,40 +67,40 @@ pub fn options_of(plan: &Plan, ended: u64, checker: &str) -> CheckOptions {
     }
 }
 
-/// What the campaign promises of the operations among faults.
+/// Returns the success rates that the campaign requires.
 fn availability(plan: &Plan) -> AvailabilityBounds {
     let percent = plan.workload.load().success_in_faults_percent;
     let share = percent.map(|percent| f64::from(percent) / 100.0);
     let default = AvailabilityBounds::default();
-    // Maelstrom asks for one share, whatever is broken at the time.
-    let of_all = share.filter(|_| plan.workload.name() == "maelstrom");
+    // Maelstrom requires a single rate, whether or not faults are active.
+    let overall = share.filter(|_| plan.workload.name() == "maelstrom");
     AvailabilityBounds {
         success_share_faults_min: share,
-        success_share_calm_min: of_all.unwrap_or(default.success_share_calm_min),
+        success_share_calm_min: overall.unwrap_or(default.success_share_calm_min),
         ..default
     }
 }
 
-/// Checkers of promises about real time itself.
+/// The checkers whose guarantees concern real-time order.
 const ABOUT_REAL_TIME: [&str; 2] = ["acknowledged-writes", "linearizable"];
 
-/// The report of a run that was carried out (or came as far as it came). `options`: those of the command line that the run
-/// would not be the same without, each with a space in front.
+/// Builds the report of a complete or partial run from its directory. `options` holds the
+/// command-line options that a replay needs, each preceded by a space.
 pub fn report_of(plan: &Plan, directory: &RunDirectory, options: &str, mut run_outcome: RunOutcome) -> RunReport {
     run_outcome.marks = sampled_marks(&directory.metrics());
     if !plan.limits.is_empty() {
         run_outcome.counted = open_lines(&directory.metrics()).map(sampled_counters).unwrap_or_default();
     }
-    // Without a history nothing was started that could be judged; the problems say why.
-    let there_is = plain_or_packed(&directory.history()).exists();
-    let case = there_is.then(|| load_case(directory.path()).map_err(|error| error.to_string()));
+    // Without a history, the workload never started and the problems already explain why.
+    let has_history = plain_or_packed(&directory.history()).exists();
+    let case = has_history.then(|| load_case(directory.path()).map_err(|error| error.to_string()));
     let case = case.as_ref().map(Result::as_ref);
     let replay = format!("hearsay run --plan {}{options}", shell_word(&directory.plan()));
     judged_report(plan, case, (directory.path().display().to_string(), replay), run_outcome)
 }
 
-/// The report of a run by the case it left (an error says why there is none that can be judged), with the place of its
-/// evidence and the command that does it again.
+/// Builds the report of a run from its case, or from the error of loading it. `directory` is the
+/// location of the evidence, and `replay` is the command that repeats the run.
 pub fn judged_report(
     plan: &Plan,
     case: Option<Result<&Case, &String>>,
@@ -102,9 +108,9 @@ pub fn judged_report(
     run_outcome: RunOutcome,
 ) -> RunReport {
     let mut problems = run_outcome.problems;
-    // A node that never ran is no finding.
-    let was_broken = run_outcome.faults.iter().any(|fault| fault.from.is_some());
-    let restarts = plan.expect.get(RESTARTS).filter(|_| was_broken);
+    // Restarts are checked only if a fault was injected. A node that never ran is not a finding.
+    let has_injected_fault = run_outcome.faults.iter().any(|fault| fault.from.is_some());
+    let restarts = plan.expect.get(RESTARTS).filter(|_| has_injected_fault);
     let restarts = restarts.map(|&expectation| judge_restarts(expectation, &mut problems));
     let mut verdicts = Vec::new();
     let mut operations = Vec::new();
@@ -135,7 +141,7 @@ pub fn judged_report(
     }
     verdicts.extend(restarts);
     crate::withhold_violations(&mut verdicts, &mut problems);
-    // A run that was cut short has not counted its least.
+    // An interrupted run may not have reached the lower limits.
     verdicts.extend(
         (!plan.limits.is_empty() && case.is_some() && !run_outcome.interrupted)
             .then(|| judge_limits(&plan.limits, &run_outcome.counted)),
@@ -166,10 +172,10 @@ pub fn judged_report(
     }
 }
 
-/// A line on the cluster and the load.
+/// Returns a one-line description of the cluster and the workload.
 pub fn about(plan: &Plan) -> String {
     let cluster = &plan.cluster;
-    // The rest of what a swarm drew stands in the line anyway.
+    // The line already shows the other parameters that `--swarm` chose.
     let drawn = plan.drawn.iter().take(2).map(|drawn| format!("; {drawn}")).collect::<String>();
     let register = plan.workload.load();
     let spares = match plan.spares {
@@ -177,13 +183,13 @@ pub fn about(plan: &Plan) -> String {
         spares => format!(" and {spares} spare"),
     };
     let planted = plan.planted.as_ref().map_or(String::new(), |bug| format!("; PLANTED BUG: {bug}"));
-    // What is left of a plan that was shrunk is often one of a thing.
-    let several = |count: usize, one: &str| if count == 1 { format!("1 {one}") } else { format!("{count} {one}s") };
-    let nodes = several(cluster.members.len(), "node");
-    let whose = match &plan.subject {
+    // Shrunk plans often have counts of 1, so handle the singular.
+    let counted = |count: usize, noun: &str| if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") };
+    let nodes = counted(cluster.members.len(), "node");
+    let system = match &plan.subject {
         Some(subject) => format!("{} on {nodes}", subject.name),
         None => {
-            let replicas = several(cluster.replication.into(), "replica");
+            let replicas = counted(cluster.replication.into(), "replica");
             format!(
                 "{nodes}{spares}, {replicas} per key, read repair: {}",
                 format!("{:?}", cluster.read_repair).to_lowercase()
@@ -191,17 +197,17 @@ pub fn about(plan: &Plan) -> String {
         }
     };
     format!(
-        "{whose}; {}, {}, read level {}, write level {}; {}, {}{planted}",
-        several(register.clients as usize, "client"),
-        several(register.keys as usize, "key"),
+        "{system}; {}, {}, read level {}, write level {}; {}, {}{planted}",
+        counted(register.clients as usize, "client"),
+        counted(register.keys as usize, "key"),
         register.read_level,
         register.write_level,
-        several(plan.operations.len(), "operation"),
-        several(plan.faults.len(), "fault"),
+        counted(plan.operations.len(), "operation"),
+        counted(plan.faults.len(), "fault"),
     ) + &drawn
 }
 
-/// The path as a shell takes it for one word.
+/// Quotes a path as a single shell argument.
 pub fn shell_word(path: &Path) -> String {
     let text = path.display().to_string();
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+=:@%".contains(c);

@@ -1,11 +1,20 @@
-//! The run, written once: phases, faults, proofs, convergence and judgement of a plan, in any [`Environment`].
+//! Executes a plan in a real or simulated [`Environment`] and checks the results.
 //!
 //! ```text
-//! nodes -> ready -> warm-up -> faults -> whole again -> healed -> converged -> final reads
+//! start -> ready -> warm-up -> faults -> recovered -> healed phase -> converged -> final reads
 //! ```
 //!
-//! What decides is pure ([`client`], [`timeline`], [`proof`], [`convergence`]); the run itself is plain sequential async code
-//! ([`run()`]) that knows neither a clock nor a thread.
+//! [`run()`] is sequential async code that takes all time and I/O from the environment and starts
+//! no threads. The decisions are made by modules that do no I/O:
+//!
+//! - [`load`] and [`client`] turn the plan's operations into requests and history events.
+//! - [`timeline`] orders the faults, and [`non_members`] tracks ring changes.
+//! - [`proof`] and [`settled`] decide whether the cluster has recovered.
+//! - [`convergence`] compares the replicas, [`pending`] explains differences, and [`end_state`] and
+//!   [`final_reads`] define the final observations.
+//!
+//! [`store`] and [`metrics`] read and write a run's files. [`judge`] runs the checkers
+//! and produces a [`report`], whose outcome maps to an [`exit`] code.
 
 pub mod client;
 mod cluster_probe;

@@ -1,4 +1,4 @@
-//! The report as data.
+//! The serializable types of a run's report.
 
 use std::collections::BTreeMap;
 
@@ -10,112 +10,113 @@ use crate::exit::Outcome;
 
 use super::PhaseOperations;
 
-/// All that a run, or a judgement, has to say. The content of `verdict.json`.
+/// The complete result of a run or a check, which is stored as `verdict.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunReport {
-    /// The last word.
+    /// The overall outcome.
     pub outcome: Outcome,
-    /// The exit code that goes with it.
+    /// The exit code of the outcome.
     pub exit_code: u8,
-    /// Name of the campaign.
+    /// The name of the campaign.
     pub campaign: String,
-    /// Seed of the plan.
+    /// The seed of the plan.
     pub seed: u64,
-    /// Commit of the program that ran it.
+    /// The commit from which Hearsay was built.
     pub commit: String,
-    /// The bug that was planted in the nodes: what was found is its doing.
+    /// The bug that was planted in the nodes, which is the presumed cause of any violation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planted: Option<String>,
-    /// A line on the cluster and the load.
+    /// A one-line description of the cluster and the workload.
     pub about: String,
-    /// Where the evidence is.
+    /// The directory that holds the run's files.
     pub directory: String,
-    /// The command that does it again.
+    /// The command that repeats the run.
     pub replay: String,
-    /// Whether somebody ended it early.
+    /// Whether the run was interrupted.
     pub interrupted: bool,
-    /// What makes its evidence weaker than it could be, a sentence each.
+    /// Circumstances that weaken the run's evidence.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// Of a simulated run.
+    /// The details of a simulated run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub simulation: Option<Simulation>,
-    /// Phases that were run.
+    /// The phases that ran.
     pub phases: Vec<Phase>,
-    /// What was done to the cluster, in the order of the plan.
+    /// The faults, in plan order.
     pub faults: Vec<FaultReport>,
-    /// What the clients saw, by phase.
+    /// The operation statistics of each phase.
     pub operations: Vec<PhaseOperations>,
     /// Planned operations that were not started because they were overdue.
     pub operations_skipped: u64,
-    /// Planned operations that the run did not come to.
+    /// Planned operations that were still waiting when the workload ended.
     pub operations_remaining: u64,
-    /// What the checkers say.
+    /// The checkers' verdicts.
     pub verdicts: Vec<JudgedVerdict>,
-    /// Of a cluster that did not converge: what it still has to do, and where, as sentences.
+    /// The remaining differences and their likely causes, if the cluster did not converge.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending: Vec<String>,
-    /// How often each rare branch of the node's code was taken, by name; what was never taken is left out.
+    /// The hit count of each coverage probe that was hit, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub marks: BTreeMap<String, u64>,
-    /// What went wrong besides.
+    /// The problems other than verdicts.
     pub problems: Vec<Problem>,
 }
 
-/// What only a simulated run has to say.
+/// The details of a simulated run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Simulation {
-    /// Hash over everything that happened, as hexadecimal digits: equal runs have equal hashes.
+    /// A hexadecimal hash of all events. Identical runs have equal hashes.
     pub run_hash: String,
-    /// Events carried out.
+    /// The number of simulated events.
     pub events: u64,
-    /// Virtual time that passed, nanoseconds.
+    /// The elapsed virtual time, in nanoseconds.
     pub virtual_ns: u64,
 }
 
 /// A fault with its evidence.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FaultReport {
-    /// Such as `f3`.
+    /// The fault's id, such as `f3`.
     pub id: String,
-    /// Such as `partition halves`.
+    /// The fault's title, such as `partition halves`.
     pub name: String,
-    /// Whom it hits, such as `n1 n4`.
+    /// The fault's targets, such as `n1 n4`.
     pub nodes: String,
-    /// In force from, nanoseconds since the start of the run; `None`: never.
+    /// The time of the injection in nanoseconds since the start of the run, if there was one.
     pub from: Option<u64>,
-    /// Healed at, nanoseconds since the start of the run; `None`: never.
+    /// The time of the heal in nanoseconds since the start of the run, if there was one.
     pub to: Option<u64>,
-    /// It could not be made, or had nothing to meet, and the run counts without it; `bit_evidence` says why.
+    /// Whether the fault was skipped, because it could not be injected or had nothing to affect.
+    /// `bit_evidence` gives the reason.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub left_out: bool,
-    /// Whether it is proven that it did something.
+    /// Whether the fault is proven to have taken effect.
     pub bit: bool,
-    /// How that is known, or why not.
+    /// The evidence that the fault took effect, or the reason why there is none.
     pub bit_evidence: String,
-    /// Whether it is proven that it was undone, by the kernel and by the cluster.
+    /// Whether the environment removed the fault and the cluster's recovery was verified.
     pub healed: bool,
-    /// How that is known, or why not.
+    /// The evidence of the recovery, or the reason why there is none.
     pub heal_evidence: String,
 }
 
-/// A verdict against its expectation.
+/// A verdict together with its expectation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct JudgedVerdict {
-    /// What was expected.
+    /// The expected verdict.
     pub expectation: Expectation,
-    /// What that makes of the run.
+    /// The outcome of comparing the verdict with the expectation.
     pub outcome: Outcome,
-    /// What the checker says.
+    /// The checker's verdict.
     pub verdict: Verdict,
 }
 
-/// Something that keeps a run from being as expected, besides the verdicts.
+/// A problem other than a verdict that prevents the outcome `as expected`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// The kind, for programs.
+    /// The machine-readable kind.
     pub kind: ProblemKind,
-    /// A sentence, for people.
+    /// The description for the user.
     pub message: String,
 }
 
@@ -123,21 +124,21 @@ pub struct Problem {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProblemKind {
-    /// A planned fault has no proof that it did anything.
+    /// There is no evidence that a planned fault took effect.
     FaultDidNotBite,
-    /// There is no proof that a fault was undone.
+    /// The recovery from a fault could not be verified.
     HealNotProven,
-    /// A process of a node ended though nobody asked for it.
+    /// A node exited unexpectedly.
     NodeDied,
-    /// The cluster was not ready to serve in time, or could not be looked at.
+    /// The cluster did not become ready in time, or could not be queried.
     Cluster,
-    /// Rare branches were asked for and never taken.
+    /// Required coverage probes were not hit.
     MarksNotHit,
     /// No operation ever succeeded.
     NothingRan,
-    /// The harness could not do its work.
+    /// The harness failed.
     Harness,
-    /// The harness was ended before it could judge.
+    /// The harness was terminated before it could check the run.
     DidNotEnd,
     /// Every operation of one kind failed or was indeterminate.
     OperationNeverSucceeded,
@@ -150,7 +151,7 @@ pub enum ProblemKind {
 }
 
 impl ProblemKind {
-    /// What such a problem makes of the run.
+    /// Returns the outcome that this kind of problem implies.
     pub fn outcome(self) -> Outcome {
         match self {
             ProblemKind::FaultDidNotBite
