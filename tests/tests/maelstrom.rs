@@ -87,20 +87,20 @@ fn kafka_uses_decimal_keys_and_polls_from_offset_zero() {
 #[test]
 fn acknowledged_kafka_messages_that_are_never_polled_are_unseen() {
     for mode in ["stores-three", "stores-none"] {
-        run_mode("kafka", mode, "--node-count 1 --converge-within 0").expect_code(3).expect_words("unseen");
+        run_mode("kafka", mode, "--node-count 1 --key-count 1 --converge-within 0")
+            .expect_code(3)
+            .expect_words("unseen");
     }
 }
 
 #[test]
 fn forwarded_requests_reach_a_node_named_n0() {
-    run_mode("lin-kv", "needs-n0", "--nodes n0,n1,n2").expect_code(0).expect_words("n1 is `n0`");
+    run_mode("g-counter", "needs-n0", "--nodes n0,n1,n2").expect_code(0).expect_words("n1 is `n0`");
 }
 
 #[test]
 fn a_message_to_a_missing_n0_suggests_the_nodes_flag() {
-    let ended = run_mode("lin-kv", "needs-n0", "--node-count 2 --converge-within 0");
-    assert_ne!(ended.code, Some(0));
-    ended.expect_words("--nodes n0,n1");
+    run_mode("echo", "needs-n0", "--node-count 2").expect_code(2).expect_words("--nodes n0,n1");
 }
 
 #[test]

@@ -64,7 +64,9 @@ for line in sys.stdin:
     request = message["body"]
     if request["type"] == "init":
         node_id = request["node_id"]
-        primary = "n0" if MODE == "needs-n0" else request["node_ids"][0]
+        primary = request["node_ids"][0]
+        if MODE == "needs-n0" and primary != "n0":
+            print(json.dumps({"src": node_id, "dest": "n0", "body": {"type": "hello"}}), flush=True)
     elif node_id != primary:
         print(json.dumps({**message, "dest": primary}), flush=True)
         continue

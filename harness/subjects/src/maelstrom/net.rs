@@ -60,6 +60,9 @@ struct RunningNode {
     /// Distinguishes this process from earlier and later processes of the same node.
     incarnation: u64,
     is_ready: bool,
+    /// The messages from other nodes that wait until this process sends its first message. A node
+    /// that handles messages concurrently could otherwise reply before it knows its own name.
+    held: Option<Vec<Message>>,
 }
 
 struct PendingRequest {
@@ -89,7 +92,8 @@ impl Net {
     /// Registers a new process of a node, and returns its incarnation.
     pub(super) fn connect(&mut self, node: NodeId, input: mpsc::Sender<String>) -> u64 {
         self.sequence += 1;
-        self.running.insert(node, RunningNode { input, incarnation: self.sequence, is_ready: false });
+        self.running
+            .insert(node, RunningNode { input, incarnation: self.sequence, is_ready: false, held: Some(Vec::new()) });
         self.sequence
     }
 
@@ -98,6 +102,12 @@ impl Net {
         if let Some(process) = self.process(node, incarnation) {
             process.is_ready = true;
         }
+    }
+
+    /// Delivers the messages that were held for a starting node, and stops holding messages for it.
+    pub(super) fn release_held_messages(&mut self, node: NodeId, now: Instant) {
+        let held = self.running.get_mut(&node).and_then(|process| process.held.take());
+        held.into_iter().flatten().for_each(|message| self.deliver(message, now));
     }
 
     /// Records that a process has exited, and cancels the requests that were sent to it.
@@ -155,6 +165,7 @@ impl Net {
                     let description = "a message without an integer `in_reply_to` to a client, which ignored it";
                     self.statistics.warn(&node.to_string(), description, line);
                 }
+                self.release_held_messages(node, now);
                 return self.send(message, now);
             }
         };
@@ -224,7 +235,12 @@ impl Net {
             *self.drops.entry(link).or_default() += 1;
         } else if let Some(node) = self.names.id(&message.dest) {
             // A message to a node that is not running is lost.
-            let Some(process) = self.running.get(&node) else { return };
+            let Some(process) = self.running.get_mut(&node) else { return };
+            if let Some(held) = process.held.as_mut().filter(|held| held.len() < IN_FLIGHT_MAX)
+                && self.names.id(&message.src).is_some()
+            {
+                return held.push(message);
+            }
             self.sequence += 1;
             let result = process.input.try_send(message.line(self.sequence));
             self.statistics.overflowed += u64::from(matches!(result, Err(mpsc::error::TrySendError::Full(_))));
@@ -282,6 +298,7 @@ mod tests {
             let (sender, input) = mpsc::channel(8);
             let incarnation = net.connect(node, sender);
             net.mark_ready(node, incarnation);
+            net.release_held_messages(node, Instant::now());
             input
         });
         (net, inputs)
@@ -337,6 +354,18 @@ mod tests {
         net.handle_output(N1, &line("n1", "c2", 1), now);
         assert_eq!(second.try_recv().unwrap()["type"], "x");
         assert_eq!(first.try_recv(), Err(oneshot::error::TryRecvError::Empty));
+    }
+
+    #[test]
+    fn a_starting_node_receives_messages_from_peers_after_its_first_message() {
+        let ((mut net, _inputs), now) = (net(), Instant::now());
+        let (sender, mut input) = mpsc::channel(8);
+        net.connect(N2, sender);
+        net.handle_output(N1, &line("n1", "n2", 7), now);
+        net.deliver_due(now + LATENCY);
+        assert!(input.try_recv().is_err());
+        net.handle_output(N2, &line("n2", HARNESS, 1), now + LATENCY);
+        assert_eq!(received(&mut input), [7]);
     }
 
     #[test]

@@ -21,6 +21,8 @@ use super::net::{HARNESS, Net};
 const QUEUED_LINES_MAX: usize = 50_000;
 /// The maximum length of a line from a node, in bytes.
 const LINE_BYTES_MAX: u64 = 16 << 20;
+/// How long messages from other nodes are held for a node that has not sent anything yet.
+const HOLD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A handle to the network of a run. The network stops with the runtime in which it was created.
 #[derive(Clone)]
@@ -111,7 +113,7 @@ impl Router {
     }
 
     /// Waits for the reply to `init`, sends the topology if there is one, and marks the node ready.
-    async fn finish_initialization(self, node: NodeId, incarnation: u64, init_reply: oneshot::Receiver<Value>) {
+    async fn finish_initialization(self, node: NodeId, incarnation: u64, mut init_reply: oneshot::Receiver<Value>) {
         // A wrong reply already prevents a pass, so there is no reason to hold up the run.
         let check = |reply: Value, reply_type: &str| {
             if reply["type"] != reply_type {
@@ -119,7 +121,15 @@ impl Router {
                 self.net().statistics.protocol_error(&node.to_string(), &description, &reply.to_string());
             }
         };
-        let Ok(reply) = init_reply.await else { return };
+        let reply = match tokio::time::timeout(HOLD_TIMEOUT, &mut init_reply).await {
+            Ok(reply) => reply,
+            Err(_) => {
+                // The node may be waiting for a message from another node.
+                self.net().release_held_messages(node, Instant::now());
+                init_reply.await
+            }
+        };
+        let Ok(reply) = reply else { return };
         check(reply, "init_ok");
         if let Some(topology) = &self.shared.topology {
             let body = json!({ "type": "topology", "topology": topology });

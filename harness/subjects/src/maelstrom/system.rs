@@ -38,7 +38,7 @@ use crate::settle;
 
 /// The startup timeout. Many interpreters that start at once on a small machine can be slow.
 const READY_WITHIN: Duration = Duration::from_secs(60);
-const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Executes a plan whose nodes use Maelstrom's protocol.
 ///
@@ -124,7 +124,7 @@ impl Cluster {
     }
 
     /// Returns the state of each node, or `None` for a node that cannot be read.
-    async fn held(&self) -> Vec<Option<Vec<Value>>> {
+    async fn node_states(&self) -> Vec<Option<Vec<Value>>> {
         let nodes = self.nodes.all();
         let states = join_all(nodes.iter().map(|&node| read_state(&self.router, &self.workload, node))).await;
         states.into_iter().map(|state| Some(vec![state.ok()??])).collect()
@@ -186,10 +186,10 @@ impl System for Cluster {
         READY_WITHIN
     }
 
-    /// Waits until all nodes have the same, where they are to have it in the end.
+    /// In an eventually consistent workload, waits until all nodes return the same state.
     async fn settle(&self) {
         if kind_of(&self.workload).is_eventual() {
-            settle::until_equal(self.settle_within, LOOK_INTERVAL, || self.held()).await;
+            settle::until_equal(self.settle_within, POLL_INTERVAL, || self.node_states()).await;
         }
     }
 
