@@ -181,7 +181,7 @@ impl Network {
 
     /// Runs `work` in a thread inside an endpoint's namespace. Sockets and processes that it
     /// creates belong to that namespace.
-    fn in_namespace<T: Send>(&self, end: Endpoint, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+    pub fn in_namespace<T: Send>(&self, end: Endpoint, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
         let Some(namespace) = self.spokes.get(&end) else {
             return Err(io::Error::new(io::ErrorKind::NotFound, format!("{end} is not part of this network")));
         };

@@ -48,6 +48,16 @@ pub async fn check(
     sandbox: &Sandbox,
     within: Duration,
 ) -> Result<Duration, Trouble> {
+    let result = start_and_try(plan, directory, sandbox, within).await;
+    result.map_err(|trouble| crate::redaction::redacted_trouble(plan, trouble))
+}
+
+async fn start_and_try(
+    plan: &Plan,
+    directory: &RunDirectory,
+    sandbox: &Sandbox,
+    within: Duration,
+) -> Result<Duration, Trouble> {
     let trouble = |key, message: String| Trouble { key, message, log: String::new() };
     let began = Instant::now();
     let started = Cluster::start(plan, directory, sandbox, DiskKind::Auto);

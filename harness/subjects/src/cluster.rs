@@ -55,7 +55,8 @@ pub async fn execute(
     if plan.subject.as_ref().is_some_and(|subject| subject.maelstrom().is_some()) {
         return maelstrom::execute(plan, directory, firewall, sandbox, progress).await;
     }
-    execute_on(plan, directory, firewall, progress, || Cluster::start(plan, directory, sandbox, disks)).await
+    let run = execute_on(plan, directory, firewall, progress, || Cluster::start(plan, directory, sandbox, disks));
+    crate::redaction::redacted_run(plan, directory, run).await
 }
 
 /// Where the processes of a system are started, and found again when they have left their group, as PostgreSQL's do.
@@ -109,7 +110,8 @@ impl Cluster {
         sandbox: &Sandbox,
         disks: DiskKind,
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
-        let subject = plan.subject.clone().context("the plan does not specify a subject")?;
+        let subject = plan.subject.as_ref().context("the plan does not specify a subject")?;
+        let subject = subject.with_password_filled_in().map_err(anyhow::Error::msg)?;
         let members = &plan.cluster.members;
         let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
         let endpoints = Endpoints::new(Arc::clone(&network), members);

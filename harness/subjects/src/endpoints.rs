@@ -1,52 +1,87 @@
-//! Where the nodes are, and connections to them along the clients' path, which faults may cut.
+//! The addresses of the nodes, and connections to them from the clients' network namespace.
+//!
+//! Every connection of a client must start in that namespace, so that network faults affect it.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Child, Command};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
+use hearsay_plan::subject::{ConfiguredClient, Password};
 use hearsay_sandbox::Network;
 use tokio::net::TcpStream;
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
 
-/// Longest wait for a connection. Shorter than what a client waits for an answer, so that a client that is cut off mostly learns that its
-/// request certainly did not leave.
+/// The timeout for a TCP connection. It is shorter than the usual timeout for an operation, so that
+/// an operation on an unreachable node fails instead of being indeterminate.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_000);
+/// The timeout for a driver that connects and performs its handshake in one step.
+const DRIVER_CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// The nodes as their clients see them. Clones are the same.
+/// The nodes as the clients see them. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct Endpoints {
     network: Arc<Network>,
     addresses: Arc<BTreeMap<NodeId, Ipv4Addr>>,
+    options: Option<Arc<ConfiguredClient>>,
+    password: Option<Password>,
+    /// Started on first use.
+    driver_runtime: Arc<OnceLock<Result<DriverRuntime, String>>>,
 }
 
 impl Endpoints {
-    /// Of the nodes of a network.
+    /// Returns the endpoints of these nodes of a network.
     pub(crate) fn new(network: Arc<Network>, nodes: &[NodeId]) -> Endpoints {
-        let addresses = nodes.iter().map(|&node| (node, network.node_address(node))).collect();
-        Endpoints { network, addresses: Arc::new(addresses) }
+        let addresses = Arc::new(nodes.iter().map(|&node| (node, network.node_address(node))).collect());
+        Endpoints { network, addresses, options: None, password: None, driver_runtime: Arc::default() }
     }
 
-    /// A node's address.
+    /// Adds the options with which a built-in client connects.
+    pub(crate) fn with_options(self, options: &ConfiguredClient, password: Option<Password>) -> Endpoints {
+        Endpoints { options: Some(Arc::new(options.clone())), password, ..self }
+    }
+
+    /// Returns the configured port, or `default` if there is none.
+    pub(crate) fn port_or(&self, default: u16) -> u16 {
+        self.options.as_ref().and_then(|options| options.port).map_or(default, u16::from)
+    }
+
+    pub(crate) fn user(&self) -> Option<&str> {
+        self.options.as_ref()?.user.as_deref()
+    }
+
+    pub(crate) fn password(&self) -> Option<&str> {
+        self.password.as_ref().map(Password::expose)
+    }
+
+    pub(crate) fn database(&self) -> Option<&str> {
+        self.options.as_ref()?.database.as_deref()
+    }
+
+    /// Returns the address of a node.
     ///
     /// # Panics
-    /// There is no such node: a plan names members only.
+    /// Panics if the node is not a member. A valid plan names only members.
     pub fn address(&self, node: NodeId) -> Ipv4Addr {
         self.addresses[&node]
     }
 
-    /// All nodes with their addresses, ascending.
+    /// Returns all nodes with their addresses, in ascending order.
     pub fn all(&self) -> impl Iterator<Item = (NodeId, Ipv4Addr)> {
         self.addresses.iter().map(|(&node, &address)| (node, address))
     }
 
-    /// A connection to a node's port.
+    /// Opens a TCP connection to a port of a node.
     ///
     /// # Errors
-    /// There is none within a second: nothing was asked on it.
+    /// Returns an error if the connection is refused or is not established within a second.
     pub async fn connect(&self, node: NodeId, port: u16) -> io::Result<TcpStream> {
         let socket = self.network.connector_at(Endpoint::Clients)?;
         let connecting = socket.connect(SocketAddr::from((self.address(node), port)));
@@ -55,11 +90,81 @@ impl Endpoints {
         Ok(stream)
     }
 
-    /// Starts a process where the clients are.
+    /// Starts a process in the clients' namespace.
     ///
     /// # Errors
-    /// The system refuses.
+    /// Returns an error if the process cannot be started.
     pub fn spawn(&self, command: Command) -> io::Result<Child> {
         self.network.spawn_at(Endpoint::Clients, command)
+    }
+
+    /// Runs the `connect` function of a driver that opens its own sockets.
+    ///
+    /// The future and all tasks that it spawns run on a thread in the clients' namespace, so later
+    /// reconnects start there too. The resulting client can be used from any thread.
+    pub(crate) async fn connect_driver<T: Send + 'static, E: Display>(
+        &self,
+        connect: impl Future<Output = Result<T, E>> + Send + 'static,
+    ) -> Result<T, String> {
+        let mut task = Task(self.driver_runtime()?.spawn(async move {
+            let result = tokio::time::timeout(DRIVER_CONNECT_TIMEOUT, connect).await.map_err(|_| "timed out")?;
+            result.map_err(|error| error.to_string())
+        }));
+        (&mut task.0).await.map_err(|error| error.to_string())?
+    }
+
+    /// Keeps a client from [`Endpoints::connect_driver`] alive until all endpoints are dropped.
+    pub(crate) fn keep_until_end(&self, client: impl Send + 'static) {
+        if let Ok(runtime) = self.driver_runtime() {
+            runtime.spawn(async move {
+                let _client = client;
+                std::future::pending::<()>().await;
+            });
+        }
+    }
+
+    fn driver_runtime(&self) -> Result<&Handle, String> {
+        let start = || {
+            let started = self.network.in_namespace(Endpoint::Clients, DriverRuntime::start);
+            started.map_err(|error| format!("cannot start a thread on the clients' network: {error}"))
+        };
+        self.driver_runtime.get_or_init(start).as_ref().map(|runtime| &runtime.handle).map_err(String::clone)
+    }
+}
+
+/// A runtime on its own thread. Dropping it ends the thread and all of its tasks.
+#[derive(Debug)]
+struct DriverRuntime {
+    handle: Handle,
+    _stop: oneshot::Sender<()>,
+}
+
+impl DriverRuntime {
+    /// Starts the thread, which inherits the network namespace of the calling thread.
+    fn start() -> io::Result<DriverRuntime> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let (handle, (stop, stopped)) = (runtime.handle().clone(), oneshot::channel());
+        std::thread::Builder::new().name("drivers".to_owned()).spawn(move || runtime.block_on(stopped))?;
+        Ok(DriverRuntime { handle, _stop: stop })
+    }
+}
+
+/// A spawned task that is canceled when it is dropped.
+#[derive(Debug)]
+pub(crate) struct Task<T>(JoinHandle<T>);
+
+impl<T: Send + 'static> Task<T> {
+    pub(crate) fn spawn(future: impl Future<Output = T> + Send + 'static) -> Task<T> {
+        Task(tokio::spawn(future))
+    }
+
+    pub(crate) fn is_finished(&self) -> bool {
+        self.0.is_finished()
+    }
+}
+
+impl<T> Drop for Task<T> {
+    fn drop(&mut self) {
+        self.0.abort();
     }
 }

@@ -4,16 +4,13 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
 
 use hearsay_plan::Subject;
-use hearsay_plan::subject::Client;
 
 use crate::node_command::{command, search_path};
 
 /// Returns an error message with a suggested fix if the subject needs a missing program or client.
 pub fn missing(subject: &Subject) -> Option<String> {
-    if let Client::BuiltIn(name) = &subject.client
-        && let Err(unknown) = crate::clients::built_in(name)
-    {
-        return Some(unknown);
+    if let Err(problem) = crate::clients::validate(subject) {
+        return Some(problem);
     }
     let all = [&subject.start].into_iter().chain(&subject.beside).chain(&subject.prepare);
     let all = all.chain(&subject.ready.run).chain(subject.client.program());
@@ -39,9 +36,11 @@ fn is_installed(subject: &Subject, program: &str) -> bool {
 /// Returns the first line of output of the subject's `version` command, if there is any.
 pub fn version(subject: &Subject) -> Option<String> {
     subject.version.first()?;
+    let subject = &subject.with_password_filled_in().ok()?;
     let output = command(subject, &subject.version).stdin(Stdio::null()).output().ok()?;
     let printed = [output.stdout, output.stderr].concat();
     let text = String::from_utf8_lossy(&printed);
+    let text = subject.password().ok()?.map_or_else(|| text.to_string(), |password| password.redact(&text));
     let line = text.lines().map(str::trim).find(|line| !line.is_empty())?;
     Some(line.chars().take(200).collect())
 }

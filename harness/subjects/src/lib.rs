@@ -21,6 +21,7 @@ mod leader;
 mod maelstrom;
 mod node_command;
 mod operator;
+mod redaction;
 mod request;
 mod settle;
 

@@ -81,6 +81,7 @@ fn find<'a>(node: &'a Node, path: &[&str]) -> Option<(Place, &'a Node)> {
 fn built_in_client(subject: &Subject) -> Option<&str> {
     match &subject.client {
         Client::BuiltIn(name) => Some(name),
+        Client::Configured(client) => Some(&client.name),
         Client::Maelstrom(_) | Client::Program { .. } => None,
     }
 }

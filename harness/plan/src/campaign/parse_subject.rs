@@ -66,6 +66,7 @@ fn add_arguments(node: &Node, subject: &mut Subject, reader: &mut Reader) {
         subject.rejoin.iter_mut().for_each(|rejoin| rejoin.start.extend(word.clone()));
         subject.start.extend(word);
     }
+    subject.conceal_password();
     subject.problems().into_iter().for_each(|problem| reader.note(with_help(node.place, &problem)));
 }
 

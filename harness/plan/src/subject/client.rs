@@ -1,45 +1,85 @@
-//! Who speaks to a subject: a name, or a map that says more.
+//! The `client` key of a subject, which is either a name or a map.
+
+use std::num::NonZeroU16;
+use std::path::PathBuf;
 
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
+use super::password::{Password, PasswordSource};
 use super::{Command, MaelstromNetwork};
 
-const ALLOWED: &str = "the name of a client, {program: [...]}, {program: [...], shared: true} or {maelstrom: {...}}";
+const ALLOWED: &str =
+    "the name of a client, {name: ...}, {program: [...]}, {program: [...], shared: true} or {maelstrom: {...}}";
 
-/// Who speaks to it.
+/// The client through which Hearsay talks to a subject.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Client {
-    /// Maelstrom's node protocol: JSON lines on the standard input and output of the nodes, over a network in the harness.
+    /// Maelstrom's node protocol. The nodes exchange JSON lines on standard input and output, and
+    /// the harness routes the messages.
     Maelstrom(MaelstromNetwork),
-    /// A program that takes a request on each line of its standard input and answers on its standard output, both in JSON.
+    /// A program that reads JSON requests from standard input and writes JSON responses to standard
+    /// output, one per line.
     #[serde(untagged)]
     Program {
-        /// Starts it.
+        /// The command that starts the program.
         #[serde(rename = "program")]
         command: Command,
-        /// One process is all clients, and answers in any order; else each client has its own.
+        /// Whether one process serves all clients and may respond in any order. Otherwise each
+        /// client has its own process.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         shared: bool,
     },
-    /// One that is built in.
+    /// The built-in client of this name, with its default options.
     #[serde(untagged)]
     BuiltIn(String),
+    /// A built-in client with at least one option.
+    #[serde(untagged)]
+    Configured(ConfiguredClient),
+}
+
+/// A built-in client and its options. [`Subject::password`](super::Subject::password) returns the
+/// password.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct ConfiguredClient {
+    /// The name of the built-in client.
+    pub name: String,
+    /// The port on every node, if it is not the system's default port.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub port: Option<NonZeroU16>,
+    /// The user to authenticate as.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user: Option<String>,
+    /// The PostgreSQL database to connect to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub database: Option<String>,
+    #[serde(flatten)]
+    pub(super) password: Option<PasswordSource>,
 }
 
 impl Client {
-    /// Its command, if it is a program.
+    /// Returns the command of a client program.
     pub fn program(&self) -> Option<&Command> {
         match self {
             Client::Program { command, .. } => Some(command),
-            Client::Maelstrom(_) | Client::BuiltIn(_) => None,
+            Client::Maelstrom(_) | Client::BuiltIn(_) | Client::Configured(_) => None,
+        }
+    }
+
+    /// Returns the name of a built-in client, with or without options.
+    pub fn built_in(&self) -> Option<&str> {
+        match self {
+            Client::BuiltIn(name) | Client::Configured(ConfiguredClient { name, .. }) => Some(name),
+            Client::Maelstrom(_) | Client::Program { .. } => None,
         }
     }
 }
 
-// Derived, it would say of every mistake no more than that no variant matches, and refuse numbers among the words of a command.
+// A derived implementation would report every error as "no variant matches", and it would reject
+// numbers among the arguments of a command.
 impl<'de> Deserialize<'de> for Client {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Client, D::Error> {
         deserializer.deserialize_any(NameOrMap)
@@ -51,6 +91,13 @@ struct NameOrMap;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Keys {
+    name: Option<String>,
+    port: Option<NonZeroU16>,
+    user: Option<String>,
+    password: Option<Password>,
+    password_env: Option<String>,
+    password_from: Option<PathBuf>,
+    database: Option<String>,
     program: Option<Command>,
     #[serde(default)]
     shared: bool,
@@ -72,9 +119,26 @@ impl<'de> Visitor<'de> for NameOrMap {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Client, A::Error> {
-        match Keys::deserialize(MapAccessDeserializer::new(map))? {
-            Keys { program: Some(command), shared, maelstrom: None } => Ok(Client::Program { command, shared }),
-            Keys { program: None, shared: false, maelstrom: Some(network) } => Ok(Client::Maelstrom(network)),
+        let Keys { name, port, user, password, password_env, password_from, database, program, shared, maelstrom } =
+            Keys::deserialize(MapAccessDeserializer::new(map))?;
+        let mut sources = (password.map(PasswordSource::Literal).into_iter())
+            .chain(password_env.map(PasswordSource::Variable))
+            .chain(password_from.map(PasswordSource::SubjectFile));
+        let password = sources.next();
+        if sources.next().is_some() {
+            return Err(Error::custom("`client` can have only one of `password`, `password_env` and `password_from`"));
+        }
+        let has_options = port.is_some() || user.is_some() || password.is_some() || database.is_some();
+        match (name, program, shared, maelstrom) {
+            (Some(name), None, false, None) if !has_options => self.visit_str(&name),
+            (Some(name), None, false, None) if name != "maelstrom" => {
+                Ok(Client::Configured(ConfiguredClient { name, port, user, database, password }))
+            }
+            _ if has_options => Err(Error::custom(
+                "`port`, `user`, `database` and the password apply only to a built-in client, which `name` selects",
+            )),
+            (None, Some(command), shared, None) => Ok(Client::Program { command, shared }),
+            (None, None, false, Some(network)) => Ok(Client::Maelstrom(network)),
             _ => Err(Error::custom(format!("`client` must be {ALLOWED}"))),
         }
     }

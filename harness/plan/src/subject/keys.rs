@@ -46,7 +46,7 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         "client",
         Shape::Either(&[Shape::Text("built-in client"), Shape::Map(CLIENT_KEYS)]),
         required,
-        "The client: the name of a built-in client, `maelstrom`, or a map with either `program` or `maelstrom`."
+        "The client: the name of a built-in client, `maelstrom`, or a map with `name`, `program` or `maelstrom`."
     ),
     key!("leader", Shape::Either(&[Shape::Word(&["client"]), COMMAND]), unset "a built-in client asks its server",
         "How to find the leader for `target: leader`. A command runs once per node on the clients' network, and \
@@ -81,6 +81,18 @@ const READY_KEYS: &[KeySpec] = &[
 ];
 
 const CLIENT_KEYS: &[KeySpec] = &[
+    key!("name", Shape::Text("built-in client"), unset "none", "The name of a built-in client."),
+    key!("port", Shape::Integer(1, u16::MAX as u64), unset "the system's default port",
+        "With `name`, the port on every node. For `redis-sentinel`, this is the Sentinel's port."),
+    key!("user", Shape::Scalar, unset "no user; `postgres` for PostgreSQL", "With `name`, the user to log in as."),
+    key!("password", Shape::Scalar, unset "no password",
+        "With `name`, the password. It is not copied into plans or reports."),
+    key!("password_env", Shape::Text("variable"), unset "no password",
+        "With `name`, the environment variable that contains the password."),
+    key!("password_from", Shape::Text("path"), unset "no password",
+        "With `name`, a subject file whose `client.password` is used. A stored plan has this key instead of \
+         `password`. If the file is missing, the variable `HEARSAY_PASSWORD` is used."),
+    key!("database", Shape::Scalar, unset "`postgres`", "With `name: postgres`, the database to connect to."),
     key!("program", COMMAND, unset "none",
         "The command of a client program. It reads JSON requests from standard input and writes JSON responses to \
          standard output, one per line."),

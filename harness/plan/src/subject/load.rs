@@ -4,10 +4,11 @@ use std::path::{Path, PathBuf};
 
 use hearsay_faults::reading::{KeySpec, Mistakes, Node, Omitted, Reader, Shape, Value, cut_lines, join, read_text};
 
+use super::password::without_source_lines;
 use super::{SUBJECT_KEYS, Subject};
 
 /// Largest subject file, in bytes.
-const FILE_SIZE_MAX: u64 = 1 << 20;
+pub(super) const FILE_SIZE_MAX: u64 = 1 << 20;
 
 /// Why a subject can't be used. All of these are the user's to mend: nothing was started.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -63,7 +64,10 @@ pub fn load(name_or_path: &str, from: &Path) -> Result<Subject, SubjectError> {
     let file = std::path::absolute(&path).map_err(unreadable)?;
     let folder = file.parent().map(Path::to_owned).unwrap_or_default();
     let folder = if subject.folder.as_os_str().is_empty() { folder } else { folder.join(&subject.folder) };
-    Ok(Subject { folder, ..subject })
+    let mut subject = Subject { folder, ..subject };
+    subject.conceal_password();
+    subject.refer_to_password_in(&file);
+    Ok(subject)
 }
 
 /// The subject in a text; `file` is how messages call it.
@@ -71,7 +75,10 @@ pub fn load(name_or_path: &str, from: &Path) -> Result<Subject, SubjectError> {
 /// # Errors
 /// What is wrong in it.
 fn parse(file: &str, text: &str) -> Result<Subject, SubjectError> {
-    let malformed = |message: String| SubjectError::Malformed { file: file.to_owned(), message };
+    let malformed = |message: String| SubjectError::Malformed {
+        file: file.to_owned(),
+        message: without_source_lines(&message, text),
+    };
     let subject: Subject = serde_yaml::from_str(text).map_err(|error| {
         malformed(key_errors(file, text).unwrap_or_else(|| {
             let message = error.to_string();

@@ -11,6 +11,7 @@ mod keys;
 mod leader;
 mod load;
 mod maelstrom;
+mod password;
 mod place;
 mod ready;
 mod standard;
@@ -21,11 +22,12 @@ use std::path::{Path, PathBuf};
 use hearsay_faults::reading::join;
 use serde::{Deserialize, Serialize};
 
-pub use client::Client;
+pub use client::{Client, ConfiguredClient};
 pub use keys::SUBJECT_KEYS;
 pub use leader::LeaderQuery;
 pub use load::{SubjectError, load};
 pub use maelstrom::{LatencyDistribution, MaelstromNetwork, Topology};
+pub use password::Password;
 pub use place::{PLACEHOLDERS, Place};
 pub use ready::Ready;
 pub(crate) use standard::{is_subject, standard_campaign};
@@ -143,7 +145,7 @@ impl Subject {
     pub fn maelstrom(&self) -> Option<MaelstromNetwork> {
         match &self.client {
             Client::Maelstrom(network) => Some(*network),
-            Client::Program { .. } | Client::BuiltIn(_) => None,
+            Client::Program { .. } | Client::BuiltIn(_) | Client::Configured(_) => None,
         }
     }
 

@@ -12,6 +12,7 @@ pub const PLACEHOLDERS: &[(&str, &str)] = &[
     ("members", "the `member` template filled in for every node, separated by commas"),
     ("others", "the same list as `{members}`, without this node"),
     ("first", "the address of the first node; `{n2}` is the address of the second, and so on"),
+    ("password", "the password of the built-in client"),
 ];
 
 /// A node, and what is around it.

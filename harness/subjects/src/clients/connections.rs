@@ -1,37 +1,43 @@
-//! Connections of a client, one a node, opened when they are needed. A protocol of its own implements [`Connection`].
+//! The connections of a built-in client: one per node, opened on first use.
+//!
+//! A client implements [`Connection`], and [`Connections`] turns it into a [`Session`]. A request
+//! is passed to exactly one connection, once. If no connection can be opened, the request fails,
+//! because it was never sent.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::future::Future;
-use std::io;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
-use tokio::io::{AsyncReadExt, BufReader};
-use tokio::net::TcpStream;
+use serde_json::Value;
 
 use super::Session;
 use crate::{Answer, Endpoints, Request};
 
-/// Longest part of an answer, in bytes.
-const PART_BYTES_MAX: usize = 64 << 20;
-
-/// A connection, by the protocol of a system.
+/// A connection to one server.
 pub(super) trait Connection: Sized + Send + 'static {
-    /// To a node.
+    /// Connects to a node and authenticates.
     ///
     /// # Errors
-    /// There is none, as a sentence; nothing was asked.
+    /// Returns the reason if the connection could not be established.
     fn open(endpoints: &Endpoints, node: NodeId) -> impl Future<Output = Result<Self, String>> + Send;
 
-    /// Asks and waits for the answer.
+    /// Returns whether the connection is known to be broken and must be replaced.
+    fn is_closed(&self) -> bool;
+
+    /// Sends a request and waits for its result.
     ///
     /// # Errors
-    /// An answer after which the connection is of no use.
+    /// Returns the result as an error if the connection must not be used again.
     fn ask(&mut self, request: &Request) -> impl Future<Output = Result<Answer, Answer>> + Send;
+
+    /// Implements [`Session::leads`]. This must not change the server's data.
+    fn leads(endpoints: &Endpoints, node: NodeId) -> impl Future<Output = Option<u64>> + Send;
 }
 
-/// The connections of one client.
+/// The open connections of one client.
 pub(super) struct Connections<C> {
     endpoints: Endpoints,
     open: BTreeMap<NodeId, C>,
@@ -43,20 +49,21 @@ impl<C: Connection> Connections<C> {
     }
 
     async fn answer(&mut self, node: NodeId, request: &Request) -> Answer {
-        // Taken out meanwhile: whoever stops waiting drops it with this future.
-        let connection = match self.open.remove(&node) {
-            Some(open) => Ok(open),
-            None => C::open(&self.endpoints, node).await,
-        };
-        match connection {
-            Err(reason) => Answer::Fail(format!("could not connect: {reason}")),
-            Ok(mut connection) => match connection.ask(request).await {
-                Ok(answer) => {
-                    self.open.insert(node, connection);
-                    answer
-                }
-                Err(answer) => answer,
+        // This future owns the connection while the request is in flight. A timeout therefore closes
+        // the connection, and a late response cannot be mistaken for the next request's.
+        let mut connection = match self.open.remove(&node).filter(|connection| !connection.is_closed()) {
+            Some(connection) => connection,
+            None => match C::open(&self.endpoints, node).await {
+                Ok(connection) => connection,
+                Err(reason) => return Answer::Fail(format!("could not connect: {reason}")),
             },
+        };
+        match connection.ask(request).await {
+            Ok(answer) => {
+                self.open.insert(node, connection);
+                answer
+            }
+            Err(answer) => answer,
         }
     }
 }
@@ -66,50 +73,69 @@ impl<C: Connection> Session for Connections<C> {
         self.answer(node, request).boxed()
     }
 
+    fn leads(&mut self, node: NodeId) -> BoxFuture<'_, Option<u64>> {
+        C::leads(&self.endpoints, node).boxed()
+    }
+
     fn forget(&mut self, node: NodeId) {
         self.open.remove(&node);
     }
 }
 
-/// What became of a request when the connection broke after it was sent.
-pub(super) fn unknown(error: impl std::fmt::Display) -> Answer {
+/// The result of an operation that may or may not have taken effect.
+pub(super) fn unknown(error: impl Display) -> Answer {
     Answer::Unknown(error.to_string())
 }
 
-/// For an operation that a system does not have.
-pub(super) fn not_there(request: &Request, system: &str) -> Answer {
+/// The result of an operation that certainly did not take effect.
+pub(super) fn failed(error: impl Display) -> Answer {
+    Answer::Fail(error.to_string())
+}
+
+/// The result of a conditional update whose condition was false.
+pub(super) fn mismatch() -> Answer {
+    failed("the current value did not match")
+}
+
+/// The result of an operation that the client does not implement.
+pub(super) fn unsupported(request: &Request, system: &str) -> Answer {
     Answer::Fail(format!("the {system} client does not support `{}` on a {}", request.f, request.data))
 }
 
-/// Something that no server of this kind says.
-pub(super) fn strange(what: impl std::fmt::Display) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("unexpected response: {what}"))
+/// Parses a stored value. The clients store every value as JSON text.
+pub(super) fn parse_stored(bytes: impl AsRef<[u8]>) -> Result<Value, Answer> {
+    serde_json::from_slice(bytes.as_ref())
+        .map_err(|error| unknown(format!("the value was not written by a Hearsay client: {error}")))
 }
 
-/// So many bytes, as the other side has announced.
-///
-/// # Errors
-/// They don't come, or are too many.
-pub(super) async fn part(stream: &mut BufReader<TcpStream>, length: impl TryInto<usize>) -> io::Result<Vec<u8>> {
-    let length = length.try_into().ok().filter(|length| *length <= PART_BYTES_MAX);
-    let mut bytes = vec![0; length.ok_or_else(|| strange("a field has an invalid length"))?];
-    stream.read_exact(&mut bytes).await?;
-    Ok(bytes)
+/// Returns the strings in a JSON array.
+pub(super) fn strings(array: &Value) -> impl Iterator<Item = &str> {
+    array.as_array().into_iter().flatten().filter_map(Value::as_str)
 }
 
-/// What a connection makes of a request when the server says these bytes and nothing more.
+/// A mock server for responses that a real server cannot be made to give on demand.
 #[cfg(test)]
-pub(super) async fn answer_to<C: Connection>(
-    connection: impl FnOnce(BufReader<TcpStream>) -> C,
-    (f, data, value): (&'static str, &'static str, serde_json::Value),
-    said: &[u8],
-) -> Answer {
-    use tokio::io::AsyncWriteExt;
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-    let (mut server, _) = listener.accept().await.unwrap();
-    server.write_all(said).await.unwrap();
-    server.shutdown().await.unwrap();
-    let request = Request { f, data, key: "k1".to_owned(), value, level: hearsay_workloads::Level::Quorum };
-    connection(BufReader::new(stream)).ask(&request).await.unwrap_or_else(|answer| answer)
+pub(super) mod mock {
+    use serde_json::Value;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
+
+    use crate::Request;
+
+    /// Returns a stream whose peer answers each message with the next response, then disconnects.
+    pub(crate) fn server(responses: Vec<Vec<u8>>) -> DuplexStream {
+        let (client, mut server) = tokio::io::duplex(1 << 16);
+        tokio::spawn(async move {
+            let mut message = vec![0; 1 << 16];
+            for response in responses {
+                if !matches!(server.read(&mut message).await, Ok(1..)) || server.write_all(&response).await.is_err() {
+                    return;
+                }
+            }
+        });
+        client
+    }
+
+    pub(crate) fn request(f: &'static str, data: &'static str, value: Value) -> Request {
+        Request { f, data, key: "k1".to_owned(), value, level: hearsay_workloads::Level::Quorum }
+    }
 }

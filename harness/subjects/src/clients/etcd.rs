@@ -1,7 +1,11 @@
-//! etcd 3, through its JSON gateway: keys and values in base64, a request and an answer each.
+//! The etcd 3 client. It uses the JSON gateway, which encodes keys and values in base64.
 //!
-//! Whoever holds a lock has its key, which goes away with a lease. That lasts longer than a run: who releases a lock too late would not
-//! know that another one has it.
+//! A lock is a key that is attached to a lease. Transactions and transfers read their keys and then
+//! write them on the condition that their revisions have not changed.
+//!
+//! A request is never retried. It fails only if it was not sent, its condition was false, or etcd
+//! rejected its credentials. Every other error is indeterminate, because a timeout, a leader change
+//! and even "database space exceeded" can be reported for a proposal that is applied.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,33 +16,43 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hyper::StatusCode;
+use hyper::header::HeaderValue;
 use serde_json::{Value, json};
 
 use super::Session;
+use super::connections::{mismatch, strings, unsupported};
 use crate::http::{Http, Lines};
 use crate::{Answer, Endpoints, Request};
 
-const PORT: u16 = 2379;
-/// How long a lock lasts whose holder is never heard of again, seconds.
+const DEFAULT_PORT: u16 = 2379;
+/// The lifetime of a lock in seconds. It exceeds a run, because a holder would not notice that its
+/// lock had expired.
 const LEASE_S: u64 = 3_600;
-/// Longest wait of a watcher for the latest revision. It has taken nothing from its watch by then, so it fails and stays the same watcher,
-/// where a client's time-out would make it another one.
-const LATEST_WITHIN: Duration = Duration::from_millis(500);
+/// The timeout for a watcher's query of the latest revision. No event has been consumed at that
+/// point, so the operation can fail and keep its process. A client timeout would replace the process.
+const LATEST_REVISION_TIMEOUT: Duration = Duration::from_millis(500);
+// The gRPC status codes of requests that etcd rejects before it executes them.
+const PERMISSION_DENIED: u64 = 7;
+const UNAUTHENTICATED: u64 = 16;
 
 /// A client of etcd.
 #[derive(Debug)]
 pub(super) struct Etcd {
     endpoints: Endpoints,
     open: BTreeMap<NodeId, Http>,
-    /// By key.
+    /// The authentication token from each node. Tokens outlive connections, because authenticating
+    /// is slow and needs a quorum.
+    tokens: BTreeMap<NodeId, HeaderValue>,
+    /// The state of the watch on each key.
     watched: BTreeMap<String, Watched>,
 }
 
-/// How far a key was watched.
+/// The progress of the watch on a key.
 #[derive(Debug, Default)]
 struct Watched {
+    /// The revision of the last event that was returned.
     revision: u64,
-    /// Stays open between operations, as applications have it.
+    /// The watch stays open between operations, as it does in an application.
     open: Option<Watch>,
 }
 
@@ -50,12 +64,12 @@ struct Watch {
     _connection: Http,
 }
 
-/// Keys with their values, and the comparisons that find out whether one of them has changed since.
-type Found = (BTreeMap<String, Value>, Vec<Value>);
+/// The values of several keys, and comparisons that hold as long as none of the keys changes.
+type Snapshot = (BTreeMap<String, Value>, Vec<Value>);
 
 impl Etcd {
     pub(super) fn new(endpoints: Endpoints) -> Etcd {
-        Etcd { endpoints, open: BTreeMap::new(), watched: BTreeMap::new() }
+        Etcd { endpoints, open: BTreeMap::new(), tokens: BTreeMap::new(), watched: BTreeMap::new() }
     }
 
     async fn answer(&mut self, node: NodeId, request: &Request) -> Answer {
@@ -78,14 +92,16 @@ impl Etcd {
                 let body = json!({ "key": encode("any"), "serializable": request.is_local() });
                 self.ask(node, "/v3/kv/range", &body).await.map_or_else(Into::into, |found| {
                     let revision = found["header"]["revision"].as_str().and_then(|text| text.parse::<u64>().ok());
-                    answered(revision.map(Value::from).ok_or_else(|| format!("the response has no revision: {found}")))
+                    ok_or_unknown(
+                        revision.map(Value::from).ok_or_else(|| format!("the response has no revision: {found}")),
+                    )
                 })
             }
             "read" => {
                 let body = json!({ "key": key, "serializable": request.is_local() });
                 self.ask(node, "/v3/kv/range", &body)
                     .await
-                    .map_or_else(Into::into, |found| answered(first_value(&found)))
+                    .map_or_else(Into::into, |found| ok_or_unknown(first_value(&found)))
             }
             "write" => {
                 let body = json!({ "key": key, "value": encode(&request.value.to_string()) });
@@ -104,15 +120,15 @@ impl Etcd {
                 self.ask(node, "/v3/kv/txn", &body).await.map_or_else(Into::into, |done| committed(&done, Value::Null))
             }
             "txn" => self.transaction(node, &request.value).await.unwrap_or_else(|answer| answer),
-            other => Answer::Fail(format!("the etcd client does not support `{other}`")),
+            _ => unsupported(request, "etcd"),
         }
     }
 
-    /// Reads all lists at once, and writes what was appended to if none of them has changed meanwhile.
+    /// Reads all lists atomically, then writes the appended ones unless any list has changed.
     async fn transaction(&mut self, node: NodeId, operations: &Value) -> Result<Answer, Answer> {
         let operations = operations.as_array().cloned().unwrap_or_default();
         let keys = operations.iter().filter_map(|operation| operation[1].as_str()).collect();
-        let (found, compare) = self.find(node, keys).await?;
+        let (found, compare) = self.snapshot(node, keys).await?;
         let list = |(key, value): (String, Value)| (key, value.as_array().cloned().unwrap_or_default());
         let mut lists: BTreeMap<String, Vec<Value>> = found.into_iter().map(list).collect();
         let (mut results, mut changed) = (Vec::new(), BTreeSet::new());
@@ -131,29 +147,29 @@ impl Etcd {
             return Ok(Answer::Ok(results.into()));
         }
         let changed = changed.into_iter().map(|key| (key, Value::from(lists[key].clone())));
-        self.change(node, &compare, changed, results.into()).await
+        self.write_if(node, &compare, changed, results.into()).await
     }
 
-    /// What each account holds, all at once.
+    /// Reads the balances of several accounts atomically.
     async fn balances(&mut self, node: NodeId, accounts: &Value) -> Result<Answer, Answer> {
-        let (found, _) = self.find(node, texts(accounts)).await?;
+        let (found, _) = self.snapshot(node, strings(accounts).collect()).await?;
         let balance = |(account, value): (String, Value)| (account, value.as_i64().unwrap_or(0).into());
         Ok(Answer::Ok(Value::Object(found.into_iter().map(balance).collect())))
     }
 
     async fn transfer(&mut self, node: NodeId, transfer: &Value) -> Result<Answer, Answer> {
         let (from, to) = (transfer[0].as_str().unwrap_or_default(), transfer[1].as_str().unwrap_or_default());
-        let (found, compare) = self.find(node, BTreeSet::from([from, to])).await?;
+        let (found, compare) = self.snapshot(node, BTreeSet::from([from, to])).await?;
         let amount = transfer[2].as_i64().filter(|_| from != to).unwrap_or(0);
         let balance = |account: &str, change: i64| (found[account].as_i64().unwrap_or(0) + change).into();
         let changed = BTreeMap::from([(from, balance(from, -amount)), (to, balance(to, amount))]);
-        self.change(node, &compare, changed, Value::Null).await
+        self.write_if(node, &compare, changed, Value::Null).await
     }
 
-    /// Takes a lock that nobody has. It belongs to a lease of its own.
+    /// Acquires a lock if it is free. Each lock has its own lease.
     async fn acquire(&mut self, node: NodeId, key: &str, request: &Request) -> Result<Answer, Answer> {
         let lease = self.ask(node, "/v3/lease/grant", &json!({ "TTL": LEASE_S })).await;
-        // Without its key, a lease is nothing.
+        // A lease has no effect until a key is attached to it.
         let lease = lease.map_err(|failure| Answer::Fail(failure.reason))?;
         let value = encode(&request.value.to_string());
         let body = json!({
@@ -164,16 +180,18 @@ impl Etcd {
         Ok(committed(&done, Value::Null))
     }
 
-    /// Every change of a key since the last time, up to the latest that there is now.
+    /// Returns the values written to a key since the previous call, up to its latest revision.
     async fn watch(&mut self, node: NodeId, key: &str) -> Result<Answer, Answer> {
         let nothing_changed = |failure: Failure| Answer::Fail(failure.reason);
         let body = json!({ "key": encode(key) });
-        let Ok(latest) = tokio::time::timeout(LATEST_WITHIN, self.ask(node, "/v3/kv/range", &body)).await else {
+        let Ok(latest) = tokio::time::timeout(LATEST_REVISION_TIMEOUT, self.ask(node, "/v3/kv/range", &body)).await
+        else {
             self.forget(node);
             return Err(Answer::Fail("the member did not report the key's latest revision in time".to_owned()));
         };
         let latest = latest.map_err(nothing_changed)?.pointer("/kvs/0").map_or(0, revision);
-        // Whatever ends the operation early ends the watch, too: the next one begins where the last answer ended.
+        // If the operation ends early, the watch is dropped. The next watch starts after the last
+        // event that was returned.
         let watched = self.watched.entry(key.to_owned()).or_default();
         let (mut last, mut open) = (watched.revision, watched.open.take().filter(|watch| watch.node == node));
         let mut seen = Vec::new();
@@ -192,24 +210,23 @@ impl Etcd {
         Ok(Answer::Ok(seen.into()))
     }
 
-    async fn open_watch(&self, node: NodeId, key: &str, from: u64) -> Result<Watch, Answer> {
-        let stream = self.endpoints.connect(node, PORT).await.map_err(|error| Answer::Fail(error.to_string()))?;
-        let host = format!("{}:{PORT}", self.endpoints.address(node));
-        let mut connection = Http::new(stream, host).await.map_err(Answer::Fail)?;
+    async fn open_watch(&mut self, node: NodeId, key: &str, from: u64) -> Result<Watch, Answer> {
+        let mut connection = self.connect_authenticated(node).await.map_err(Answer::Fail)?;
         let body = json!({ "create_request": { "key": encode(key), "start_revision": from.to_string() } });
         let lines = connection.lines("/v3/watch", body.to_string().into_bytes()).await.map_err(Answer::Unknown)?;
         Ok(Watch { node, lines, _connection: connection })
     }
 
-    /// Reads several keys at once.
-    async fn find(&mut self, node: NodeId, keys: BTreeSet<&str>) -> Result<Found, Answer> {
+    /// Reads several keys atomically.
+    async fn snapshot(&mut self, node: NodeId, keys: BTreeSet<&str>) -> Result<Snapshot, Answer> {
         let ranges: Vec<Value> = keys.iter().map(|key| json!({ "requestRange": { "key": encode(key) } })).collect();
-        // Nothing is written by it.
+        // The transaction only reads, so it has no effect whatever the error is.
         let found = self.ask(node, "/v3/kv/txn", &json!({ "success": ranges })).await;
         let found = found.map_err(|failure| Answer::Fail(failure.reason))?;
         let (mut values, mut compare) = (BTreeMap::new(), Vec::new());
-        for (at, &key) in keys.iter().enumerate() {
-            let range = &found["responses"][at]["response_range"];
+        for (index, &key) in keys.iter().enumerate() {
+            let range = found["responses"][index].get("response_range");
+            let range = range.ok_or_else(|| Answer::Fail(format!("unexpected response: {found}")))?;
             values.insert(key.to_owned(), first_value(range).map_err(Answer::Fail)?);
             let revision = range.pointer("/kvs/0").map_or(0, revision).to_string();
             compare.push(json!({ "key": encode(key), "target": "MOD", "result": "EQUAL", "modRevision": revision }));
@@ -217,8 +234,8 @@ impl Etcd {
         Ok((values, compare))
     }
 
-    /// Writes keys if nothing has changed since they were read.
-    async fn change<'k>(
+    /// Writes keys on the condition that the comparisons still hold.
+    async fn write_if<'k>(
         &mut self,
         node: NodeId,
         compare: &[Value],
@@ -234,23 +251,52 @@ impl Etcd {
     async fn ask(&mut self, node: NodeId, path: &str, body: &Value) -> Result<Value, Failure> {
         let connection = match self.connection(node).await {
             Ok(connection) => connection,
-            Err(reason) => return Err(Failure { reason, was_sent: false }),
+            Err(reason) => return Err(Failure { reason, is_indeterminate: false }),
         };
-        let answered = connection.ask(path, Some(body.to_string().into_bytes())).await;
-        answered.and_then(|(status, body)| read(status, &body)).map_err(|reason| {
+        let result = post(connection, path, body).await;
+        if let Err(failure) = &result {
             self.open.remove(&node);
-            Failure { reason, was_sent: true }
-        })
+            // A token becomes invalid when it expires, its member restarts or the users change.
+            if !failure.is_indeterminate || failure.reason.contains("auth") {
+                self.tokens.remove(&node);
+            }
+        }
+        result
     }
 
     async fn connection(&mut self, node: NodeId) -> Result<&mut Http, String> {
         if self.open.get(&node).is_none_or(Http::is_closed) {
-            let stream =
-                self.endpoints.connect(node, PORT).await.map_err(|error| format!("could not connect: {error}"))?;
-            let host = format!("{}:{PORT}", self.endpoints.address(node));
-            self.open.insert(node, Http::new(stream, host).await?);
+            let connection = self.connect_authenticated(node).await?;
+            self.open.insert(node, connection);
         }
-        Ok(self.open.get_mut(&node).expect("just made"))
+        Ok(self.open.get_mut(&node).expect("the connection was just inserted"))
+    }
+
+    async fn connect(&self, node: NodeId) -> Result<Http, String> {
+        let port = self.endpoints.port_or(DEFAULT_PORT);
+        let stream = self.endpoints.connect(node, port).await.map_err(|error| format!("could not connect: {error}"))?;
+        Http::new(stream, format!("{}:{port}", self.endpoints.address(node))).await
+    }
+
+    /// Connects to a node, and obtains a token if the client has credentials but no token yet.
+    async fn connect_authenticated(&mut self, node: NodeId) -> Result<Http, String> {
+        let mut connection = self.connect(node).await?;
+        let Some((user, password)) = self.endpoints.user().zip(self.endpoints.password()) else {
+            return Ok(connection);
+        };
+        let token = match self.tokens.get(&node) {
+            Some(token) => token.clone(),
+            None => {
+                let credentials = json!({ "name": user, "password": password });
+                let response = post(&mut connection, "/v3/auth/authenticate", &credentials).await;
+                let response = response.map_err(|failure| format!("could not authenticate: {}", failure.reason))?;
+                let token = response["token"].as_str().and_then(|token| HeaderValue::from_str(token).ok());
+                token.ok_or("could not authenticate: the response has no token")?
+            }
+        };
+        self.tokens.insert(node, token.clone());
+        connection.authorize(token);
+        Ok(connection)
     }
 }
 
@@ -261,7 +307,12 @@ impl Session for Etcd {
 
     fn leads(&mut self, node: NodeId) -> BoxFuture<'_, Option<u64>> {
         async move {
-            let status = self.ask(node, "/v3/maintenance/status", &json!({})).await.ok()?;
+            let (path, body) = ("/v3/maintenance/status", json!({}));
+            // Authenticating is slow, and not every version of etcd requires it for the status.
+            let status = match post(&mut self.connect(node).await.ok()?, path, &body).await {
+                Ok(status) => status,
+                Err(_) => self.ask(node, path, &body).await.ok()?,
+            };
             let term = status.pointer("/header/raft_term")?.as_str()?.parse().ok();
             term.filter(|_| status.get("leader") == status.pointer("/header/member_id"))
         }
@@ -273,15 +324,23 @@ impl Session for Etcd {
     }
 }
 
-/// A request without an answer.
+/// A request that did not succeed.
+#[derive(Debug, PartialEq)]
 struct Failure {
     reason: String,
-    was_sent: bool,
+    /// Whether etcd may have executed the request.
+    is_indeterminate: bool,
+}
+
+impl Failure {
+    fn indeterminate(reason: String) -> Failure {
+        Failure { reason, is_indeterminate: true }
+    }
 }
 
 impl From<Failure> for Answer {
-    fn from(Failure { reason, was_sent }: Failure) -> Answer {
-        if was_sent { Answer::Unknown(reason) } else { Answer::Fail(reason) }
+    fn from(Failure { reason, is_indeterminate }: Failure) -> Answer {
+        if is_indeterminate { Answer::Unknown(reason) } else { Answer::Fail(reason) }
     }
 }
 
@@ -289,57 +348,62 @@ fn encode(text: &str) -> String {
     STANDARD.encode(text)
 }
 
-/// The texts of a list.
-fn texts(list: &Value) -> BTreeSet<&str> {
-    list.as_array().into_iter().flatten().filter_map(Value::as_str).collect()
-}
-
-/// When a key was changed last.
+/// Returns the revision of the last change to a key.
 fn revision(key: &Value) -> u64 {
     key["mod_revision"].as_str().and_then(|text| text.parse().ok()).unwrap_or(0)
 }
 
-/// What a line of a watch tells: revisions, with what was written then.
+/// Parses one line of a watch stream into revisions and the values written at them.
 fn events(line: &[u8]) -> Result<Vec<(u64, Value)>, String> {
-    let told: Value = serde_json::from_slice(line).map_err(|error| format!("invalid JSON: {error}"))?;
-    let events = told.pointer("/result/events").and_then(Value::as_array);
-    if events.is_none() && (told.get("error").is_some() || told.pointer("/result/canceled") == Some(&true.into())) {
-        return Err(format!("the watch ended: {told}"));
+    let message: Value = serde_json::from_slice(line).map_err(|error| format!("invalid JSON: {error}"))?;
+    let events = message.pointer("/result/events").and_then(Value::as_array);
+    if events.is_none() && (message.get("error").is_some() || message.pointer("/result/canceled") == Some(&true.into()))
+    {
+        return Err(format!("the watch ended: {message}"));
     }
     let event = |event: &Value| Ok((revision(&event["kv"]), value(&event["kv"])?));
     events.into_iter().flatten().map(event).collect()
 }
 
-fn answered(value: Result<Value, String>) -> Answer {
+fn ok_or_unknown(value: Result<Value, String>) -> Answer {
     value.map_or_else(Answer::Unknown, Answer::Ok)
 }
 
-/// What became of a transaction with a comparison.
-fn committed(answer: &Value, result: Value) -> Answer {
-    match answer["succeeded"] == true {
+/// Returns the result of a conditional transaction. The gateway omits `succeeded` if it is false.
+fn committed(response: &Value, result: Value) -> Answer {
+    match response["succeeded"] == true {
         true => Answer::Ok(result),
-        false => Answer::Fail("the current value did not match".to_owned()),
+        false => mismatch(),
     }
 }
 
-/// An answer of the gateway.
-fn read(status: StatusCode, body: &[u8]) -> Result<Value, String> {
-    let answer: Value = serde_json::from_slice(body).map_err(|error| format!("{status}: invalid JSON: {error}"))?;
-    if status == StatusCode::OK {
-        return Ok(answer);
-    }
-    let message = answer.get("message").or(answer.get("error")).and_then(Value::as_str).unwrap_or("no message");
-    Err(format!("{status}: {message}"))
+/// Sends one request to the gateway.
+async fn post(connection: &mut Http, path: &str, body: &Value) -> Result<Value, Failure> {
+    let response = connection.ask(path, Some(body.to_string().into_bytes())).await;
+    let (status, body) = response.map_err(Failure::indeterminate)?;
+    parse_response(status, &body)
 }
 
-/// The value of the first key that was found, or null.
+fn parse_response(status: StatusCode, body: &[u8]) -> Result<Value, Failure> {
+    let response: Value = serde_json::from_slice(body)
+        .map_err(|error| Failure::indeterminate(format!("{status}: invalid JSON: {error}")))?;
+    // Every successful response has a header. Without this check, `{}` would be a failed comparison.
+    if status == StatusCode::OK && response.get("header").is_some() {
+        return Ok(response);
+    }
+    let message = response.get("message").or(response.get("error")).and_then(Value::as_str).unwrap_or("no message");
+    let is_rejected = matches!(response["code"].as_u64(), Some(PERMISSION_DENIED | UNAUTHENTICATED));
+    Err(Failure { reason: format!("{status}: {message}"), is_indeterminate: !is_rejected })
+}
+
+/// Returns the value of the first key in a range response, or null if the range is empty.
 fn first_value(range: &Value) -> Result<Value, String> {
     range.pointer("/kvs/0").map_or(Ok(Value::Null), value)
 }
 
-/// The value of a key.
+/// Decodes the value of a key-value pair.
 fn value(found: &Value) -> Result<Value, String> {
-    // An empty value is left out.
+    // The gateway omits an empty value.
     let value = found.get("value").and_then(Value::as_str).unwrap_or_default();
     let bytes = STANDARD.decode(value).map_err(|error| format!("the value is not valid base64: {error}"))?;
     serde_json::from_slice(&bytes).map_err(|error| format!("the value was not written by a Hearsay client: {error}"))
@@ -349,21 +413,32 @@ fn value(found: &Value) -> Result<Value, String> {
 mod tests {
     use super::*;
 
+    fn parse(status: u16, body: &str) -> Result<Value, Answer> {
+        Ok(parse_response(StatusCode::from_u16(status).unwrap(), body.as_bytes())?)
+    }
+
     #[test]
-    fn answers_of_the_gateway() {
-        let read = |status: u16, body: &str| {
-            read(StatusCode::from_u16(status).unwrap(), body.as_bytes()).and_then(|answer| first_value(&answer))
-        };
-        let found =
+    fn successful_responses_are_decoded() {
+        let present =
             r#"{"header":{"revision":"7"},"kvs":[{"key":"azE=","mod_revision":"7","value":"MzEx"}],"count":"1"}"#;
-        assert_eq!(read(200, found), Ok(json!(311)));
-        assert_eq!(read(200, r#"{"header":{"revision":"7"}}"#), Ok(Value::Null));
-        let refused = r#"{"error":"etcdserver: request timed out","code":14}"#;
-        assert_eq!(read(503, refused), Err("503 Service Unavailable: etcdserver: request timed out".to_owned()));
-        assert!(read(200, "<html>").is_err());
-        assert_eq!(
-            committed(&json!({"header": {}}), Value::Null),
-            Answer::Fail("the current value did not match".to_owned())
-        );
+        assert_eq!(first_value(&parse(200, present).unwrap()), Ok(json!(311)));
+        let empty = parse(200, r#"{"header":{"revision":"7"}}"#).unwrap();
+        assert_eq!(first_value(&empty), Ok(Value::Null));
+        assert_eq!(committed(&empty, Value::Null), mismatch());
+    }
+
+    #[test]
+    fn only_rejected_credentials_make_a_sent_request_fail() {
+        let cases = [
+            (401, r#"{"error":"etcdserver: invalid auth token","code":16}"#, true),
+            (403, r#"{"error":"etcdserver: permission denied","code":7}"#, true),
+            (503, r#"{"error":"etcdserver: request timed out","code":14}"#, false),
+            (429, r#"{"error":"etcdserver: mvcc: database space exceeded","code":8}"#, false),
+            (200, "<html>", false),
+            (200, "{}", false),
+        ];
+        for (status, body, fails) in cases {
+            assert_eq!(matches!(parse(status, body).unwrap_err(), Answer::Fail(_)), fails, "{body}");
+        }
     }
 }

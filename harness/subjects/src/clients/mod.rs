@@ -1,4 +1,5 @@
-//! Who speaks to a system. A new protocol is a file here and a line in [`CLIENTS`].
+//! The clients that talk to a system under test. To add a built-in client, add a file to this
+//! directory and an entry to [`CLIENTS`].
 
 mod connections;
 mod etcd;
@@ -18,36 +19,39 @@ use hearsay_plan::Subject;
 use hearsay_plan::subject::{Client, Place};
 
 use self::connections::Connections;
+use crate::redaction::RedactedSession;
 use crate::{Answer, Endpoints, Request};
 
-/// One client's connections. It asks one thing after the other.
+/// The connections of one client, which sends one request at a time.
 pub trait Session: Send {
-    /// Asks a node. Whoever waits may drop the future at any time, and then calls [`Session::forget`].
+    /// Sends a request to a node. The caller may drop the future at any time, and must then call
+    /// [`Session::forget`].
     fn ask<'a>(&'a mut self, node: NodeId, request: &'a Request) -> BoxFuture<'a, Answer>;
 
-    /// In which term a node leads the others, as it says itself; `None`: it does not, or says nothing of it. Of two that say so the later
-    /// term counts.
+    /// Returns the node's term if the node claims to be the leader. If several nodes claim it, the
+    /// one with the highest term is the leader.
     fn leads(&mut self, _node: NodeId) -> BoxFuture<'_, Option<u64>> {
         std::future::ready(None).boxed()
     }
 
-    /// Nobody waits for the last answer of this node any more: it must not be taken for the next one's.
+    /// Abandons the last request to a node, so that a late response is not taken for the response
+    /// to the next request.
     fn forget(&mut self, node: NodeId);
 }
 
-/// Opens nothing yet.
+/// Creates a session, which connects on first use.
 type Open = fn(Endpoints) -> Box<dyn Session>;
 
-/// Name, what it speaks, and how it is made, of each client that is built in.
+/// The name, description and constructor of each built-in client.
 pub const CLIENTS: &[(&str, &str, Open)] = &[
     ("etcd", "etcd 3, through the JSON gateway on port 2379", |endpoints| Box::new(etcd::Etcd::new(endpoints))),
     ("nats", "NATS JetStream on port 4222; supports sets", Connections::<nats::Nats>::session),
     ("postgres", "PostgreSQL on port 5432, as the user postgres", Connections::<postgres::Postgres>::session),
-    ("redis", "Redis on port 6379", Connections::<redis::Redis<false>>::session),
+    ("redis", "Redis on port 6379", Connections::<redis::Redis>::session),
     (
         "redis-sentinel",
         "the Redis master reported by the Sentinel on port 26379",
-        Connections::<redis::Redis<true>>::session,
+        Connections::<redis::ViaSentinel>::session,
     ),
     (
         "zookeeper",
@@ -56,13 +60,14 @@ pub const CLIENTS: &[(&str, &str, Open)] = &[
     ),
 ];
 
-/// Opens the clients of one system.
+/// Creates the sessions for one system.
 pub(crate) type Clients = Box<dyn Fn() -> Box<dyn Session> + Send + Sync>;
 
-/// The clients of this system. Placeholders in the command of a program are those of `place`; its standard error goes to `log`.
+/// Returns the clients of a subject. The placeholders in the command of a client program are filled
+/// in from `place`, and its standard error goes to `log`.
 ///
 /// # Errors
-/// There is none of that name.
+/// Returns an error if the client does not exist or its password cannot be found.
 pub(crate) fn of(subject: &Subject, place: &Place<'_>, endpoints: Endpoints, log: PathBuf) -> Result<Clients, String> {
     match &subject.client {
         Client::Maelstrom(_) => Err("this command does not support nodes that use Maelstrom's protocol\n\
@@ -76,16 +81,45 @@ pub(crate) fn of(subject: &Subject, place: &Place<'_>, endpoints: Endpoints, log
             let open = built_in(name)?;
             Ok(Box::new(move || open(endpoints.clone())))
         }
+        Client::Configured(options) => {
+            let (open, password) = (built_in(&options.name)?, subject.password()?);
+            let endpoints = endpoints.with_options(options, password.clone());
+            Ok(Box::new(move || match password.clone() {
+                Some(password) => Box::new(RedactedSession { session: open(endpoints.clone()), password }),
+                None => open(endpoints.clone()),
+            }))
+        }
     }
 }
 
-/// The client of that name.
+/// Checks that a subject's client exists and can use all of its options.
 ///
 /// # Errors
-/// There is none; which there are.
-pub(crate) fn built_in(name: &str) -> Result<Open, String> {
-    CLIENTS.iter().find(|(known, ..)| *known == name).map(|(.., open)| *open).ok_or_else(|| {
-        let known: Vec<&str> = CLIENTS.iter().map(|(name, ..)| *name).collect();
-        format!("unknown client `{name}`\nhelp: use one of {}, or {{program: [...]}}", known.join(", "))
+/// Returns the first problem, with a `help:` line.
+pub(crate) fn validate(subject: &Subject) -> Result<(), String> {
+    subject.client.built_in().map(built_in).transpose()?;
+    subject.with_password_filled_in()?;
+    let Client::Configured(options) = &subject.client else { return Ok(()) };
+    let name = options.name.as_str();
+    if options.database.is_some() && name != "postgres" {
+        return Err(format!("the {name} client does not use `database`\nhelp: remove `client.database`"));
+    }
+    match (name, &options.user, subject.password()?) {
+        ("postgres", ..) | (_, Some(_), Some(_)) | (_, None, None) | ("redis" | "redis-sentinel", None, _) => Ok(()),
+        (_, Some(_), None) => Err(format!(
+            "the {name} client cannot use `user` without a password\n\
+             help: add `client.password` or `client.password_env`"
+        )),
+        (_, None, Some(_)) => {
+            Err(format!("the {name} client cannot use a password without `user`\nhelp: add `client.user`"))
+        }
+    }
+}
+
+/// Returns the constructor of the built-in client with this name.
+fn built_in(name: &str) -> Result<Open, String> {
+    CLIENTS.iter().find(|(candidate, ..)| *candidate == name).map(|(.., open)| *open).ok_or_else(|| {
+        let names: Vec<&str> = CLIENTS.iter().map(|(name, ..)| *name).collect();
+        format!("unknown client `{name}`\nhelp: use one of {}, or {{program: [...]}}", names.join(", "))
     })
 }

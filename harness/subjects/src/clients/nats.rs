@@ -1,195 +1,212 @@
-//! NATS JetStream, by its own protocol: lines of text. A set is what was published to one subject of a stream.
+//! The NATS JetStream client, built on `async-nats`. A set consists of the messages that were
+//! published to one subject of a stream.
 //!
-//! The stream is made where there is none, as applications do when they connect. It has a replica at each server, and a read
-//! brings what the replica of the asked server has. Of more than five servers not all have one: then it is any replica.
+//! Each connection creates the stream if it is missing, as applications do. Every server has a
+//! replica, and a read returns the contents of the addressed server's replica. In a cluster of more
+//! than five servers, a read uses any replica.
+//!
+//! The client calls the JetStream API with plain requests, which the driver sends at most once: it
+//! discards its write buffer when a connection breaks. Reconnecting cannot be turned off, so it is
+//! limited to one attempt on the same server, and the client abandons the connection as soon as the
+//! driver reports the disconnect. An add fails only if it was not sent or had no responders. An
+//! error from JetStream is indeterminate, because the message may already have been proposed.
 
-use std::io;
+use std::time::Duration;
 
+use async_nats::{Client, ConnectOptions, Event, Message, RequestErrorKind};
+use futures::StreamExt;
 use hearsay_core::NodeId;
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
+use tokio::sync::watch;
 
-use super::connections::{Connection, not_there, part, strange, unknown};
+use super::connections::{Connection, failed, parse_stored, unknown, unsupported};
 use crate::{Answer, Endpoints, Request};
 
-const PORT: u16 = 4222;
+const DEFAULT_PORT: u16 = 4222;
 const STREAM: &str = "HEARSAY";
-/// JetStream allows no more.
+/// JetStream's limit on the replicas of a stream.
 const REPLICAS_MAX: usize = 5;
-/// Consumers that a read makes at most until one is at the right server.
+/// The maximum number of consumers that a read creates to get one on the addressed server.
 const CONSUMERS_MAX: usize = 40;
+/// The number of undelivered messages that a read can buffer. The driver drops any more.
+const BUFFERED_MESSAGES_MAX: usize = 1 << 24;
 
 /// A connection to a server.
-#[derive(Debug)]
 pub(super) struct Nats {
-    stream: BufReader<TcpStream>,
-    /// Where answers come to: no other connection's.
-    inbox: String,
-    asked: u64,
-    /// The name of the server, if it has a replica for certain.
+    client: Client,
+    /// Becomes true when the connection breaks or the server reports a protocol error.
+    broken: watch::Receiver<bool>,
+    /// The name of the server, if the stream is replicated and this server certainly has a replica.
     replica: Option<String>,
-}
-
-#[derive(Debug)]
-struct Message {
-    subject: String,
-    body: Vec<u8>,
-    /// The server says that nobody listens to what was asked.
-    unheard: bool,
 }
 
 impl Connection for Nats {
     async fn open(endpoints: &Endpoints, node: NodeId) -> Result<Nats, String> {
-        let stream = endpoints.connect(node, PORT).await.map_err(|error| error.to_string())?;
-        Nats::greet(BufReader::new(stream), endpoints.all().count()).await.map_err(|error| error.to_string())
+        let nats = Nats::connect(endpoints, node).await?;
+        let config = json!({
+            "name": STREAM, "subjects": ["hearsay.>"], "storage": "file", "retention": "limits",
+            "max_consumers": -1, "max_msgs": -1, "max_bytes": -1, "max_age": 0,
+            "num_replicas": endpoints.all().count().min(REPLICAS_MAX),
+        });
+        let created = nats.unless_broken(nats.call_api("STREAM.CREATE", &config)).await;
+        created.ok_or("the connection was closed")??;
+        Ok(nats)
+    }
+
+    fn is_closed(&self) -> bool {
+        *self.broken.borrow()
     }
 
     async fn ask(&mut self, request: &Request) -> Result<Answer, Answer> {
         let subject = format!("hearsay.{}", request.key);
-        match (request.f, request.data) {
-            ("add", "set") => {
-                let message = self.request(&subject, request.value.to_string().as_bytes()).await.map_err(unknown)?;
-                if message.unheard {
-                    return Err(Answer::Fail("the stream does not exist".to_owned()));
-                }
-                let told: Value = serde_json::from_slice(&message.body).map_err(unknown)?;
-                if told["seq"].is_u64() { Ok(Answer::Ok(Value::Null)) } else { Err(unknown(&told["error"])) }
-            }
-            ("read", "set") => self.read_all(&subject).await.map(Answer::Ok).map_err(unknown),
-            _ => Ok(not_there(request, "NATS")),
-        }
+        let answer = match (request.f, request.data) {
+            ("add", "set") => self.unless_broken(self.add(subject, &request.value)).await,
+            ("read", "set") => self.unless_broken(self.read(&subject)).await,
+            _ => return Ok(unsupported(request, "NATS")),
+        };
+        answer.unwrap_or_else(|| Err(unknown("the connection was closed"))).map(Answer::Ok)
+    }
+
+    /// Finds the leader of the stream. JetStream does not report the Raft term, so the stream's
+    /// last sequence number takes its place.
+    async fn leads(endpoints: &Endpoints, node: NodeId) -> Option<u64> {
+        let nats = Nats::connect(endpoints, node).await.ok()?;
+        let stream = nats.unless_broken(nats.call_api("STREAM.INFO", &json!({}))).await?.ok()?;
+        let is_leader = stream["config"]["num_replicas"] == 1 && endpoints.all().count() == 1
+            || stream["cluster"]["leader"] == nats.client.server_info().server_name;
+        stream["state"]["last_seq"].as_u64().filter(|_| is_leader)
     }
 }
 
 impl Nats {
-    async fn greet(mut stream: BufReader<TcpStream>, servers: usize) -> io::Result<Nats> {
-        let mut line = String::new();
-        stream.read_line(&mut line).await?;
-        let info: Value = serde_json::from_str(line.strip_prefix("INFO ").ok_or_else(|| strange(&line))?)?;
-        let inbox = format!("_INBOX.{}.{}", info["server_id"].as_str().unwrap_or_default(), info["client_id"]);
-        let wishes = json!({ "verbose": false, "pedantic": false, "headers": true, "no_responders": true });
-        stream.write_all(format!("CONNECT {wishes}\r\nSUB {inbox}.* 1\r\n").as_bytes()).await?;
-        let replica = info["server_name"].as_str().filter(|_| (2..=REPLICAS_MAX).contains(&servers)).map(str::to_owned);
-        let mut nats = Nats { stream, inbox, asked: 0, replica };
-        let config = json!({ "name": STREAM, "subjects": ["hearsay.>"], "storage": "file", "retention": "limits",
-                             "max_consumers": -1, "max_msgs": -1, "max_bytes": -1, "max_age": 0,
-                             "num_replicas": servers.min(REPLICAS_MAX) });
-        nats.manage("STREAM.CREATE", &config).await?;
-        Ok(nats)
+    async fn connect(endpoints: &Endpoints, node: NodeId) -> Result<Nats, String> {
+        let (report_broken, broken) = watch::channel(false);
+        let mut options = ConnectOptions::new()
+            .ignore_discovered_servers()
+            // The driver takes zero to mean unlimited.
+            .max_reconnects(1)
+            .reconnect_delay_callback(|_| Duration::ZERO)
+            // The campaign's `client_timeout` is the only timeout for requests.
+            .request_timeout(None)
+            .subscription_capacity(BUFFERED_MESSAGES_MAX)
+            .event_callback(move |event| {
+                if matches!(event, Event::Disconnected | Event::ServerError(_) | Event::SlowConsumer(_)) {
+                    report_broken.send_replace(true);
+                }
+                std::future::ready(())
+            });
+        if let Some((user, password)) = endpoints.user().zip(endpoints.password()) {
+            options = options.user_and_password(user.to_owned(), password.to_owned());
+        }
+        let address = format!("{}:{}", endpoints.address(node), endpoints.port_or(DEFAULT_PORT));
+        let client = endpoints.connect_driver(options.connect(address)).await?;
+        let is_replica = (2..=REPLICAS_MAX).contains(&endpoints.all().count());
+        Ok(Nats { replica: is_replica.then(|| client.server_info().server_name), client, broken })
     }
 
-    /// Everything of one subject, as a consumer of its own gets it.
-    async fn read_all(&mut self, subject: &str) -> io::Result<Value> {
-        // JetStream draws the replica at which a consumer lives.
+    /// Waits for `work`, or returns `None` if the connection breaks first.
+    async fn unless_broken<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let mut broken = self.broken.clone();
+        tokio::select! {
+            biased;
+            result = work => Some(result),
+            _ = broken.wait_for(|broken| *broken) => None,
+        }
+    }
+
+    async fn add(&self, subject: String, element: &Value) -> Result<Value, Answer> {
+        let response = match self.client.request(subject, element.to_string().into()).await {
+            Ok(response) => response,
+            Err(error) if error.kind() == RequestErrorKind::NoResponders => {
+                return Err(failed("the stream does not exist or has no leader"));
+            }
+            Err(error) => return Err(unknown(error)),
+        };
+        check_acknowledgement(&response.payload)
+    }
+
+    /// Reads all messages of a subject through a temporary consumer.
+    async fn read(&self, subject: &str) -> Result<Value, Answer> {
+        // JetStream places each consumer on a random replica.
         for _ in 0..CONSUMERS_MAX {
-            let own = format!("{}.elements.{}", self.inbox, self.asked);
-            let config = json!({ "deliver_subject": own, "deliver_policy": "all", "ack_policy": "none",
-                                 "replay_policy": "instant", "filter_subject": subject, "mem_storage": true });
-            let made = self.manage("CONSUMER.CREATE", &json!({ "stream_name": STREAM, "config": config })).await?;
-            let (name, count) =
-                made["name"].as_str().zip(made["num_pending"].as_u64()).ok_or_else(|| strange(&made))?;
-            let is_here = self.replica.as_ref().is_none_or(|server| made["cluster"]["leader"] == *server);
-            let elements = if is_here { Some(self.delivered(&own, subject, count).await?) } else { None };
-            self.request(&format!("$JS.API.CONSUMER.DELETE.{STREAM}.{name}"), b"").await?;
+            let inbox = self.client.new_inbox();
+            let config = json!({
+                "deliver_subject": inbox, "deliver_policy": "all", "ack_policy": "none",
+                "replay_policy": "instant", "filter_subject": subject, "mem_storage": true,
+            });
+            let request = json!({ "stream_name": STREAM, "config": config });
+            let consumer = self.call_api("CONSUMER.CREATE", &request).await.map_err(unknown)?;
+            let (name, count) = (consumer["name"].as_str().zip(consumer["num_pending"].as_u64()))
+                .ok_or_else(|| unknown(format!("unexpected response: {consumer}")))?;
+            let is_local = self.replica.as_ref().is_none_or(|server| consumer["cluster"]["leader"] == *server);
+            let elements = if is_local { Some(self.receive(inbox, count).await?) } else { None };
+            let delete = format!("$JS.API.CONSUMER.DELETE.{STREAM}.{name}");
+            self.client.request(delete, "".into()).await.map_err(unknown)?;
             if let Some(elements) = elements {
                 return Ok(elements);
             }
         }
-        Err(io::Error::other("could not place a consumer on this server's replica"))
+        Err(unknown("could not place a consumer on this server's replica"))
     }
 
-    /// So many messages of `subject` from the consumer that delivers to `own`. It begins when somebody listens there.
-    async fn delivered(&mut self, own: &str, subject: &str, count: u64) -> io::Result<Value> {
-        self.stream.write_all(format!("SUB {own} 2\r\n").as_bytes()).await?;
-        let mut elements: Vec<Value> = Vec::new();
-        while (elements.len() as u64) < count {
-            let message = self.message().await?;
-            if message.subject == subject {
-                elements.push(serde_json::from_slice(&message.body)?);
+    /// Receives the first `count` messages of a consumer, which starts when `inbox` has a subscriber.
+    async fn receive(&self, inbox: String, count: u64) -> Result<Value, Answer> {
+        let mut messages = self.client.subscribe(inbox).await.map_err(unknown)?;
+        let mut elements = Vec::new();
+        for sequence in 1..=count {
+            let message = messages.next().await.ok_or_else(|| unknown("the connection was closed"))?;
+            // Delivery is at most once. A message that was dropped on the way must not look lost.
+            if consumer_sequence(&message) != Some(sequence) {
+                return Err(unknown(format!("message {sequence} of the consumer was not delivered")));
             }
+            elements.push(parse_stored(&message.payload)?);
         }
-        self.stream.write_all(b"UNSUB 2\r\n").await?;
         Ok(elements.into())
     }
 
-    /// Asks JetStream itself.
-    async fn manage(&mut self, what: &str, body: &Value) -> io::Result<Value> {
-        let message = self.request(&format!("$JS.API.{what}.{STREAM}"), body.to_string().as_bytes()).await?;
-        if message.unheard {
-            return Err(io::Error::other("JetStream is not enabled on this server"));
-        }
-        let told: Value = serde_json::from_slice(&message.body)?;
-        match told.get("error") {
-            Some(error) => Err(io::Error::other(error.to_string())),
-            None => Ok(told),
-        }
-    }
-
-    async fn request(&mut self, subject: &str, body: &[u8]) -> io::Result<Message> {
-        self.asked += 1;
-        let reply = format!("{}.{}", self.inbox, self.asked);
-        let head = format!("PUB {subject} {reply} {}\r\n", body.len());
-        self.stream.write_all(&[head.as_bytes(), body, b"\r\n"].concat()).await?;
-        loop {
-            let message = self.message().await?;
-            if message.subject == reply {
-                return Ok(message);
-            }
-        }
-    }
-
-    async fn message(&mut self) -> io::Result<Message> {
-        loop {
-            let mut line = String::new();
-            if self.stream.read_line(&mut line).await? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-            let words: Vec<&str> = line.split_whitespace().collect();
-            let (headers, subject, length) = match words[..] {
-                ["MSG", subject, .., length] => ("0", subject, length),
-                ["HMSG", subject, .., headers, length] => (headers, subject, length),
-                ["PING"] => {
-                    self.stream.write_all(b"PONG\r\n").await?;
-                    continue;
-                }
-                ["INFO" | "PONG" | "+OK", ..] => continue,
-                _ => return Err(strange(line.trim())),
-            };
-            let number = |text: &str| text.parse::<usize>().map_err(|_| strange(line.trim()));
-            let (headers, length) = (number(headers)?, number(length)?);
-            let mut body = part(&mut self.stream, length + 2).await?;
-            body.truncate(length);
-            let unheard = body.starts_with(b"NATS/1.0 503");
-            body.drain(..headers.min(length));
-            return Ok(Message { subject: subject.to_owned(), body, unheard });
+    /// Calls an endpoint of the JetStream API for the stream.
+    async fn call_api(&self, endpoint: &str, body: &Value) -> Result<Value, String> {
+        let response = self.client.request(format!("$JS.API.{endpoint}.{STREAM}"), body.to_string().into()).await;
+        let response = response.map_err(|error| match error.kind() {
+            RequestErrorKind::NoResponders => "JetStream is not enabled on this server".to_owned(),
+            _ => error.to_string(),
+        })?;
+        let response: Value = serde_json::from_slice(&response.payload).map_err(|error| error.to_string())?;
+        match response.get("error") {
+            Some(error) => Err(error.to_string()),
+            None => Ok(response),
         }
     }
 }
 
+/// Checks JetStream's response to a publish. A response with an error also has a `seq` of zero.
+fn check_acknowledgement(payload: &[u8]) -> Result<Value, Answer> {
+    let response: Value = serde_json::from_slice(payload).map_err(unknown)?;
+    match (response.get("error"), response["seq"].as_u64()) {
+        (None, Some(1..)) => Ok(Value::Null),
+        (error, _) => Err(unknown(error.unwrap_or(&response))),
+    }
+}
+
+/// Returns the position of a message in its consumer's deliveries, starting at 1.
+///
+/// The reply subject is `$JS.ACK.<stream>.<consumer>.<deliveries>.<stream sequence>.<consumer
+/// sequence>.<time>.<pending>`. A newer format has a domain and an account before the stream.
+fn consumer_sequence(message: &Message) -> Option<u64> {
+    let tokens: Vec<&str> = message.reply.as_ref()?.split('.').collect();
+    tokens.get(if tokens.len() == 9 { 6 } else { 8 })?.parse().ok()
+}
+
 #[cfg(test)]
 mod tests {
-    use super::super::connections::answer_to;
     use super::*;
 
-    #[tokio::test]
-    async fn an_add_is_acknowledged_refused_or_unknown() {
-        let nats = |stream| Nats { stream, inbox: "_INBOX.a.4".to_owned(), asked: 6, replica: None };
-        let table = [
-            ("PING\r\nMSG _INBOX.a.4.7 1  12\r\n{\"seq\": 812}\r\n", "ok"),
-            ("HMSG _INBOX.a.4.7 1 16 16\r\nNATS/1.0 503\r\n\r\n\r\n", "fail"),
-            ("MSG _INBOX.a.4.7 1  13\r\n{\"error\": {}}\r\n", "unknown"),
-            ("MSG _INBOX.a.4.6 1  12\r\n{\"seq\": 811}\r\n", "unknown"),
-            ("-ERR 'Stale Connection'\r\n", "unknown"),
-        ];
-        for (said, expected) in table {
-            let answer = answer_to(nats, ("add", "set", json!(5)), said.as_bytes()).await;
-            let found = match answer {
-                Answer::Ok(_) => "ok",
-                Answer::Fail(_) => "fail",
-                Answer::Unknown(_) => "unknown",
-            };
-            assert_eq!(found, expected, "{said}");
+    #[test]
+    fn only_a_sequence_number_without_an_error_acknowledges_an_add() {
+        assert_eq!(check_acknowledgement(br#"{"stream": "HEARSAY", "seq": 812}"#), Ok(Value::Null));
+        let rejected = r#"{"error": {"code": 503, "err_code": 10077}, "stream": "HEARSAY", "seq": 0}"#;
+        for response in [rejected, r#"{"seq": 0}"#, "{}", ""] {
+            assert!(matches!(check_acknowledgement(response.as_bytes()), Err(Answer::Unknown(_))), "{response}");
         }
     }
 }

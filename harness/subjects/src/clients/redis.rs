@@ -1,90 +1,92 @@
-//! Redis, by its own protocol (RESP 2). Where there are Sentinels, that of the node is asked who the master is, and again after a few
-//! requests, as pools do whose connections last only so long.
+//! The Redis clients, built on the `redis` crate.
+//!
+//! They use a plain `MultiplexedConnection`, which never reconnects or retries. An operation fails
+//! only if it was not sent, its condition was false, or the server replied with one of
+//! [`REJECTIONS`]. Any other error is indeterminate, because Redis does not roll back a script or a
+//! transaction that fails halfway.
+//!
+//! The Sentinel client asks the node's Sentinel for the master. It asks again every few requests,
+//! like a connection pool whose connections have a limited lifetime.
 
-use std::io;
+use std::collections::BTreeMap;
 
-use futures::FutureExt;
-use futures::future::BoxFuture;
 use hearsay_core::NodeId;
+use redis::aio::MultiplexedConnection;
+use redis::{AsyncConnectionConfig, RedisConnectionInfo, RedisError, RedisResult, Value as Reply};
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::connections::{Connection, not_there, part, strange, unknown};
+use super::connections::{Connection, failed, mismatch, parse_stored, strings, unknown, unsupported};
+use crate::endpoints::Task;
 use crate::{Answer, Endpoints, Request};
 
-const PORT: u16 = 6379;
-const SENTINEL_PORT: u16 = 26379;
-/// What the Sentinels call the nodes that they watch.
-const WATCHED: &str = "hearsay";
-/// Requests to a master before its Sentinel is asked again.
-const REQUESTS_MAX: u32 = 5;
-/// Redis has no comparison of its own.
+const DEFAULT_PORT: u16 = 6379;
+const DEFAULT_SENTINEL_PORT: u16 = 26379;
+/// The name under which the Sentinels must monitor the master.
+const MASTER_NAME: &str = "hearsay";
+/// The number of requests to a master after which the Sentinel is asked again.
+const REQUESTS_PER_LOOKUP: u32 = 5;
+
+/// The error codes with which Redis rejects a command before executing it. Inside a script, they
+/// can only occur before the first write.
+const REJECTIONS: &[&str] = &[
+    "ASK",
+    "BUSY",
+    "CLUSTERDOWN",
+    "CROSSSLOT",
+    "EXECABORT",
+    "LOADING",
+    "MASTERDOWN",
+    "MISCONF",
+    "MOVED",
+    "NOAUTH",
+    "NOPERM",
+    "NOREPLICAS",
+    "OOM",
+    "READONLY",
+    "TRYAGAIN",
+];
+
+// Lua scripts for the operations that have no atomic command.
 const COMPARE_AND_SET: &str = "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end \
                                redis.call('SET', KEYS[1], ARGV[2]) return 1";
 const TRANSFER: &str = "redis.call('DECRBY', KEYS[1], ARGV[1]) return redis.call('INCRBY', KEYS[2], ARGV[1])";
 const DRAIN: &str = "local all = redis.call('LRANGE', KEYS[1], 0, -1) redis.call('DEL', KEYS[1]) return all";
-/// A lock is a key with what only its holder knows.
+/// A lock is a key whose value identifies the holder.
 const RELEASE: &str = "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end return redis.call('DEL', KEYS[1])";
-/// How long a lock lasts whose holder is never heard of again, milliseconds: longer than a run, because who releases it too late would not
-/// know that another one has it.
-const LOCK_MS: &str = "3600000";
+/// The lifetime of a lock in milliseconds. It exceeds a run, because a holder would not notice
+/// that its lock had expired.
+const LOCK_TTL_MS: &str = "3600000";
 
-/// A connection to a node, or to the master that its Sentinel knows.
-#[derive(Debug)]
-pub(super) struct Redis<const BY_SENTINEL: bool> {
-    stream: BufReader<TcpStream>,
-    asked: u32,
+/// A connection to a Redis server or a Sentinel.
+pub(super) struct Redis {
+    connection: MultiplexedConnection,
+    /// Performs the connection's I/O, and ends when the connection breaks.
+    driver: Task<()>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Reply {
-    Text(String),
-    Number(i64),
-    Nothing,
-    List(Vec<Reply>),
-    Error(String),
-}
+impl Connection for Redis {
+    async fn open(endpoints: &Endpoints, node: NodeId) -> Result<Redis, String> {
+        Redis::connect(endpoints, node, endpoints.port_or(DEFAULT_PORT), true).await
+    }
 
-impl<const BY_SENTINEL: bool> Connection for Redis<BY_SENTINEL> {
-    async fn open(endpoints: &Endpoints, node: NodeId) -> Result<Self, String> {
-        let connect = async |node, port| {
-            let stream = endpoints.connect(node, port).await.map_err(|error| error.to_string())?;
-            Ok::<_, String>(Redis { stream: BufReader::new(stream), asked: 0 })
-        };
-        if !BY_SENTINEL {
-            return connect(node, PORT).await;
-        }
-        let mut sentinel: Redis<BY_SENTINEL> = connect(node, SENTINEL_PORT).await?;
-        let told = sentinel.command(&["SENTINEL", "get-master-addr-by-name", WATCHED]).await;
-        let told = told.map_err(|error| format!("the Sentinel of {node}: {error}"))?;
-        let is_at = |address: String| matches!(&told, Reply::List(at) if at.first() == Some(&Reply::Text(address)));
-        let master = endpoints.all().find(|(_, address)| is_at(address.to_string()));
-        let (master, _) = master.ok_or_else(|| format!("the Sentinel of {node} reports no master"))?;
-        connect(master, PORT).await
+    fn is_closed(&self) -> bool {
+        self.driver.is_finished()
     }
 
     async fn ask(&mut self, request: &Request) -> Result<Answer, Answer> {
-        self.asked += 1;
-        let answer = self.answer(request).await?;
-        if BY_SENTINEL && self.asked >= REQUESTS_MAX { Err(answer) } else { Ok(answer) }
-    }
-}
-
-impl<const BY_SENTINEL: bool> Redis<BY_SENTINEL> {
-    async fn answer(&mut self, request: &Request) -> Result<Answer, Answer> {
         let (key, value) = (request.key.as_str(), request.value.to_string());
         let reply = match (request.f, request.data) {
             ("read", "set") => self.command(&["SMEMBERS", key]).await,
-            ("read", "bank") => return self.balances(&request.value).await.map_err(unknown),
+            ("read", "bank") => return self.balances(&request.value).await,
             ("transfer", _) => {
-                let [from, to] = [0, 1].map(|at| request.value[at].as_str().unwrap_or_default());
+                let [from, to] = [0, 1].map(|index| request.value[index].as_str().unwrap_or_default());
                 self.command(&["EVAL", TRANSFER, "2", from, to, &request.value[2].to_string()]).await
             }
             ("enqueue", _) => self.command(&["RPUSH", key, &value]).await,
             ("dequeue", _) => self.command(&["LPOP", key]).await,
             ("drain", _) => self.command(&["EVAL", DRAIN, "1", key]).await,
-            ("acquire", _) => self.command(&["SET", key, &value, "NX", "PX", LOCK_MS]).await,
+            ("acquire", _) => self.command(&["SET", key, &value, "NX", "PX", LOCK_TTL_MS]).await,
             ("release", _) => self.command(&["EVAL", RELEASE, "1", key, &value]).await,
             ("read", _) => self.command(&["GET", key]).await,
             ("write", _) => self.command(&["SET", key, &value]).await,
@@ -96,142 +98,212 @@ impl<const BY_SENTINEL: bool> Redis<BY_SENTINEL> {
                 self.command(&["EVAL", COMPARE_AND_SET, "1", key, &from, &to]).await
             }
             ("txn", _) => return self.transaction(&request.value).await,
-            _ => return Ok(not_there(request, "Redis")),
+            _ => return Ok(unsupported(request, "Redis")),
         };
-        match (reply.map_err(unknown)?, request.f) {
-            // Whoever refuses to write may be no master any more.
-            (Reply::Error(reason), _) => Err(Answer::Fail(reason)),
-            (Reply::Number(0), "cas" | "release") | (Reply::Nothing, "acquire") => {
-                Ok(Answer::Fail("the current value did not match".to_owned()))
-            }
-            (Reply::Nothing, "read") if request.data == "counter" => Ok(Answer::Ok(0.into())),
-            (reply, "read" | "dequeue" | "drain") => value_of(&reply).map(Answer::Ok).map_err(unknown),
+        // Every error closes the connection, because the server may no longer be the master.
+        match (reply.map_err(classify)?, request.f) {
+            (Reply::Int(0), "cas" | "release") | (Reply::Nil, "acquire") => Ok(mismatch()),
+            (Reply::Nil, "read") if request.data == "counter" => Ok(Answer::Ok(0.into())),
+            (reply, "read" | "dequeue" | "drain") => decode(&reply).map(Answer::Ok),
             _ => Ok(Answer::Ok(Value::Null)),
         }
     }
 
-    /// What each account holds, all at once.
-    async fn balances(&mut self, accounts: &Value) -> io::Result<Answer> {
-        let accounts: Vec<&str> = accounts.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
-        let balances = match self.command(&[&["MGET"], accounts.as_slice()].concat()).await? {
-            Reply::List(balances) => balances,
-            other => return Ok(Answer::Unknown(format!("{other:?}"))),
-        };
-        let balance = |reply: &Reply| value_of(reply).map(|value| if value.is_null() { 0.into() } else { value });
-        let named = accounts.iter().zip(&balances);
-        let all: io::Result<_> = named.map(|(account, reply)| Ok(((*account).to_owned(), balance(reply)?))).collect();
-        Ok(Answer::Ok(Value::Object(all?)))
+    /// Redis has no terms. Of several masters, the one with the most replicas is the leader.
+    async fn leads(endpoints: &Endpoints, node: NodeId) -> Option<u64> {
+        Redis::open(endpoints, node).await.ok()?.replicas_if_master().await
+    }
+}
+
+impl Redis {
+    async fn connect(endpoints: &Endpoints, node: NodeId, port: u16, authenticate: bool) -> Result<Redis, String> {
+        let mut login = RedisConnectionInfo::default();
+        if authenticate && let Some(password) = endpoints.password() {
+            login = login.set_password(password);
+            if let Some(user) = endpoints.user() {
+                login = login.set_username(user);
+            }
+        }
+        let stream = endpoints.connect(node, port).await.map_err(|error| error.to_string())?;
+        Redis::handshake(stream, login).await.map_err(|error| error.to_string())
     }
 
-    /// Everything at once, which nothing else comes between.
+    async fn handshake(
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        login: RedisConnectionInfo,
+    ) -> RedisResult<Redis> {
+        // The campaign's `client_timeout` is the only timeout.
+        let config = AsyncConnectionConfig::new().set_response_timeout(None);
+        let login = login.set_skip_set_lib_name();
+        let (connection, driver) = MultiplexedConnection::new_with_config(&login, stream, config).await?;
+        Ok(Redis { connection, driver: Task::spawn(driver) })
+    }
+
+    /// Returns the number of connected replicas if the server is a master.
+    async fn replicas_if_master(&mut self) -> Option<u64> {
+        let reply = self.command(&["ROLE"]).await.ok()?;
+        match reply.as_sequence()? {
+            [Reply::BulkString(role), _offset, Reply::Array(replicas)] if role == b"master" => {
+                Some(replicas.len() as u64)
+            }
+            _ => None,
+        }
+    }
+
+    /// Reads the balances of several accounts atomically.
+    async fn balances(&mut self, accounts: &Value) -> Result<Answer, Answer> {
+        let command: Vec<&str> = std::iter::once("MGET").chain(strings(accounts)).collect();
+        let balances = decode(&self.command(&command).await.map_err(classify)?)?;
+        let balance = |index: usize| if balances[index].is_null() { json!(0) } else { balances[index].clone() };
+        let entries = strings(accounts).enumerate().map(|(index, account)| (account.to_owned(), balance(index)));
+        Ok(Answer::Ok(Value::Object(entries.collect())))
+    }
+
+    /// Executes appends and reads atomically, with `MULTI` and `EXEC`.
     async fn transaction(&mut self, operations: &Value) -> Result<Answer, Answer> {
         let operations = operations.as_array().cloned().unwrap_or_default();
-        let mut queued = vec![self.command(&["MULTI"]).await.map_err(unknown)?];
+        // Nothing takes effect before EXEC, and an error closes the connection, which discards the
+        // queued commands. The commands are not pipelined: if MULTI were rejected, they would run.
+        self.command(&["MULTI"]).await.map_err(failed)?;
         for operation in &operations {
             let (key, value) = (operation[1].as_str().unwrap_or_default(), operation[2].to_string());
-            let reply = match operation[0] == "append" {
+            let queued = match operation[0] == "append" {
                 true => self.command(&["RPUSH", key, &value]).await,
                 false => self.command(&["LRANGE", key, "0", "-1"]).await,
             };
-            // Nothing takes effect before EXEC.
-            queued.push(reply.map_err(|error| Answer::Fail(error.to_string()))?);
+            queued.map_err(failed)?;
         }
-        if let Some(Reply::Error(reason)) = queued.into_iter().find(|reply| matches!(reply, Reply::Error(_))) {
-            return Err(Answer::Fail(reason));
-        }
-        let done = match self.command(&["EXEC"]).await.map_err(unknown)? {
-            Reply::List(done) => done,
-            Reply::Error(reason) => return Err(Answer::Fail(reason)),
-            other => return Err(unknown(strange(format!("{other:?}")))),
+        let replies = match self.command(&["EXEC"]).await.map_err(classify)? {
+            Reply::Array(replies) if replies.len() == operations.len() => replies,
+            other => return Err(unknown(format!("unexpected response: {other:?}"))),
         };
         let mut results = Vec::new();
-        for (operation, reply) in operations.into_iter().zip(&done) {
-            let value = value_of(reply).map_err(unknown)?;
+        for (operation, reply) in operations.into_iter().zip(&replies) {
+            let value = decode(reply)?;
             results.push(if operation[0] == "append" { operation } else { json!(["r", operation[1], value]) });
         }
         Ok(Answer::Ok(results.into()))
     }
 
-    async fn command(&mut self, words: &[&str]) -> io::Result<Reply> {
-        let mut line = format!("*{}\r\n", words.len());
-        words.iter().for_each(|word| line.push_str(&format!("${}\r\n{word}\r\n", word.len())));
-        self.stream.write_all(line.as_bytes()).await?;
-        self.reply().await
-    }
-
-    fn reply(&mut self) -> BoxFuture<'_, io::Result<Reply>> {
-        async {
-            let mut line = String::new();
-            self.stream.read_line(&mut line).await?;
-            let line = line.strip_suffix("\r\n").ok_or(io::ErrorKind::UnexpectedEof)?;
-            let (kind, rest) = line.split_at_checked(1).ok_or_else(|| strange(line))?;
-            let number = || rest.parse::<i64>().map_err(|_| strange(line));
-            Ok(match kind {
-                "+" => Reply::Text(rest.to_owned()),
-                "-" => Reply::Error(rest.to_owned()),
-                ":" => Reply::Number(number()?),
-                "$" | "*" if rest == "-1" => Reply::Nothing,
-                "$" => {
-                    let mut bytes = part(&mut self.stream, number()? + 2).await?;
-                    bytes.truncate(bytes.len() - 2);
-                    Reply::Text(String::from_utf8(bytes).map_err(strange)?)
-                }
-                "*" => {
-                    let mut list = Vec::new();
-                    for _ in 0..number()? {
-                        list.push(self.reply().await?);
-                    }
-                    Reply::List(list)
-                }
-                _ => return Err(strange(line)),
-            })
+    /// Sends one command. An error inside an array, as from `EXEC`, stays part of the reply.
+    async fn command(&mut self, arguments: &[&str]) -> RedisResult<Reply> {
+        match self.connection.send_packed_command(redis::Cmd::new().arg(arguments)).await? {
+            Reply::ServerError(error) => Err(error.into()),
+            reply => Ok(reply),
         }
-        .boxed()
     }
 }
 
-/// What a client wrote.
-fn value_of(reply: &Reply) -> io::Result<Value> {
+/// A connection to the master that a node's Sentinel reports.
+pub(super) struct ViaSentinel {
+    master: Redis,
+    requests: u32,
+}
+
+/// A Sentinel's view of the master.
+struct Master {
+    node: NodeId,
+    port: u16,
+    /// The configuration epoch, which increases with every failover.
+    epoch: u64,
+}
+
+impl Connection for ViaSentinel {
+    async fn open(endpoints: &Endpoints, node: NodeId) -> Result<ViaSentinel, String> {
+        let master = find_master(endpoints, node).await.map_err(|error| format!("the Sentinel of {node}: {error}"))?;
+        Ok(ViaSentinel { master: Redis::connect(endpoints, master.node, master.port, true).await?, requests: 0 })
+    }
+
+    fn is_closed(&self) -> bool {
+        self.requests >= REQUESTS_PER_LOOKUP || self.master.is_closed()
+    }
+
+    async fn ask(&mut self, request: &Request) -> Result<Answer, Answer> {
+        self.requests += 1;
+        self.master.ask(request).await
+    }
+
+    /// A node leads if both its Sentinel and its Redis server report it as the master.
+    async fn leads(endpoints: &Endpoints, node: NodeId) -> Option<u64> {
+        let master = find_master(endpoints, node).await.ok().filter(|master| master.node == node)?;
+        Redis::connect(endpoints, node, master.port, true).await.ok()?.replicas_if_master().await?;
+        Some(master.epoch)
+    }
+}
+
+/// Asks the Sentinel of a node for the current master.
+async fn find_master(endpoints: &Endpoints, node: NodeId) -> Result<Master, String> {
+    let (port, query) = (endpoints.port_or(DEFAULT_SENTINEL_PORT), ["SENTINEL", "MASTER", MASTER_NAME]);
+    // A Sentinel without a password rejects AUTH, so the credentials are sent only on demand.
+    let mut reply = Redis::connect(endpoints, node, port, false).await?.command(&query).await;
+    if reply.as_ref().is_err_and(|error| error.code() == Some("NOAUTH")) {
+        reply = Redis::connect(endpoints, node, port, true).await?.command(&query).await;
+    }
+    let fields: BTreeMap<String, String> =
+        redis::from_redis_value(reply.map_err(|error| error.to_string())?).map_err(|error| error.to_string())?;
+    let master = || {
+        let host = fields.get("ip")?;
+        let (node, _) =
+            endpoints.all().find(|(node, address)| *host == address.to_string() || *host == node.to_string())?;
+        Some(Master { node, port: fields.get("port")?.parse().ok()?, epoch: fields.get("config-epoch")?.parse().ok()? })
+    };
+    master().ok_or_else(|| "the reported master is not a node of this cluster".to_owned())
+}
+
+/// Returns the result of an operation whose command was sent and ended in an error.
+fn classify(error: RedisError) -> Answer {
+    match error.code() {
+        Some(code) if REJECTIONS.contains(&code) => failed(format!("{code} {}", error.detail().unwrap_or_default())),
+        _ => unknown(error),
+    }
+}
+
+/// Converts a reply to the value that a client wrote.
+fn decode(reply: &Reply) -> Result<Value, Answer> {
     match reply {
-        Reply::Text(text) => serde_json::from_str(text).map_err(strange),
-        Reply::Number(number) => Ok((*number).into()),
-        Reply::Nothing => Ok(Value::Null),
-        Reply::List(list) => list.iter().map(value_of).collect::<io::Result<Vec<Value>>>().map(Value::from),
-        Reply::Error(reason) => Err(io::Error::other(reason.clone())),
+        Reply::BulkString(bytes) => parse_stored(bytes),
+        Reply::Int(number) => Ok((*number).into()),
+        Reply::Nil => Ok(Value::Null),
+        Reply::Array(items) => items.iter().map(decode).collect(),
+        other => Err(unknown(format!("unexpected response: {other:?}"))),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::connections::answer_to;
+    use super::super::connections::mock;
     use super::*;
 
     #[tokio::test]
-    async fn only_a_refusal_is_a_failure() {
-        let transaction = json!([["append", "k1", 5], ["r", "k2", null]]);
-        let queued = "+OK\r\n+QUEUED\r\n+QUEUED\r\n";
-        let answered = format!("{queued}*2\r\n:1\r\n*2\r\n$1\r\n3\r\n$1\r\n4\r\n");
-        let table = [
-            (("read", "register", Value::Null), "$2\r\n41\r\n", Ok(json!(41))),
-            (("read", "register", Value::Null), "$-1\r\n", Ok(Value::Null)),
-            (("read", "counter", Value::Null), "$-1\r\n", Ok(json!(0))),
-            (("read", "set", Value::Null), "*2\r\n$1\r\n3\r\n$1\r\n4\r\n", Ok(json!([3, 4]))),
-            (("write", "register", json!(5)), "+OK\r\n", Ok(Value::Null)),
-            (("write", "register", json!(5)), "-READONLY You can't write\r\n", Err(true)),
-            (("write", "register", json!(5)), "", Err(false)),
-            (("write", "register", json!(5)), "+O", Err(false)),
-            (("cas", "register", json!([1, 2])), ":0\r\n", Err(true)),
-            (("txn", "list", transaction.clone()), &answered, Ok(json!([["append", "k1", 5], ["r", "k2", [3, 4]]]))),
-            (("txn", "list", transaction.clone()), "+OK\r\n", Err(true)),
-            (("txn", "list", transaction), queued, Err(false)),
+    async fn an_operation_fails_only_if_redis_did_not_execute_it() {
+        let write = mock::request("write", "register", json!(5));
+        let transfer = mock::request("transfer", "bank", json!(["a", "b", 1]));
+        let transaction = mock::request("txn", "list", json!([["append", "k1", 5], ["append", "k2", 6]]));
+        let (ok, queued) = ("+OK\r\n", "+QUEUED\r\n");
+        let cases: [(&Request, &[&str], bool); 10] = [
+            (&write, &["-READONLY You can't write against a read only replica.\r\n"], true),
+            (&write, &["-NOREPLICAS Not enough good replicas to write.\r\n"], true),
+            (&write, &[""], false),
+            (&write, &["+O"], false),
+            // The script may have debited the first account.
+            (&transfer, &["-ERR value is not an integer or out of range script: on @user_script:1.\r\n"], false),
+            (
+                &transaction,
+                &["-NOPERM no permissions to run the 'multi' command\r\n", ok, ok, "*2\r\n:1\r\n:1\r\n"],
+                true,
+            ),
+            (&transaction, &[ok], true),
+            (&transaction, &[ok, queued, queued, "-EXECABORT Transaction discarded\r\n"], true),
+            (&transaction, &[ok, queued, queued, ""], false),
+            (&transaction, &[ok, queued, queued, "*2\r\n:1\r\n-OOM command not allowed\r\n"], false),
         ];
-        for (request, said, expected) in table {
-            let answer =
-                answer_to(|stream| Redis::<false> { stream, asked: 0 }, request.clone(), said.as_bytes()).await;
-            match (&answer, expected) {
-                (Answer::Ok(value), Ok(expected)) => assert_eq!(*value, expected, "{request:?} {said}"),
-                (Answer::Fail(_), Err(true)) | (Answer::Unknown(_), Err(false)) => {}
-                _ => panic!("{request:?} was answered {said:?}: {answer:?}"),
+        for (request, responses, fails) in cases {
+            let stream = mock::server(responses.iter().map(|response| response.as_bytes().to_vec()).collect());
+            let mut redis = Redis::handshake(stream, RedisConnectionInfo::default()).await.unwrap();
+            match redis.ask(request).await {
+                Err(Answer::Fail(_)) if fails => {}
+                Err(Answer::Unknown(_)) if !fails => {}
+                answer => panic!("{responses:?} gave {answer:?}"),
             }
         }
     }

@@ -1,271 +1,224 @@
-//! ZooKeeper, by its own protocol (jute). A register is a znode, a set the children of one. Whoever holds a lock has its znode, which goes
-//! away with the session.
+//! The ZooKeeper client, built on `zookeeper-client`. A register is a znode, a set is the children
+//! of a znode, and a lock is an ephemeral znode.
 //!
-//! A read is behind a `sync`: without it, a server may answer by what it has itself.
+//! ZooKeeper's reads can be stale, even after `sync`, which is not a quorum operation. Its
+//! documentation ("ZooKeeper Internals", "Consistency Guarantees") guarantees linearizability for a
+//! read that follows a write. Every read therefore starts with a write to [`BARRIER`].
+//!
+//! The driver keeps a session alive with pings and resumes it after a disconnect. It never resends
+//! a request: a request in flight ends with a connection error, which is indeterminate. Only its
+//! lock recipes retry, and this client does not use them.
 
-use std::io;
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use hearsay_core::NodeId;
 use serde_json::Value;
-use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use zookeeper_client::{Acls, Client, CreateMode, Error, SessionState};
 
-use super::connections::{Connection, not_there, part, strange, unknown};
+use super::connections::{Connection, failed, mismatch, parse_stored, unknown, unsupported};
 use crate::{Answer, Endpoints, Request};
 
-const PORT: u16 = 2181;
-/// How long a server keeps the session of a client that is silent.
-const SESSION_MS: i32 = 30_000;
-/// Others may make and delete a znode between two requests, but not for ever.
-const ATTEMPTS_MAX: usize = 5;
-/// The version of whatever is there.
-const ANY_VERSION: i32 = -1;
-/// Of a znode that stays.
-const PERSISTENT: i32 = 0;
-/// Of one that goes away with the session of whoever made it.
-const EPHEMERAL: i32 = 1;
+const DEFAULT_PORT: u16 = 2181;
+/// The requested session timeout. It exceeds a run, because a holder would not notice that its
+/// lock had expired. The server lowers it to its `maxSessionTimeout`.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(3_600);
+/// The driver reconnects after this much silence, and pings more than twice as often. It shortens
+/// both intervals to fit a short session timeout.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(8);
+/// The znode that is written before each read.
+const BARRIER: &str = "/hearsay-barrier";
+/// The maximum size of the response to `srvr`, in bytes.
+const STATUS_BYTES_MAX: u64 = 1 << 16;
 
-const CREATE: i32 = 1;
-const DELETE: i32 = 2;
-const GET_DATA: i32 = 4;
-const SET_DATA: i32 = 5;
-const GET_CHILDREN: i32 = 8;
-const SYNC: i32 = 9;
-
-/// What a server says of a request that changed nothing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Refusal {
-    NoNode,
-    BadVersion,
-    NodeExists,
-}
-
-/// A session with a server.
-#[derive(Debug)]
+/// A session with one server.
 pub(super) struct ZooKeeper {
-    stream: BufReader<TcpStream>,
-    asked: i32,
+    client: Client,
+    endpoints: Endpoints,
+    /// The paths of the locks that this session has acquired and not started to release.
+    locks: BTreeSet<String>,
 }
 
 impl Connection for ZooKeeper {
     async fn open(endpoints: &Endpoints, node: NodeId) -> Result<ZooKeeper, String> {
-        let stream = endpoints.connect(node, PORT).await.map_err(|error| error.to_string())?;
-        let mut session = ZooKeeper { stream: BufReader::new(stream), asked: 0 };
-        // Protocol version, last transaction seen, time-out, session, its password, whether reading is enough.
-        let hello = Jute::default().int(0).long(0).int(SESSION_MS).long(0).bytes(&[0; 16]).byte(0);
-        let greeted = async {
-            session.send(hello).await?;
-            session.receive().await
+        let mut connector = Client::connector()
+            .with_fail_eagerly()
+            .with_session_timeout(SESSION_TIMEOUT)
+            .with_connection_timeout(SILENCE_TIMEOUT)
+            // Use only requests that old servers support too.
+            .with_server_version(3, 4, 0);
+        if let Some((user, password)) = endpoints.user().zip(endpoints.password()) {
+            connector = connector.with_auth("digest", format!("{user}:{password}").as_bytes());
+        }
+        let address = format!("{}:{}", endpoints.address(node), endpoints.port_or(DEFAULT_PORT));
+        let connecting = async move {
+            connector.connect(&address).await.map_err(|error| match error {
+                Error::NoHosts => format!("{address} did not accept a session"),
+                error => error.to_string(),
+            })
         };
-        greeted.await.map(|_| session).map_err(|error| format!("could not open a session: {error}"))
+        let client = endpoints.connect_driver(connecting).await?;
+        Ok(ZooKeeper { client, endpoints: endpoints.clone(), locks: BTreeSet::new() })
+    }
+
+    fn is_closed(&self) -> bool {
+        match self.client.state() {
+            SessionState::SyncConnected => false,
+            // A new session connects sooner than the driver's backoff ends, but only this session
+            // can release its locks.
+            SessionState::Disconnected => self.locks.is_empty(),
+            _ => true,
+        }
     }
 
     async fn ask(&mut self, request: &Request) -> Result<Answer, Answer> {
         let (path, value) = (format!("/{}", request.key), request.value.to_string());
-        match (request.f, request.data) {
-            ("read", "set") => self.children(&path).await.map(Answer::Ok),
+        let result = match (request.f, request.data) {
+            ("read", "set") => return self.children(&path).await.map(Answer::Ok),
             ("read", "register" | "lock") => {
-                Ok(Answer::Ok(self.read(&path).await?.map_or(Value::Null, |(value, _)| value)))
+                return Ok(Answer::Ok(self.read(&path).await?.map_or(Value::Null, |(value, _)| value)));
             }
             ("write", "register") => self.write(&path, &value).await,
+            // Deleting the znode would reset its version, and a concurrent compare-and-set could
+            // then succeed on a different value.
+            ("delete", "register") => self.write(&path, "null").await,
+            ("cas", "register") => match self.read(&path).await? {
+                Some((current, version)) if current == request.value[0] => {
+                    let new = request.value[1].to_string();
+                    self.client.set_data(&path, new.as_bytes(), Some(version)).await.map(drop)
+                }
+                _ => return Ok(mismatch()),
+            },
             ("add", "set") => self.add(&path, &value).await,
             ("acquire", _) => {
-                Ok(self.create(&path, &value, EPHEMERAL).await?.map_or_else(refused, |_| Answer::Ok(Value::Null)))
+                let created = self.create(&path, &value, CreateMode::Ephemeral).await;
+                created.map(|()| self.locks.extend([path]))
             }
-            ("release", _) => match self.read(&path).await? {
-                Some((holder, version)) if holder == request.value => {
-                    let delete = Jute::default().text(&path).int(version);
-                    Ok(self.call(DELETE, delete).await?.map_or_else(refused, |_| Answer::Ok(Value::Null)))
-                }
-                _ => Ok(refused(Refusal::NoNode)),
-            },
-            ("delete", "register") => match self.call(DELETE, Jute::default().text(&path).int(ANY_VERSION)).await? {
-                Ok(_) | Err(Refusal::NoNode) => Ok(Answer::Ok(Value::Null)),
-                Err(refusal) => Ok(refused(refusal)),
-            },
-            ("cas", "register") => {
-                let Some((found, version)) = self.read(&path).await? else { return Ok(refused(Refusal::NoNode)) };
-                if found != request.value[0] {
-                    return Ok(Answer::Fail(format!("the current value was {found}")));
-                }
-                let set = Jute::default().text(&path).bytes(request.value[1].to_string().as_bytes()).int(version);
-                Ok(self.call(SET_DATA, set).await?.map_or_else(refused, |_| Answer::Ok(Value::Null)))
-            }
-            _ => Ok(not_there(request, "ZooKeeper")),
+            // While this session lives, the znode is the one that it created.
+            ("release", _) if self.locks.remove(&path) => self.client.delete(&path, None).await,
+            ("release", _) => return Ok(failed("the session that held the lock has ended")),
+            _ => return Ok(unsupported(request, "ZooKeeper")),
+        };
+        match result {
+            Ok(()) => Ok(Answer::Ok(Value::Null)),
+            Err(error) if is_rejection(&error) => Ok(failed(error)),
+            Err(error) => Err(unknown(error)),
         }
+    }
+
+    /// Uses the `srvr` command, which is enabled by default and which the driver does not offer.
+    async fn leads(endpoints: &Endpoints, node: NodeId) -> Option<u64> {
+        let mut stream = endpoints.connect(node, endpoints.port_or(DEFAULT_PORT)).await.ok()?;
+        stream.write_all(b"srvr").await.ok()?;
+        let mut status = String::new();
+        stream.take(STATUS_BYTES_MAX).read_to_string(&mut status).await.ok()?;
+        leader_epoch(&status)
     }
 }
 
-fn refused(refusal: Refusal) -> Answer {
-    Answer::Fail(format!("{refusal:?}"))
+impl Drop for ZooKeeper {
+    /// Keeps the session open if it holds a lock. The history shows no release, so the lock must
+    /// stay held even though its client has finished.
+    fn drop(&mut self) {
+        if !self.locks.is_empty() {
+            self.endpoints.keep_until_end(self.client.clone());
+        }
+    }
 }
 
 impl ZooKeeper {
-    async fn write(&mut self, path: &str, value: &str) -> Result<Answer, Answer> {
-        for _ in 0..ATTEMPTS_MAX {
-            let set = Jute::default().text(path).bytes(value.as_bytes()).int(ANY_VERSION);
-            if self.call(SET_DATA, set).await?.is_ok() || self.create(path, value, PERSISTENT).await?.is_ok() {
-                return Ok(Answer::Ok(Value::Null));
-            }
+    /// Sets the data of a znode, creating the znode if necessary. At most one step takes effect.
+    async fn write(&self, path: &str, value: &str) -> Result<(), Error> {
+        match self.client.set_data(path, value.as_bytes(), None).await {
+            Err(Error::NoNode) => {}
+            result => return result.map(drop),
         }
-        Ok(Answer::Fail("the znode was created and deleted concurrently on every attempt".to_owned()))
+        match self.create(path, value, CreateMode::Persistent).await {
+            Err(Error::NodeExists) => self.client.set_data(path, value.as_bytes(), None).await.map(drop),
+            result => result,
+        }
     }
 
-    async fn add(&mut self, path: &str, element: &str) -> Result<Answer, Answer> {
+    /// Adds an element to a set, creating the set's znode if necessary.
+    async fn add(&self, path: &str, element: &str) -> Result<(), Error> {
         let child = format!("{path}/{element}");
-        if let Err(Refusal::NoNode) = self.create(&child, "", PERSISTENT).await? {
-            // Somebody else may have made it meanwhile.
-            let _ = self.create(path, "", PERSISTENT).await?;
-            return Ok(self.create(&child, "", PERSISTENT).await?.map_or_else(refused, |_| Answer::Ok(Value::Null)));
-        }
-        Ok(Answer::Ok(Value::Null))
-    }
-
-    /// Value and version of a znode, if there is one.
-    async fn read(&mut self, path: &str) -> Result<Option<(Value, i32)>, Answer> {
-        self.sync(path).await?;
-        let Ok(found) = self.call(GET_DATA, Jute::default().text(path).byte(0)).await? else { return Ok(None) };
-        let mut rest = found.as_slice();
-        let read = async {
-            let length = rest.read_i32().await?;
-            let (value, stat) = rest.split_at_checked(length.max(0) as usize).ok_or(io::ErrorKind::UnexpectedEof)?;
-            // Behind the transactions and times of its creation and last change.
-            let mut version = stat.get(32..).unwrap_or_default();
-            Ok::<_, io::Error>((serde_json::from_slice(value)?, version.read_i32().await?))
-        };
-        read.await.map(Some).map_err(unknown)
-    }
-
-    async fn children(&mut self, path: &str) -> Result<Value, Answer> {
-        self.sync(path).await?;
-        let found = self.call(GET_CHILDREN, Jute::default().text(path).byte(0)).await?;
-        let Ok(found) = found else { return Ok(Value::Array(Vec::new())) };
-        let mut rest = found.as_slice();
-        let read = async {
-            let mut elements: Vec<Value> = Vec::new();
-            for _ in 0..rest.read_i32().await? {
-                let length = rest.read_i32().await?;
-                let (name, behind) =
-                    rest.split_at_checked(length.max(0) as usize).ok_or(io::ErrorKind::UnexpectedEof)?;
-                elements.push(serde_json::from_slice(name)?);
-                rest = behind;
+        match self.ensure_exists(&child).await {
+            Err(Error::NoNode) => {
+                self.ensure_exists(path).await?;
+                self.ensure_exists(&child).await
             }
-            Ok::<_, io::Error>(elements.into())
-        };
-        read.await.map_err(unknown)
-    }
-
-    async fn sync(&mut self, path: &str) -> Result<(), Answer> {
-        self.call(SYNC, Jute::default().text(path)).await.map(drop)
-    }
-
-    async fn create(&mut self, path: &str, value: &str, flags: i32) -> Result<Result<Vec<u8>, Refusal>, Answer> {
-        const ALL_PERMISSIONS: i32 = 31;
-        let node = Jute::default().text(path).bytes(value.as_bytes());
-        // A list of one who may do what.
-        self.call(CREATE, node.int(1).int(ALL_PERMISSIONS).text("world").text("anyone").int(flags)).await
-    }
-
-    /// Asks, and waits for the answer or the refusal.
-    async fn call(&mut self, kind: i32, body: Jute) -> Result<Result<Vec<u8>, Refusal>, Answer> {
-        self.asked += 1;
-        let head = Jute::default().int(self.asked).int(kind);
-        let asked = async {
-            self.send(Jute([head.0, body.0].concat())).await?;
-            self.receive().await
-        };
-        let answer = asked.await.map_err(unknown)?;
-        let (head, body) = answer.split_at_checked(16).ok_or_else(|| unknown(strange("the response is truncated")))?;
-        let error = i32::from_be_bytes(head[12..].try_into().expect("four bytes are left"));
-        if head[..4] != self.asked.to_be_bytes() {
-            return Err(unknown(strange("the response does not match the request")));
-        }
-        match error {
-            0 => Ok(Ok(body.to_vec())),
-            -101 => Ok(Err(Refusal::NoNode)),
-            -103 => Ok(Err(Refusal::BadVersion)),
-            -110 => Ok(Err(Refusal::NodeExists)),
-            other => Err(unknown(format!("error {other}"))),
+            result => result,
         }
     }
 
-    async fn send(&mut self, body: Jute) -> io::Result<()> {
-        let length = i32::try_from(body.0.len()).map_err(strange)?;
-        self.stream.write_all(&[&length.to_be_bytes(), body.0.as_slice()].concat()).await
+    /// Returns the value and version of a znode, or `None` if it does not exist.
+    async fn read(&self, path: &str) -> Result<Option<(Value, i32)>, Answer> {
+        self.write(BARRIER, "").await.map_err(failed)?;
+        match self.client.get_data(path).await {
+            Ok((data, stat)) => Ok(Some((parse_stored(data)?, stat.version))),
+            Err(Error::NoNode) => Ok(None),
+            Err(error) => Err(failed(error)),
+        }
     }
 
-    async fn receive(&mut self) -> io::Result<Vec<u8>> {
-        let length = self.stream.read_i32().await?;
-        part(&mut self.stream, length).await
+    /// Returns the elements of a set.
+    async fn children(&self, path: &str) -> Result<Value, Answer> {
+        self.write(BARRIER, "").await.map_err(failed)?;
+        match self.client.list_children(path).await {
+            Ok(names) => names.iter().map(parse_stored).collect(),
+            Err(Error::NoNode) => Ok(Value::Array(Vec::new())),
+            Err(error) => Err(failed(error)),
+        }
+    }
+
+    async fn ensure_exists(&self, path: &str) -> Result<(), Error> {
+        match self.create(path, "", CreateMode::Persistent).await {
+            Err(Error::NodeExists) => Ok(()),
+            result => result,
+        }
+    }
+
+    /// Creates a znode. If the client has credentials, only their owner can access the znode.
+    async fn create(&self, path: &str, value: &str, mode: CreateMode) -> Result<(), Error> {
+        let acls = if self.endpoints.user().is_some() { Acls::creator_all() } else { Acls::anyone_all() };
+        self.client.create(path, value.as_bytes(), &mode.with_acls(acls)).await.map(drop)
     }
 }
 
-/// Fields as ZooKeeper serializes them.
-#[derive(Debug, Default)]
-struct Jute(Vec<u8>);
+/// Returns whether an error is the server's rejection of this request.
+///
+/// `SessionExpired` and `AuthFailed` are not: the driver reports them for every request that is in
+/// flight when the session ends.
+fn is_rejection(error: &Error) -> bool {
+    matches!(error, Error::NoNode | Error::NodeExists | Error::BadVersion | Error::NoAuth | Error::InvalidAcl)
+}
 
-impl Jute {
-    fn with(mut self, bytes: &[u8]) -> Jute {
-        self.0.extend_from_slice(bytes);
-        self
-    }
-
-    fn byte(self, byte: u8) -> Jute {
-        self.with(&[byte])
-    }
-
-    fn int(self, number: i32) -> Jute {
-        self.with(&number.to_be_bytes())
-    }
-
-    fn long(self, number: i64) -> Jute {
-        self.with(&number.to_be_bytes())
-    }
-
-    fn bytes(self, bytes: &[u8]) -> Jute {
-        self.int(i32::try_from(bytes.len()).expect("what clients write is short")).with(bytes)
-    }
-
-    fn text(self, text: &str) -> Jute {
-        self.bytes(text.as_bytes())
-    }
+/// Returns the epoch from the output of `srvr` if the server is the leader or runs standalone.
+fn leader_epoch(status: &str) -> Option<u64> {
+    let field = |prefix| status.lines().find_map(|line| line.strip_prefix(prefix));
+    let zxid = u64::from_str_radix(field("Zxid: 0x")?, 16).ok()?;
+    // The upper half of a transaction ID is the epoch.
+    matches!(field("Mode: ")?, "leader" | "standalone").then_some(zxid >> 32)
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
-    use super::super::connections::answer_to;
     use super::*;
 
-    fn answers(all: &[(i32, i32, Jute)]) -> Vec<u8> {
-        let framed = all.iter().map(|(asked, error, body)| {
-            let answer = Jute::default().int(*asked).long(9).int(*error).with(&body.0);
-            Jute::default().bytes(&answer.0).0
-        });
-        framed.collect::<Vec<_>>().concat()
+    #[test]
+    fn only_a_leader_reports_an_epoch() {
+        let status = |mode| format!("Outstanding: 0\nZxid: 0x30000001a\nMode: {mode}\nNode count: 5\n");
+        assert_eq!(leader_epoch(&status("leader")), Some(3));
+        assert_eq!(leader_epoch(&status("follower")), None);
+        assert_eq!(leader_epoch("This ZooKeeper instance is not currently serving requests\n"), None);
     }
 
-    #[tokio::test]
-    async fn answers_and_refusals() {
-        let session = |stream| ZooKeeper { stream, asked: 0 };
-        let none = || Jute::default();
-        let found = || none().bytes(b"41").long(1).long(2).long(3).long(4).int(7);
-        let read = ("read", "register", Value::Null);
-        let said = answers(&[(1, 0, none().text("/k1")), (2, 0, found())]);
-        assert_eq!(answer_to(session, read.clone(), &said).await, Answer::Ok(json!(41)));
-        let said = answers(&[(1, 0, none()), (2, -101, none())]);
-        assert_eq!(answer_to(session, read, &said).await, Answer::Ok(Value::Null));
-        let said = answers(&[(1, 0, none()), (2, 0, none().int(2).text("3").text("4"))]);
-        assert_eq!(answer_to(session, ("read", "set", Value::Null), &said).await, Answer::Ok(json!([3, 4])));
-        let compare = ("cas", "register", json!([41, 42]));
-        let said = answers(&[(1, 0, none()), (2, 0, found()), (3, -103, none())]);
-        assert_eq!(answer_to(session, compare.clone(), &said).await, refused(Refusal::BadVersion));
-        // Nobody knows what became of it: the connection ended, or the server lost its own.
-        for said in
-            [answers(&[(1, 0, none()), (2, 0, found())]), answers(&[(1, 0, none()), (2, 0, found()), (3, -4, none())])]
-        {
-            assert!(matches!(answer_to(session, compare.clone(), &said).await, Answer::Unknown(_)));
+    #[test]
+    fn the_end_of_a_session_leaves_a_request_indeterminate() {
+        for error in [Error::ConnectionLoss, Error::SessionExpired, Error::SessionMoved, Error::AuthFailed] {
+            assert!(!is_rejection(&error), "{error}");
         }
+        assert!(is_rejection(&Error::BadVersion));
     }
 }

@@ -393,7 +393,8 @@ fn the_subject_table_matches_the_parser() {
         "ready": {"http": "http://{address}"},
         "client": {"program": ["client"]},
     });
-    let documents = [changed(&base, json!({"client": {"maelstrom": {}}})), base];
+    let with_client = |client| changed(&base, json!({"client": client}));
+    let documents = [with_client(json!({"maelstrom": {}})), with_client(json!({"name": "postgres"})), base.clone()];
     check_format(
         SUBJECT_KEYS,
         &Format { parse: &parse, listed_keys: serde_fields::<Subject>, lists_aliases: true },

@@ -1,0 +1,269 @@
+//! The password of a built-in client, and how it stays out of plans and messages.
+//!
+//! A loaded subject does not contain its password. It records where the password comes from, and
+//! every occurrence in its commands and files is replaced with `{password}`. Plans can therefore be
+//! stored and printed. The password is looked up again when the nodes start.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use hearsay_faults::reading::read_text;
+use serde::ser::SerializeMap;
+use serde::{Deserialize, Serialize, Serializer};
+
+use super::load::FILE_SIZE_MAX;
+use super::{Client, Command, LeaderQuery, PLACEHOLDERS, Subject};
+
+const PLACEHOLDER: &str = "{password}";
+const REDACTED: &str = "[redacted]";
+/// The variable that supplies the password of a plan whose subject file is not available.
+const FALLBACK_VARIABLE: &str = "HEARSAY_PASSWORD";
+
+/// A password. Its `Debug` output is redacted, and it cannot be displayed or serialized.
+#[derive(Clone, PartialEq, Eq, Deserialize)]
+#[serde(transparent)]
+pub struct Password(String);
+
+impl Password {
+    /// Returns the text of the password.
+    pub fn expose(&self) -> &str {
+        &self.0
+    }
+
+    /// Replaces the password in `text` with `[redacted]`, also where its quotes are escaped.
+    pub fn redact(&self, text: &str) -> String {
+        if self.0.is_empty() {
+            return text.to_owned();
+        }
+        let escaped = self.0.replace('\\', "\\\\").replace('"', "\\\"");
+        let redact = |part: &str| part.split(&escaped).map(|part| part.replace(&self.0, REDACTED)).collect::<Vec<_>>();
+        // Splitting at the marker first makes it safe to redact a text twice.
+        text.split(REDACTED).flat_map(redact).collect::<Vec<_>>().join(REDACTED)
+    }
+}
+
+impl fmt::Debug for Password {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(REDACTED)
+    }
+}
+
+/// The place from which a password is read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum PasswordSource {
+    /// The key `password`.
+    Literal(Password),
+    /// The key `password_env`.
+    Variable(String),
+    /// The key `password_from`.
+    SubjectFile(PathBuf),
+}
+
+impl Serialize for PasswordSource {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(Some(1))?;
+        match self {
+            PasswordSource::Literal(_) => map.serialize_entry("password_env", FALLBACK_VARIABLE)?,
+            PasswordSource::Variable(name) => map.serialize_entry("password_env", name)?,
+            PasswordSource::SubjectFile(path) => map.serialize_entry("password_from", path)?,
+        }
+        map.end()
+    }
+}
+
+impl Subject {
+    /// Looks up the password of the subject's client. Returns `None` if the client has none.
+    ///
+    /// # Errors
+    /// Returns an error if the password cannot be found or cannot be used.
+    pub fn password(&self) -> Result<Option<Password>, String> {
+        let Client::Configured(client) = &self.client else { return Ok(None) };
+        let variable = |name: &str| std::env::var(name).ok().map(Password);
+        let password = match &client.password {
+            None => return Ok(None),
+            Some(PasswordSource::Literal(password)) => password.clone(),
+            Some(PasswordSource::Variable(name)) => variable(name).ok_or_else(|| {
+                format!("the environment variable {name} is not set\nhelp: set it to the client's password")
+            })?,
+            Some(PasswordSource::SubjectFile(path)) => {
+                password_in(&self.folder.join(path)).or_else(|| variable(FALLBACK_VARIABLE)).ok_or_else(|| {
+                    format!(
+                        "cannot read `client.password` from {}\n\
+                         help: restore that file, or set the environment variable {FALLBACK_VARIABLE}",
+                        path.display()
+                    )
+                })?
+            }
+        };
+        if password.0.is_empty() {
+            return Err("the client's password is empty\nhelp: set a password, or remove the key".to_owned());
+        }
+        if PLACEHOLDERS.iter().any(|(name, _)| password.0.contains(&format!("{{{name}}}"))) {
+            return Err("the client's password contains a placeholder\nhelp: use a password without braces".to_owned());
+        }
+        Ok(Some(password))
+    }
+
+    /// Returns a copy in which `{password}` is filled in, for starting processes. The copy must
+    /// not be stored or printed.
+    ///
+    /// # Errors
+    /// Returns an error if the password cannot be found, or if a command uses `{password}` although
+    /// the client has no password.
+    pub fn with_password_filled_in(&self) -> Result<Subject, String> {
+        let mut subject = self.clone();
+        match self.password()? {
+            Some(password) => {
+                subject.edit_texts(|text| replace_outside_variables(text, PLACEHOLDER, password.expose()));
+            }
+            None if self.texts().any(|(_, text)| replace_outside_variables(text, PLACEHOLDER, "") != *text) => {
+                return Err("the subject uses `{password}`, but its client has no password\n\
+                            help: set `client.password` or `client.password_env`"
+                    .to_owned());
+            }
+            None => {}
+        }
+        Ok(subject)
+    }
+
+    /// Replaces the password in all commands and files with `{password}`.
+    pub(crate) fn conceal_password(&mut self) {
+        // A password that cannot be found is reported before the run starts.
+        let Ok(Some(password)) = self.password() else { return };
+        self.edit_texts(|text| {
+            let parts = text.split(PLACEHOLDER);
+            let parts: Vec<_> =
+                parts.map(|part| replace_outside_variables(part, password.expose(), PLACEHOLDER)).collect();
+            parts.join(PLACEHOLDER)
+        });
+    }
+
+    /// Replaces a literal password with a reference to `file`, from which the subject was read.
+    pub(super) fn refer_to_password_in(&mut self, file: &Path) {
+        if let Client::Configured(client) = &mut self.client
+            && let Some(source @ PasswordSource::Literal(_)) = &mut client.password
+        {
+            *source = PasswordSource::SubjectFile(file.to_owned());
+        }
+    }
+
+    /// Rewrites every text that may contain the password.
+    fn edit_texts(&mut self, edit: impl Fn(&str) -> String) {
+        let mut commands: Vec<&mut Command> = vec![&mut self.start, &mut self.version];
+        commands.extend(self.beside.iter_mut().chain(&mut self.prepare).chain(&mut self.leave));
+        commands.extend(self.rejoin.iter_mut().flat_map(|rejoin| rejoin.before.iter_mut().chain([&mut rejoin.start])));
+        commands.extend(&mut self.ready.run);
+        if let Some(LeaderQuery::Command(command)) = &mut self.leader {
+            commands.push(command);
+        }
+        // The name of a program is no secret, even if it equals a password such as `postgres`.
+        let arguments = commands.into_iter().flat_map(|command| command.iter_mut().skip(1));
+        let texts = arguments.chain(self.files.values_mut()).chain(self.environment.values_mut());
+        for text in texts.chain(&mut self.ready.http).chain([&mut self.member]) {
+            *text = edit(text);
+        }
+    }
+}
+
+/// Replaces `from` with `to`, except after a `$`, where a shell expects the name of a variable.
+fn replace_outside_variables(text: &str, from: &str, to: &str) -> String {
+    let (mut result, mut copied) = (String::new(), 0);
+    for (start, _) in text.match_indices(from).filter(|(start, _)| !text[..*start].ends_with('$')) {
+        result.extend([&text[copied..start], to]);
+        copied = start + from.len();
+    }
+    result + &text[copied..]
+}
+
+/// Reads `client.password` from a subject file.
+fn password_in(file: &Path) -> Option<Password> {
+    #[derive(Deserialize)]
+    struct SubjectFile {
+        client: ClientKeys,
+    }
+    #[derive(Deserialize)]
+    struct ClientKeys {
+        password: Password,
+    }
+    let subject: SubjectFile = serde_yaml::from_str(&read_text(file, FILE_SIZE_MAX).ok()?).ok()?;
+    Some(subject.client.password)
+}
+
+/// Removes the quoted source lines from the error message of a subject file that has a password.
+///
+/// The file may not be valid YAML, and a line may be cut in the middle of the password, so masking
+/// only the password would be unreliable.
+pub(super) fn without_source_lines(message: &str, source: &str) -> String {
+    // Misspelled keys count too, such as `pasword` and `passwd`.
+    let is_password_key = |before_colon: &str| {
+        let key = before_colon.trim_end_matches([' ', '"', '\'']);
+        let key = key.rsplit(|c: char| !c.is_ascii_alphabetic()).next().unwrap_or_default().to_ascii_lowercase();
+        key.starts_with("pas") || key.ends_with("sword") || key == "pwd"
+    };
+    if !source.split(':').any(is_password_key) {
+        return message.to_owned();
+    }
+    let is_source_line =
+        |line: &&str| line.trim_start_matches(|c: char| c == ' ' || c.is_ascii_digit()).starts_with('|');
+    message.lines().filter(|line| !is_source_line(line)).collect::<Vec<_>>().join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::load;
+    use crate::{Plan, campaign, make_plan};
+
+    const SUBJECT: &str = "subject: mine\n\
+                           start: [server, --requirepass, s3cret, 'echo ${password}']\n\
+                           files: {conf: 'auth s3cret {password}'}\n\
+                           client: {name: redis, port: 7000, password: s3cret}\n";
+
+    #[test]
+    fn a_plan_does_not_contain_the_password_but_can_recover_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let (subject_file, campaign_file) = (directory.path().join("mine.yaml"), directory.path().join("test.yaml"));
+        std::fs::write(&subject_file, SUBJECT).unwrap();
+        let campaign = "campaign: test\nsubject: mine.yaml\ncluster: {arguments: [--masterauth=s3cret]}\n\
+                        workload: {register: {keys: 1, clients: 1, rate: 1}}\n\
+                        phases: {warmup: 1s}\nexpect: {linearizable: holds}\n";
+        std::fs::write(&campaign_file, campaign).unwrap();
+        let plan = make_plan(&campaign::load(campaign_file.to_str().unwrap()).unwrap(), 1);
+        let stored = plan.to_yaml();
+        assert!(!format!("{stored}{plan:?}").contains("s3cret"), "{stored}");
+
+        let replayed = Plan::from_yaml("plan.yaml".as_ref(), &stored).unwrap();
+        assert_eq!(replayed, plan);
+        let subject = replayed.subject.unwrap();
+        let filled = subject.with_password_filled_in().unwrap();
+        assert_eq!(filled.start, ["server", "--requirepass", "s3cret", "echo ${password}", "--masterauth=s3cret"]);
+        assert_eq!(filled.files["conf"], "auth s3cret s3cret");
+
+        std::fs::remove_file(&subject_file).unwrap();
+        assert!(subject.password().unwrap_err().contains("HEARSAY_PASSWORD"));
+    }
+
+    #[test]
+    fn errors_in_a_subject_file_do_not_quote_the_password() {
+        let directory = tempfile::tempdir().unwrap();
+        for (old, new, expected) in [
+            ("password: s3cret", "pasword: s3cret", "did you mean `password`?"),
+            ("port: 7000", "port: high", "line 4"),
+            ("s3cret}", "s3cret", "line"),
+            ("name: redis", "program: [client]", "only to a built-in client"),
+            ("port: 7000", "password_env: OTHER", "only one of"),
+            ("start:", "strat:", "did you mean `start`?"),
+        ] {
+            std::fs::write(directory.path().join("mine.yaml"), SUBJECT.replace(old, new)).unwrap();
+            let error = load("mine.yaml", directory.path()).unwrap_err().to_string();
+            assert!(error.contains(expected) && !error.contains("s3cret"), "{new}: {error}");
+        }
+    }
+
+    #[test]
+    fn redaction_covers_escaped_passwords_and_can_be_repeated() {
+        let password = super::Password("a\"b".to_owned());
+        assert_eq!(password.redact(r#"a"b, "a\"b""#), r#"[redacted], "[redacted]""#);
+        let password = super::Password("red".to_owned());
+        assert_eq!(password.redact(&password.redact("a red")), "a [redacted]");
+    }
+}
