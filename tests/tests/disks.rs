@@ -1,4 +1,4 @@
-//! Disks that lose power, in whole runs of real processes.
+//! Tests disk faults and disk settings in complete runs of real processes.
 
 use std::fs::OpenOptions;
 
@@ -35,10 +35,11 @@ fn power_cuts_lose_what_was_not_synced_and_nothing_that_was_acknowledged() {
 }
 
 #[test]
-fn on_plain_disks_a_power_cut_is_only_a_kill_and_that_is_said() {
-    let ended = run(POWER_CUTS, &["--disks", "plain"]);
+fn on_plain_disks_a_power_cut_is_only_a_kill_and_the_report_says_so() {
+    let ended = run(&format!("{POWER_CUTS}\ndisk: {{size: 1GiB}}"), &["--disks", "plain"]);
     ended
         .expect_code(0)
+        .expect_words("the `disk` settings had no effect")
         .expect_words("killed only: the disks are plain directories")
         .expect_words("note: weaker evidence");
 }
@@ -63,4 +64,61 @@ fn served_disks_either_work_or_fail_with_a_fix() {
         true => ended.expect_code(0),
         false => ended.expect_code(70).expect_words("disks that lose power").expect_words("help: "),
     };
+}
+
+#[test]
+fn the_simulator_rejects_disk_settings() {
+    run(&format!("{POWER_CUTS}\ndisk: {{size: 1GiB}}"), &["--sim"]).expect_code(64).expect_words("`disk` settings");
+    run(&SYNCS.replace("failing-disk: {", "failing-disk: {mode: transient, "), &["--sim"])
+        .expect_code(64)
+        .expect_words("`mode: permanent`");
+}
+
+/// Runs the example server under one fault. `on_error` is the Python statement that handles a
+/// failed `fsync`, and `settings` are additional lines of the campaign.
+fn run_example_server(on_error: &str, fault: &str, settings: &str) -> Option<Ended> {
+    if !can_serve() || !hearsay_tests::require_tool("python3", "python3") {
+        return None;
+    }
+    let sync =
+        format!("def sync_log() -> None:\n    try: os.fsync(log)\n    except OSError: {on_error}\n\n\nclass Client");
+    let server = include_str!("../../harness/subjects/examples/node.py");
+    let place = Workplace::new();
+    place.file("node.py", &server.replace("os.fsync(log)", "sync_log()").replace("class Client", &sync));
+    place.file("client.py", include_str!("../../harness/subjects/examples/client.py"));
+    place.file("python.yaml", include_str!("../../harness/subjects/examples/python.yaml"));
+    let campaign = format!(
+        "campaign: disk\nsubject: python.yaml\nphases: {{warmup: 1s, faults: 3s, healed: 1s}}\n{settings}\n\
+         workload:\n  register: {{keys: 20, clients: 2, rate: 100, mix: {{read: 70, write: 30}}, read_level: one, \
+         write_level: one}}\nfaults: {{between: 500ms, kinds: [{fault}]}}\n"
+    );
+    place.file("disk.yaml", &campaign);
+    Some(place.run(&["run", "disk.yaml", "--seed", "1"]))
+}
+
+#[test]
+fn a_server_that_retries_a_failed_sync_loses_writes() {
+    let Some(ended) = run_example_server("os.fsync(log)", "failing-disk: {nodes: one, for: 1s}", "") else { return };
+    ended.expect_code(1).expect_words("0 of 1 nodes exited");
+}
+
+#[test]
+fn a_server_that_exits_after_a_failed_sync_loses_nothing() {
+    let fault = "failing-disk: {nodes: one, for: 1s, mode: transient}";
+    let Some(ended) = run_example_server("os._exit(1)", fault, "") else { return };
+    ended.expect_code(0).expect_words("1 of 1 nodes exited");
+}
+
+#[test]
+fn a_server_keeps_running_through_a_transient_failure() {
+    let fault = "failing-disk: {nodes: one, for: 1s, mode: transient}";
+    let Some(ended) = run_example_server("pass", fault, "") else { return };
+    ended.expect_code(0).expect_words("1 of 1 nodes kept running");
+}
+
+#[test]
+fn posix_semantics_expose_a_missing_directory_sync() {
+    let fault = "power-cut: {nodes: one, for: 300ms, torn: false}";
+    let Some(ended) = run_example_server("raise", fault, "disk: {semantics: posix}") else { return };
+    ended.expect_code(1);
 }

@@ -7,6 +7,7 @@ use super::registry::registry;
 use super::{ClockSkew, Disk, Pair, PartitionShape, Size};
 use crate::reading::Span;
 
+pub use failing_disk::FailureMode;
 pub use links::LinkRanges;
 
 mod bit_rot;

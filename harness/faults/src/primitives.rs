@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use futures::future::LocalBoxFuture;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 
+use super::kinds::FailureMode;
 use super::link::LinkConditions;
 use super::{ClockSkew, Evidence, Pair, Reading};
 
@@ -202,6 +203,11 @@ pub trait Primitives {
 
     /// Changes what the syncs of some disks meet. What they met until now; `None`: these disks can't be touched.
     async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> Done<Option<Syncs>>;
+
+    /// Returns how the disks behave in [`DiskMode::Refusing`].
+    fn disk_failure_mode(&self) -> FailureMode {
+        FailureMode::Permanent
+    }
 
     /// Whether a power cut would take anything from these nodes.
     fn has_unsynced(&self, nodes: &[NodeId]) -> bool;

@@ -3,6 +3,7 @@
 
 mod bounds;
 pub mod campaign;
+pub mod disk;
 mod file;
 mod make;
 pub mod promise_trials;

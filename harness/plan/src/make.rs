@@ -27,6 +27,8 @@ pub fn make_plan(campaign: &Campaign, seed: u64) -> Plan {
         drawn: Vec::new(),
         subject: campaign.subject.clone(),
         cluster: campaign.cluster.clone(),
+        disk: campaign.disk,
+        disk_failure: campaign.disk_failure,
         spares,
         workload: campaign.workload.clone(),
         phases: campaign.phases,

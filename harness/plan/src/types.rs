@@ -30,6 +30,12 @@ pub struct Plan {
     pub subject: Option<crate::Subject>,
     /// The cluster; `members` are n1 to n(nodes).
     pub cluster: ClusterConfig,
+    /// The settings of the nodes' disks, including those of the subject.
+    #[serde(default, skip_serializing_if = "crate::disk::DiskSettings::is_empty")]
+    pub disk: crate::disk::DiskSettings,
+    /// The `mode` of the `failing-disk` faults. `None` selects the default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk_failure: Option<crate::FailureMode>,
     /// Nodes behind the members that are none at the start: n(nodes + 1) and so on. They join, or take the place of another.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub spares: u16,
@@ -140,6 +146,10 @@ impl Plan {
     /// Why not, as a sentence.
     pub fn can_be_simulated(&self) -> Result<(), String> {
         match &self.subject {
+            None if !self.disk.is_empty() => Err("the `disk` settings have no effect in the simulator".to_owned()),
+            None if self.disk_failure.is_some_and(|mode| mode != crate::FailureMode::Permanent) => {
+                Err("the simulator supports only `mode: permanent` of the `failing-disk` fault".to_owned())
+            }
             None => Ok(()),
             Some(subject) => Err(format!("{} cannot be simulated; only Hearsay's own node can", subject.name)),
         }

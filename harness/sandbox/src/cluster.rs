@@ -1,5 +1,6 @@
-//! The cluster of a run: certificates, configurations, processes, and the two ways to talk to it: the clients', which
-//! faults may cut, and the harness's own, which they may not.
+//! Starts a cluster of Hearsay's own nodes with their certificates, configurations and disks.
+//! Clients reach the nodes over a path that faults can cut, and the harness has a separate path
+//! that faults never affect.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs;
@@ -16,7 +17,7 @@ use hearsay_node::client::ClientEndpoint;
 use hearsay_node::config::{CertificatePaths, JoinConfig, Member, NodeConfig};
 use tokio::sync::mpsc;
 
-use crate::disk::{Disk, DiskKind};
+use crate::disk::{Disk, DiskKind, DiskOptions};
 use hearsay_engine::ClusterProbe;
 use hearsay_engine::client::{ClientProcess, ClientSettings};
 use hearsay_engine::non_members::all_nodes;
@@ -32,45 +33,48 @@ use super::observer::Observer;
 use super::system::System;
 use super::{DiskPlace, Network, NodeDied, NodePlaces, Nodes, Sandbox};
 
-/// Port of every node; each has an address of its own.
+/// The port of every node. Each node has its own address.
 const PORT: u16 = 7100;
-/// Name of the cluster in its certificates.
+/// The name of the cluster in its certificates.
 const CLUSTER: &str = "hearsay";
-/// Nodes are started at once, and each has a store to make: on two cores a large cluster takes its time.
+/// The startup timeout grows with the cluster, because all nodes create their stores at the same
+/// time.
 const READY_WITHIN_BASE: Duration = Duration::from_secs(30);
 const READY_WITHIN_PER_NODE: Duration = Duration::from_millis(300);
-/// Between two looks whether it serves.
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
-/// Longest wait for an orderly end of a node.
+/// The interval between readiness checks.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The maximum wait for a node to shut down gracefully.
 pub(super) const STOP_PATIENCE: Duration = Duration::from_secs(5);
 
-/// Disks that can lose power.
+/// The FUSE disks of the nodes.
 pub type Disks = BTreeMap<NodeId, Arc<Disk>>;
 
 /// A running cluster.
 pub struct Cluster {
-    /// The network it is in.
+    /// The cluster's network.
     pub network: Arc<Network>,
-    /// Its processes.
+    /// The node processes.
     pub nodes: Nodes,
-    /// The harness's eyes.
+    /// The harness's connection to the nodes, which faults do not affect.
     pub observer: Arc<Observer>,
     /// The clients' socket.
     pub clients: Arc<ClientEndpoint>,
-    /// Where clients reach the nodes.
+    /// The addresses at which clients reach the nodes.
     pub addresses: Arc<BTreeMap<NodeId, SocketAddr>>,
-    /// Why the nodes' disks are plain directories, where they were to be more.
+    /// The reason why the nodes fell back to plain directories, if they did.
     pub plain_disks: Option<String>,
-    /// Where the nodes look for the correction of their wall clocks; empty: they don't.
+    /// The files from which the nodes read their clock skew. The map is empty if the plan has no
+    /// clock faults.
     pub clock_files: BTreeMap<NodeId, PathBuf>,
 }
 
 impl Cluster {
-    /// Makes network, certificates and configurations, and starts all nodes. They are not ready yet; those that end
-    /// by themselves come out of the channel.
+    /// Creates the network, certificates and configurations, and starts all nodes without waiting
+    /// for them. The channel reports nodes that exit unexpectedly.
     ///
     /// # Errors
-    /// Anything of it failed; what was started ends with the sandbox.
+    /// Returns an error if any step fails. Processes that were already started end with the
+    /// sandbox.
     pub fn start(
         plan: &Plan,
         directory: &RunDirectory,
@@ -90,11 +94,11 @@ impl Cluster {
         let authority_path = configurations.join("ca.pem");
         fs::write(&authority_path, authority.certificate_pem())
             .with_context(|| format!("could not write {}", authority_path.display()))?;
-        // Nodes start elsewhere: relative paths would depend on it.
+        // Nodes may have a different working directory, so paths must be absolute.
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));
         let (data, logs) = (absolute(&directory.data())?, absolute(&directory.logs())?);
-        let (mut disks, plain_disks) = make_disks(members, sandbox, disks)?;
+        let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::for_plan(plan))?;
         let skewed = plan.faults.iter().any(|planned| planned.fault.kind() == "clock");
         let clock_file = |&node: &NodeId| (node, configurations.join(format!("{node}.clock")));
         let clock_files: BTreeMap<_, _> =
@@ -105,7 +109,7 @@ impl Cluster {
             authority.node(node)?.write(&configurations, &name)?;
             let disk = disks.remove(&node).map_or_else(|| DiskPlace::Plain(data.join(&name)), DiskPlace::Served);
             let config = NodeConfig {
-                join: join_of(plan, node, addresses[&node]),
+                join: join_config(plan, node, addresses[&node]),
                 cluster: CLUSTER.to_owned(),
                 node: Member(node),
                 listen: None,
@@ -128,7 +132,8 @@ impl Cluster {
 
         let planted = plan.planted.clone();
         let factory = Arc::new(move |node: NodeId| {
-            // This program is a node as well; by this name it is found even after a rebuild has replaced its file.
+            // This program contains the node. This path works even after a rebuild has replaced the
+            // executable.
             let mut command = Command::new("/proc/self/exe");
             command.arg("node").arg("--config").arg(configurations.join(format!("{node}.yaml")));
             // The huge pages that the simulator gains from would double the memory of an idle node.
@@ -155,7 +160,7 @@ impl Cluster {
         Ok((Cluster { network, nodes, observer, clients, addresses, clock_files, plain_disks }, died))
     }
 
-    /// How long the nodes may take until all of them serve.
+    /// Returns the time within which all nodes must be ready.
     pub fn ready_within(&self) -> Duration {
         READY_WITHIN_BASE + READY_WITHIN_PER_NODE * u32::try_from(self.addresses.len()).unwrap_or(u32::MAX)
     }
@@ -163,35 +168,35 @@ impl Cluster {
     /// Waits until all nodes serve and clients reach them.
     ///
     /// # Errors
-    /// What was still missing.
+    /// Returns the condition that was still unmet at the timeout.
     pub async fn prove_whole(&self, plan: &Plan) -> Result<Duration, String> {
         let firewall = FirewallKind::default().open(1).map_err(|error| error.to_string())?;
         let machine = self.machine(firewall);
-        ClusterProbe::new(plan, &machine, LOOK_INTERVAL).prove_whole(self.ready_within()).await
+        ClusterProbe::new(plan, &machine, POLL_INTERVAL).prove_whole(self.ready_within()).await
     }
 
-    /// Ends all nodes.
+    /// Stops all nodes.
     ///
     /// # Errors
-    /// A process that even SIGKILL did not end.
+    /// Returns an error if a process survives SIGKILL.
     pub async fn stop(&self) -> anyhow::Result<()> {
         self.nodes.end(STOP_PATIENCE).await
     }
 
-    /// Whether the nodes' disks are plain directories.
+    /// Returns whether the nodes' disks are plain directories.
     pub fn has_plain_disks(&self) -> bool {
         self.nodes.has_plain_disks()
     }
 
-    /// Nodes whose disk was full, at some time.
+    /// Returns the nodes that ran out of disk space at some point.
     pub fn full_disks(&self) -> Vec<NodeId> {
         self.nodes.full_disks()
     }
 
-    /// Copies disks that are in memory to where those lie that are not, for people to look at.
+    /// Copies the contents of all FUSE disks into the run's data directory for inspection.
     ///
     /// # Errors
-    /// They can't be written there.
+    /// Returns an error if a copy cannot be written.
     pub fn export_disks(&self, directory: &RunDirectory) -> anyhow::Result<()> {
         self.nodes.export_disks(directory)
     }
@@ -234,8 +239,8 @@ impl System for Cluster {
     }
 }
 
-/// How a node comes into the cluster that is no member at the start.
-fn join_of(plan: &Plan, node: NodeId, address: SocketAddr) -> Option<JoinConfig> {
+/// Returns the join configuration of a node that is not a member at the start.
+fn join_config(plan: &Plan, node: NodeId, address: SocketAddr) -> Option<JoinConfig> {
     let replaced = plan.faults.iter().find_map(|planned| match planned.fault.ring_change() {
         Some(RingChange::Replace { node: dead, by }) if by == node => Some(Member(dead)),
         _ => None,
@@ -244,17 +249,31 @@ fn join_of(plan: &Plan, node: NodeId, address: SocketAddr) -> Option<JoinConfig>
     (!plan.cluster.members.contains(&node)).then_some(join)
 }
 
-/// Disks that can lose power, if they are wanted; or why there are none although they are.
+/// Calls [`make_disks_with`] with the default options.
 ///
 /// # Errors
-/// They were asked for, and this machine can't serve them.
+/// Returns an error if `kind` requires FUSE disks and this machine cannot serve them.
 pub fn make_disks(members: &[NodeId], sandbox: &Sandbox, kind: DiskKind) -> anyhow::Result<(Disks, Option<String>)> {
+    make_disks_with(members, sandbox, kind, DiskOptions::default())
+}
+
+/// Creates a FUSE disk for each node, unless `kind` asks for plain directories. If `kind` allows a
+/// fallback and a disk cannot be created, the result has no disks and gives the reason.
+///
+/// # Errors
+/// Returns an error if `kind` requires FUSE disks and this machine cannot serve them.
+pub fn make_disks_with(
+    members: &[NodeId],
+    sandbox: &Sandbox,
+    kind: DiskKind,
+    options: DiskOptions,
+) -> anyhow::Result<(Disks, Option<String>)> {
     if kind == DiskKind::Plain {
         return Ok((BTreeMap::new(), None));
     }
     let mut disks = BTreeMap::new();
     for &node in members {
-        match Disk::serve(sandbox, &node.to_string()) {
+        match Disk::serve_with(sandbox, &node.to_string(), options) {
             Ok(disk) => drop(disks.insert(node, Arc::new(disk))),
             Err(error) if kind == DiskKind::Auto => return Ok((BTreeMap::new(), Some(error.to_string()))),
             Err(error) => return Err(error.into()),

@@ -134,9 +134,10 @@ async fn carry_out<S: System>(
     }
     let stopped = system.nodes().end(STOP_PATIENCE).await;
     for node in system.nodes().full_disks() {
+        let size = String::from(plan.disk.size.unwrap_or_default());
         outcome.notes.push(format!(
-            "the disk of {node} filled up: it is held in memory and limited to 512 MiB; use --disks plain to get \
-             the free space of the store directory"
+            "the disk of {node} filled up: it is held in memory and limited to {size}; raise `disk.size`, or use \
+             --disks plain to get the free space of the store directory"
         ));
     }
     let exported = system.nodes().export_disks(directory);
@@ -255,6 +256,11 @@ fn note_plain_disks(outcome: &mut RunOutcome, plan: &Plan, system: &impl System)
         None if system.nodes().has_plain_disks() => "as requested".to_owned(),
         None => return,
     };
+    if !plan.disk.is_empty() {
+        outcome
+            .notes
+            .insert(0, format!("the `disk` settings had no effect: the disks are plain directories ({reason})"));
+    }
     if cuts {
         outcome.notes.insert(
             0,

@@ -1,7 +1,7 @@
-//! What can be done to real processes, their network, disks and clocks, with the evidence that it was.
+//! Implements the fault primitives for real processes and their network, disks and clocks.
 //!
-//! Invariants: **a change of the blocked pairs is one atomic kernel transaction**; nothing here takes its own success for granted: it reads
-//! back from the kernel, and looks at the processes.
+//! Invariants: **a change of the blocked pairs is one atomic kernel transaction**, and every
+//! primitive verifies its effect by reading back kernel or process state.
 //!
 //! | primitive | evidence |
 //! |---|---|
@@ -11,12 +11,13 @@
 //! | block | the kernel's set, read back; packets dropped, by pair |
 //! | bad links | packets held, lost and doubled; no rule left, nothing held, probes quick ([`super::links`]) |
 //!
-//! What blocks does so on a thread of its own, one thing after the other.
+//! Blocking operations run one at a time on a separate thread.
+
+mod stopping;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
-use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -31,34 +32,36 @@ use super::firewall::{AddressPair, Firewall};
 use super::links::BadLinks;
 use super::node_disk::{contents, damage, empty};
 use super::observer::Observer;
-use super::process::{DiskPlace, Ended, Nodes, ProcessError};
+use super::process::{DiskPlace, Nodes, ProcessError};
 use super::process_clock;
 use crate::Operator;
-use crate::disk::{Disk, Loss};
+use crate::disk::Disk;
 use crate::recorder::Recorder;
+use hearsay_faults::kinds::FailureMode;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
     ClockSkew, DiskMode, Done, Evidence, HarnessError, KillTime, Pair, PausedProcess, Primitives, Reading, Syncs,
     micros,
 };
 
-/// How long a node may take to end after it was asked to, unless the run says otherwise.
-const LEAVE_WITHIN: Duration = Duration::from_secs(10);
-/// Longest wait, before a kill, for the acknowledgement that it strikes after.
-const STRIKE_WITHIN: Duration = Duration::from_millis(100);
-/// CPU time that may pass between the look that found all threads stopped and the kernel's last bookkeeping of it.
+/// The default timeout for a graceful shutdown.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+/// The maximum time that a kill waits for a write to be acknowledged.
+const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_millis(100);
+/// The CPU time that the kernel may still account to a process after all its threads were seen
+/// stopped.
 const CPU_SLACK_NS: u64 = 1_000_000;
 
-/// The machine that nodes run on, as the harness has it in hand.
+/// The real machine on which the nodes run.
 pub struct Machine {
     began: Mutex<Instant>,
     nodes: Nodes,
     tools: Arc<Mutex<Tools>>,
-    /// The nodes' words, along the harness's own path and along that of the clients.
+    /// The connections to the nodes over the harness's path and over the clients' path.
     observers: Option<[Arc<Observer>; 2]>,
-    /// Who knows of nodes that say nothing of themselves.
+    /// The interface to a subject, whose nodes have no status API.
     operator: Option<Arc<dyn Operator>>,
-    /// Where each node looks for the correction of its wall clock.
+    /// The file from which each node reads its clock skew.
     clock_files: BTreeMap<NodeId, PathBuf>,
     leave_within: Duration,
     recorder: Arc<OnceLock<Recorder>>,
@@ -66,12 +69,12 @@ pub struct Machine {
 
 struct Tools {
     firewall: Box<dyn Firewall>,
-    /// Or why this machine has none.
+    /// The link emulator, or the reason why it is unavailable.
     links: Result<BadLinks, String>,
 }
 
 impl Machine {
-    /// One with a firewall that blocks nothing, and these nodes.
+    /// Creates a machine from its nodes and a firewall that blocks nothing yet.
     pub fn new(firewall: Box<dyn Firewall>, nodes: Nodes) -> Machine {
         let links = Err("link faults are not enabled for this run".to_owned());
         Machine {
@@ -81,60 +84,60 @@ impl Machine {
             observers: None,
             operator: None,
             clock_files: BTreeMap::new(),
-            leave_within: LEAVE_WITHIN,
+            leave_within: SHUTDOWN_TIMEOUT,
             recorder: Arc::default(),
         }
     }
 
-    /// The same, with links that can be made bad; an error is why this machine can't, with the mend: such faults are then left out, and the
-    /// evidence says so.
+    /// Enables link faults. If `links` is an error, link faults are skipped, and their evidence
+    /// gives that reason.
     pub fn with_links(self, links: Result<BadLinks, String>) -> Machine {
         lock(&self.tools).links = links;
         self
     }
 
-    /// The same, with nodes that can be asked: along the harness's own path, and along that of the clients.
+    /// Sets the connections to the nodes over the harness's path and over the clients' path.
     pub fn with_observers(self, own: Arc<Observer>, clients: Arc<Observer>) -> Machine {
         Machine { observers: Some([own, clients]), ..self }
     }
 
-    /// The same, with nodes that say nothing of themselves.
+    /// Sets the interface to a subject, whose nodes have no status API.
     pub fn with_operator(self, operator: Arc<dyn Operator>) -> Machine {
         Machine { operator: Some(operator), ..self }
     }
 
-    /// The same, with wall clocks that can be put off.
+    /// Sets the files from which the nodes read their clock skew.
     pub fn with_clock_files(self, clock_files: BTreeMap<NodeId, PathBuf>) -> Machine {
         Machine { clock_files, ..self }
     }
 
-    /// How long a node may take to end after it was asked to.
+    /// Sets the timeout for a graceful shutdown.
     pub fn with_leave_within(self, leave_within: Duration) -> Machine {
         Machine { leave_within, ..self }
     }
 
-    /// From now on time is counted as this recorder does, and acknowledgements are heard of.
+    /// Adopts the recorder's start time, and uses the recorder to observe acknowledgements.
     pub(super) fn follow(&self, recorder: &Recorder) {
         *lock(&self.began) = recorder.start();
         let first = self.recorder.set(recorder.clone());
         assert!(first.is_ok(), "a run has one history");
     }
 
-    /// Does what takes its time on a thread of its own.
-    async fn act<T: Send + 'static>(
+    /// Runs a blocking operation on a separate thread.
+    async fn run_blocking<T: Send + 'static>(
         &self,
         evidence: &mut Evidence,
-        act: impl FnOnce(&mut MachineTools<'_>, &mut Evidence) -> Done<T> + Send + 'static,
+        operation: impl FnOnce(&mut MachineTools<'_>, &mut Evidence) -> Done<T> + Send + 'static,
     ) -> Done<T> {
         let (tools, nodes) = (Arc::clone(&self.tools), self.nodes.clone());
-        let mut noted = evidence.clone();
+        let mut updated = evidence.clone();
         let acted = tokio::task::spawn_blocking(move || {
             let mut tools = lock(&tools);
-            let result = act(&mut MachineTools { tools: &mut tools, nodes: &nodes }, &mut noted);
-            (result, noted)
+            let result = operation(&mut MachineTools { tools: &mut tools, nodes: &nodes }, &mut updated);
+            (result, updated)
         });
-        let (result, noted) = acted.await.map_err(|error| failed("a fault's thread stopped unexpectedly", error))?;
-        *evidence = noted;
+        let (result, updated) = acted.await.map_err(|error| failed("a fault's thread stopped unexpectedly", error))?;
+        *evidence = updated;
         result
     }
 
@@ -148,7 +151,7 @@ impl Machine {
     }
 }
 
-/// The tools, in use.
+/// Exclusive access to the firewall, the link emulator and the nodes.
 pub(super) struct MachineTools<'a> {
     tools: &'a mut Tools,
     pub(super) nodes: &'a Nodes,
@@ -206,50 +209,51 @@ impl Primitives for Machine {
     }
 
     async fn start(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
-        let start = move |hands: &mut MachineTools<'_>, evidence: &mut Evidence| {
+        let start = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
             let began = Instant::now();
-            let started = hands.nodes.start(node);
+            let started = machine.nodes.start(node);
             evidence.took(began.elapsed());
             match started {
                 Ok(pid) => {
                     evidence.number(format!("{node}_pid"), u64::from(pid));
                     evidence.say(format!(
                         "{node} is running as process {pid} (start number {}).",
-                        hands.nodes.starts(node)
+                        machine.nodes.starts(node)
                     ));
                     Ok(true)
                 }
                 Err(ProcessError::Running(_)) => Ok(false),
-                Err(error) => Err(of(error)),
+                Err(error) => Err(harness_error(error)),
             }
         };
-        self.act(evidence, start).await
+        self.run_blocking(evidence, start).await
     }
 
     async fn kill(&self, evidence: &mut Evidence, nodes: &[NodeId], moment: KillTime) -> Done<bool> {
         let (nodes, recorder) = (nodes.to_vec(), Arc::clone(&self.recorder));
-        let kill = move |hands: &mut MachineTools<'_>, evidence: &mut Evidence| {
+        let kill = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
             if let (KillTime::Acknowledged, Some(recorder)) = (moment, recorder.get()) {
                 wait_for_acknowledgement(recorder);
             }
-            hands.kill(evidence, &nodes, || {})
+            machine.kill(evidence, &nodes, || {})
         };
-        self.act(evidence, kill).await
+        self.run_blocking(evidence, kill).await
     }
 
     async fn terminate(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool> {
-        let (nodes, within, is_ours) = (nodes.to_vec(), self.leave_within, self.operator.is_none());
-        self.act(evidence, move |hands, evidence| hands.terminate(evidence, &nodes, within, is_ours)).await
+        let (nodes, within, is_own_node) = (nodes.to_vec(), self.leave_within, self.operator.is_none());
+        self.run_blocking(evidence, move |machine, evidence| machine.terminate(evidence, &nodes, within, is_own_node))
+            .await
     }
 
     fn may_end(&self, node: NodeId, may: bool) -> Done<()> {
-        self.nodes.may_end(node, may).map_err(of)
+        self.nodes.may_end(node, may).map_err(harness_error)
     }
 
     async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> Done<Option<PausedProcess>> {
-        let pause = move |hands: &mut MachineTools<'_>, evidence: &mut Evidence| match hands.nodes.pause(node) {
+        let pause = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| match machine.nodes.pause(node) {
             Ok(seen) => {
-                hands.tools.links.iter().for_each(|links| links.pauses(node));
+                machine.tools.links.iter().for_each(|links| links.pauses(node));
                 evidence.took(seen.took);
                 evidence.number(format!("{node}_stopped_us"), micros(seen.took));
                 evidence.say(format!(
@@ -261,16 +265,16 @@ impl Primitives for Machine {
                 Ok(Some(PausedProcess { process: seen.pid.into(), used: seen.cpu_ns }))
             }
             Err(ProcessError::NotRunning(_)) => Ok(None),
-            Err(error) => Err(of(error)),
+            Err(error) => Err(harness_error(error)),
         };
-        self.act(evidence, pause).await
+        self.run_blocking(evidence, pause).await
     }
 
     async fn stood_still(&self, evidence: &mut Evidence, node: NodeId, since: PausedProcess) -> Done<Option<bool>> {
         if self.nodes.pid(node).map(u64::from) != Some(since.process) {
             return Ok(None);
         }
-        let (stopped, threads, cpu_ns) = self.nodes.look(node).map_err(of)?;
+        let (stopped, threads, cpu_ns) = self.nodes.look(node).map_err(harness_error)?;
         let used = cpu_ns.saturating_sub(since.used);
         evidence.number(format!("{node}_cpu_while_paused_ns"), used);
         evidence.say(format!(
@@ -281,9 +285,9 @@ impl Primitives for Machine {
     }
 
     async fn resume(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
-        let resume = move |hands: &mut MachineTools<'_>, evidence: &mut Evidence| match hands.nodes.proceed(node) {
+        let resume = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| match machine.nodes.proceed(node) {
             Ok(seen) => {
-                hands.tools.links.iter().for_each(|links| links.goes_on(node));
+                machine.tools.links.iter().for_each(|links| links.goes_on(node));
                 evidence.number(format!("{node}_running_us"), micros(seen.took));
                 Ok(true)
             }
@@ -291,19 +295,19 @@ impl Primitives for Machine {
                 evidence.say(format!("{node} {state}."));
                 Ok(false)
             }
-            Err(error) => Err(of(error)),
+            Err(error) => Err(harness_error(error)),
         };
-        self.act(evidence, resume).await
+        self.run_blocking(evidence, resume).await
     }
 
     async fn block(&self, evidence: &mut Evidence, pairs: &BTreeSet<Pair>) -> Done<bool> {
         let wanted: BTreeSet<AddressPair> = pairs.iter().map(to_addresses).collect();
-        let block = move |hands: &mut MachineTools<'_>, evidence: &mut Evidence| {
-            let firewall = &mut hands.tools.firewall;
+        let block = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
+            let firewall = &mut machine.tools.firewall;
             let began = Instant::now();
-            firewall.apply(&wanted).map_err(of)?;
+            firewall.apply(&wanted).map_err(harness_error)?;
             evidence.took(began.elapsed());
-            let as_wanted = firewall.blocked().map_err(of)? == wanted;
+            let as_wanted = firewall.blocked().map_err(harness_error)? == wanted;
             evidence.say(format!(
                 "One {} transaction took {} us. The rules read back from the kernel {}.",
                 firewall.name(),
@@ -312,11 +316,11 @@ impl Primitives for Machine {
             ));
             Ok(as_wanted)
         };
-        self.act(evidence, block).await
+        self.run_blocking(evidence, block).await
     }
 
     async fn dropped(&self) -> Done<BTreeMap<Pair, u64>> {
-        let drops = lock(&self.tools).firewall.drops().map_err(of)?;
+        let drops = lock(&self.tools).firewall.drops().map_err(harness_error)?;
         let named = |((from, to), count)| Some(((addresses::owner(from)?, addresses::owner(to)?), count));
         Ok(drops.into_iter().filter_map(named).collect())
     }
@@ -329,28 +333,34 @@ impl Primitives for Machine {
         blocked: &BTreeSet<Pair>,
     ) -> Done<Result<(), String>> {
         let (pairs, blocked) = (pairs.to_vec(), blocked.clone());
-        let impair = move |hands: &mut MachineTools<'_>, evidence: &mut Evidence| match &mut hands.tools.links {
-            Ok(links) => links.inject(evidence, &pairs, conditions, &blocked).map(Ok).map_err(of),
+        let impair = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| match &mut machine.tools.links {
+            Ok(links) => links.inject(evidence, &pairs, conditions, &blocked).map(Ok).map_err(harness_error),
             Err(reason) => Ok(Err(reason.clone())),
         };
-        self.act(evidence, impair).await
+        self.run_blocking(evidence, impair).await
     }
 
     async fn restore_links(&self, evidence: &mut Evidence, blocked: &BTreeSet<Pair>) -> Done<()> {
         let blocked = blocked.clone();
-        let restore = move |hands: &mut MachineTools<'_>, evidence: &mut Evidence| {
-            hands.tools.links.as_mut().expect("they were made bad here").heal(evidence, &blocked).map_err(of)
+        let restore = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
+            machine
+                .tools
+                .links
+                .as_mut()
+                .expect("they were made bad here")
+                .heal(evidence, &blocked)
+                .map_err(harness_error)
         };
-        self.act(evidence, restore).await
+        self.run_blocking(evidence, restore).await
     }
 
     async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
-        let empty_disk = move |hands: &mut MachineTools<'_>, evidence: &mut Evidence| {
-            let disk = hands.disk(node)?;
+        let empty_disk = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
+            let disk = machine.disk(node)?;
             let broken = |error: io::Error| failed(&format!("the disk of {node}"), error);
             let before = contents(&disk).map_err(broken)?;
             empty(&disk).map_err(broken)?;
-            hands.nodes.power_off(node);
+            machine.nodes.power_off(node);
             let after = contents(&disk).map_err(broken)?;
             evidence.number("files_removed", before.files);
             evidence.number("bytes_removed", before.bytes);
@@ -360,12 +370,13 @@ impl Primitives for Machine {
             ));
             Ok(before.files > 0 && after.files == 0)
         };
-        self.act(evidence, empty_disk).await
+        self.run_blocking(evidence, empty_disk).await
     }
 
     async fn is_empty(&self, evidence: &mut Evidence, node: NodeId) -> Done<bool> {
-        let is_empty = move |hands: &mut MachineTools<'_>, evidence: &mut Evidence| {
-            let found = contents(&hands.disk(node)?).map_err(|error| failed(&format!("the disk of {node}"), error))?;
+        let is_empty = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
+            let found =
+                contents(&machine.disk(node)?).map_err(|error| failed(&format!("the disk of {node}"), error))?;
             evidence.number("files_before_start", found.files);
             evidence.say(match found.files {
                 0 => format!("The disk of {node} was still empty when the node restarted."),
@@ -373,16 +384,21 @@ impl Primitives for Machine {
             });
             Ok(found.files == 0)
         };
-        self.act(evidence, is_empty).await
+        self.run_blocking(evidence, is_empty).await
     }
 
     async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> Done<Option<Syncs>> {
         let Some(disks) = self.served(nodes) else { return Ok(None) };
-        let mut met = Syncs::default();
+        let mut syncs = Syncs::default();
         for disk in disks {
-            met = met.and(disk.set_mode(mode).map_err(|error| failed("a disk", error))?);
+            syncs = syncs.and(disk.set_mode(mode).map_err(|error| failed("a disk", error))?);
         }
-        Ok(Some(met))
+        Ok(Some(syncs))
+    }
+
+    fn disk_failure_mode(&self) -> FailureMode {
+        let disk = self.nodes.all().into_iter().find_map(|node| served(&self.nodes, node));
+        disk.map_or(FailureMode::Permanent, |disk| disk.options().failure_mode)
     }
 
     fn has_unsynced(&self, nodes: &[NodeId]) -> bool {
@@ -391,27 +407,25 @@ impl Primitives for Machine {
 
     async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> Done<bool> {
         let nodes = nodes.to_vec();
-        self.act(evidence, move |hands, evidence| hands.cut_power(evidence, &nodes, torn)).await
+        self.run_blocking(evidence, move |machine, evidence| machine.cut_power(evidence, &nodes, torn)).await
     }
 
     async fn damage_disk(&self, evidence: &mut Evidence, node: NodeId, seed: u64) -> Done<u64> {
-        let damage = move |hands: &mut MachineTools<'_>, evidence: &mut Evidence| {
-            let places = match hands.disk(node)? {
-                DiskPlace::Served(disk) => disk.damage(seed),
-                DiskPlace::Plain(directory) => {
-                    damage(&directory, seed).map_err(|error| failed(&format!("the disk of {node}"), error))?
-                }
-            };
-            evidence.say(format!("Corrupted {places} locations on the disk of {node}."));
-            Ok(places)
+        let damage = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
+            let locations =
+                damage(&machine.disk(node)?, seed).map_err(|error| failed(&format!("the disk of {node}"), error))?;
+            evidence.say(format!("Corrupted {locations} locations on the disk of {node}."));
+            Ok(locations)
         };
-        self.act(evidence, damage).await
+        self.run_blocking(evidence, damage).await
     }
 
     async fn skew_clocks(&self, evidence: &mut Evidence, clocks: &[ClockSkew]) -> Done<()> {
         if self.operator.is_some() {
             let clocks = clocks.to_vec();
-            return self.act(evidence, move |hands, evidence| hands.put_clocks_off(evidence, &clocks)).await;
+            return self
+                .run_blocking(evidence, move |machine, evidence| machine.put_clocks_off(evidence, &clocks))
+                .await;
         }
         let reference_ns = nanoseconds_now();
         for &ClockSkew { node, offset_ns, drift_ppb } in clocks {
@@ -427,13 +441,15 @@ impl Primitives for Machine {
     async fn set_clocks_right(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> Done<bool> {
         if self.operator.is_some() {
             let nodes = nodes.to_vec();
-            return self.act(evidence, move |hands, evidence| hands.set_clocks_right(evidence, &nodes)).await;
+            return self
+                .run_blocking(evidence, move |machine, evidence| machine.set_clocks_right(evidence, &nodes))
+                .await;
         }
         let mut held = true;
         for &node in nodes {
             match fs::remove_file(self.clock_file(node)?) {
                 Ok(()) => {}
-                // Somebody else took it back, so our fault did not hold until now.
+                // The file was removed externally, so the fault did not last until now.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {
                     held = false;
                     evidence.say(format!("The clock skew of {node} had already been removed."));
@@ -442,117 +458,6 @@ impl Primitives for Machine {
             }
         }
         Ok(held)
-    }
-}
-
-impl MachineTools<'_> {
-    fn disk(&self, node: NodeId) -> Done<DiskPlace> {
-        self.nodes.places(node).map(|places| places.disk).ok_or_else(|| of(ProcessError::Unknown(node)))
-    }
-
-    /// Kills those that run; true when all of them did and died of it. `signalled` is done between the signals and the wait for the ends.
-    fn kill(&mut self, evidence: &mut Evidence, nodes: &[NodeId], signalled: impl FnOnce()) -> Done<bool> {
-        let (up, down): (Vec<NodeId>, Vec<NodeId>) =
-            nodes.iter().copied().partition(|&node| self.nodes.pid(node).is_some());
-        for node in &down {
-            evidence.say(format!("{node} was not running, so there was nothing to kill."));
-        }
-        let began = Instant::now();
-        let ended = match self.nodes.kill_and(&up, signalled) {
-            Ok(ended) => ended,
-            // It ended by itself since we looked; the stream of deaths has it.
-            Err(ProcessError::NotRunning(node)) => {
-                evidence.say(format!("{node} exited unexpectedly before it could be killed."));
-                return Ok(false);
-            }
-            Err(error) => return Err(of(error)),
-        };
-        evidence.took(began.elapsed());
-        let mut bit = down.is_empty() && !nodes.is_empty();
-        for (node, Ended { pid, status, took }) in ended {
-            self.tools.links.iter().for_each(|links| links.goes_on(node));
-            evidence.number(format!("{node}_reaped_us"), micros(took));
-            evidence
-                .say(format!("{node} (process {pid}) exited with {status} and was reaped after {} us.", micros(took)));
-            bit &= status.signal() == Some(9);
-        }
-        Ok(bit)
-    }
-
-    /// Asks nodes to end; true when all of them ran, and ended in time. Our own nodes do so with exit code 0; of other programs some say by
-    /// theirs that a signal ended them.
-    fn terminate(&mut self, evidence: &mut Evidence, nodes: &[NodeId], within: Duration, is_ours: bool) -> Done<bool> {
-        let (up, down): (Vec<NodeId>, Vec<NodeId>) =
-            nodes.iter().copied().partition(|&node| self.nodes.pid(node).is_some());
-        let mut in_order = down.is_empty() && !nodes.is_empty();
-        let began = Instant::now();
-        let stopped = self.nodes.stop(&up, within);
-        evidence.took(began.elapsed());
-        let ended = match stopped {
-            Ok(ended) => ended,
-            // It ended by itself since we looked; the stream of deaths has it.
-            Err(ProcessError::NotRunning(node)) => {
-                evidence.say(format!("{node} exited unexpectedly before it could be asked to shut down."));
-                return Ok(false);
-            }
-            Err(ProcessError::Unmoved { node, .. }) => {
-                let left: Vec<NodeId> = up.iter().copied().filter(|&node| self.nodes.pid(node).is_some()).collect();
-                self.nodes.kill(&left).map_err(of)?;
-                let within = within.as_secs_f64();
-                evidence.say(format!("{node} had not exited {within:.0} s after the shutdown request and was killed."));
-                return Ok(false);
-            }
-            Err(error) => return Err(of(error)),
-        };
-        for node in down {
-            evidence.say(format!("{node} was not running, so it could not shut down."));
-        }
-        for (node, Ended { pid, status, took }) in ended {
-            evidence.number(format!("{node}_ended_us"), micros(took));
-            evidence.say(format!(
-                "{node} (process {pid}) exited with {status} {} us after the shutdown request.",
-                micros(took)
-            ));
-            in_order &= status.success() || !is_ours;
-        }
-        Ok(in_order)
-    }
-
-    fn cut_power(&mut self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> Done<bool> {
-        let disks: Vec<(NodeId, Arc<Disk>)> =
-            nodes.iter().filter_map(|&node| Some((node, served(self.nodes, node)?))).collect();
-        let mut cuts = Vec::new();
-        let killed = self.kill(evidence, nodes, || cuts.extend(disks.iter().map(|(_, disk)| disk.cut())));
-        // Also when a kill failed: no disk stays without power.
-        cuts.resize_with(disks.len(), Default::default);
-        let (mut all, mut syncs_held, mut held_for) = (Loss::default(), 0, Duration::ZERO);
-        for ((node, disk), cut) in disks.iter().zip(cuts) {
-            self.nodes.record_power_cut(*node);
-            let loss = disk.restore(torn.map(|seed| seed ^ u64::from(node.0) << 32));
-            let Loss { files, bytes_lost, bytes_kept, changes_lost, changes_kept } = loss;
-            (syncs_held, held_for) = (syncs_held + cut.syncs_held, held_for.max(cut.held_for));
-            all = all.and(loss);
-            evidence.number(format!("{node}_bytes_lost"), bytes_lost);
-            evidence.number(format!("{node}_syncs_held"), cut.syncs_held);
-            evidence.say(format!(
-                "Disk of {node}: {} syncs were blocked. Unsynced data lost: {bytes_lost} bytes in {files} files and \
-                 {changes_lost} changes to file names or lengths. Unsynced data that survived: {bytes_kept} bytes \
-                 and {changes_kept} changes.",
-                cut.syncs_held
-            ));
-        }
-        let killed = killed?;
-        evidence.number("syncs_held", syncs_held);
-        evidence.number("held_us", micros(held_for));
-        evidence.number("bytes_lost", all.bytes_lost);
-        evidence.number("bytes_kept", all.bytes_kept);
-        evidence.number("changes_lost", all.changes_lost);
-        evidence.number("changes_kept", all.changes_kept);
-        let struck = all.is_anything() || syncs_held > 0;
-        if !struck {
-            evidence.say("There was no unsynced data.");
-        }
-        Ok(killed && struck)
     }
 }
 
@@ -565,7 +470,7 @@ fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn of(error: impl std::fmt::Display) -> HarnessError {
+fn harness_error(error: impl std::fmt::Display) -> HarnessError {
     HarnessError(error.to_string())
 }
 
@@ -577,7 +482,7 @@ fn to_addresses(&(from, to): &Pair) -> AddressPair {
     (addresses::endpoint(from), addresses::endpoint(to))
 }
 
-/// The disk of a node, if it can lose power.
+/// Returns the disk of a node, unless it is a plain directory.
 fn served(nodes: &Nodes, node: NodeId) -> Option<Arc<Disk>> {
     match nodes.places(node)?.disk {
         DiskPlace::Served(disk) => Some(disk),
@@ -585,12 +490,12 @@ fn served(nodes: &Nodes, node: NodeId) -> Option<Arc<Disk>> {
     }
 }
 
-/// Returns right after a client has heard that a write is durable, or after a while when none does. Spins, because what an early
-/// acknowledgement puts at risk is on disk a fraction of a millisecond later.
+/// Returns as soon as a write is acknowledged, or after a timeout. This spins, because data that
+/// was acknowledged too early reaches the disk within a fraction of a millisecond.
 fn wait_for_acknowledgement(recorder: &Recorder) {
     let begun = Instant::now();
     let before = recorder.acknowledged_writes();
-    while recorder.acknowledged_writes() == before && begun.elapsed() < STRIKE_WITHIN {
+    while recorder.acknowledged_writes() == before && begun.elapsed() < ACKNOWLEDGEMENT_TIMEOUT {
         std::hint::spin_loop();
     }
 }

@@ -1,4 +1,5 @@
-//! Process faults on shell scripts, with a firewall that only remembers. What packets do is tested in `harness/tests/kernel`.
+//! Tests process faults on shell scripts, with an in-memory firewall. `harness/tests/kernel` tests
+//! the effect on real packets.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -13,14 +14,15 @@ use crate::process::{CommandFactory, DiskPlace, Here, NodePlaces};
 use hearsay_faults::{Endpoint, Injector};
 use hearsay_plan::{Fault, PartitionShape, PlannedFault};
 
-/// Remembers what it was told, and forgets a pair where a test wants a kernel that lies.
+/// A firewall that only stores its rules. If `forgets` is set, it drops one rule to imitate a
+/// faulty kernel.
 #[derive(Default)]
-struct Memory {
+struct MemoryFirewall {
     blocked: BTreeSet<AddressPair>,
     forgets: bool,
 }
 
-impl Firewall for Memory {
+impl Firewall for MemoryFirewall {
     fn name(&self) -> &'static str {
         "memory"
     }
@@ -36,7 +38,7 @@ impl Firewall for Memory {
     }
 }
 
-/// Makes and heals faults on this machine, one after the other.
+/// Injects and heals faults synchronously.
 struct Faults {
     machine: Machine,
     injector: Injector,
@@ -69,8 +71,8 @@ struct Fixture {
     _deaths: tokio::sync::mpsc::Receiver<crate::NodeDied>,
 }
 
-/// Two nodes that write a file to their disk and then keep a CPU busy.
-fn fixture(firewall: Memory) -> Fixture {
+/// Starts two nodes that write a file to their disk and then keep a CPU busy.
+fn fixture(firewall: MemoryFirewall) -> Fixture {
     let directory = tempfile::tempdir().expect("a directory");
     let disk = |node: NodeId| directory.path().join(format!("disk-{node}"));
     let places = |node: NodeId| {
@@ -116,13 +118,13 @@ fn planned(id: &str, fault: Fault) -> PlannedFault {
 }
 
 #[test]
-fn a_crash_says_signal_9_and_its_heal_runs_a_new_process() {
-    let mut f = fixture(Memory::default());
+fn a_crash_reports_signal_9_and_healing_starts_a_new_process() {
+    let mut f = fixture(MemoryFirewall::default());
     let before = f.nodes.pid(NodeId(1));
     let crash = planned("f1", Fault::Crash { nodes: vec![NodeId(1), NodeId(2)] });
-    let made = f.injector.inject(&crash).expect("injecting");
-    assert_eq!(made.bit, Some(true), "{made:?}");
-    assert!(made.sentences.iter().any(|sentence| sentence.contains("signal: 9")), "{made:?}");
+    let injected = f.injector.inject(&crash).expect("injecting");
+    assert_eq!(injected.bit, Some(true), "{injected:?}");
+    assert!(injected.sentences.iter().any(|sentence| sentence.contains("signal: 9")), "{injected:?}");
     assert_eq!(f.nodes.running(), []);
     let healed = f.injector.heal(&crash).expect("healing");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)));
@@ -133,8 +135,8 @@ fn a_crash_says_signal_9_and_its_heal_runs_a_new_process() {
 }
 
 #[test]
-fn a_crash_of_a_node_that_is_down_did_not_bite() {
-    let mut f = fixture(Memory::default());
+fn a_crash_of_a_node_that_is_down_has_no_effect() {
+    let mut f = fixture(MemoryFirewall::default());
     let first = planned("f1", Fault::Crash { nodes: vec![NodeId(1)] });
     let second = planned("f2", Fault::Crash { nodes: vec![NodeId(1)] });
     f.injector.inject(&first).expect("injecting");
@@ -147,11 +149,11 @@ fn a_crash_of_a_node_that_is_down_did_not_bite() {
 
 #[test]
 fn a_pause_stops_all_threads_and_takes_no_cpu_time() {
-    let mut f = fixture(Memory::default());
+    let mut f = fixture(MemoryFirewall::default());
     let pause = planned("f1", Fault::Pause { nodes: vec![NodeId(1)] });
-    let made = f.injector.inject(&pause).expect("injecting");
-    assert_eq!(made.bit, None, "only the end can tell");
-    // The other one is busy all the time, so time has passed when it has used some.
+    let injected = f.injector.inject(&pause).expect("injecting");
+    assert_eq!(injected.bit, None, "only the end can tell");
+    // The other node is always busy, so its CPU time shows that time has passed.
     let (_, _, start) = f.nodes.look(NodeId(2)).expect("looking");
     until(|| f.nodes.look(NodeId(2)).is_ok_and(|(_, _, cpu_ns)| cpu_ns > start + 20_000_000));
     let healed = f.injector.heal(&pause).expect("healing");
@@ -160,15 +162,15 @@ fn a_pause_stops_all_threads_and_takes_no_cpu_time() {
 }
 
 #[test]
-fn a_pause_that_somebody_else_ended_did_not_bite() {
-    let mut f = fixture(Memory::default());
+fn a_pause_that_was_resumed_externally_has_no_effect() {
+    let mut f = fixture(MemoryFirewall::default());
     let pause = planned("f1", Fault::Pause { nodes: vec![NodeId(1)] });
     f.injector.inject(&pause).expect("injecting");
     let pid = Pid::from_raw(f.nodes.pid(NodeId(1)).expect("running") as i32);
     let (_, _, start) = f.nodes.look(NodeId(1)).expect("looking");
     kill(pid, Signal::SIGCONT).expect("continuing behind its back");
     until(|| f.nodes.look(NodeId(1)).is_ok_and(|(_, _, cpu_ns)| cpu_ns > start + 20_000_000));
-    // Stopped again: only the CPU time gives it away.
+    // After the second stop, only the CPU time reveals that the process ran.
     kill(pid, Signal::SIGSTOP).expect("stopping");
     until(|| f.nodes.look(NodeId(1)).is_ok_and(|(stopped, threads, _)| stopped == threads));
     let healed = f.injector.heal(&pause).expect("healing");
@@ -177,7 +179,7 @@ fn a_pause_that_somebody_else_ended_did_not_bite() {
 
 #[test]
 fn a_paused_node_can_be_killed_and_two_pauses_end_one_by_one() {
-    let mut f = fixture(Memory::default());
+    let mut f = fixture(MemoryFirewall::default());
     let first = planned("f1", Fault::Pause { nodes: vec![NodeId(1), NodeId(2)] });
     let second = planned("f2", Fault::Pause { nodes: vec![NodeId(2)] });
     let crash = planned("f3", Fault::Crash { nodes: vec![NodeId(1)] });
@@ -194,12 +196,12 @@ fn a_paused_node_can_be_killed_and_two_pauses_end_one_by_one() {
 }
 
 #[test]
-fn a_wipe_removes_everything_and_says_how_much() {
-    let mut f = fixture(Memory::default());
+fn a_wipe_removes_everything_and_reports_how_much() {
+    let mut f = fixture(MemoryFirewall::default());
     let wipe = planned("f1", Fault::Wipe { node: NodeId(1) });
-    let made = f.injector.inject(&wipe).expect("injecting");
-    assert_eq!(made.bit, Some(true), "{made:?}");
-    assert_eq!((made.numbers["files_removed"], made.numbers["bytes_removed"]), (1, 8));
+    let injected = f.injector.inject(&wipe).expect("injecting");
+    assert_eq!(injected.bit, Some(true), "{injected:?}");
+    assert_eq!((injected.numbers["files_removed"], injected.numbers["bytes_removed"]), (1, 8));
     let disk = f.directory.path().join("disk-n1");
     assert_eq!(fs::read_dir(&disk).expect("the disk").count(), 0);
     assert!(f.directory.path().join("disk-n2/sub/file").exists(), "only its own disk");
@@ -208,8 +210,8 @@ fn a_wipe_removes_everything_and_says_how_much() {
 }
 
 #[test]
-fn a_wiped_disk_that_fills_by_itself_did_not_bite() {
-    let mut f = fixture(Memory::default());
+fn a_wiped_disk_that_fills_by_itself_has_no_effect() {
+    let mut f = fixture(MemoryFirewall::default());
     let wipe = planned("f1", Fault::Wipe { node: NodeId(1) });
     f.injector.inject(&wipe).expect("injecting");
     fs::write(f.directory.path().join("disk-n1/ghost"), "x").expect("writing");
@@ -217,18 +219,18 @@ fn a_wiped_disk_that_fills_by_itself_did_not_bite() {
 }
 
 #[test]
-fn a_partition_that_the_kernel_does_not_have_did_not_bite() {
-    let mut f = fixture(Memory { forgets: true, ..Memory::default() });
+fn a_partition_that_the_kernel_does_not_have_has_no_effect() {
+    let mut f = fixture(MemoryFirewall { forgets: true, ..MemoryFirewall::default() });
     let blocked = vec![(Endpoint::Node(NodeId(1)), Endpoint::Clients), (Endpoint::Clients, Endpoint::Node(NodeId(1)))];
     let partition = planned("f1", Fault::Partition { shape: PartitionShape::Clients, blocked });
-    let made = f.injector.inject(&partition).expect("injecting");
-    assert_eq!(made.bit, Some(false), "{made:?}");
+    let injected = f.injector.inject(&partition).expect("injecting");
+    assert_eq!(injected.bit, Some(false), "{injected:?}");
     assert_eq!(f.injector.heal(&partition).expect("healing").bit, Some(false));
 }
 
 #[test]
-fn faults_are_made_once_and_healed_once() {
-    let mut f = fixture(Memory::default());
+fn faults_are_injected_once_and_healed_once() {
+    let mut f = fixture(MemoryFirewall::default());
     let crash = planned("f1", Fault::Crash { nodes: vec![NodeId(1)] });
     assert!(f.injector.heal(&crash).is_err());
     f.injector.inject(&crash).expect("injecting");

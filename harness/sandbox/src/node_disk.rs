@@ -1,5 +1,5 @@
-//! What the harness does to a node's disk when no process uses it: looks at it, empties it, changes files at rest. For disks that can lose
-//! power, and for plain directories.
+//! Inspects, empties, corrupts and power-cycles the disks of nodes, both FUSE disks and plain
+//! directories.
 
 use std::fs::{self, File};
 use std::io;
@@ -12,24 +12,24 @@ use hearsay_core::NodeId;
 use hearsay_engine::store::RunDirectory;
 
 use super::disk::Disk;
-use super::disk::damage::{Damage, What};
+use super::disk::damage::{Damage, DamageKind};
 use super::process::{DiskPlace, Nodes};
 
 impl Nodes {
-    /// Whether the nodes' disks are plain directories.
+    /// Returns whether the nodes' disks are plain directories.
     pub fn has_plain_disks(&self) -> bool {
         self.served_disks().next().is_none()
     }
 
-    /// Nodes whose disk was full, at some time.
+    /// Returns the nodes that ran out of disk space at some point.
     pub fn full_disks(&self) -> Vec<NodeId> {
         self.served_disks().filter(|(_, disk)| disk.was_full()).map(|(node, _)| node).collect()
     }
 
-    /// Copies disks that are in memory to where those lie that are not, for people to look at.
+    /// Copies the contents of all FUSE disks into the run's data directory for inspection.
     ///
     /// # Errors
-    /// They can't be written there.
+    /// Returns an error if a copy cannot be written.
     pub fn export_disks(&self, directory: &RunDirectory) -> anyhow::Result<()> {
         for (node, disk) in self.served_disks() {
             let to = directory.data().join(node.to_string());
@@ -47,13 +47,12 @@ impl Nodes {
     }
 }
 
-/// What is on a disk.
+/// The number of files on a disk and their total length.
 pub(super) struct Contents {
     pub(super) files: u64,
     pub(super) bytes: u64,
 }
 
-/// What is on a disk.
 pub(super) fn contents(disk: &DiskPlace) -> io::Result<Contents> {
     match disk {
         DiskPlace::Plain(directory) => {
@@ -67,7 +66,7 @@ pub(super) fn contents(disk: &DiskPlace) -> io::Result<Contents> {
     }
 }
 
-/// Files below a directory with their lengths, by name. A directory that does not exist is empty.
+/// Lists the files under a directory with their lengths, sorted by path. A missing directory is empty.
 fn files_below(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
     let entries = match fs::read_dir(directory) {
         Ok(entries) => entries,
@@ -88,13 +87,13 @@ fn files_below(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
     Ok(found)
 }
 
-/// Removes everything on a disk, and leaves it.
+/// Removes everything on a disk.
 pub(super) fn empty(disk: &DiskPlace) -> io::Result<()> {
     let directory = match disk {
         DiskPlace::Plain(directory) => directory,
         DiskPlace::Served(disk) => {
             disk.wipe();
-            return Ok(());
+            return disk.check_mounted();
         }
     };
     match fs::remove_dir_all(directory) {
@@ -105,20 +104,27 @@ pub(super) fn empty(disk: &DiskPlace) -> io::Result<()> {
     fs::create_dir_all(directory)
 }
 
-/// Changes files in a plain directory, as [`Disk::damage`] does.
-pub(super) fn damage(directory: &Path, seed: u64) -> io::Result<u64> {
+/// Corrupts files as determined by `seed`, and returns the number of corrupted locations.
+pub(super) fn damage(disk: &DiskPlace, seed: u64) -> io::Result<u64> {
+    let directory = match disk {
+        DiskPlace::Plain(directory) => directory,
+        DiskPlace::Served(disk) => {
+            let locations = disk.damage(seed);
+            return disk.check_mounted().map(|()| locations);
+        }
+    };
     let files = files_below(directory)?;
     let lengths: Vec<u64> = files.iter().map(|(_, length)| *length).collect();
-    let damages = Damage::draw(&lengths, seed);
+    let damages = Damage::generate(&lengths, seed);
     for damage in &damages {
         let file = File::options().read(true).write(true).open(&files[damage.file].0)?;
-        match damage.what {
-            What::Flip { at, bit } => {
+        match damage.kind {
+            DamageKind::FlipBit { offset, bit } => {
                 let mut byte = [0];
-                file.read_exact_at(&mut byte, at)?;
-                file.write_all_at(&[byte[0] ^ 1 << bit], at)?;
+                file.read_exact_at(&mut byte, offset)?;
+                file.write_all_at(&[byte[0] ^ 1 << bit], offset)?;
             }
-            What::Cut { length } => file.set_len(length)?,
+            DamageKind::Truncate { length } => file.set_len(length)?,
         }
     }
     Ok(damages.len() as u64)

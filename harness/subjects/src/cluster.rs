@@ -17,8 +17,8 @@ use hearsay_engine::load::keys_of;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::subject::StopSignal;
 use hearsay_plan::{Plan, PlannedOperation};
-use hearsay_sandbox::cluster::make_disks;
-use hearsay_sandbox::disk::DiskKind;
+use hearsay_sandbox::cluster::make_disks_with;
+use hearsay_sandbox::disk::{DiskKind, DiskOptions};
 use hearsay_sandbox::firewall::{Firewall, FirewallKind};
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::{
@@ -115,7 +115,7 @@ impl Cluster {
         let members = &plan.cluster.members;
         let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
         let endpoints = Endpoints::new(Arc::clone(&network), members);
-        let (mut disks, plain_disks) = make_disks(members, sandbox, disks)?;
+        let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::for_plan(plan))?;
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));
         let (data, logs) = (absolute(&directory.data())?, absolute(&directory.logs())?);

@@ -1,4 +1,4 @@
-//! Disks that can lose power, under real processes.
+//! Tests FUSE disks and disk faults with real processes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -6,9 +6,11 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::Arc;
+use std::time::Duration;
 
-use hearsay::disk::{Disk, unavailable};
-use hearsay::plan::{Fault, PlannedFault};
+use hearsay::disk::{Disk, DiskOptions, Loss, unavailable};
+use hearsay::faults::DiskMode;
+use hearsay::plan::{FailureMode, Fault, PlannedFault};
 use hearsay::sandbox::process::Here;
 use hearsay::sandbox::{DiskPlace, FirewallKind, Machine, NodeDied, NodePlaces, Nodes};
 use hearsay_core::NodeId;
@@ -16,8 +18,8 @@ use hearsay_core::NodeId;
 use crate::disk_client::BLOCK;
 use crate::support::{Case, Context, Faults, Outcome, until};
 
-const SEEDS: u64 = 12;
-const STEPS: u64 = 600;
+const SEEDS: u64 = 4;
+const STEPS: u64 = 1500;
 
 pub(crate) fn cases() -> Vec<Case> {
     vec![
@@ -28,10 +30,33 @@ pub(crate) fn cases() -> Vec<Case> {
         ("a_slow_disk_is_measured_and_healed", |context| with_disk(context, "slow", slow)),
         ("a_node_whose_disk_fails_may_end", |context| with_disk(context, "fail", failing)),
         ("a_wiped_disk_is_empty_and_can_be_used_again", |context| with_disk(context, "wipe", wiped)),
+        ("a_node_whose_disk_is_full_is_restarted", |context| with_disk(context, "full", full)),
+        ("a_corrupted_disk_is_not_hidden_by_the_cache", |context| with_disk(context, "rot", corrupted)),
+        ("a_disk_loses_mapped_pages_without_leaving_an_error", |context| with_disk(context, "map", mapped_pages)),
+        ("a_disk_makes_synchronous_writes_durable", |context| with_disk(context, "dsync", synchronous_writes)),
+        ("a_disk_drops_the_data_of_a_failed_sync", |context| {
+            with_options(context, "retry", |options| options.failure_mode = FailureMode::Transient, retried_sync)
+        }),
+        ("a_disk_writes_dirty_data_back", |context| {
+            with_options(context, "back", |options| options.writeback = Some(Duration::from_millis(50)), written_back)
+        }),
+        ("a_disk_has_its_size_and_reserves_space", |context| {
+            with_options(context, "size", |options| options.size = 1 << 20, reserved_space)
+        }),
     ]
 }
 
 fn with_disk(context: &Context<'_>, name: &str, case: fn(&Arc<Disk>, &Path)) -> Outcome {
+    // Writeback would make the results depend on the speed of the machine.
+    with_options(context, name, |options| options.writeback = None, case)
+}
+
+fn with_options(
+    context: &Context<'_>,
+    name: &str,
+    configure: fn(&mut DiskOptions),
+    case: fn(&Arc<Disk>, &Path),
+) -> Outcome {
     if unavailable().is_some() {
         if nix::unistd::Uid::effective().is_root() && crate::links::real_root() {
             return Outcome::missing_tool("FUSE is not available (modprobe fuse)");
@@ -39,16 +64,18 @@ fn with_disk(context: &Context<'_>, name: &str, case: fn(&Arc<Disk>, &Path)) -> 
         return Outcome::Skipped("this user may not open /dev/fuse (chmod 666 /dev/fuse)");
     }
     let sandbox = context.sandbox.expect("this case runs inside of a sandbox");
-    let disk = Arc::new(Disk::serve(sandbox, name).expect("a disk"));
+    let mut options = DiskOptions::default();
+    configure(&mut options);
+    let disk = Arc::new(Disk::serve_with(sandbox, name, options).expect("a disk"));
     let plain = sandbox.scratch().join("plain").join(name);
     fs::create_dir_all(&plain).expect("a plain directory");
     case(&disk, &plain);
     Outcome::Passed
 }
 
-fn client(words: &[&str]) -> Command {
+fn client(arguments: &[&str]) -> Command {
     let mut command = Command::new("/proc/self/exe");
-    command.arg("disk-client").args(words).env_remove(hearsay::sandbox::enter::MARKER);
+    command.arg("disk-client").args(arguments).env_remove(hearsay::sandbox::enter::MARKER);
     command
 }
 
@@ -56,42 +83,116 @@ fn path(disk: &Disk) -> &str {
     disk.path().to_str().expect("UTF-8")
 }
 
-/// Starts one, and waits for its first line.
-fn start(words: &[&str]) -> (Child, String, BufReader<ChildStdout>) {
-    let mut child = client(words).stdout(Stdio::piped()).spawn().expect("a client");
+/// Starts a client, and waits for its first line of output.
+fn start(arguments: &[&str]) -> (Child, String, BufReader<ChildStdout>) {
+    let mut child = client(arguments).stdout(Stdio::piped()).spawn().expect("a client");
     let mut output = BufReader::new(child.stdout.take().expect("its output"));
     let mut line = String::new();
     output.read_line(&mut line).expect("a line");
     (child, line.trim().to_owned(), output)
 }
 
+/// Prefers the system's Python, which starts faster than that of a version manager.
+fn python_command() -> Command {
+    let mut command = Command::new("python3");
+    command.env("PATH", format!("/usr/bin:{}", std::env::var("PATH").unwrap_or_default()));
+    command
+}
+
+/// Runs a Python script with these arguments, and checks that it succeeds.
+fn python(script: &str, arguments: &[&str]) {
+    let output = python_command().args(["-c", script]).args(arguments).output().expect("python3");
+    assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
+/// Returns Python statements with a prelude that enters the disk and opens `file` as `fd`.
+fn script(statements: &str) -> String {
+    format!(
+        "import errno, mmap, os, sys, time\nos.chdir(sys.argv[1])\nfd = os.open('file', os.O_RDWR | os.O_CREAT)\n\
+         def fails(call):\n  try: call()\n  except OSError as error: return error.errno\n{statements}"
+    )
+}
+
+/// Starts a [`script`], and waits until it has executed the statements. It then keeps running.
+fn start_script(disk: &Disk, statements: &str) -> Child {
+    let script = script(&format!("{statements}\nprint('ready', flush=True); time.sleep(60)"));
+    let mut command = python_command();
+    let mut child = command.args(["-c", &script, path(disk)]).stdout(Stdio::piped()).spawn().expect("python3");
+    let mut line = String::new();
+    BufReader::new(child.stdout.take().expect("its output")).read_line(&mut line).expect("a line");
+    assert_eq!(line, "ready\n");
+    child
+}
+
+fn cut_power(disk: &Disk, mut child: Child) -> Loss {
+    disk.cut();
+    child.kill().expect("killing the process");
+    child.wait().expect("the exit status");
+    disk.restore(None)
+}
+
 fn same_as_plain(disk: &Arc<Disk>, plain: &Path) {
     for seed in 0..SEEDS {
-        let run = |directory: &str| {
-            let output = client(&["random", directory, &seed.to_string(), &STEPS.to_string()]).output();
-            String::from_utf8(output.expect("a client").stdout).expect("UTF-8")
-        };
-        let (served, expected) = (run(path(disk)), run(plain.to_str().expect("UTF-8")));
-        assert!(expected.lines().count() as u64 >= STEPS, "{expected}");
-        for (served, expected) in served.lines().zip(expected.lines()) {
-            assert_eq!(served, expected, "seed {seed}: first the disk, then the plain directory");
-        }
-        assert_eq!(served.len(), expected.len());
-        // What it left, as the harness sees it.
-        let copy = plain.with_extension("copy");
-        fs::create_dir(&copy).expect("a directory");
-        disk.export(&copy).expect("a copy");
-        let seen = crate::disk_client::tree(&copy, Path::new("")).expect("the copy");
-        let names = |lines: &[String]| -> Vec<String> {
-            lines.iter().map(|line| line.split_whitespace().next().unwrap_or_default().to_owned()).collect()
-        };
-        let left = crate::disk_client::tree(plain, Path::new("")).expect("what is left");
-        assert_eq!(names(&seen), names(&left));
-        fs::remove_dir_all(&copy).expect("removing the copy");
-        fs::remove_dir_all(plain).expect("removing what is left");
-        fs::create_dir(plain).expect("a plain directory");
+        let reference = plain.join(seed.to_string());
+        fs::create_dir(&reference).expect("a plain directory");
+        let arguments = [path(disk), reference.to_str().expect("UTF-8"), &seed.to_string(), &STEPS.to_string()];
+        python(include_str!("disk_differential.py"), &arguments);
         disk.wipe();
     }
+}
+
+fn mapped_pages(disk: &Arc<Disk>, _: &Path) {
+    let write =
+        "os.write(fd, b'a' * 8192); os.fsync(fd); m = mmap.mmap(fd, 8192); m[:] = b'b' * 8192; m.flush(0, 4096)";
+    // With pages larger than 4 KiB, msync would write both blocks.
+    if nix::unistd::sysconf(nix::unistd::SysconfVar::PAGE_SIZE) != Ok(Some(BLOCK as _)) {
+        return;
+    }
+    assert_eq!(cut_power(disk, start_script(disk, write)).bytes_lost, BLOCK as u64);
+    python(&script("os.fsync(fd); assert os.read(fd, 9000) == b'b' * 4096 + b'a' * 4096"), &[path(disk)]);
+}
+
+fn synchronous_writes(disk: &Arc<Disk>, _: &Path) {
+    for (flags, expected) in [("O_SYNC", 4096), ("O_DSYNC", 4096), ("O_DSYNC | os.O_DIRECT", 4096), ("O_DIRECT", 0)] {
+        let write = format!("os.write(os.open('file', os.O_RDWR | os.{flags}), mmap.mmap(-1, 4096))");
+        cut_power(disk, start_script(disk, &write));
+        assert_eq!(disk.contents().1, expected, "{flags}");
+        disk.wipe();
+    }
+    // A synchronous write does not sync the rest of the file.
+    let writes = "os.write(fd, b'a' * 4096); os.pwrite(os.open('file', os.O_RDWR | os.O_DSYNC), b'b' * 200000, 4096)";
+    cut_power(disk, start_script(disk, writes));
+    python(&script("assert os.read(fd, 300000) == bytes(4096) + b'b' * 200000"), &[path(disk)]);
+}
+
+fn retried_sync(disk: &Arc<Disk>, _: &Path) {
+    python(&script("os.write(fd, b'old'); os.fsync(fd)"), &[path(disk)]);
+    disk.set_mode(DiskMode::Refusing).expect("a failing disk");
+    let retry = "os.write(fd, b'new'); assert fails(lambda: os.fsync(fd)) == errno.EIO; os.fsync(fd)\n\
+                 assert os.pread(fd, 9, 0) == b'new'";
+    cut_power(disk, start_script(disk, retry));
+    python(&script("assert os.read(fd, 9) == b'old'"), &[path(disk)]);
+}
+
+fn written_back(disk: &Arc<Disk>, _: &Path) {
+    let child = start_script(disk, "os.write(fd, b'data')");
+    until("the writeback", || if disk.has_unsynced() { Err("the data is dirty".to_owned()) } else { Ok(()) });
+    cut_power(disk, child);
+    assert_eq!(disk.contents(), (1, 4));
+}
+
+fn reserved_space(disk: &Arc<Disk>, _: &Path) {
+    let fill = "assert os.statvfs('.').f_bavail == 256; os.posix_fallocate(fd, 0, 1 << 20)\n\
+                assert fails(lambda: os.write(os.open('other', os.O_RDWR | os.O_CREAT), b'x')) == errno.ENOSPC\n\
+                assert os.write(fd, b'x' * (1 << 20)) == 1 << 20";
+    python(&script(fill), &[path(disk)]);
+    assert!(disk.was_full());
+}
+
+fn corrupted(disk: &Arc<Disk>, _: &Path) {
+    python(&script("os.write(fd, bytes(100000))"), &[path(disk)]);
+    assert!(disk.damage(1) > 0);
+    python(&script("assert any(os.read(fd, 100000))"), &[path(disk)]);
 }
 
 fn exported(disk: &Disk, plain: &Path) -> BTreeMap<String, Vec<u8>> {
@@ -121,7 +222,7 @@ fn loses(disk: &Arc<Disk>, plain: &Path) {
     let loss = disk.restore(None);
     assert_eq!((loss.bytes_lost, loss.changes_lost, loss.files), (2 * BLOCK as u64, 1, 1));
     assert_eq!(exported(disk, plain), [("count".to_owned(), blocks(3))].into(), "only what was synced is left");
-    // The kernel sees it, too: the next process finds three blocks and appends its own.
+    // The next process finds three blocks and appends its own.
     let (mut child, ..) = start(&["count", path(disk)]);
     child.kill().expect("killing it");
     child.wait().expect("its end");
@@ -149,7 +250,7 @@ struct Fixture {
     deaths: tokio::sync::mpsc::Receiver<NodeDied>,
 }
 
-/// A node that writes and syncs, and ends at the first error.
+/// Starts a node that writes and syncs in a loop, and exits at the first error.
 fn fixture(disk: &Arc<Disk>, plain: &Path) -> Fixture {
     let directory = path(disk).to_owned();
     let factory = Arc::new(move |_| client(&["sync", &directory]));
@@ -158,7 +259,7 @@ fn fixture(disk: &Arc<Disk>, plain: &Path) -> Fixture {
     nodes.start(NodeId(1)).expect("starting it");
     let firewall = FirewallKind::Nftables.open(16).expect("the firewall");
     let fixture = Fixture { injector: Faults::new(Machine::new(firewall, nodes.clone())), nodes, deaths };
-    syncs(disk);
+    wait_for_syncs(disk);
     fixture
 }
 
@@ -168,7 +269,7 @@ impl Drop for Fixture {
     }
 }
 
-fn syncs(disk: &Disk) {
+fn wait_for_syncs(disk: &Disk) {
     let before = disk.syncs().done;
     until("a few syncs", || match disk.syncs().done {
         count if count > before + 3 => Ok(()),
@@ -193,7 +294,7 @@ fn power_cut(disk: &Arc<Disk>, plain: &Path) {
         assert_eq!(fixture.nodes.running(), []);
         let healed = fixture.injector.heal(&fault).expect("power");
         assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
-        syncs(disk);
+        wait_for_syncs(disk);
     }
     assert!(fixture.deaths.try_recv().is_err(), "it was killed, it did not die");
 }
@@ -202,12 +303,12 @@ fn slow(disk: &Arc<Disk>, plain: &Path) {
     let mut fixture = fixture(disk, plain);
     let fault = planned(Fault::SlowDisk { nodes: vec![NodeId(1)], sync_ms: 30 });
     let made = fixture.injector.inject(&fault).expect("a slow disk");
-    syncs(disk);
+    wait_for_syncs(disk);
     let healed = fixture.injector.heal(&fault).expect("a quick disk");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
     assert!(healed.numbers["sync_shortest_us"] >= 30_000, "{healed:?}");
     assert!(made.numbers["sync_mean_us"] < 30_000, "{made:?}");
-    syncs(disk);
+    wait_for_syncs(disk);
     assert!(disk.syncs().shortest_ns < 30_000_000);
 }
 
@@ -222,8 +323,25 @@ fn failing(disk: &Arc<Disk>, plain: &Path) {
     let healed = fixture.injector.heal(&fault).expect("a disk that is well");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
     assert_eq!((healed.numbers["syncs_refused"], healed.numbers["ended_by_themselves"]), (1, 1), "{healed:?}");
-    syncs(disk);
+    wait_for_syncs(disk);
     assert!(fixture.deaths.try_recv().is_err(), "it was excused");
+}
+
+fn full(disk: &Arc<Disk>, plain: &Path) {
+    let mut fixture = fixture(disk, plain);
+    let fault = planned(Fault::FullDisk { nodes: vec![NodeId(1)] });
+    fixture.injector.inject(&fault).expect("a full disk");
+    until(
+        "the exit of the node",
+        || if fixture.nodes.running().is_empty() { Ok(()) } else { Err("it runs".to_owned()) },
+    );
+    let healed = fixture.injector.heal(&fault).expect("free space");
+    assert_eq!(
+        (healed.bit, healed.healed, healed.numbers["writes_refused"]),
+        (Some(true), Some(true), 1),
+        "{healed:?}"
+    );
+    wait_for_syncs(disk);
 }
 
 fn wiped(disk: &Arc<Disk>, plain: &Path) {
@@ -235,6 +353,6 @@ fn wiped(disk: &Arc<Disk>, plain: &Path) {
     assert_eq!(disk.contents(), (0, 0));
     let healed = fixture.injector.heal(&fault).expect("a new start");
     assert_eq!((healed.bit, healed.healed), (Some(true), Some(true)), "{healed:?}");
-    syncs(disk);
+    wait_for_syncs(disk);
     assert_eq!(disk.contents(), (1, BLOCK as u64));
 }

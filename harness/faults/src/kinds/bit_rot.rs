@@ -1,8 +1,8 @@
-//! Bits of one node's files flip while they are at rest, or the end of a file is gone. The node is started again: it notices and refuses
-//! its store, or it serves what is right.
+//! Kills one node, flips bits in its files and may truncate one of them. After its restart, the
+//! node must either reject its store or serve correct data.
 //!
-//! A node that refuses gets what an operator would give it, an empty disk, and catches up from the others. So this is, as a wipe, for one
-//! node at a time. It bit when something on the disk was changed; it is healed when the node runs.
+//! A node that rejects its store gets an empty disk and catches up from the others. Like a wipe,
+//! the fault therefore affects one node at a time. It took effect if the disk was changed.
 
 use std::time::Duration;
 
@@ -18,19 +18,20 @@ use super::super::{Done, Evidence, KillTime, Size};
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
-/// Longest wait for a node to say whether it takes its store.
-const DECIDED_WITHIN: Duration = Duration::from_secs(10);
-/// Between two looks.
-const LOOK: Duration = Duration::from_millis(20);
+/// The maximum wait for a node to accept or reject its store.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The interval between checks of the node.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// SIGKILL, then bits of its files flip and ends of files are gone. Healing starts it, with an empty disk where it refuses the damaged one.
+/// A fault that kills a node and corrupts its files. Healing it restarts the node, with an empty
+/// disk if it rejects the corrupted store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BitRot {
-    /// Whose.
+    /// The node whose files are corrupted.
     #[serde(with = "node_name")]
     pub node: NodeId,
-    /// Which bits those are is drawn from it.
+    /// The seed that selects the corrupted locations.
     pub seed: u64,
 }
 
@@ -44,7 +45,7 @@ impl Kind for BitRot {
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const TAKES_DOWN: bool = true;
     type Variant = ();
-    /// Whether it bit.
+    /// Whether the fault took effect.
     type State = bool;
 
     fn read(_fields: &Fields<'_>, _nodes: Option<u16>, _reader: &mut Reader) -> Option<Vec<()>> {
@@ -75,16 +76,16 @@ impl Kind for BitRot {
         Ok(killed && damages > 0)
     }
 
-    async fn heal(&self, bit: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
-        evidence.bit = Some(bit);
+    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+        evidence.bit = Some(took_effect);
         if context.others.down.contains(&self.node) {
             return context.start_again(evidence, &[self.node]).await;
         }
         let (primitives, node) = (context.primitives, self.node);
         primitives.may_end(node, true)?;
         context.start_again(evidence, &[node]).await?;
-        let until = primitives.now().saturating_add(DECIDED_WITHIN.as_nanos() as u64);
-        while primitives.runs(node) && primitives.now() < until {
+        let deadline = primitives.now().saturating_add(STARTUP_TIMEOUT.as_nanos() as u64);
+        while primitives.runs(node) && primitives.now() < deadline {
             let answers = match primitives.nodes_tell() {
                 true => primitives.ask(node, ClientRequest::Status).await.is_ok(),
                 false => primitives.reach(node).await.is_ok(),
@@ -92,7 +93,7 @@ impl Kind for BitRot {
             if answers {
                 break;
             }
-            primitives.sleep(LOOK).await;
+            primitives.sleep(POLL_INTERVAL).await;
         }
         let refused = !primitives.runs(node);
         evidence.number("stores_refused", u64::from(refused));

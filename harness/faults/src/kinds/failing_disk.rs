@@ -1,24 +1,74 @@
-//! The disks of some nodes refuse to sync (EIO), so that these have to stop; they are started again.
+//! Makes the syncs of some nodes fail with `EIO`.
 //!
-//! It bit when a sync was refused; it is healed when new processes run. What a disk could not write is not on it, and a node that still
-//! runs then is killed: it believes in what it has not got.
+//! The fault took effect if a sync failed. A failed sync leaves data in the page cache that is not
+//! on the disk, so a node is always restarted after a reboot of its machine, never on the old cache.
+//! [`FailureMode`] decides which syncs fail, and whether a node that keeps running is rebooted too.
+
+use std::time::Duration;
 
 use hearsay_core::NodeId;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
-use super::super::kind::{FaultContext, Kind, NODES_PARAMETERS, draw_nodes, read_sizes, size_code};
+use super::super::kind::{AT_LEAST, FOR, FaultContext, Kind, NODES, QUIET, WEIGHT, draw_nodes, read_sizes, size_code};
 use super::super::nodes::node_names;
 use super::super::{DiskMode, Done, Evidence, Size};
 use super::slow_disk::PLAIN;
-use crate::key_docs;
-use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
+use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape, join};
+use crate::{key, key_docs};
 
-/// Every sync is refused (EIO), and a node has to end by itself; what was not synced is gone, and healing starts it again.
+/// The minimum time that a node gets to exit after the last failed sync, in `transient` mode.
+const EXIT_GRACE: Duration = Duration::from_millis(500);
+/// The maximum further wait for such a node to either serve a request or exit.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+const MODE_NAMES: &[&str] = &["permanent", "transient", "transient-reboot"];
+
+const PARAMETERS: &[KeySpec] = &[
+    NODES,
+    key!("mode", Shape::Word(MODE_NAMES), unset "`transient-reboot` for a subject, otherwise `permanent`",
+        "How syncs fail. `permanent`: every sync fails, and the node is rebooted when the fault ends. `transient`: a \
+         sync that has data to write fails and drops that data, so a retry succeeds; a node that does not exit keeps \
+         running. `transient-reboot`: like `transient`, but the node is rebooted when the fault ends, which exposes \
+         the dropped data."),
+    FOR,
+    QUIET,
+    AT_LEAST,
+    WEIGHT,
+];
+
+/// The behavior of a disk during a `failing-disk` fault. It is the same for all faults of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum FailureMode {
+    /// Every sync fails. The nodes are rebooted when the fault ends.
+    Permanent,
+    /// A sync that has dirty pages to write fails and marks them clean, so a retry succeeds. Only
+    /// the nodes that exited are rebooted when the fault ends.
+    Transient,
+    /// Syncs fail as in [`FailureMode::Transient`], but all nodes are rebooted when the fault ends.
+    TransientReboot,
+}
+
+impl FailureMode {
+    /// Returns the mode that has this name in a campaign.
+    pub fn named(name: &str) -> Option<FailureMode> {
+        match name {
+            "permanent" => Some(FailureMode::Permanent),
+            "transient" => Some(FailureMode::Transient),
+            "transient-reboot" => Some(FailureMode::TransientReboot),
+            _ => None,
+        }
+    }
+}
+
+/// A fault that makes syncs fail with `EIO`. Healing it restarts the nodes that exited.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FailingDisk {
-    /// Whose.
+    /// The nodes whose disks fail.
     #[serde(with = "node_names")]
     pub nodes: Vec<NodeId>,
 }
@@ -26,17 +76,22 @@ pub struct FailingDisk {
 impl Kind for FailingDisk {
     const NAME: &'static str = "failing-disk";
     const ABOUT: &'static str =
-        "makes every sync on some nodes fail with EIO, which should stop them, and then restarts them";
-    const KEYS: &'static [KeyDoc] = key_docs!(NODES_PARAMETERS);
-    const PARAMETERS: &'static [KeySpec] = NODES_PARAMETERS;
+        "makes syncs on some nodes fail with EIO, which should stop them, and then restarts them";
+    const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
+    const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const NEEDS_DISKS: bool = true;
     const TAKES_DOWN: bool = true;
     type Variant = Size;
-    /// Whether the disks can be touched at all.
+    /// Whether the fault was injected, which is impossible on plain directories.
     type State = bool;
 
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<Size>> {
-        read_sizes(fields, nodes, reader)
+        let sizes = read_sizes(fields, nodes, reader);
+        // The mode is only validated here. The plan stores it once for the entire run.
+        if let Some(node) = fields.get("mode") {
+            reader.word(node, "mode", &join(MODE_NAMES.iter().copied()), FailureMode::named)?;
+        }
+        sizes
     }
 
     fn code(size: &Size) -> u64 {
@@ -51,33 +106,35 @@ impl Kind for FailingDisk {
         for &node in &self.nodes {
             context.primitives.may_end(node, true)?;
         }
-        let touched = context.primitives.set_disks(&self.nodes, DiskMode::Refusing).await?.is_some();
-        if touched {
-            evidence.say("Every sync fails with EIO from this point on.");
-        } else {
+        let injected = context.primitives.set_disks(&self.nodes, DiskMode::Refusing).await?.is_some();
+        if !injected {
             evidence.bit = Some(false);
             evidence.say(PLAIN);
+        } else if context.primitives.disk_failure_mode() == FailureMode::Permanent {
+            evidence.say("Every sync fails with EIO from this point on.");
+        } else {
+            evidence.say("From this point on, a sync that has data to write fails with EIO and drops that data.");
         }
-        Ok(touched)
+        Ok(injected)
     }
 
-    async fn heal(&self, touched: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
-        if !touched {
+    async fn heal(&self, injected: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+        if !injected {
             evidence.bit = Some(false);
             evidence.healed = Some(true);
             return Ok(());
+        }
+        if context.primitives.disk_failure_mode() == FailureMode::Transient {
+            return self.reboot_exited_nodes(context, evidence).await;
         }
         let running: Vec<NodeId> = self.nodes.iter().copied().filter(|&node| context.primitives.runs(node)).collect();
         for node in &running {
             evidence.say(format!("{node} was still running and had to be killed."));
         }
-        // Read before the power goes, which begins the count anew.
+        // Read the count first, because the power cut resets it.
         let refused = context.primitives.set_disks(&self.nodes, DiskMode::Refusing).await?.unwrap_or_default().refused;
         context.primitives.cut_power(evidence, &self.nodes, None).await?;
-        evidence.number("syncs_refused", refused);
-        evidence.number("ended_by_themselves", (self.nodes.len() - running.len()) as u64);
-        evidence.say(format!("{refused} syncs failed with EIO."));
-        evidence.bit = Some(refused > 0);
+        record_effect(evidence, refused, self.nodes.len() - running.len());
         for &node in &self.nodes {
             context.primitives.may_end(node, false)?;
         }
@@ -89,4 +146,46 @@ impl Kind for FailingDisk {
         let (refused, ended) = (healed.shown("syncs_refused"), healed.shown("ended_by_themselves"));
         format!("{refused} syncs failed with EIO, {ended} of {} nodes exited", self.nodes.len())
     }
+
+    fn healed_words(&self, healed: &Evidence) -> String {
+        match healed.get("kept_running") {
+            Some(count @ 1..) => format!("disk repaired, {count} of {} nodes kept running", self.nodes.len()),
+            _ => "restarted".to_owned(),
+        }
+    }
+}
+
+impl FailingDisk {
+    /// Heals the fault in `transient` mode.
+    async fn reboot_exited_nodes(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+        let primitives = context.primitives;
+        let refused = primitives.set_disks(&self.nodes, DiskMode::Well).await?.unwrap_or_default().refused;
+        // A node that has just seen an error may still be shutting down.
+        if refused > 0 && self.nodes.iter().any(|&node| primitives.runs(node)) {
+            primitives.sleep(EXIT_GRACE).await;
+            let deadline = primitives.now().saturating_add(EXIT_TIMEOUT.as_nanos() as u64);
+            for &node in self.nodes.iter().filter(|node| !context.others.absent.contains(node)) {
+                while primitives.runs(node) && primitives.now() < deadline && primitives.reach(node).await.is_err() {
+                    primitives.sleep(POLL_INTERVAL).await;
+                }
+            }
+        }
+        for &node in &self.nodes {
+            primitives.may_end(node, false)?;
+        }
+        let exited: Vec<NodeId> = self.nodes.iter().copied().filter(|&node| !primitives.runs(node)).collect();
+        if !exited.is_empty() {
+            primitives.cut_power(evidence, &exited, None).await?;
+        }
+        evidence.number("kept_running", (self.nodes.len() - exited.len()) as u64);
+        record_effect(evidence, refused, exited.len());
+        context.start_again(evidence, &exited).await
+    }
+}
+
+fn record_effect(evidence: &mut Evidence, syncs_refused: u64, nodes_exited: usize) {
+    evidence.number("syncs_refused", syncs_refused);
+    evidence.number("ended_by_themselves", nodes_exited as u64);
+    evidence.say(format!("{syncs_refused} syncs failed with EIO."));
+    evidence.bit = Some(syncs_refused > 0);
 }

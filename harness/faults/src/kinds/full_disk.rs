@@ -1,8 +1,8 @@
-//! The disks of some nodes have no room left for any write (ENOSPC), as where files are copied on write. A node refuses writes, or stops;
-//! when there is room all are started again, as an operator would: one that still runs may have seen a write refused that it has not
-//! come to yet.
+//! Makes writes on some nodes fail with `ENOSPC`, including overwrites, as on a copy-on-write file
+//! system. A node may reject requests or exit.
 //!
-//! It bit when a write was refused; it is healed when there is room, and a new process for each node.
+//! The fault took effect if a write failed. Healing frees the space and restarts all affected
+//! nodes, because a node that is still running may not have reacted to a failed write yet.
 
 use hearsay_core::NodeId;
 use rand::Rng;
@@ -15,11 +15,11 @@ use super::slow_disk::PLAIN;
 use crate::key_docs;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader};
 
-/// Every write is refused for want of room (ENOSPC); healing makes room, and starts the nodes again.
+/// A fault that makes writes fail with `ENOSPC`. Healing it frees the space and restarts the nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FullDisk {
-    /// Whose.
+    /// The nodes whose disks are full.
     #[serde(with = "node_names")]
     pub nodes: Vec<NodeId>,
 }

@@ -1,8 +1,9 @@
-//! Nodes lose power: their disks hold back syncs for a while, then all are killed at once, and what was not synced is lost or torn.
+//! Cuts the power of some nodes. Their disks block all syncs for a short time, then the nodes are
+//! killed together, and their unsynced data is lost or torn.
 //!
-//! A node that acknowledges only what is durable has nothing to say while its syncs are held; what another one says is lost. It bit when
-//! every process ran and died, and there was something to lose; it is healed when new processes run. Where the disks are plain
-//! directories it is a plain kill, which the evidence says.
+//! A correct node acknowledges no write while its syncs are blocked, so any write that is
+//! acknowledged in that time is lost. The fault took effect if every process was killed and there
+//! was unsynced data. On plain directories the fault is only a kill, and the evidence says so.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -18,32 +19,33 @@ use super::slow_disk::DISK_WAIT_MAX_MS;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape};
 use crate::{key, key_docs};
 
-/// How long disks hold their syncs before a power cut: long enough for clients to hear of a few writes that are not synced, too short
-/// for a time-out.
+/// How long the disks block syncs before the cut. This is long enough for a few unsynced writes to
+/// be acknowledged, and too short to cause timeouts.
 const HOLD_MS: RangeInclusive<u64> = 60..=120;
-/// Longest wait, while syncs are held, for something that is not synced.
-const UNSYNCED_WITHIN: Duration = Duration::from_millis(800);
-/// The same of somebody else's system, which may write nothing until it has elected a leader after the last fault.
-const SUBJECT_UNSYNCED_WITHIN: Duration = Duration::from_secs(4);
-/// Between two looks for it.
-const LOOK: Duration = Duration::from_millis(1);
+/// The maximum wait for unsynced data while syncs are blocked.
+const UNSYNCED_TIMEOUT: Duration = Duration::from_millis(800);
+/// The maximum wait for a subject, which may write nothing deadline it has elected a leader after the
+/// previous fault.
+const SUBJECT_UNSYNCED_TIMEOUT: Duration = Duration::from_secs(4);
+/// The interval between checks for unsynced data.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 const TORN: KeySpec = key!("torn", Shape::Boolean, default "true",
     "If true, half of the power cuts leave parts of the unsynced data on disk. If false, all unsynced data is lost.");
 
-/// The disks hold their syncs for a while, then SIGKILL, all at once, and what was not synced is gone; healing starts them again with
-/// what is left. What a node acknowledges while its syncs are held it acknowledges too early.
+/// A fault that blocks syncs, kills the nodes and discards their unsynced data. Healing it restarts
+/// the nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PowerCut {
-    /// Whom.
+    /// The nodes that lose power.
     #[serde(with = "node_names")]
     pub nodes: Vec<NodeId>,
-    /// How long syncs are held, milliseconds.
+    /// How long syncs are blocked, in milliseconds.
     pub hold_ms: u64,
-    /// Whether parts of what was not synced are there afterwards.
+    /// Whether a part of the unsynced data survives.
     pub torn: bool,
-    /// Which parts those are is drawn from it.
+    /// The seed that selects the surviving part.
     pub seed: u64,
 }
 
@@ -56,9 +58,9 @@ impl Kind for PowerCut {
     const KEYS: &'static [KeyDoc] = key_docs!(PARAMETERS);
     const PARAMETERS: &'static [KeySpec] = PARAMETERS;
     const TAKES_DOWN: bool = true;
-    /// How many nodes, and whether parts of what was not synced may stay.
+    /// The number of nodes, and whether the cut may be torn.
     type Variant = (Size, bool);
-    /// Whether it bit.
+    /// Whether the fault took effect.
     type State = bool;
 
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<(Size, bool)>> {
@@ -93,12 +95,12 @@ impl Kind for PowerCut {
     }
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<bool> {
-        let bit = match context.primitives.set_disks(&self.nodes, DiskMode::Holding).await? {
+        let took_effect = match context.primitives.set_disks(&self.nodes, DiskMode::Holding).await? {
             Some(_) => {
-                let within = if context.primitives.nodes_tell() { UNSYNCED_WITHIN } else { SUBJECT_UNSYNCED_WITHIN };
-                let until = context.primitives.now().saturating_add(within.as_nanos() as u64);
-                while !context.primitives.has_unsynced(&self.nodes) && context.primitives.now() < until {
-                    context.primitives.sleep(LOOK).await;
+                let timeout = if context.primitives.nodes_tell() { UNSYNCED_TIMEOUT } else { SUBJECT_UNSYNCED_TIMEOUT };
+                let deadline = context.primitives.now().saturating_add(timeout.as_nanos() as u64);
+                while !context.primitives.has_unsynced(&self.nodes) && context.primitives.now() < deadline {
+                    context.primitives.sleep(POLL_INTERVAL).await;
                 }
                 context.primitives.sleep(Duration::from_millis(self.hold_ms)).await;
                 context.primitives.cut_power(evidence, &self.nodes, self.torn.then_some(self.seed)).await?
@@ -109,12 +111,12 @@ impl Kind for PowerCut {
                 context.primitives.kill(evidence, &self.nodes, KillTime::Now).await?
             }
         };
-        evidence.bit = Some(bit);
-        Ok(bit)
+        evidence.bit = Some(took_effect);
+        Ok(took_effect)
     }
 
-    async fn heal(&self, bit: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
-        evidence.bit = Some(bit);
+    async fn heal(&self, took_effect: bool, context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
+        evidence.bit = Some(took_effect);
         context.start_again(evidence, &self.nodes).await
     }
 
@@ -123,11 +125,11 @@ impl Kind for PowerCut {
             return "killed only: the disks are plain directories, so no unsynced data was lost".to_owned();
         }
         let held_ms = made.get("held_us").map_or(self.hold_ms, |held_us| held_us / 1000);
-        let (lost, kept, what) = match made.get("batches_lost") {
+        let (lost, kept, unit) = match made.get("batches_lost") {
             Some(_) => (made.shown("batches_lost"), made.shown("batches_kept"), "unsynced batches"),
             None => (made.shown("bytes_lost"), made.shown("bytes_kept"), "unsynced bytes"),
         };
         let kept = if self.torn { format!(" and {kept} kept") } else { String::new() };
-        format!("syncs delayed for {held_ms} ms, killed, {lost} {what} lost{kept}")
+        format!("syncs delayed for {held_ms} ms, killed, {lost} {unit} lost{kept}")
     }
 }

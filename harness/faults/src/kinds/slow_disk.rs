@@ -1,6 +1,6 @@
-//! Every sync of some nodes takes longer.
+//! Delays every sync on some nodes.
 //!
-//! It bit when syncs were made, and none was quicker than planned; it is healed when they are answered at once.
+//! The fault took effect if at least one sync completed and none was faster than the delay.
 
 use std::time::Duration;
 
@@ -16,22 +16,22 @@ use super::super::{DiskMode, Done, Evidence, Requirements, Size, Syncs};
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape, Span};
 use crate::{key, key_docs};
 
-/// Longest time that a disk makes a sync wait.
+/// The maximum time for which a fault delays a sync, in milliseconds.
 pub(super) const DISK_WAIT_MAX_MS: u64 = 1_000;
 const SYNC_DEFAULT: Span = Span { min_ms: 5, max_ms: 50 };
 
-/// What is said of disks that are plain directories.
+/// The evidence for a disk fault on plain directories.
 pub(super) const PLAIN: &str =
     "The disks are plain directories, so disk faults cannot be injected. Run `hearsay doctor` for the fix.";
 
-/// Every sync takes longer; healing ends that.
+/// A fault that delays every sync until it is healed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SlowDisk {
-    /// Whose.
+    /// The nodes whose disks are slow.
     #[serde(with = "node_names")]
     pub nodes: Vec<NodeId>,
-    /// How much longer, milliseconds.
+    /// The delay in milliseconds.
     pub sync_ms: u64,
 }
 
@@ -74,8 +74,8 @@ impl Kind for SlowDisk {
 
     fn problems(&self, _duration_ms: u64) -> Vec<String> {
         let sync_ms = self.sync_ms;
-        let wrong = || format!("has sync_ms {sync_ms}, but it must be from 1 to {DISK_WAIT_MAX_MS}");
-        (sync_ms == 0 || sync_ms > DISK_WAIT_MAX_MS).then(wrong).into_iter().collect()
+        let problem = || format!("has sync_ms {sync_ms}, but it must be from 1 to {DISK_WAIT_MAX_MS}");
+        (sync_ms == 0 || sync_ms > DISK_WAIT_MAX_MS).then(problem).into_iter().collect()
     }
 
     fn require(&self, nodes: &[NodeId], required: &mut Requirements) {
@@ -86,7 +86,7 @@ impl Kind for SlowDisk {
         let slow = DiskMode::Slow(Duration::from_millis(self.sync_ms));
         match context.primitives.set_disks(&self.nodes, slow).await? {
             Some(before) => {
-                note(evidence, before, "before the fault");
+                record_syncs(evidence, before, "before the fault");
                 evidence.say(format!("From now on every sync takes {} ms longer.", self.sync_ms));
             }
             None => {
@@ -99,7 +99,7 @@ impl Kind for SlowDisk {
 
     async fn heal(&self, (): (), context: &FaultContext<'_>, evidence: &mut Evidence) -> Done<()> {
         let during = context.primitives.set_disks(&self.nodes, DiskMode::Well).await?;
-        note(evidence, during.unwrap_or_default(), "during the fault");
+        record_syncs(evidence, during.unwrap_or_default(), "during the fault");
         evidence.bit =
             Some(during.is_some_and(|syncs| syncs.done > 0 && syncs.shortest_ns >= self.sync_ms * 1_000_000));
         evidence.healed = Some(true);
@@ -121,7 +121,7 @@ impl Kind for SlowDisk {
     }
 }
 
-fn note(evidence: &mut Evidence, syncs: Syncs, when: &str) {
+fn record_syncs(evidence: &mut Evidence, syncs: Syncs, when: &str) {
     let (mean_us, shortest_us) = (syncs.mean_us(), syncs.shortest_ns / 1_000);
     evidence.number("syncs", syncs.done);
     evidence.number("sync_mean_us", mean_us);

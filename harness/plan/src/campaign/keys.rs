@@ -33,6 +33,8 @@ pub const CAMPAIGN_KEYS: &[KeySpec] = &[
     key!("cluster", Shape::Either(&[Shape::Map(CLUSTER_KEYS), Shape::Map(SUBJECT_CLUSTER_KEYS)]),
         unset "the subject's settings",
         "The size and configuration of the cluster. Required unless the campaign has a `subject`."),
+    key!("disk", Shape::Map(crate::disk::DISK_KEYS), unset "the subject's settings, or the defaults",
+        "The size and crash model of the nodes' disks. Each setting overrides the subject's. Not available with `--sim`."),
     key!(
         "workload",
         Shape::Choice(WORKLOAD_KEYS),

@@ -137,6 +137,8 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
     };
     let limits =
         fields.get("limits").map_or(Some(BTreeMap::new()), |node| read_limits(node, subject.is_some(), reader));
+    let disk = crate::disk::read_settings(fields.get("disk"), subject.as_ref().and_then(Option::as_ref), reader);
+    let disk_failure = crate::disk::read_failure_mode(fields.get("faults"), reader);
     Some(Campaign {
         name: name?,
         about: about?,
@@ -145,6 +147,8 @@ fn read_campaign(root: &Node, folder: &Path, reader: &mut Reader) -> Option<Camp
             None => None,
         },
         cluster: cluster?,
+        disk,
+        disk_failure,
         workload: workload?.spec,
         phases: phases?.0,
         faults: faults?,

@@ -21,6 +21,10 @@ pub struct Campaign {
     pub subject: Option<Subject>,
     /// The cluster; `members` are n1, n2, ...
     pub cluster: ClusterConfig,
+    /// The settings of the nodes' disks, including those of the subject.
+    pub disk: crate::disk::DiskSettings,
+    /// The `mode` of the `failing-disk` faults. `None` selects the default.
+    pub disk_failure: Option<crate::FailureMode>,
     /// The workload.
     pub workload: WorkloadSpec,
     /// Lengths of the phases.

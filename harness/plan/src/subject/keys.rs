@@ -36,6 +36,8 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         "How to start a node whose disk was emptied."),
     key!("files", Shape::Dictionary("file name", &Shape::Scalar), default "{}",
         "Files to create for each node in the directory `{files}`, with their contents. No fault affects them."),
+    key!("disk", Shape::Map(crate::disk::DISK_KEYS), default "{}",
+        "The size and crash model of the disk that holds `{data}`. A campaign can override each setting."),
     key!("environment", Shape::Dictionary("variable", &Shape::Scalar), default "{}",
         "Environment variables for the processes of a node."),
     key!("member", Shape::Scalar, default "\"{address}\"",

@@ -104,6 +104,9 @@ fn key_errors(file: &str, text: &str) -> Option<String> {
 
 fn check_keys(node: &Node, name: &str, keys: &[KeySpec], reader: &mut Reader) {
     let Some(fields) = reader.section(node, name, keys) else { return };
+    if name == "disk" {
+        crate::disk::read_values(&fields, reader);
+    }
     for key in keys {
         let value = if key.omitted == Omitted::Required { fields.need(key.name, reader) } else { fields.get(key.name) };
         if let Some(value @ Node { value: Value::Map(_), .. }) = value

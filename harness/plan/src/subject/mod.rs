@@ -71,6 +71,9 @@ pub struct Subject {
     /// Files of each node, by name, in its folder `{files}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub files: BTreeMap<String, String>,
+    /// The settings of the nodes' disks. A campaign can override them.
+    #[serde(default, skip_serializing_if = "crate::disk::DiskSettings::is_empty")]
+    pub disk: crate::disk::DiskSettings,
     /// Variables of its processes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,
@@ -194,6 +197,10 @@ impl Subject {
                 .push("`leader: client` needs a client program\nhelp: remove `leader`, or give a command".to_owned());
         }
         problems.extend(self.ready.problem());
+        if self.maelstrom().is_some() && !self.disk.is_empty() {
+            let (error, help) = crate::disk::MAELSTROM_HAS_NO_DISK;
+            problems.push(format!("{error}\nhelp: {help}"));
+        }
         problems.extend(maelstrom::node_names_problem(self));
         for (key, _) in commands.filter(|(_, command)| command.first().is_none_or(String::is_empty)) {
             problems.push(format!("`{key}` has an empty command\nhelp: give a list of the program and its arguments"));

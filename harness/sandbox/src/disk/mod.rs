@@ -1,37 +1,41 @@
-//! Disks of nodes that can lose power: each a file system of its own (FUSE), served by the harness out of memory.
+//! Node disks that can lose power. Each disk is a FUSE file system that the harness serves from
+//! memory.
 //!
 //! ```text
-//! node process -- system calls --> kernel -- /dev/fuse --> [served] --> [volume]: as processes see it | durable
-//!                                                              ^
-//!                                    [Disk]: hold syncs, cut the power, slow down, refuse, wipe, export
+//! node process -> kernel -> connection -> filesystem -> volume: cached tree | durable tree
+//!                                                          ^
+//!                          Disk: hold, delay or fail syncs, cut the power, wipe, export
 //! ```
 //!
-//! A page cache survives SIGKILL, so killing processes never shows whether they synced what they acknowledged. Here the
-//! difference is kept: what an fsync was not asked for is gone after a power cut. The rules are in `volume`.
+//! The page cache survives SIGKILL, so killing a process never shows whether it synced the data
+//! that it acknowledged. This disk tracks the difference between cached and durable state, and a
+//! power cut discards it. `docs/reference/crash-model.md` specifies the rules, and the module
+//! `volume` implements them.
 //!
 //! Invariants:
-//! - **The harness never goes through a mount of its own**, not even to look: while it is being killed it would wait for itself
-//!   for ever. Whoever wants to know something of a disk asks its [`Disk`].
-//! - A mount lies in the sandbox's mount namespace and in its memory: it ends with the sandbox, whatever ended that.
-//! - One mount and one thread for each disk: a slow one stalls no other.
-//! - What a disk holds is bounded; a node that wants more sees a full disk.
-//!
-//! Left out: permission checks (one owner), device nodes, extended attributes, `syncfs` (the kernel does not pass it on, so it
-//! makes nothing durable), O_DIRECT semantics. A shared writable mapping works, but only its msync makes it durable. The host's own
-//! disk takes no part: a sync costs no hardware time.
+//! - **The harness never accesses its own mounts**, not even to read. If it were killed during
+//!   such an access, it would wait for its own reply forever. Use the methods of [`Disk`] instead.
+//! - The kernel caches names, attributes and data. Every change that bypasses the kernel (a power
+//!   cut, a wipe, corruption) is therefore followed by a new mount.
+//! - A mount exists only in the sandbox's mount namespaces, so it disappears with the sandbox.
+//! - Each disk has its own mount and threads, so a slow disk does not stall the others.
+//! - The memory of a disk is bounded by a multiple of its size.
 
+mod connection;
 pub(crate) mod damage;
-mod former_names;
+mod deprecated;
+mod extents;
+mod filesystem;
 mod handle;
+mod journal;
+mod options;
 mod pages;
-mod served;
+mod state;
 mod tree;
 mod volume;
 
-#[cfg(test)]
-mod tests;
-
-#[expect(deprecated, reason = "it is the old name")]
-pub use former_names::SyncTimes;
+#[expect(deprecated, reason = "the old name stays available")]
+pub use deprecated::SyncTimes;
 pub use handle::{Cut, Disk, DiskError, DiskKind, unavailable};
+pub use options::DiskOptions;
 pub use volume::Loss;

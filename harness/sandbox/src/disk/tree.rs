@@ -1,69 +1,118 @@
-//! Names, directories and attributes: a tree of inodes, and the changes that lead from one tree to the next.
+//! A tree of inodes, and the elementary changes that can be applied to it.
 //!
-//! A change that was possible in one tree is applied in the same order to the other one that follows it, so applying
-//! never fails: [`Tree::apply`] asserts what [`super::volume`] has checked.
+//! A volume has two trees: the cached tree that processes see, and the durable tree. Every change
+//! is applied to the cached tree at once, and to the durable tree when the journal commits it.
+//! The volume validates changes beforehand, so applying one never fails.
 
 use std::collections::BTreeMap;
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-use super::pages::Pages;
+use super::pages::{Page, Pages};
 
-/// Number of an inode. Never used again.
+/// An inode number. Numbers are never reused.
 pub(super) type Ino = u64;
 
-/// The directory at the top.
+/// The inode number of the root directory.
 pub(super) const ROOT: Ino = 1;
 
-/// An inode.
+/// The attributes that `chmod`, `chown` and `utimensat` set.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Attributes {
+    pub(super) permissions: u16,
+    pub(super) uid: u32,
+    pub(super) gid: u32,
+    pub(super) accessed: SystemTime,
+    pub(super) modified: SystemTime,
+}
+
+impl Attributes {
+    /// Returns the attributes of an inode that is created at the current time.
+    pub(super) fn new(permissions: u16, (uid, gid): (u32, u32)) -> Attributes {
+        let now = SystemTime::now();
+        Attributes { permissions, uid, gid, accessed: now, modified: now }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Inode {
-    pub(super) permissions: u16,
-    pub(super) owner: (u32, u32),
-    pub(super) modified: SystemTime,
-    /// Names of a file or link; a directory has one.
-    pub(super) names: u32,
+    pub(super) attributes: Attributes,
+    /// The time of the last status change (`ctime`).
+    pub(super) changed: SystemTime,
+    /// The number of directory entries that refer to this inode, not counting `.` and `..`.
+    pub(super) links: u32,
+    pub(super) xattrs: BTreeMap<OsString, Vec<u8>>,
     pub(super) kind: Kind,
 }
 
-/// What an inode is.
+impl Inode {
+    /// Returns an inode that no directory entry refers to yet.
+    pub(super) fn new(attributes: Attributes, kind: Kind) -> Inode {
+        Inode { attributes, changed: attributes.modified, links: 0, xattrs: BTreeMap::new(), kind }
+    }
+
+    /// Updates the timestamps after a change of the contents.
+    pub(super) fn touch(&mut self, time: SystemTime) {
+        (self.attributes.modified, self.changed) = (time, time);
+    }
+}
+
+/// The type of an inode, with its contents.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    Directory { parent: Ino, entries: BTreeMap<OsString, Ino> },
+    Directory(Directory),
     File(Pages),
-    Link(PathBuf),
+    Symlink(PathBuf),
+    /// A named pipe. The kernel implements its behavior, so the disk stores only the inode.
+    Fifo,
+    /// The name of a Unix socket. The kernel implements its behavior.
+    Socket,
 }
 
-/// A change of names or attributes: what a journal holds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Directory {
+    pub(super) parent: Ino,
+    pub(super) entries: BTreeMap<OsString, Ino>,
+    pub(super) subdirectories: u32,
+}
+
+/// An elementary change of one inode.
 #[derive(Clone, Debug)]
 pub(super) enum Change {
-    /// A new inode with its first name.
-    Create { parent: Ino, name: OsString, ino: Ino, inode: Inode },
-    /// A further name.
-    Name { ino: Ino, parent: Ino, name: OsString },
-    /// A name less; with its last name an inode goes.
-    Remove { parent: Ino, name: OsString },
-    /// Another name; what has that name already goes.
-    Rename { parent: Ino, name: OsString, new_parent: Ino, new_name: OsString },
-    /// Other attributes.
-    Attributes { ino: Ino, permissions: u16, owner: (u32, u32), modified: SystemTime },
-    /// Cut, or made longer by a hole.
-    SetLength { ino: Ino, length: u64, modified: SystemTime },
+    /// Adds, replaces or removes an entry of a directory.
+    Entry {
+        name: OsString,
+        target: Option<Ino>,
+    },
+    Attributes(Attributes),
+    /// Sets or removes an extended attribute.
+    Xattr {
+        name: OsString,
+        value: Option<Vec<u8>>,
+    },
+    SetLength(u64),
+    PunchHole(Range<u64>),
+    Reserve(Range<u64>),
+    /// Stores pages and extends the file. It represents data that a journal commit waits for.
+    Data {
+        pages: Vec<(u64, Page)>,
+        length: u64,
+    },
 }
 
-/// A tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Tree {
     inodes: BTreeMap<Ino, Inode>,
 }
 
 impl Tree {
-    /// One with an empty directory at the top.
-    pub(super) fn new() -> Tree {
-        let kind = Kind::Directory { parent: ROOT, entries: BTreeMap::new() };
-        let top = Inode { permissions: 0o755, owner: (0, 0), modified: SystemTime::UNIX_EPOCH, names: 1, kind };
-        Tree { inodes: [(ROOT, top)].into() }
+    /// Returns a tree with an empty root directory that belongs to `owner`.
+    pub(super) fn new(owner: (u32, u32)) -> Tree {
+        let kind = Kind::Directory(Directory { parent: ROOT, ..Directory::default() });
+        let root = Inode { links: 1, ..Inode::new(Attributes::new(0o755, owner), kind) };
+        Tree { inodes: [(ROOT, root)].into() }
     }
 
     pub(super) fn get(&self, ino: Ino) -> Option<&Inode> {
@@ -74,30 +123,25 @@ impl Tree {
         self.inodes.get_mut(&ino)
     }
 
-    /// A file's content; `None` when there is no such file.
+    /// Returns the contents of a regular file, or `None` for any other inode.
     pub(super) fn file(&self, ino: Ino) -> Option<&Pages> {
-        match &self.inodes.get(&ino)?.kind {
-            Kind::File(pages) => Some(pages),
-            Kind::Directory { .. } | Kind::Link(_) => None,
-        }
+        if let Kind::File(pages) = &self.get(ino)?.kind { Some(pages) } else { None }
     }
 
     pub(super) fn file_mut(&mut self, ino: Ino) -> Option<&mut Pages> {
-        match &mut self.inodes.get_mut(&ino)?.kind {
-            Kind::File(pages) => Some(pages),
-            Kind::Directory { .. } | Kind::Link(_) => None,
-        }
+        if let Kind::File(pages) = &mut self.get_mut(ino)?.kind { Some(pages) } else { None }
     }
 
-    /// A directory's entries; `None` when there is no such directory.
-    pub(super) fn directory(&self, ino: Ino) -> Option<&BTreeMap<OsString, Ino>> {
-        match &self.inodes.get(&ino)?.kind {
-            Kind::Directory { entries, .. } => Some(entries),
-            Kind::File(_) | Kind::Link(_) => None,
-        }
+    /// Returns a directory, or `None` for any other inode.
+    pub(super) fn directory(&self, ino: Ino) -> Option<&Directory> {
+        if let Kind::Directory(directory) = &self.get(ino)?.kind { Some(directory) } else { None }
     }
 
-    /// Inodes, those without a name that are still in use included.
+    fn directory_mut(&mut self, ino: Ino) -> Option<&mut Directory> {
+        if let Kind::Directory(directory) = &mut self.get_mut(ino)?.kind { Some(directory) } else { None }
+    }
+
+    /// Returns the number of inodes, including unlinked inodes that are still in use.
     pub(super) fn len(&self) -> usize {
         self.inodes.len()
     }
@@ -106,78 +150,76 @@ impl Tree {
         self.inodes.iter().map(|(&ino, inode)| (ino, inode))
     }
 
-    /// Pages of all files.
-    pub(super) fn pages(&self) -> usize {
-        let files = self.inodes.values().filter_map(|inode| match &inode.kind {
-            Kind::File(pages) => Some(pages.count()),
-            Kind::Directory { .. } | Kind::Link(_) => None,
-        });
-        files.sum()
+    /// Returns the number of pages that an inode occupies.
+    pub(super) fn allocated(&self, ino: Ino) -> u64 {
+        self.file(ino).map_or(0, |pages| pages.allocated().count())
     }
 
-    /// Takes an inode out that has no name any more.
-    pub(super) fn forget(&mut self, ino: Ino) -> Option<Inode> {
-        self.inodes.get(&ino).is_some_and(|inode| inode.names == 0).then(|| self.inodes.remove(&ino)).flatten()
+    pub(super) fn insert(&mut self, ino: Ino, inode: Inode) {
+        self.inodes.insert(ino, inode);
     }
 
-    /// Carries a change out; the inode that lost its last name by it, which stays until it is [forgotten](Tree::forget).
-    pub(super) fn apply(&mut self, change: &Change) -> Option<Ino> {
-        match change {
-            Change::Create { parent, name, ino, inode } => {
-                let former = self.inodes.insert(*ino, inode.clone());
-                assert!(former.is_none(), "inode {ino} exists");
-                self.enter(*parent, name, *ino);
-                None
+    /// Removes an inode if it has no links, and likewise the inodes that only it referred to.
+    /// Inodes for which `is_pinned` returns true are retained.
+    pub(super) fn collect(&mut self, ino: Ino, is_pinned: impl Fn(Ino) -> bool) {
+        let mut candidates = vec![ino];
+        while let Some(ino) = candidates.pop() {
+            if self.get(ino).is_none_or(|inode| inode.links > 0) || is_pinned(ino) {
+                continue;
             }
-            Change::Name { ino, parent, name } => {
-                self.known(*ino).names += 1;
-                self.enter(*parent, name, *ino);
-                None
-            }
-            Change::Remove { parent, name } => {
-                let ino = self.entries(*parent).remove(name).expect("a name that is removed is there");
-                self.lose_name(ino)
-            }
-            Change::Rename { parent, name, new_parent, new_name } => {
-                let ino = self.entries(*parent).remove(name).expect("a name that is changed is there");
-                let replaced = self.entries(*new_parent).insert(new_name.clone(), ino);
-                if let Kind::Directory { parent, .. } = &mut self.known(ino).kind {
-                    *parent = *new_parent;
+            if let Some(Inode { kind: Kind::Directory(directory), .. }) = self.inodes.remove(&ino) {
+                for child in directory.entries.into_values() {
+                    self.get_mut(child).expect("a linked inode exists").links -= 1;
+                    candidates.push(child);
                 }
-                replaced.and_then(|replaced| self.lose_name(replaced))
-            }
-            Change::Attributes { ino, permissions, owner, modified } => {
-                let inode = self.known(*ino);
-                (inode.permissions, inode.owner, inode.modified) = (*permissions, *owner, *modified);
-                None
-            }
-            Change::SetLength { ino, length, modified } => {
-                self.known(*ino).modified = *modified;
-                self.file_mut(*ino).expect("a file whose length is set is there").set_length(*length);
-                None
             }
         }
     }
 
-    fn enter(&mut self, parent: Ino, name: &OsStr, ino: Ino) {
-        let former = self.entries(parent).insert(name.to_owned(), ino);
-        assert!(former.is_none(), "{name:?} exists in {parent}");
-    }
-
-    fn lose_name(&mut self, ino: Ino) -> Option<Ino> {
-        let inode = self.known(ino);
-        inode.names -= 1;
-        (inode.names == 0).then_some(ino)
-    }
-
-    fn known(&mut self, ino: Ino) -> &mut Inode {
-        self.inodes.get_mut(&ino).expect("a change is about an inode that exists")
-    }
-
-    fn entries(&mut self, ino: Ino) -> &mut BTreeMap<OsString, Ino> {
-        match &mut self.known(ino).kind {
-            Kind::Directory { entries, .. } => entries,
-            Kind::File(_) | Kind::Link(_) => panic!("inode {ino} is no directory"),
+    /// Applies a change that was made at `time`, and returns the inode that lost a link through it.
+    /// A change of an inode that was already collected is ignored.
+    pub(super) fn apply(&mut self, ino: Ino, change: &Change, time: SystemTime) -> Option<Ino> {
+        let inode = self.get_mut(ino)?;
+        if matches!(change, Change::Entry { .. } | Change::SetLength(_) | Change::PunchHole(_)) {
+            inode.touch(time);
         }
+        inode.changed = time;
+        match change {
+            Change::Entry { name, target } => return self.set_entry(ino, name, *target, time),
+            Change::Attributes(attributes) => inode.attributes = *attributes,
+            Change::Xattr { name, value: Some(value) } => drop(inode.xattrs.insert(name.clone(), value.clone())),
+            Change::Xattr { name, value: None } => drop(inode.xattrs.remove(name)),
+            Change::SetLength(length) => self.file_mut(ino)?.set_length(*length),
+            Change::PunchHole(bytes) => self.file_mut(ino)?.punch_hole(bytes),
+            Change::Reserve(bytes) => self.file_mut(ino)?.reserve(bytes),
+            Change::Data { pages, length } => {
+                let file = self.file_mut(ino)?;
+                pages.iter().for_each(|(page, content)| file.set_page(*page, content.clone()));
+                file.extend_to(*length);
+            }
+        }
+        None
+    }
+
+    fn set_entry(&mut self, parent: Ino, name: &OsString, target: Option<Ino>, time: SystemTime) -> Option<Ino> {
+        let entries = &mut self.directory_mut(parent)?.entries;
+        let replaced = match target {
+            Some(target) => entries.insert(name.clone(), target),
+            None => entries.remove(name),
+        };
+        for (ino, delta) in [(target, 1), (replaced, -1)] {
+            let Some(ino) = ino else { continue };
+            let inode = self.get_mut(ino).expect("a linked inode exists");
+            inode.links = inode.links.saturating_add_signed(delta);
+            inode.changed = time;
+            if let Kind::Directory(directory) = &mut inode.kind {
+                if delta > 0 {
+                    directory.parent = parent;
+                }
+                let count = &mut self.directory_mut(parent)?.subdirectories;
+                *count = count.saturating_add_signed(delta);
+            }
+        }
+        replaced
     }
 }

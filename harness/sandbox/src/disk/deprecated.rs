@@ -1,6 +1,6 @@
-//! What a disk offered at commit `c1efd43`, for programs that were written then. The harness uses none of it.
+//! Deprecated disk methods that programs written for earlier releases still use.
 
-#![expect(deprecated, reason = "they are made of each other")]
+#![expect(deprecated, reason = "the deprecated items refer to each other")]
 
 use std::io;
 use std::time::Duration;
@@ -9,17 +9,17 @@ use hearsay_faults::{DiskMode, Syncs};
 
 use super::Disk;
 
-/// How long syncs took.
+/// Statistics about the syncs of a disk.
 #[deprecated(note = "use `hearsay_faults::Syncs`")]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SyncTimes {
-    /// Done.
+    /// The number of completed syncs.
     pub count: u64,
-    /// From being asked for to being answered, all together.
+    /// The total time from request to reply.
     pub total: Duration,
-    /// The quickest of them.
+    /// The time of the fastest sync.
     pub shortest: Duration,
-    /// Refused.
+    /// The number of failed syncs.
     pub refused: u64,
 }
 
@@ -33,34 +33,34 @@ fn times(Syncs { done, took_ns, shortest_ns, refused }: Syncs) -> SyncTimes {
 }
 
 impl Disk {
-    /// From now on no sync comes to its end.
+    /// Blocks all further syncs.
     #[deprecated(note = "use `set_mode`")]
     pub fn hold(&self) {
         self.switch_to(DiskMode::Holding);
     }
 
-    /// From now on every sync takes so much longer; the times until now.
+    /// Delays all further syncs, and returns the statistics so far.
     ///
     /// # Errors
-    /// The system refuses a thread.
+    /// Returns an error if a thread cannot be started.
     #[deprecated(note = "use `set_mode`")]
     pub fn slow(&self, by: Duration) -> io::Result<SyncTimes> {
         self.set_mode(DiskMode::Slow(by)).map(times)
     }
 
-    /// From now on every sync is refused; the times until now.
+    /// Makes all further syncs fail, and returns the statistics so far.
     #[deprecated(note = "use `set_mode`")]
     pub fn refuse(&self) -> SyncTimes {
         self.switch_to(DiskMode::Refusing)
     }
 
-    /// From now on it is well; the times until now.
+    /// Makes the disk healthy, and returns the statistics so far.
     #[deprecated(note = "use `set_mode`")]
     pub fn heal(&self) -> SyncTimes {
         self.switch_to(DiskMode::Well)
     }
 
-    /// Syncs since its mode was set last.
+    /// Returns the statistics since the mode was last set.
     #[deprecated(note = "use `syncs`")]
     pub fn times(&self) -> SyncTimes {
         times(self.syncs())

@@ -1,0 +1,506 @@
+//! Translates FUSE requests into operations on a [`Volume`].
+//!
+//! The kernel implements permission checks, file locks, pipes and sockets itself. It turns `msync`
+//! and writes with `O_SYNC` or `O_DSYNC` into write requests followed by a sync request.
+
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::ops::Range;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use fuser::{
+    BsdFileFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, InitFlags, KernelConfig,
+    LockOwner, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
+    ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, Request, TimeOrNow, WriteFlags,
+};
+use nix::errno::Errno;
+use nix::libc;
+
+use super::connection::{TMPFILE_NAME, TRANSFER_MAX};
+use super::pages::{PAGE, PAGE_BYTES, Pages};
+use super::state::{Shared, State};
+use super::tree::{Attributes, Directory, Ino, Kind, Tree};
+use super::volume::{Allocation, RenameMode, Result, SyncScope, Volume};
+
+/// How long the kernel may cache names and attributes. All changes go through the kernel while a
+/// mount exists, so the cache is never stale.
+const CACHE_TIME: Duration = Duration::from_secs(3_600);
+const OPEN_FLAGS: FopenFlags = FopenFlags::FOPEN_NOFLUSH.union(FopenFlags::FOPEN_KEEP_CACHE);
+/// The unit of `st_blocks`, in bytes.
+const STAT_BLOCK: u64 = 512;
+
+/// The entries of a directory at the time when a process started to read it.
+type Listing = Vec<(Ino, FileType, OsString)>;
+
+/// The directories that are open.
+#[derive(Default)]
+struct Listings {
+    by_handle: BTreeMap<u64, Listing>,
+    next_handle: u64,
+}
+
+/// One mount of a [`Disk`](super::Disk).
+pub(super) struct DiskFilesystem {
+    shared: Arc<Shared>,
+    generation: u64,
+    listings: Mutex<Listings>,
+    /// The bytes of each synchronous write whose sync is still to come, by file handle and thread.
+    /// A FUSE sync request has no range, but the writing thread sends it as its next request.
+    synchronous_writes: Mutex<BTreeMap<(u64, u32), Range<u64>>>,
+}
+
+fn fuse_error(errno: Errno) -> fuser::Errno {
+    fuser::Errno::from_i32(errno as i32)
+}
+
+fn file_type(kind: &Kind) -> FileType {
+    match kind {
+        Kind::Directory(_) => FileType::Directory,
+        Kind::File(_) => FileType::RegularFile,
+        Kind::Symlink(_) => FileType::Symlink,
+        Kind::Fifo => FileType::NamedPipe,
+        Kind::Socket => FileType::Socket,
+    }
+}
+
+fn stat(tree: &Tree, ino: Ino) -> Result<FileAttr> {
+    let inode = tree.get(ino).ok_or(Errno::ENOENT)?;
+    let (size, nlink) = match &inode.kind {
+        Kind::Directory(_) if inode.links == 0 => (0, 0),
+        Kind::Directory(directory) => (PAGE_BYTES, 2 + directory.subdirectories),
+        Kind::File(pages) => (pages.length(), inode.links),
+        Kind::Symlink(target) => (target.as_os_str().len() as u64, inode.links),
+        Kind::Fifo | Kind::Socket => (0, inode.links),
+    };
+    Ok(FileAttr {
+        ino: INodeNo(ino),
+        size,
+        blocks: tree.allocated(ino) * (PAGE_BYTES / STAT_BLOCK),
+        atime: inode.attributes.accessed,
+        mtime: inode.attributes.modified,
+        ctime: inode.changed,
+        crtime: UNIX_EPOCH,
+        kind: file_type(&inode.kind),
+        perm: inode.attributes.permissions,
+        nlink,
+        uid: inode.attributes.uid,
+        gid: inode.attributes.gid,
+        rdev: 0,
+        blksize: PAGE as u32,
+        flags: 0,
+    })
+}
+
+fn list(tree: &Tree, ino: Ino) -> Result<Listing> {
+    let directory = tree.directory(ino).ok_or(Errno::ENOTDIR)?;
+    let dots = [(ino, FileType::Directory, ".".into()), (directory.parent, FileType::Directory, "..".into())];
+    let entries = directory.entries.iter();
+    let entries = entries.filter_map(|(name, &entry)| Some((entry, file_type(&tree.get(entry)?.kind), name.clone())));
+    Ok(dots.into_iter().chain(entries).collect())
+}
+
+fn permissions(mode: u32) -> u16 {
+    (mode & 0o7777) as u16
+}
+
+/// Returns the attributes of a new inode. The kernel has already applied the umask to `mode`.
+fn new_attributes(request: &Request, mode: u32) -> Attributes {
+    Attributes::new(permissions(mode), (request.uid(), request.gid()))
+}
+
+fn resolve_time(time: TimeOrNow) -> SystemTime {
+    match time {
+        TimeOrNow::SpecificTime(time) => time,
+        TimeOrNow::Now => SystemTime::now(),
+    }
+}
+
+fn reply_empty(reply: ReplyEmpty, result: Result<()>) {
+    match result {
+        Ok(()) => reply.ok(),
+        Err(errno) => reply.error(fuse_error(errno)),
+    }
+}
+
+fn reply_attributes(reply: ReplyAttr, result: Result<FileAttr>) {
+    match result {
+        Ok(attributes) => reply.attr(&CACHE_TIME, &attributes),
+        Err(errno) => reply.error(fuse_error(errno)),
+    }
+}
+
+fn reply_data(reply: ReplyData, result: Result<Vec<u8>>) {
+    match result {
+        Ok(bytes) => reply.data(&bytes),
+        Err(errno) => reply.error(fuse_error(errno)),
+    }
+}
+
+/// Replies to `getxattr` or `listxattr`. A buffer size of 0 asks for the required size.
+fn reply_xattr(reply: ReplyXattr, buffer_size: u32, result: Result<Vec<u8>>) {
+    match result {
+        Ok(bytes) if buffer_size == 0 => reply.size(bytes.len() as u32),
+        Ok(bytes) if bytes.len() <= buffer_size as usize => reply.data(&bytes),
+        Ok(_) => reply.error(fuser::Errno::ERANGE),
+        Err(errno) => reply.error(fuse_error(errno)),
+    }
+}
+
+impl DiskFilesystem {
+    pub(super) fn new(shared: Arc<Shared>, generation: u64) -> DiskFilesystem {
+        DiskFilesystem { shared, generation, listings: Mutex::default(), synchronous_writes: Mutex::default() }
+    }
+
+    /// Locks the state. Fails if a newer mount has replaced this one.
+    fn state(&self) -> Result<MutexGuard<'_, State>> {
+        Some(self.shared.lock()).filter(|state| state.generation == self.generation).ok_or(Errno::EIO)
+    }
+
+    fn listings(&self) -> MutexGuard<'_, Listings> {
+        self.listings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn synchronous_writes(&self) -> MutexGuard<'_, BTreeMap<(u64, u32), Range<u64>>> {
+        self.synchronous_writes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Runs an operation on the volume, unless the power is off.
+    fn with_volume<T>(&self, operation: impl FnOnce(&mut Volume) -> Result<T>) -> Result<T> {
+        let mut state = self.state()?;
+        if state.is_off() { Err(Errno::EIO) } else { operation(&mut state.volume) }
+    }
+
+    /// Runs an operation that finds or creates an inode, and gives the kernel a reference to it.
+    fn reply_entry(&self, reply: ReplyEntry, operation: impl FnOnce(&mut Volume) -> Result<Ino>) {
+        let result = self.with_volume(|volume| {
+            let ino = operation(volume)?;
+            volume.add_lookup(ino);
+            stat(volume.tree(), ino)
+        });
+        match result {
+            Ok(attributes) => reply.entry(&CACHE_TIME, &attributes, Generation(0)),
+            Err(errno) => reply.error(fuse_error(errno)),
+        }
+    }
+
+    fn sync(&self, scope: SyncScope, reply: ReplyEmpty) {
+        match self.state() {
+            Ok(mut state) => self.shared.sync(&mut state, scope, move |result| reply_empty(reply, result)),
+            Err(errno) => reply.error(fuse_error(errno)),
+        }
+    }
+}
+
+impl Filesystem for DiskFilesystem {
+    fn init(&mut self, _: &Request, config: &mut KernelConfig) -> std::io::Result<()> {
+        // These calls fail only if the kernel has a lower limit or lacks the capability.
+        let _ = config.set_max_write(TRANSFER_MAX);
+        let _ = config.set_max_readahead(TRANSFER_MAX);
+        // Without this capability, the kernel asks for `security.capability` before every write.
+        let _ = config.add_capabilities(InitFlags::FUSE_HANDLE_KILLPRIV_V2);
+        Ok(())
+    }
+
+    fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        self.reply_entry(reply, |volume| volume.lookup((parent.0, name)));
+    }
+
+    fn forget(&self, _: &Request, ino: INodeNo, count: u64) {
+        if let Ok(mut state) = self.state() {
+            state.volume.forget(ino.0, count);
+        }
+    }
+
+    fn getattr(&self, _: &Request, ino: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
+        reply_attributes(reply, self.with_volume(|volume| stat(volume.tree(), ino.0)));
+    }
+
+    fn setattr(
+        &self,
+        _: &Request,
+        ino: INodeNo,
+        mode: Option<u32>,
+        uid: Option<u32>,
+        gid: Option<u32>,
+        size: Option<u64>,
+        atime: Option<TimeOrNow>,
+        mtime: Option<TimeOrNow>,
+        _: Option<SystemTime>,
+        _: Option<FileHandle>,
+        _: Option<SystemTime>,
+        _: Option<SystemTime>,
+        _: Option<SystemTime>,
+        _: Option<BsdFileFlags>,
+        reply: ReplyAttr,
+    ) {
+        // A truncation updates the modification time by itself.
+        let mtime = mtime.filter(|_| size.is_none());
+        let result = self.with_volume(|volume| {
+            if let Some(length) = size {
+                volume.set_length(ino.0, length)?;
+            }
+            if mode.or(uid).or(gid).is_some() || atime.or(mtime).is_some() {
+                volume.set_attributes(ino.0, |attributes| {
+                    attributes.permissions = mode.map_or(attributes.permissions, permissions);
+                    attributes.uid = uid.unwrap_or(attributes.uid);
+                    attributes.gid = gid.unwrap_or(attributes.gid);
+                    attributes.accessed = atime.map_or(attributes.accessed, resolve_time);
+                    attributes.modified = mtime.map_or(attributes.modified, resolve_time);
+                })?;
+            }
+            stat(volume.tree(), ino.0)
+        });
+        reply_attributes(reply, result);
+    }
+
+    fn readlink(&self, _: &Request, ino: INodeNo, reply: ReplyData) {
+        let target = self.with_volume(|volume| match &volume.tree().get(ino.0).ok_or(Errno::ENOENT)?.kind {
+            Kind::Symlink(target) => Ok(target.as_os_str().as_encoded_bytes().to_vec()),
+            _ => Err(Errno::EINVAL),
+        });
+        reply_data(reply, target);
+    }
+
+    fn mknod(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: u32, reply: ReplyEntry) {
+        let kind = match mode & libc::S_IFMT {
+            libc::S_IFREG => Kind::File(Pages::default()),
+            libc::S_IFIFO => Kind::Fifo,
+            libc::S_IFSOCK => Kind::Socket,
+            _ => return reply.error(fuser::Errno::EPERM),
+        };
+        self.reply_entry(reply, |volume| volume.create((parent.0, name), new_attributes(request, mode), kind));
+    }
+
+    fn mkdir(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, reply: ReplyEntry) {
+        let kind = Kind::Directory(Directory::default());
+        self.reply_entry(reply, |volume| volume.create((parent.0, name), new_attributes(request, mode), kind));
+    }
+
+    fn symlink(&self, request: &Request, parent: INodeNo, name: &OsStr, target: &Path, reply: ReplyEntry) {
+        let kind = Kind::Symlink(target.to_owned());
+        self.reply_entry(reply, |volume| volume.create((parent.0, name), new_attributes(request, 0o777), kind));
+    }
+
+    fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        reply_empty(reply, self.with_volume(|volume| volume.unlink((parent.0, name))));
+    }
+
+    fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        reply_empty(reply, self.with_volume(|volume| volume.remove_directory((parent.0, name))));
+    }
+
+    fn rename(
+        &self,
+        _: &Request,
+        parent: INodeNo,
+        name: &OsStr,
+        new_parent: INodeNo,
+        new_name: &OsStr,
+        flags: RenameFlags,
+        reply: ReplyEmpty,
+    ) {
+        let mode = match flags.bits() {
+            0 => RenameMode::Replace,
+            libc::RENAME_NOREPLACE => RenameMode::NoReplace,
+            libc::RENAME_EXCHANGE => RenameMode::Exchange,
+            _ => return reply.error(fuser::Errno::EINVAL),
+        };
+        reply_empty(reply, self.with_volume(|volume| volume.rename((parent.0, name), (new_parent.0, new_name), mode)));
+    }
+
+    fn link(&self, _: &Request, ino: INodeNo, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
+        self.reply_entry(reply, |volume| volume.link(ino.0, (parent.0, name)).map(|()| ino.0));
+    }
+
+    fn open(&self, _: &Request, ino: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+        match self.with_volume(|volume| Ok(volume.open(ino.0))) {
+            Ok(handle) => reply.opened(FileHandle(handle), OPEN_FLAGS),
+            Err(errno) => reply.error(fuse_error(errno)),
+        }
+    }
+
+    fn create(&self, request: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: i32, reply: ReplyCreate) {
+        let (attributes, kind) = (new_attributes(request, mode), Kind::File(Pages::default()));
+        let result = self.with_volume(|volume| {
+            let ino = if name == TMPFILE_NAME {
+                volume.create_unlinked(parent.0, attributes, kind)?
+            } else {
+                volume.create((parent.0, name), attributes, kind)?
+            };
+            volume.add_lookup(ino);
+            Ok((stat(volume.tree(), ino)?, volume.open(ino)))
+        });
+        match result {
+            Ok((attributes, handle)) => {
+                reply.created(&CACHE_TIME, &attributes, Generation(0), FileHandle(handle), OPEN_FLAGS);
+            }
+            Err(errno) => reply.error(fuse_error(errno)),
+        }
+    }
+
+    fn release(
+        &self,
+        _: &Request,
+        _: INodeNo,
+        handle: FileHandle,
+        _: OpenFlags,
+        _: Option<LockOwner>,
+        _: bool,
+        reply: ReplyEmpty,
+    ) {
+        let closed = self.with_volume(|volume| {
+            volume.close(handle.0);
+            Ok(())
+        });
+        reply_empty(reply, closed);
+    }
+
+    fn read(
+        &self,
+        _: &Request,
+        ino: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        size: u32,
+        _: OpenFlags,
+        _: Option<LockOwner>,
+        reply: ReplyData,
+    ) {
+        reply_data(reply, self.with_volume(|volume| volume.read(ino.0, offset, size as usize)));
+    }
+
+    fn write(
+        &self,
+        request: &Request,
+        ino: INodeNo,
+        handle: FileHandle,
+        offset: u64,
+        data: &[u8],
+        flags: WriteFlags,
+        open_flags: OpenFlags,
+        _: Option<LockOwner>,
+        reply: ReplyWrite,
+    ) {
+        let result = if flags.contains(WriteFlags::FUSE_WRITE_CACHE) {
+            // The kernel hands over mapped pages when a killed process exits, even if the power is
+            // off. They become dirty pages, which the power cut then loses or tears.
+            let written = self.state().and_then(|mut state| state.volume.write_mapped(ino.0, offset, data));
+            // The kernel would ignore a short write here.
+            written.and_then(|written| if written == data.len() { Ok(written) } else { Err(Errno::ENOSPC) })
+        } else {
+            let written = self.with_volume(|volume| volume.write(ino.0, offset, data));
+            // O_SYNC includes the bit of O_DSYNC. The ID is 0 for a thread outside the sandbox.
+            if written.is_ok() && open_flags.0 & libc::O_DSYNC != 0 && request.pid() != 0 {
+                let (mut writes, end) = (self.synchronous_writes(), offset + data.len() as u64);
+                let bytes = writes.entry((handle.0, request.pid())).or_insert(offset..end);
+                *bytes = bytes.start.min(offset)..bytes.end.max(end);
+            }
+            written
+        };
+        match result {
+            Ok(written) => reply.written(written as u32),
+            Err(errno) => reply.error(fuse_error(errno)),
+        }
+    }
+
+    /// `ENOSYS` tells the kernel that it need not send this request on every `close`.
+    fn flush(&self, _: &Request, _: INodeNo, _: FileHandle, _: LockOwner, reply: ReplyEmpty) {
+        reply.error(fuser::Errno::ENOSYS);
+    }
+
+    fn fsync(&self, request: &Request, _: INodeNo, handle: FileHandle, data_only: bool, reply: ReplyEmpty) {
+        let scope = match self.synchronous_writes().remove(&(handle.0, request.pid())) {
+            Some(Range { start, end }) => SyncScope::Write { handle: handle.0, data_only, start, end },
+            None => SyncScope::File { handle: handle.0, data_only },
+        };
+        self.sync(scope, reply);
+    }
+
+    fn fsyncdir(&self, _: &Request, ino: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
+        self.sync(SyncScope::Directory(ino.0), reply);
+    }
+
+    fn opendir(&self, _: &Request, _: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+        let mut listings = self.listings();
+        listings.next_handle += 1;
+        reply.opened(FileHandle(listings.next_handle), FopenFlags::empty());
+    }
+
+    fn readdir(&self, _: &Request, ino: INodeNo, handle: FileHandle, offset: u64, mut reply: ReplyDirectory) {
+        let mut listings = self.listings();
+        // After `rewinddir`, a process must see the current entries.
+        if offset == 0 || !listings.by_handle.contains_key(&handle.0) {
+            match self.with_volume(|volume| list(volume.tree(), ino.0)) {
+                Ok(listing) => drop(listings.by_handle.insert(handle.0, listing)),
+                Err(errno) => return reply.error(fuse_error(errno)),
+            }
+        }
+        let skipped = usize::try_from(offset).unwrap_or(usize::MAX);
+        for (index, (ino, kind, name)) in listings.by_handle[&handle.0].iter().enumerate().skip(skipped) {
+            let is_full = reply.add(INodeNo(*ino), index as u64 + 1, *kind, name);
+            if is_full {
+                break;
+            }
+        }
+        reply.ok();
+    }
+
+    fn releasedir(&self, _: &Request, _: INodeNo, handle: FileHandle, _: OpenFlags, reply: ReplyEmpty) {
+        self.listings().by_handle.remove(&handle.0);
+        reply.ok();
+    }
+
+    fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
+        let state = self.shared.lock();
+        let (space, inodes) = (state.volume.space(), state.volume.inodes());
+        reply.statfs(space.total, space.free, space.free, inodes.total, inodes.free, PAGE as u32, 255, PAGE as u32);
+    }
+
+    fn setxattr(&self, _: &Request, ino: INodeNo, name: &OsStr, value: &[u8], flags: i32, _: u32, reply: ReplyEmpty) {
+        let must_exist = match flags {
+            0 => None,
+            libc::XATTR_CREATE => Some(false),
+            libc::XATTR_REPLACE => Some(true),
+            _ => return reply.error(fuser::Errno::EINVAL),
+        };
+        reply_empty(reply, self.with_volume(|volume| volume.set_xattr(ino.0, name, Some(value), must_exist)));
+    }
+
+    fn getxattr(&self, _: &Request, ino: INodeNo, name: &OsStr, size: u32, reply: ReplyXattr) {
+        reply_xattr(reply, size, self.with_volume(|volume| volume.xattr(ino.0, name).map(<[u8]>::to_vec)));
+    }
+
+    fn listxattr(&self, _: &Request, ino: INodeNo, size: u32, reply: ReplyXattr) {
+        let names = self.with_volume(|volume| {
+            let names = volume.tree().get(ino.0).ok_or(Errno::ENOENT)?.xattrs.keys();
+            Ok(names.flat_map(|name| name.as_encoded_bytes().iter().copied().chain([0])).collect())
+        });
+        reply_xattr(reply, size, names);
+    }
+
+    fn removexattr(&self, _: &Request, ino: INodeNo, name: &OsStr, reply: ReplyEmpty) {
+        reply_empty(reply, self.with_volume(|volume| volume.set_xattr(ino.0, name, None, Some(true))));
+    }
+
+    fn fallocate(
+        &self,
+        _: &Request,
+        ino: INodeNo,
+        _: FileHandle,
+        offset: u64,
+        length: u64,
+        mode: i32,
+        reply: ReplyEmpty,
+    ) {
+        let keep_size = mode & libc::FALLOC_FL_KEEP_SIZE != 0;
+        let mode = match mode & !libc::FALLOC_FL_KEEP_SIZE {
+            0 => Allocation::Reserve { keep_size },
+            libc::FALLOC_FL_ZERO_RANGE => Allocation::ZeroRange { keep_size },
+            libc::FALLOC_FL_PUNCH_HOLE => Allocation::PunchHole,
+            _ => return reply.error(fuser::Errno::EOPNOTSUPP),
+        };
+        reply_empty(reply, self.with_volume(|volume| volume.allocate(ino.0, offset, length, mode)));
+    }
+}
