@@ -20,11 +20,11 @@ const NEVER: &str = "never";
 /// The keys of the `disk` map.
 pub(crate) const DISK_KEYS: &[KeySpec] = &[
     key!("size", Shape::Pattern { label: "size from 1MiB to 1024GiB", regex: "^[0-9]+ ?[MG]iB$", example: "2GiB" },
-        default "512MiB", "The capacity of each node's disk. The disk uses memory only for data that is written."),
-    key!("semantics", Shape::Word(&["ext4", "posix"]), default "ext4",
+        unset "`512MiB`", "The capacity of each node's disk. The disk uses memory only for data that is written."),
+    key!("semantics", Shape::Word(&["ext4", "posix"]), unset "`ext4`",
         "Which changes survive a power cut. `ext4` follows ext4's default options. With `posix`, a directory entry is \
          durable only after its directory is synced."),
-    key!("writeback", Shape::Either(&[Shape::Word(&[NEVER]), Shape::duration_from(1)]), default "30s",
+    key!("writeback", Shape::Either(&[Shape::Word(&[NEVER]), Shape::duration_from(1)]), unset "`30s`",
         "The age at which unsynced data is written to the disk. With `never`, only syncs make changes durable."),
 ];
 
@@ -254,7 +254,9 @@ mod tests {
 
     #[test]
     fn a_plan_without_settings_does_not_mention_them() {
-        assert!(!plan("client: etcd", "").unwrap().to_yaml().contains("disk:"));
+        let crashes = "faults: {between: 1s, kinds: [crash: {nodes: one, for: 1s}]}";
+        let text = plan("client: etcd", crashes).unwrap().to_yaml();
+        assert!(!text.contains("disk:") && !text.contains("disk_failure"), "{text}");
     }
 
     #[test]

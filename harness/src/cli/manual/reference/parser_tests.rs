@@ -304,6 +304,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     let mut documents = vec![
         base.clone(),
         changed(&base, json!({"cluster": {"nodes": 7, "request_timeout": "1ms"}, "swarm": {}})),
+        changed(&base, json!({"disk": {"size": "1GiB"}})),
         changed(&base, with_faults(json!([{"leave": sized}]), 0)),
         changed(
             &base,
@@ -394,7 +395,9 @@ fn the_subject_table_matches_the_parser() {
         "client": {"program": ["client"]},
     });
     let with_client = |client| changed(&base, json!({"client": client}));
-    let documents = [with_client(json!({"maelstrom": {}})), with_client(json!({"name": "postgres"})), base.clone()];
+    let with_disk = changed(&base, json!({"disk": {"size": "1GiB"}}));
+    let documents =
+        [with_client(json!({"maelstrom": {}})), with_client(json!({"name": "postgres"})), with_disk, base.clone()];
     check_format(
         SUBJECT_KEYS,
         &Format { parse: &parse, listed_keys: serde_fields::<Subject>, lists_aliases: true },
