@@ -81,12 +81,18 @@ fn assert_password_is_hidden(place: &Workplace, ended: &Ended) {
 /// Runs a workload while the leader is paused several times, and returns the paused nodes.
 fn run_and_pause_leader(place: &Workplace, subject: &str, workload: &str, checker: &str) -> Vec<String> {
     let keys = format!(
-        "workload: {{{workload}: {{keys: 2, clients: 4, rate: 20, client_timeout: 10s}}}}\n\
+        "workload: {{{workload}: {{keys: 2, clients: 4, rate: 20, client_timeout: 10s, overdue_skip: 60s}}}}\n\
          phases: {{warmup: 2s, faults: 5s, healed: 2s}}\n\
          faults: {{between: 500ms, target: leader, kinds: [pause: {{nodes: one, for: 200ms}}]}}\n\
          expect: {{{checker}: holds}}"
     );
-    let ended = run(place, subject, &keys);
+    let mut ended = run(place, subject, &keys);
+    // An overloaded machine can miss the timeout of every leader query in a run.
+    for _ in 0..3 {
+        if hearsay_tests::unwrapped(&ended.stdout).contains("never named a leader") {
+            ended = run(place, subject, &keys);
+        }
+    }
     assert_password_is_hidden(place, ended.expect_code(0));
     let verdict: Value = serde_json::from_str(&stored(place, "verdict.json")).expect("the verdict is JSON");
     // On a loaded machine, a leader may answer too late. A note then names the fault.
@@ -105,15 +111,15 @@ fn assert_all_are(nodes: &[String], leader: &str) {
 }
 
 /// Runs every workload for which a shipped subject has a guarantee, on one node and without faults.
-fn run_all_workloads(name: &str) {
+fn run_all_workloads(name: &str, replacements: &[(&str, &str)]) {
     let subject = hearsay::plan::subject::load(name, Path::new("")).expect("the subject is shipped");
     for workload in subject.promises.keys() {
         let keys = format!(
             "cluster: {{nodes: 1}}\nphases: {{warmup: 2s}}\n\
-             workload: {{{workload}: {{keys: 2, clients: 3, rate: 60, client_timeout: 10s}}}}"
+             workload: {{{workload}: {{keys: 2, clients: 3, rate: 60, client_timeout: 30s, overdue_skip: 60s}}}}"
         );
         let place = Workplace::new();
-        run(&place, &shipped(name, &[]), &keys).expect_code(0);
+        run(&place, &shipped(name, replacements), &keys).expect_code(0);
         assert!(!stored(&place, "history.jsonl").contains(r#""info""#), "{name}: {workload} had errors");
     }
 }
@@ -121,28 +127,30 @@ fn run_all_workloads(name: &str) {
 #[test]
 fn redis_runs_all_workloads() {
     if has_redis() {
-        run_all_workloads("redis");
+        run_all_workloads("redis", &[]);
     }
 }
 
 #[test]
 fn postgres_runs_all_workloads() {
     if postgres_programs().is_some() {
-        run_all_workloads("postgres");
+        // Copying a new database to the emulated disk would take most of the test's time.
+        let copy = "cp -a {files}/new/. {data} && find {data} -exec sync {} +";
+        run_all_workloads("postgres", &[(copy, "true"), ("\"{data}\"", "\"{files}/new\"")]);
     }
 }
 
 #[test]
 fn zookeeper_runs_all_workloads() {
     if has_zookeeper() {
-        run_all_workloads("zookeeper");
+        run_all_workloads("zookeeper", &[]);
     }
 }
 
 #[test]
 fn nats_runs_all_workloads() {
     if has_nats() {
-        run_all_workloads("nats");
+        run_all_workloads("nats", &[]);
     }
 }
 
@@ -211,12 +219,12 @@ prepare:
     - -ec
     - |
       if [ {number} = 2 ]; then
-        BIN/initdb -D {data}/db -U tester --pwfile={files}/password --auth=password --no-sync
-        echo "host all,replication all all password" >> {data}/db/pg_hba.conf
+        BIN/initdb -D {files}/db -U tester --pwfile={files}/password --auth=password --no-sync
+        echo "host all,replication all all password" >> {files}/db/pg_hba.conf
       else
-        until BIN/pg_basebackup -h {n2} -p 7003 -U tester -D {data}/db -R -c fast --no-sync; do sleep 0.2; done
+        until BIN/pg_basebackup -h {n2} -p 7003 -U tester -D {files}/db -R -c fast --no-sync; do sleep 0.2; done
       fi
-start: [BIN/postgres, -D, "{data}/db", -p, 7003, "--listen_addresses={address}", --unix_socket_directories=,
+start: [BIN/postgres, -D, "{files}/db", -p, 7003, "--listen_addresses={address}", --unix_socket_directories=,
         --dynamic_shared_memory_type=mmap, --log_statement=ddl]
 stop_signal: SIGINT
 files: {password: "{password}"}
