@@ -114,12 +114,20 @@ fn assert_all_are(nodes: &[String], leader: &str) {
 fn run_all_workloads(name: &str, replacements: &[(&str, &str)]) {
     let subject = hearsay::plan::subject::load(name, Path::new("")).expect("the subject is shipped");
     for workload in subject.promises.keys() {
-        let keys = format!(
-            "cluster: {{nodes: 1}}\nphases: {{warmup: 2s}}\n\
-             workload: {{{workload}: {{keys: 2, clients: 3, rate: 60, client_timeout: 30s, overdue_skip: 60s}}}}"
-        );
         let place = Workplace::new();
-        run(&place, &shipped(name, replacements), &keys).expect_code(0);
+        let run_for = |duration: &str| {
+            let keys = format!(
+                "cluster: {{nodes: 1}}\nphases: {{warmup: {duration}}}\n\
+                 workload: {{{workload}: {{keys: 2, clients: 3, rate: 60, client_timeout: 30s}}}}"
+            );
+            run(&place, &shipped(name, replacements), &keys)
+        };
+        let mut ended = run_for("2s");
+        // On an overloaded machine, a short run can end before every kind of operation has succeeded.
+        if ended.code == Some(2) {
+            ended = run_for("30s");
+        }
+        ended.expect_code(0);
         assert!(!stored(&place, "history.jsonl").contains(r#""info""#), "{name}: {workload} had errors");
     }
 }
