@@ -57,8 +57,8 @@ fn write_subject(place: &Workplace, start: &str, keys: &str) {
 fn campaign(place: &Workplace, fault: &str) -> Command {
     let campaign = format!(
         "campaign: hosts\nsubject: subject.yaml\nworkload:\n  register: {{keys: 3, clients: 2, rate: 60, \
-         mix: {{read: 1, write: 1}}, read_level: one, write_level: one}}\n\
-         phases: {{warmup: 2s, faults: 2s, healed: 1s}}\n\
+         mix: {{read: 1, write: 1}}, read_level: one, write_level: one, client_timeout: 20s}}\n\
+         phases: {{warmup: 3s, faults: 2s, healed: 2s}}\n\
          faults: {{between: 500ms, kinds: [{fault}: {{nodes: one, for: 500ms}}]}}\n"
     );
     place.file("campaign.yaml", &campaign);
