@@ -160,7 +160,7 @@ fn a_failed_sidecar_makes_the_run_unknown() {
 #[test]
 fn a_sidecar_may_fail_when_it_is_asked_to_stop() {
     let place = examples();
-    place.file("sidecar.py", "import os, signal, time\nsignal.signal(2, lambda *_: os._exit(1))\ntime.sleep(1000)");
+    place.file("sidecar.py", "import os, signal\nsignal.signal(2, lambda *_: os._exit(1))\nsignal.pause()");
     // The main process outlives the sidecar.
     let start = "trap 'sleep 0.5; exit 0' INT\npython3 node.py $1 $2 &\nwait";
     write_subject(&place, start, "stop_signal: SIGINT\nsidecars: [[python3, sidecar.py]]");
