@@ -56,8 +56,8 @@ fn write_subject(place: &Workplace, start: &str, keys: &str) {
 /// Returns the command that runs `subject.yaml` with one kind of fault.
 fn campaign(place: &Workplace, fault: &str) -> Command {
     let campaign = format!(
-        "campaign: hosts\nsubject: subject.yaml\nworkload:\n  register: {{keys: 3, clients: 2, rate: 60, \
-         mix: {{read: 1, write: 1}}, read_level: one, write_level: one, client_timeout: 20s}}\n\
+        "campaign: hosts\nsubject: subject.yaml\nworkload:\n  register: {{keys: 9, clients: 2, rate: 60, \
+         mix: {{read: 2, write: 1}}, read_level: one, write_level: one, client_timeout: 20s}}\n\
          phases: {{warmup: 3s, faults: 2s, healed: 2s}}\n\
          faults: {{between: 500ms, kinds: [{fault}: {{nodes: one, for: 500ms}}]}}\n"
     );
