@@ -56,9 +56,9 @@ fn write_subject(place: &Workplace, start: &str, keys: &str) {
 /// Returns the command that runs `subject.yaml` with one kind of fault.
 fn campaign(place: &Workplace, fault: &str) -> Command {
     let campaign = format!(
-        "campaign: hosts\nsubject: subject.yaml\nworkload:\n  register: {{keys: 3, clients: 2, rate: 60, \
-         mix: {{read: 1, write: 1}}, read_level: one, write_level: one}}\n\
-         phases: {{warmup: 2s, faults: 2s, healed: 1s}}\n\
+        "campaign: hosts\nsubject: subject.yaml\nworkload:\n  register: {{keys: 9, clients: 2, rate: 60, \
+         mix: {{read: 2, write: 1}}, read_level: one, write_level: one, client_timeout: 20s}}\n\
+         phases: {{warmup: 3s, faults: 2s, healed: 2s}}\n\
          faults: {{between: 500ms, kinds: [{fault}: {{nodes: one, for: 500ms}}]}}\n"
     );
     place.file("campaign.yaml", &campaign);
@@ -160,7 +160,7 @@ fn a_failed_sidecar_makes_the_run_unknown() {
 #[test]
 fn a_sidecar_may_fail_when_it_is_asked_to_stop() {
     let place = examples();
-    place.file("sidecar.py", "import os, signal, time\nsignal.signal(2, lambda *_: os._exit(1))\ntime.sleep(1000)");
+    place.file("sidecar.py", "import os, signal\nsignal.signal(2, lambda *_: os._exit(1))\nsignal.pause()");
     // The main process outlives the sidecar.
     let start = "trap 'sleep 0.5; exit 0' INT\npython3 node.py $1 $2 &\nwait";
     write_subject(&place, start, "stop_signal: SIGINT\nsidecars: [[python3, sidecar.py]]");

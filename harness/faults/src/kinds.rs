@@ -20,7 +20,7 @@ mod wipe;
 pub use bit_rot::BitRot;
 pub use clock::Clock;
 pub use crash::Crash;
-pub use failing_disk::FailingDisk;
+pub use failing_disk::{FailingDisk, FailureMode};
 pub use full_disk::FullDisk;
 pub use join::Join;
 pub use leave::Leave;

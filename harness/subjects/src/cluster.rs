@@ -17,8 +17,8 @@ use hearsay_engine::load::keys_of;
 use hearsay_engine::store::RunDirectory;
 use hearsay_plan::subject::StopSignal;
 use hearsay_plan::{Plan, PlannedOperation};
-use hearsay_sandbox::cluster::make_disks;
-use hearsay_sandbox::disk::DiskKind;
+use hearsay_sandbox::cluster::make_disks_with;
+use hearsay_sandbox::disk::{DiskKind, DiskOptions};
 use hearsay_sandbox::firewall::{Firewall, FirewallKind};
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::{
@@ -55,7 +55,8 @@ pub async fn execute(
     if plan.subject.as_ref().is_some_and(|subject| subject.maelstrom().is_some()) {
         return maelstrom::execute(plan, directory, firewall, sandbox, progress).await;
     }
-    execute_on(plan, directory, firewall, progress, || Cluster::start(plan, directory, sandbox, disks)).await
+    let run = execute_on(plan, directory, firewall, progress, || Cluster::start(plan, directory, sandbox, disks));
+    crate::redaction::redacted_run(plan, directory, run).await
 }
 
 /// Where the processes of a system are started, and found again when they have left their group, as PostgreSQL's do.
@@ -109,11 +110,12 @@ impl Cluster {
         sandbox: &Sandbox,
         disks: DiskKind,
     ) -> anyhow::Result<(Cluster, mpsc::Receiver<NodeDied>)> {
-        let subject = plan.subject.clone().context("the plan does not specify a subject")?;
+        let subject = plan.subject.as_ref().context("the plan does not specify a subject")?;
+        let subject = subject.with_password_filled_in().map_err(anyhow::Error::msg)?;
         let members = &plan.cluster.members;
         let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
         let endpoints = Endpoints::new(Arc::clone(&network), members);
-        let (mut disks, plain_disks) = make_disks(members, sandbox, disks)?;
+        let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::for_plan(plan))?;
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));
         let (data, logs) = (absolute(&directory.data())?, absolute(&directory.logs())?);

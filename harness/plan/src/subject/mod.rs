@@ -11,6 +11,7 @@ mod keys;
 mod leader;
 mod load;
 mod maelstrom;
+mod password;
 mod place;
 mod ready;
 mod standard;
@@ -21,11 +22,12 @@ use std::path::{Path, PathBuf};
 use hearsay_faults::reading::join;
 use serde::{Deserialize, Serialize};
 
-pub use client::Client;
+pub use client::{Client, ConfiguredClient};
 pub use keys::SUBJECT_KEYS;
 pub use leader::LeaderQuery;
 pub use load::{SubjectError, load};
 pub use maelstrom::{LatencyDistribution, MaelstromNetwork, Topology};
+pub use password::Password;
 pub use place::{PLACEHOLDERS, Place};
 pub use ready::Ready;
 pub(crate) use standard::{is_subject, standard_campaign};
@@ -69,6 +71,9 @@ pub struct Subject {
     /// Files of each node, by name, in its folder `{files}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub files: BTreeMap<String, String>,
+    /// The settings of the nodes' disks. A campaign can override them.
+    #[serde(default, skip_serializing_if = "crate::disk::DiskSettings::is_empty")]
+    pub disk: crate::disk::DiskSettings,
     /// Variables of its processes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,
@@ -143,7 +148,7 @@ impl Subject {
     pub fn maelstrom(&self) -> Option<MaelstromNetwork> {
         match &self.client {
             Client::Maelstrom(network) => Some(*network),
-            Client::Program { .. } | Client::BuiltIn(_) => None,
+            Client::Program { .. } | Client::BuiltIn(_) | Client::Configured(_) => None,
         }
     }
 
@@ -192,6 +197,10 @@ impl Subject {
                 .push("`leader: client` needs a client program\nhelp: remove `leader`, or give a command".to_owned());
         }
         problems.extend(self.ready.problem());
+        if self.maelstrom().is_some() && !self.disk.is_empty() {
+            let (error, help) = crate::disk::MAELSTROM_HAS_NO_DISK;
+            problems.push(format!("{error}\nhelp: {help}"));
+        }
         problems.extend(maelstrom::node_names_problem(self));
         for (key, _) in commands.filter(|(_, command)| command.first().is_none_or(String::is_empty)) {
             problems.push(format!("`{key}` has an empty command\nhelp: give a list of the program and its arguments"));

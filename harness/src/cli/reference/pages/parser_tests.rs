@@ -304,6 +304,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     let mut documents = vec![
         base.clone(),
         changed(&base, json!({"cluster": {"nodes": 7, "request_timeout": "1ms"}, "swarm": {}})),
+        changed(&base, json!({"disk": {"size": "1GiB"}})),
         changed(&base, with_faults(json!([{"leave": sized}]), 0)),
         changed(
             &base,
@@ -393,7 +394,10 @@ fn the_subject_table_matches_the_parser() {
         "ready": {"http": "http://{address}"},
         "client": {"program": ["client"]},
     });
-    let documents = [changed(&base, json!({"client": {"maelstrom": {}}})), base];
+    let with_client = |client| changed(&base, json!({"client": client}));
+    let with_disk = changed(&base, json!({"disk": {"size": "1GiB"}}));
+    let documents =
+        [with_client(json!({"maelstrom": {}})), with_client(json!({"name": "postgres"})), with_disk, base.clone()];
     check_format(
         SUBJECT_KEYS,
         &Format { parse: &parse, listed_keys: serde_fields::<Subject>, lists_aliases: true },
