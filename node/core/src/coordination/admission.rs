@@ -1,4 +1,5 @@
-//! The checks before anything is sent: the key, the levels, the bound on requests in work, and whether enough replicas can be reached.
+//! Admission control: the checks on a request before anything is sent. They cover the key, the
+//! consistency levels and the limit on requests in flight.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -12,13 +13,13 @@ use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, NodeId, NodeMap};
 use crate::ring::Token;
 
-/// What a request asks for, before anything is known about the key.
+/// The consistency levels that a request asks for.
 #[derive(Clone, Copy)]
 pub(super) struct Conditions {
     pub(super) level: Level,
-    /// PR or PW.
+    /// The number of primary replicas that must answer (PR or PW).
     pub(super) primaries: Option<Level>,
-    /// DW.
+    /// The number of durable writes that are required (DW).
     pub(super) durable: Option<Level>,
     pub(super) is_write: bool,
 }
@@ -27,27 +28,27 @@ pub(super) struct Conditions {
 pub(super) struct Admitted {
     pub(super) token: Token,
     pub(super) replicas: Vec<NodeId>,
-    /// Replicas or their fallbacks; one for `any`.
+    /// The required number of answers from replicas or their fallbacks. It is 1 for level `any`.
     pub(super) needed: usize,
-    /// Replicas of the key itself.
+    /// The required number of answers from primary replicas.
     pub(super) primaries: usize,
 }
 
-/// What a write waits for.
+/// The acknowledgements that a write waits for.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Needed {
-    /// Acknowledgements of replicas and their fallbacks.
+    /// The required number of acknowledgements from replicas and their fallbacks.
     pub(super) all: usize,
-    /// Of these, of replicas of the key itself.
+    /// The number of those acknowledgements that must come from primary replicas.
     pub(super) primaries: usize,
-    /// Level `any`: a hint is enough.
+    /// Whether the level is `any`, which a hint satisfies.
     pub(super) any: bool,
 }
 
-/// Who can be reached for a write.
+/// The replicas of a key, grouped by whether a write can reach them.
 #[derive(Debug)]
 pub(super) struct ReachableReplicas {
-    /// Replicas that are not held for dead.
+    /// The replicas that are not marked down.
     pub(super) usable: Vec<NodeId>,
     pub(super) dead: Vec<NodeId>,
     pub(super) fallbacks: Vec<Fallback>,
@@ -58,13 +59,14 @@ impl ReachableReplicas {
         self.usable.len() + self.fallbacks.len()
     }
 
-    /// Who is sent the write, and for which replica: itself, or the one in whose place it takes it.
+    /// Maps each recipient of the write to the replica that it represents. A primary replica maps
+    /// to itself.
     pub(super) fn asked(&self) -> NodeMap<NodeId> {
         let fallbacks = self.fallbacks.iter().map(|fallback| (fallback.node, fallback.owner));
         self.usable.iter().map(|&node| (node, node)).chain(fallbacks).collect()
     }
 
-    /// Dead replicas in whose place nobody takes it.
+    /// Returns the replicas that are down and have no fallback.
     pub(super) fn unserved(&self) -> Vec<NodeId> {
         let is_served = |dead: &NodeId| self.fallbacks.iter().any(|fallback| fallback.owner == *dead);
         self.dead.iter().copied().filter(|dead| !is_served(dead)).collect()
@@ -80,7 +82,7 @@ pub(super) struct AdmittedWrite {
 }
 
 impl Coordinator {
-    /// The checks before anything is sent: the key, the levels, the bound on requests in work.
+    /// Checks the key, the consistency levels and the limit on requests in flight.
     pub(super) fn admit(
         &mut self,
         cx: &mut Context<'_>,
@@ -115,31 +117,38 @@ impl Coordinator {
     }
 }
 
-/// The replicas that a level needs, if it can ever be met.
+/// Returns the number of replicas that `level` needs, or an error if the level can never be met.
 pub(super) fn check_level(
     cx: &mut Context<'_>,
     level: Level,
     may_be_any: bool,
-    of: &str,
+    qualifier: &str,
 ) -> Result<usize, ClientError> {
     let copies = cx.membership.ring().copies();
     let needed = level.needed(copies);
-    let sentence = if level == Level::Any && !may_be_any {
-        format!("level any is for the acknowledgement of writes alone: choose {of}one, quorum, all, or a number")
+    let message = if level == Level::Any && !may_be_any {
+        format!("level any is for the acknowledgement of writes alone: choose {qualifier}one, quorum, all, or a number")
     } else if !(1..=copies).contains(&needed) {
         format!(
-            "level {level} needs {needed} {of}replicas, but each key has {copies}: choose a level from 1 to {copies}"
+            "level {level} needs {needed} {qualifier}replicas, but each key has {copies}: choose a level from 1 to {copies}"
         )
     } else {
         return Ok(needed);
     };
-    Err(cx.node.counters.refuse(CoverageProbe::LevelRefused, sentence))
+    Err(cx.node.counters.refuse(CoverageProbe::LevelRefused, message))
 }
 
-/// `of` is empty, or says which replicas are too few.
-pub(super) fn unavailable(cx: &mut Context<'_>, level: Level, of: &str, needed: usize, usable: usize) -> ClientError {
+/// Builds the error for too few reachable replicas. `qualifier` is empty or names the kind of
+/// replica, such as "primary ".
+pub(super) fn unavailable(
+    cx: &mut Context<'_>,
+    level: Level,
+    qualifier: &str,
+    needed: usize,
+    usable: usize,
+) -> ClientError {
     let message = format!(
-        "level {level} needs {needed} {of}replicas, {} can reach {usable}: wait until more are back, or choose a lower level",
+        "level {level} needs {needed} {qualifier}replicas, {} can reach {usable}: wait until more are back, or choose a lower level",
         cx.node.identity
     );
     cx.node.counters.error(ClientErrorKind::Unavailable, message)

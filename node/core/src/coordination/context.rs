@@ -34,7 +34,8 @@ impl Context<'_> {
         self.membership.is_usable(node, self.node.now.time)
     }
 
-    /// Returns whether this node may create dots for `key`, and so coordinate its writes under `dcc`.
+    /// Returns whether this node may create dots for `key`, and so coordinate its writes under
+    /// `dcc`.
     pub(super) fn can_create_dots(&self, key: &Key) -> bool {
         self.membership.ring().is_replica(self.node.identity, key)
             && self.membership.has_synced(key)

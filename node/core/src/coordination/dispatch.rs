@@ -1,6 +1,7 @@
 //! The entry points of the coordination layer.
 //!
-//! Each entry point selects the cluster's conflict policy and calls the code that is generic over it.
+//! Each entry point selects the cluster's conflict policy and calls the code that is generic over
+//! it.
 
 use alloc::vec::Vec;
 
@@ -191,9 +192,11 @@ impl Coordinator {
         cx.handoff.on_sent(cx.node, owner, operation, entries);
     }
 
-    /// Sends the hints for the unreachable `owner` to members that stay, because this node is leaving.
+    /// Sends the hints for the unreachable `owner` to members that stay, because this node is
+    /// leaving.
     ///
-    /// `attempt` counts the earlier transfers that failed, and selects a different receiver each time.
+    /// `attempt` counts the earlier transfers that failed, and selects a different receiver each
+    /// time.
     pub(crate) fn transfer_hints(
         &mut self,
         cx: &mut Context<'_>,

@@ -1,4 +1,4 @@
-//! Coordination: any node takes a client's request and carries it to the replicas of the key.
+//! Request coordination: any node accepts a client's request and sends it to the key's replicas.
 //!
 //! | Module | Purpose |
 //! |---|---|
@@ -12,13 +12,14 @@
 //! | `serving` | The replica's side of reads, writes and scans |
 //! | `policy` | The differences between `lww` and `dcc` |
 //!
-//! All of it is written over [`Policy`], and so the same for versions and for siblings.
+//! The code is generic over [`Policy`], so both conflict policies share it.
 //!
 //! Invariants:
-//! - *Definite means never sent.* `Refused`, `Unavailable` and `Overloaded` for a write are answered before anything is
-//!   sent or applied; afterwards only `Written` or `Timeout`.
+//! - A definite failure means that nothing was sent. A write returns `Refused`, `Unavailable` or
+//!   `Overloaded` only before anything is sent or applied. Afterwards it returns `Written` or
+//!   `Timeout`.
 //! - Each replica counts once, however often it answers.
-//! - At most `requests_max` requests are in work, each with one deadline.
+//! - At most `requests_max` requests are in flight, and each has one deadline.
 
 mod admission;
 mod context;
@@ -63,26 +64,26 @@ use crate::storage::joinable::{Register, Siblings};
 #[cfg(test)]
 pub(crate) const LWW_PAGE_BYTES: usize = Register::PAGE_BYTES;
 
-/// A request is in work, or nothing of it was sent or applied.
+/// The result of starting a request. An error means that nothing was sent or applied.
 type Started = Result<(), ClientError>;
 
-/// Who waits for an operation.
+/// The party that waits for the result of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Requester {
     Client(RequestId),
-    /// A coordinator that is no replica of the key, with its own name for the operation.
+    /// A node that forwarded a write, and its own ID for the operation.
     Peer(NodeId, OperationId),
-    /// A scan of this node, which found that the replicas differ.
+    /// A local scan that reads a key on which the replicas differ.
     Scan(OperationId),
 }
 
-/// One request in work.
+/// A request in flight.
 #[derive(Debug)]
 struct Operation<P: Policy> {
     requester: Requester,
     key: Key,
     deadline: Time,
-    /// When it looks for further replicas; reads and scans only.
+    /// The time of the next speculative retry. Only reads and scans have one.
     retry_at: Option<Time>,
     work: Work<P>,
 }
@@ -91,19 +92,19 @@ struct Operation<P: Policy> {
 enum Work<P: Policy> {
     Read(ReadWork<P>),
     Write(WriteWork<P>),
-    /// A replica carries the write out.
+    /// A write that was forwarded to this replica.
     Forwarded(NodeId),
     Scan(ScanWork<P>),
 }
 
-/// The requests of one policy in work.
+/// The requests in flight under one conflict policy.
 #[derive(Debug)]
 struct Requests<P: Policy> {
     operations: BTreeMap<OperationId, Operation<P>>,
-    /// Writes that were answered, and miss acknowledgements still: for hints.
+    /// Completed writes that some replicas have not acknowledged, and that may need hints.
     unacknowledged: BTreeMap<OperationId, Unacknowledged<P>>,
-    /// High half of every operation id, drawn from the incarnation: a restarted node never takes an answer to its former
-    /// self for its own.
+    /// The high half of every operation ID. It is derived from the incarnation, so that a restarted
+    /// node ignores replies to its earlier requests.
     prefix: u64,
     counter: u32,
 }
@@ -115,7 +116,7 @@ impl<P: Policy> Requests<P> {
     }
 
     fn next_operation(&mut self) -> OperationId {
-        // The counter wraps after four thousand million requests; one in work for that long would still keep its name.
+        // The counter wraps after four billion requests, so skip IDs that are still in use.
         loop {
             self.counter = self.counter.wrapping_add(1);
             let id = OperationId(self.prefix | u64::from(self.counter));
@@ -125,13 +126,13 @@ impl<P: Policy> Requests<P> {
         }
     }
 
-    /// What a request asks for, if it is in work still.
+    /// Returns the state of a request, if it is still in flight.
     fn work(&self, id: OperationId) -> Option<&Work<P>> {
         self.operations.get(&id).map(|operation| &operation.work)
     }
 }
 
-/// The requests in work at one node, and what is needed to begin another.
+/// The state of all requests that this node coordinates.
 #[derive(Debug)]
 pub(crate) struct Coordinator {
     registers: Requests<Register>,
@@ -141,9 +142,9 @@ pub(crate) struct Coordinator {
     last_stamp: WallTime,
     /// Records and bytes that read repairs have sent to each replica, to this node included.
     repaired: NodeMap<(u64, u64)>,
-    /// The stream that orders the replicas of a read.
+    /// The random number generator that orders the replicas of a read.
     read_order: Box<ChaCha8Rng>,
-    /// How far its clock is behind the node's: a planted bug.
+    /// The lag of the coordinator's clock behind the node's clock. Only a planted bug sets it.
     #[cfg(feature = "planted-bugs")]
     clock_behind_ns: u64,
 }
@@ -163,7 +164,7 @@ impl Coordinator {
         }
     }
 
-    /// Whom the reads in work have sent repairs to.
+    /// Returns the replicas to which reads in flight have sent repairs.
     #[cfg(test)]
     pub(crate) fn repairs_sent(&self) -> Vec<NodeId> {
         let sent = |operation: &Operation<Register>| match &operation.work {
@@ -173,7 +174,7 @@ impl Coordinator {
         self.registers.operations.values().filter_map(sent).flatten().collect()
     }
 
-    /// Requests in work.
+    /// Returns the number of requests in flight.
     pub(crate) fn in_flight(&self) -> usize {
         self.registers.operations.len() + self.siblings.operations.len()
     }
@@ -189,12 +190,12 @@ impl Coordinator {
         self.clock_behind_ns = lag_ns;
     }
 
-    /// Names a piece of work that no client asked for.
+    /// Allocates an ID for a background operation, such as a hint delivery.
     fn next_operation(&mut self) -> OperationId {
         self.registers.next_operation()
     }
 
-    /// A read in work, with its key.
+    /// Returns the key and state of a read in flight.
     fn read_in_flight<P: Policy>(&mut self, id: OperationId) -> Option<(&Key, &mut ReadWork<P>)> {
         let operation = P::requests_mut(self).operations.get_mut(&id)?;
         match &mut operation.work {
@@ -210,7 +211,8 @@ impl Coordinator {
         }
     }
 
-    /// A stamp newer than all this coordinator gave, even when the wall clock stands still or jumps back.
+    /// Returns a timestamp newer than all earlier ones from this coordinator, even if the wall
+    /// clock stands still or jumps back.
     fn next_stamp(&mut self, wall: WallTime) -> WallTime {
         #[cfg(feature = "planted-bugs")]
         let wall = WallTime(wall.0.saturating_sub(self.clock_behind_ns));
@@ -220,7 +222,7 @@ impl Coordinator {
 }
 
 impl Coordinator {
-    /// Puts a request in work and sets its timers.
+    /// Registers a request as in flight and sets its timers.
     fn start_operation<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -253,13 +255,13 @@ impl Coordinator {
         Some(operation)
     }
 
-    /// Answers whoever waits and forgets the request.
+    /// Removes a request and sends the response to its requester.
     fn finish<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, response: ClientResponse) {
         let operation = self.remove_operation::<P>(cx, id).expect("only requests in flight are finished");
         self.answer(cx, operation.requester, operation.key, response);
     }
 
-    /// Answers whoever waits for something about a key.
+    /// Sends a response to a client, a forwarding node or a scan.
     fn answer(&mut self, cx: &mut Context<'_>, requester: Requester, key: Key, response: ClientResponse) {
         match requester {
             Requester::Client(request_id) => cx.node.output.reply.push((request_id, response)),
@@ -268,9 +270,9 @@ impl Coordinator {
         }
     }
 
-    /// The members changed: every request in work begins again, with other replicas. Its time begins again, too.
+    /// Restarts the requests in flight with the replicas of the new view and a new deadline.
     fn restart_operations<P: Policy>(&mut self, cx: &mut Context<'_>) {
-        // What was forwarded is not forwarded again: whoever has it may carry it out.
+        // A forwarded write is not forwarded again, because its recipient may still execute it.
         let is_here = |operation: &Operation<P>| !matches!(operation.work, Work::Forwarded(_));
         let operations = P::requests(self).operations.iter();
         let ids: Vec<OperationId> = operations.filter(|(_, operation)| is_here(operation)).map(|(id, _)| *id).collect();
@@ -279,7 +281,7 @@ impl Coordinator {
             cx.node.counters.ring_requests_again += 1;
             cx.node.counters.hit(CoverageProbe::RequestAgain);
             match work {
-                // Reads for a scan end with it.
+                // The reads of a scan end with the scan.
                 _ if matches!(requester, Requester::Scan(_)) => {}
                 Work::Read(read) => self.read_for_client::<P>(cx, requester, key, read.options()),
                 Work::Write(write) => self.write_in_new_view(cx, requester, key, write),
@@ -292,7 +294,7 @@ impl Coordinator {
         }
     }
 
-    /// The time of a request ran out.
+    /// Handles a request that has reached its deadline.
     fn on_request_timeout<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         if planted!(cx.node.planted, RetryRestamped) {
             self.write_again(cx, id);
@@ -301,7 +303,7 @@ impl Coordinator {
             return;
         }
         let Some(work) = P::requests(self).work(id) else { return };
-        let (mark, message) = match work {
+        let (probe, message) = match work {
             Work::Write(write) => (CoverageProbe::WriteTimedOut, write.timeout_message()),
             Work::Forwarded(to) => {
                 let message = format!("{to}, which carries the write out, did not answer (it may still take effect)");
@@ -313,13 +315,13 @@ impl Coordinator {
         };
         let is_failure = planted!(cx.node.planted, TimeoutReportedAsFailed) && matches!(work, Work::Write(_));
         let kind = if is_failure { ClientErrorKind::Unavailable } else { ClientErrorKind::Timeout };
-        cx.node.counters.hit(mark);
+        cx.node.counters.hit(probe);
         cx.node.counters.requests_timed_out += 1;
         let message = format!("{message} within {} ms", cx.node.config.request_timeout_ms);
         self.finish::<P>(cx, id, ClientResponse::Failed(ClientError { kind, message }));
     }
 
-    /// An acknowledgement of a write or of a repair, or of what this node kept and another one keeps now.
+    /// Handles the acknowledgement of a write, a read repair or a hint transfer.
     fn on_write_ack<P: Policy>(&mut self, cx: &mut Context<'_>, from: NodeId, id: OperationId) {
         if let Some(owner) = cx.handoff.on_transfer_ack(cx.node, from, id) {
             // The writes that this node made for the owner are no longer stored here.
@@ -351,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn operations_of_another_incarnation_have_other_names() {
+    fn operation_ids_differ_between_incarnations() {
         assert_ne!(coordinator(1).next_operation(), coordinator(2).next_operation());
     }
 }

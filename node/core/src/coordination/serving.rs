@@ -1,5 +1,5 @@
-//! What a replica does for coordinators: it joins what it is sent, and says what it has; its own data, or what it keeps in the place of
-//! a replica that is out of reach.
+//! The replica's side of reads, writes and scans. A node serves its own data, or acts as a fallback
+//! and serves the hints that it holds for an unreachable replica.
 
 use alloc::vec::Vec;
 
@@ -18,13 +18,13 @@ use crate::storage::causal::CausalStore;
 use crate::storage::hints::queue::{HintKind, HintOutcome};
 use crate::storage::table::Record;
 
-/// Most bytes of keys and values in one answer to a local scan.
+/// The maximum number of key and value bytes in a response to a local scan.
 const LOCAL_SCAN_BYTES: usize = 512 * 1024;
 
-/// Most rows of a page, and most entries that a replica is asked for at a time.
+/// The maximum number of rows in a page, for both clients and replicas.
 pub(super) const ROWS_MAX: u32 = 1_000;
 
-/// A coordinator wants an update to be joined, or to be kept for `owner`.
+/// Applies a coordinator's update, or stores it as a hint for `owner`.
 pub(super) fn serve_write<P: Policy>(
     cx: &mut Context<'_>,
     from: NodeId,
@@ -38,7 +38,8 @@ pub(super) fn serve_write<P: Policy>(
         if !may_take_place_of(cx, owner, &key) || !P::is_possible_update(&update, cx, &key) {
             return cx.node.counters.note_invalid();
         }
-        // No acknowledgement from a full queue: the coordinator goes on without it.
+        // If the hint queue is full, the write is not acknowledged and the coordinator continues
+        // without it.
         cx.store_hint(owner, &key, update.into(), HintKind::Fallback) == HintOutcome::Kept
     } else {
         let is_owned = cx.storage.lww().table.owns(&key);
@@ -49,7 +50,8 @@ pub(super) fn serve_write<P: Policy>(
         if !is_dropped && !P::apply(cx, key.clone(), update) {
             return cx.node.counters.note_invalid();
         }
-        // Acknowledged also when it was not newer: what is stored instead is durable before this output is released.
+        // Acknowledge even an outdated write. The newer state is durable before this output is
+        // released.
         acknowledges(cx, &key)
     };
     if is_safe {
@@ -57,7 +59,7 @@ pub(super) fn serve_write<P: Policy>(
     }
 }
 
-/// A coordinator wants to know what is stored here, or what is kept for `owner`.
+/// Answers a coordinator's read from the store, or from the hints held for `owner`.
 pub(super) fn serve_read<P: Policy>(
     cx: &mut Context<'_>,
     from: NodeId,
@@ -71,8 +73,8 @@ pub(super) fn serve_read<P: Policy>(
             return cx.node.counters.note_invalid();
         }
         cx.node.counters.stand_in_reads += 1;
-        let kept = P::hinted(cx, key);
-        if digest_only { ReadAnswer::Digest(kept.digest(key, cx.node.planted)) } else { ReadAnswer::Full(kept) }
+        let hinted = P::hinted(cx, key);
+        if digest_only { ReadAnswer::Digest(hinted.digest(key, cx.node.planted)) } else { ReadAnswer::Full(hinted) }
     } else {
         let token = Token::of_key(key);
         let is_served = serves(cx, token);
@@ -94,7 +96,7 @@ pub(super) fn serve_read<P: Policy>(
     send_data::<P>(cx, from, id, DataMessage::ReadReply(answer));
 }
 
-/// A peer hands over what it kept for this node, or repairs it after a scan.
+/// Applies a batch of hints or scan repairs from a peer.
 pub(super) fn serve_merge<P: Policy>(
     cx: &mut Context<'_>,
     from: NodeId,
@@ -102,24 +104,25 @@ pub(super) fn serve_merge<P: Policy>(
     entries: Vec<(Key, P::Update)>,
 ) {
     let (mut foreign, mut is_safe) = (Vec::new(), true);
-    for (place, (key, update)) in entries.into_iter().enumerate() {
+    for (index, (key, update)) in entries.into_iter().enumerate() {
         let is_owned = cx.storage.lww().table.owns(&key);
         if !is_out_of_place(cx, &key, is_owned) {
-            // Repairs of scans count like acknowledged writes. There are none where pages don't tell all.
+            // Scan repairs count like acknowledged writes. They exist only if pages include
+            // deletes.
             is_safe &= !P::PAGES_INCLUDE_DELETES || acknowledges(cx, &key);
             if P::apply(cx, key, update) {
                 continue;
             }
             cx.node.counters.note_invalid();
         }
-        foreign.push(u32::try_from(place).expect("a frame holds fewer entries"));
+        foreign.push(u32::try_from(index).expect("a frame holds fewer entries"));
     }
     if is_safe {
         send_data::<P>(cx, from, id, DataMessage::MergeAck(foreign));
     }
 }
 
-/// A coordinator wants a page of a scan.
+/// Answers a coordinator's request for a scan page.
 pub(super) fn serve_scan<P: Policy>(cx: &mut Context<'_>, from: NodeId, id: OperationId, range: &KeyRange, limit: u32) {
     if !range.is_valid() || limit == 0 {
         return cx.node.counters.note_invalid();
@@ -128,7 +131,7 @@ pub(super) fn serve_scan<P: Policy>(cx: &mut Context<'_>, from: NodeId, id: Oper
     send_data::<P>(cx, from, id, DataMessage::ScanReply(range.from.clone(), answer));
 }
 
-/// What this node stores in a range.
+/// Returns the first page of this node's entries in a range.
 pub(super) fn scan_page<P: Policy>(cx: &mut Context<'_>, range: &KeyRange, limit: u32) -> ScanAnswer<P::Record> {
     if !cx.membership.is_ready() {
         cx.node.counters.replica_reads_refused += 1;
@@ -136,7 +139,7 @@ pub(super) fn scan_page<P: Policy>(cx: &mut Context<'_>, range: &KeyRange, limit
         return ScanAnswer::CatchingUp;
     }
     cx.node.counters.replica_scans += 1;
-    // What is held for others, or for later, is no answer.
+    // During a ring change, skip keys for which this node is not a current replica.
     let is_own =
         |key: &Key| !cx.membership.topology().is_changing() || cx.membership.ring().is_replica(cx.node.identity, key);
     let own = P::entries(cx, range).filter(|(key, _)| is_own(key)).map(|(key, record)| (key.clone(), record));
@@ -145,7 +148,7 @@ pub(super) fn scan_page<P: Policy>(cx: &mut Context<'_>, range: &KeyRange, limit
     ScanAnswer::Page { entries, more }
 }
 
-/// What this node stores behind a key, for a client that looks at this node alone.
+/// Returns this node's entries after a key, without contacting other replicas.
 pub(crate) fn local_scan(cx: &mut Context<'_>, after: Option<&Key>, limit: usize) -> ClientResponse {
     let bytes = |entry: &LocalEntry| entry.key.0.len() + entry.value.as_ref().map_or(0, |value| value.0.len()) + 16;
     let (entries, more) = if cx.storage.is_dcc() {
@@ -159,7 +162,7 @@ pub(crate) fn local_scan(cx: &mut Context<'_>, after: Option<&Key>, limit: usize
     ClientResponse::Entries { entries, more }
 }
 
-/// Whether a coordinator's message has nothing to look for here: the key is none, or another's. It is counted then.
+/// Returns whether a key is invalid or not owned by this node, and counts the message if so.
 fn is_out_of_place(cx: &mut Context<'_>, key: &Key, is_owned: bool) -> bool {
     if !is_within_limits(key, None) {
         cx.node.counters.note_invalid();
@@ -169,18 +172,19 @@ fn is_out_of_place(cx: &mut Context<'_>, key: &Key, is_owned: bool) -> bool {
     !is_within_limits(key, None) || !is_owned
 }
 
-/// Whether this node can keep something for `owner` under this key.
+/// Returns whether this node can act as a fallback for `owner` on this key.
 fn may_take_place_of(cx: &Context<'_>, owner: NodeId, key: &Key) -> bool {
     is_within_limits(key, None) && cx.membership.topology().held().is_replica(owner, key) && owner != cx.node.identity
 }
 
-/// Whether it is an owner of the token, so that coordinators may ask it.
+/// Returns whether this node currently owns the token and may serve requests for it.
 pub(super) fn serves(cx: &Context<'_>, token: Token) -> bool {
     let is_replica = || cx.membership.ring().replicas_at(token).contains(&cx.node.identity);
     cx.storage.lww().table.range_of(token).is_some() && (!cx.membership.topology().is_changing() || is_replica())
 }
 
-/// Whether a write of the key that was taken is to be acknowledged.
+/// Returns whether an applied write may be acknowledged, which requires that the key's range is
+/// synchronized.
 fn acknowledges(cx: &mut Context<'_>, key: &Key) -> bool {
     if cx.membership.has_synced(key) || planted!(cx.node.planted, UnsureAcknowledges) {
         return true;
@@ -194,7 +198,7 @@ fn lww_entry((key, version): (&Key, &Version)) -> LocalEntry {
     LocalEntry { key: key.clone(), stamp: version.stamp, value: version.value.clone() }
 }
 
-/// Entries in key order behind `after`; see [`LocalEntry`].
+/// Returns the entries after `after` in key order. See [`LocalEntry`].
 fn causal_entries(store: &CausalStore, after: Option<&Key>) -> impl Iterator<Item = LocalEntry> {
     store.table_ref().scan(after).map(|(key, container)| {
         let values: Vec<&[u8]> = container.values().iter().map(|(_, value)| value.0.as_slice()).collect();

@@ -1,10 +1,10 @@
-//! Dissemination within the replica: what the layer wants sent goes out on the control lane, and what it delivers waits in an
-//! inbox until a client of this node fetches it.
+//! Connects the dissemination layer to the node. Its messages are sent on the control lane, and
+//! delivered broadcasts wait in an inbox until a client fetches them.
 //!
-//! The inbox is a window over all that was delivered here, numbered from 1 since the start of the process: what is too old or too
-//! much goes, and who fetches too late hears how much was missed. Nothing of it is durable: a broadcast is news, not data.
+//! The inbox is a bounded window over all deliveries, which are numbered from 1 in each process. A
+//! client that falls behind is told how many it missed. The inbox is not durable.
 //!
-//! Changes of the cluster metadata travel the same way; a byte in front of each payload says which of both it is.
+//! Metadata changes are also broadcast. A tag byte in front of each payload gives its kind.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -25,34 +25,34 @@ use crate::context::NodeContext;
 use crate::planted::Planted;
 use crate::storage::metadata::map::{Name, Record};
 
-/// Most broadcasts in the inbox.
+/// The maximum number of broadcasts in the inbox.
 const INBOX_MAX: usize = 4_096;
-/// Most bytes of payload in the inbox.
+/// The maximum number of payload bytes in the inbox.
 const INBOX_BYTES_MAX: usize = 4 << 20;
-/// Most bytes of payload in one answer.
+/// The maximum number of payload bytes in one response.
 const PAGE_BYTES_MAX: usize = 256 << 10;
 
-/// First byte of a payload: it is an application's.
+/// The tag of an application payload.
 const APPLICATION: u8 = 0;
-/// First byte of a payload: it is a list of metadata records.
+/// The tag of a list of metadata records.
 const METADATA: u8 = 1;
 
-/// The layer and the inbox.
+/// The dissemination layer and its inbox.
 #[derive(Debug)]
 pub(super) struct BroadcastService {
     layer: Dissemination,
     inbox: VecDeque<Delivered>,
     bytes: usize,
-    /// How many were delivered.
+    /// The number of application broadcasts delivered so far.
     count: u64,
-    /// Changes of the metadata that were delivered and wait for the end of this input.
+    /// Delivered metadata changes, which are applied at the end of the current input.
     announced: Vec<Vec<(Name, Record)>>,
-    /// Payloads that are neither.
+    /// The number of payloads with an unknown tag or undecodable records.
     malformed: u64,
 }
 
 impl BroadcastService {
-    /// The layer at the start of a node, if the configuration has one, and what it wants done first.
+    /// Starts the layer, if it is configured, and returns it with its initial effects.
     pub(super) fn start(
         config: &ClusterConfig,
         planted: Planted,
@@ -64,7 +64,7 @@ impl BroadcastService {
         let dissemination = config.dissemination.as_ref()?;
         let mut members = config.members.clone();
         if !members.contains(&identity) {
-            // It joins: the configuration names those that the cluster began with.
+            // The configuration lists only founding members, so a joining node adds itself.
             members.push(identity);
         }
         members.sort_unstable();
@@ -126,7 +126,7 @@ impl BroadcastService {
     }
 }
 
-/// A payload with the byte in front that says what it is.
+/// Builds a payload from a tag byte and its content.
 fn tagged(tag: u8, content: &[u8]) -> Payload {
     assert!(content.len() < Payload::TAGGED_MAX, "a payload of {} bytes was made", content.len());
     Payload(core::iter::once(tag).chain(content.iter().copied()).collect())
@@ -136,23 +136,23 @@ const SWITCHED_OFF: &str =
     "this cluster has no dissemination: add `dissemination: {protocol: plumtree}` to its settings";
 
 impl Gossip {
-    /// Something for the layer; ignored and counted without one.
+    /// Passes an input to the dissemination layer. Without a layer, peer messages count as invalid.
     pub(crate) fn on_dissemination(&mut self, cx: &mut Context<'_>, input: DisseminationInput) {
-        let Some(mut host) = self.broadcast.take() else {
+        let Some(mut service) = self.broadcast.take() else {
             cx.node.counters.messages_invalid += u64::from(matches!(input, DisseminationInput::Peer { .. }));
             return;
         };
-        let effects = host.layer.handle(cx.node.now.time, input);
-        self.apply_dissemination_effects(cx, &mut host, effects);
-        let announced = core::mem::take(&mut host.announced);
-        cx.node.counters.messages_invalid += core::mem::take(&mut host.malformed);
-        self.broadcast = Some(host);
+        let effects = service.layer.handle(cx.node.now.time, input);
+        self.apply_dissemination_effects(cx, &mut service, effects);
+        let announced = core::mem::take(&mut service.announced);
+        cx.node.counters.messages_invalid += core::mem::take(&mut service.malformed);
+        self.broadcast = Some(service);
         for records in announced {
             self.on_announced(cx, records);
         }
     }
 
-    /// Broadcasts records of the metadata: at most a payload's length.
+    /// Broadcasts metadata records, which must fit into one payload.
     pub(super) fn announce(&mut self, cx: &mut Context<'_>, records: &[(Name, Record)]) {
         self.on_dissemination(
             cx,
@@ -163,16 +163,17 @@ impl Gossip {
         );
     }
 
-    /// Sends and delivers. Peers that are no members, named by some other node, can't be reached, and the layer hears so.
+    /// Sends messages and delivers broadcasts. A recipient that is not a member is reported to the
+    /// layer as a failed link.
     pub(super) fn apply_dissemination_effects(
         &mut self,
         cx: &mut Context<'_>,
-        host: &mut BroadcastService,
+        service: &mut BroadcastService,
         mut effects: Effects,
     ) {
         let mut unknown: Vec<NodeId> = Vec::new();
         loop {
-            host.deliver(&mut effects);
+            service.deliver(&mut effects);
             for (to, message) in effects.send {
                 if cx.membership.ring().is_member(to) {
                     cx.membership.send(cx.node, to, Lane::Control, PeerMessage::Dissemination(message));
@@ -182,21 +183,21 @@ impl Gossip {
                 }
             }
             let Some(peer) = unknown.pop() else { return };
-            effects = host.layer.handle(cx.node.now.time, DisseminationInput::Link { peer, state: Link::Down });
+            effects = service.layer.handle(cx.node.now.time, DisseminationInput::Link { peer, state: Link::Down });
         }
     }
 
     pub(crate) fn dissemination_deadline(&self) -> Option<Time> {
-        self.broadcast.as_ref().and_then(|host| host.layer.next_deadline())
+        self.broadcast.as_ref().and_then(|service| service.layer.next_deadline())
     }
 
     pub(crate) fn publish(&mut self, cx: &mut Context<'_>, payload: Value) -> ClientResponse {
-        let Some(host) = &self.broadcast else { return cx.node.counters.refusal(SWITCHED_OFF) };
+        let Some(service) = &self.broadcast else { return cx.node.counters.refusal(SWITCHED_OFF) };
         if payload.0.len() > Payload::LENGTH_MAX {
-            let (length, most) = (payload.0.len(), Payload::LENGTH_MAX);
-            return cx.node.counters.refusal(format!("the payload has {length} bytes, the limit is {most}: split it"));
+            let (length, limit) = (payload.0.len(), Payload::LENGTH_MAX);
+            return cx.node.counters.refusal(format!("the payload has {length} bytes, the limit is {limit}: split it"));
         }
-        let id = host.layer.next_id();
+        let id = service.layer.next_id();
         self.on_dissemination(cx, DisseminationInput::Publish(tagged(APPLICATION, &payload.0)));
         ClientResponse::Published { id }
     }
@@ -205,11 +206,11 @@ impl Gossip {
         match &self.broadcast {
             None => cx.node.counters.refusal(SWITCHED_OFF),
             Some(_) if limit == 0 => cx.node.counters.refusal("the limit is 0: ask for at least one broadcast"),
-            Some(host) => host.fetch(after, limit as usize),
+            Some(service) => service.fetch(after, limit as usize),
         }
     }
 
-    /// Its neighbours, and how the newest broadcasts came.
+    /// Reports this node's neighbors and how the newest broadcasts arrived.
     pub(crate) fn overlay(&mut self, cx: &mut Context<'_>) -> ClientResponse {
         match self.overlay_report(cx.node, BROADCASTS_MAX) {
             Some(report) => ClientResponse::Overlay(report),
@@ -217,7 +218,8 @@ impl Gossip {
         }
     }
 
-    /// The same with so many broadcasts at most; `None`: there is no dissemination.
+    /// Builds an overlay report with at most `broadcasts_max` broadcasts. Returns `None` if
+    /// dissemination is disabled.
     pub(crate) fn overlay_report(&self, node: &NodeContext, broadcasts_max: usize) -> Option<OverlayReport> {
         let layer = &self.broadcast.as_ref()?.layer;
         let eager = layer.links().map_or(&[][..], |(eager, _)| eager);

@@ -1,4 +1,4 @@
-//! How a node starts: from nothing, with what it had stored, or into a cluster that runs already.
+//! Starts a node, either empty, from its stored state, or as a newcomer to a running cluster.
 
 use alloc::format;
 
@@ -29,11 +29,13 @@ use crate::storage::hints::queue::HintQueues;
 use crate::storage::{Storage, disk_format, recovery};
 
 impl Replica {
-    /// A node at its start. `incarnation` is drawn by the driver and unique among the starts of this node; `seed` feeds
-    /// every random choice. The output may already hold things to make durable and to send.
+    /// Starts a node. The driver must choose an `incarnation` that is unique among this node's
+    /// starts. `seed` determines every random choice. The initial output may contain writes and
+    /// messages.
     ///
     /// # Errors
-    /// A configuration that can't work, or a store that this build can't read or that is another node's.
+    /// Returns an error if the configuration is invalid, or if the store is unreadable or belongs
+    /// to another node.
     pub fn boot(
         config: ClusterConfig,
         identity: NodeId,
@@ -45,10 +47,10 @@ impl Replica {
         Replica::boot_planted(Planted::NONE, config, identity, incarnation, recovered, seed, now)
     }
 
-    /// [`Replica::boot`] with a planted bug, where the build has any.
+    /// Works like [`Replica::boot`], with a planted bug if the build supports them.
     ///
     /// # Errors
-    /// As [`Replica::boot`].
+    /// Returns the same errors as [`Replica::boot`].
     pub fn boot_planted(
         planted: Planted,
         config: ClusterConfig,
@@ -61,10 +63,11 @@ impl Replica {
         Replica::boot_in(&Cluster::new(config)?, planted, identity, incarnation, recovered, seed, now)
     }
 
-    /// [`Replica::boot_planted`] in a cluster that is made already: what its nodes have in common is shared.
+    /// Works like [`Replica::boot_planted`], but shares an existing [`Cluster`] with other nodes.
     ///
     /// # Errors
-    /// A node that is no member, or a store that this build can't read or that is another node's.
+    /// Returns an error if the node is not a member, or if the store is unreadable or belongs to
+    /// another node.
     pub fn boot_in(
         cluster: &Cluster,
         planted: Planted,
@@ -77,11 +80,12 @@ impl Replica {
         Replica::boot_joining(cluster, None, planted, identity, incarnation, recovered, seed, now)
     }
 
-    /// [`Replica::boot_in`] of a node that the configuration does not name: the first time it joins, later it goes on where it was.
+    /// Works like [`Replica::boot_in`] for a node that the configuration does not list. The node
+    /// joins on its first start and resumes on later starts.
     ///
     /// # Errors
-    /// As [`Replica::boot_in`].
-    #[allow(clippy::too_many_arguments)] // Those of a boot, and one.
+    /// Returns the same errors as [`Replica::boot_in`].
+    #[allow(clippy::too_many_arguments)] // The arguments of `boot_in`, plus `joining`.
     pub fn boot_joining(
         cluster: &Cluster,
         joining: Option<Joining>,
@@ -146,8 +150,8 @@ impl Replica {
         }
         if content.caught_up.is_some() && !caught_up && is_founding {
             node.counters.hit(CoverageProbe::BootWithOtherRing);
-            let sentence = "members, vnodes or replication changed since this node caught up: it compares itself anew";
-            node.output.events.push(Event::Warning(sentence.into()));
+            let message = "members, vnodes or replication changed since this node caught up: it compares itself anew";
+            node.output.events.push(Event::Warning(message.into()));
         }
 
         let mut replica = Replica {
@@ -200,7 +204,7 @@ impl Replica {
     }
 }
 
-/// The members that a node boots with: those of the configuration, those of its store, and itself.
+/// Builds the initial topology from the configured members, the stored members and this node.
 fn boot_topology(
     cluster: &Cluster,
     joining: Option<Joining>,
@@ -216,18 +220,18 @@ fn boot_topology(
         merge_members(&mut members, stored);
     }
     match (members.get(&identity).map(|member| member.phase), joining) {
-        // Who left starts again only to tell those that have not heard of it.
+        // A node that has left restarts only to inform members that missed its departure.
         (Some(_), _) => {}
         (None, None) => return Err(not_a_member_error(identity)),
         (None, Some(Joining { replaces, address })) => {
             if replaces == Some(identity) {
-                let sentence = format!("{identity} cannot replace itself\nhelp: give the new node its own ID");
-                return Err(ConfigError(sentence));
+                let message = format!("{identity} cannot replace itself\nhelp: give the new node its own ID");
+                return Err(ConfigError(message));
             }
-            let (bytes, most) = (address.len(), RingMember::ADDRESS_MAX);
-            if bytes > most {
+            let (bytes, limit) = (address.len(), RingMember::ADDRESS_MAX);
+            if bytes > limit {
                 return Err(ConfigError(format!(
-                    "the address has {bytes} bytes\nhelp: shorten it to at most {most} bytes"
+                    "the address has {bytes} bytes\nhelp: shorten it to at most {limit} bytes"
                 )));
             }
             members.insert(identity, RingMember { phase: Phase::Joining, replaces, address });

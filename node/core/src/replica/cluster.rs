@@ -1,7 +1,7 @@
-//! What all nodes of a cluster have in common: the checked configuration and the ring made of it.
+//! The state that all nodes of a cluster share: the validated configuration and its ring.
 //!
-//! A real node has one of its own. A process that holds many nodes makes it once and lets them share it: a ring of ten
-//! thousand members has about a megabyte, and takes longer to make than everything else at a start.
+//! A simulator builds it once for all nodes. A ring of ten thousand members takes about a megabyte
+//! and dominates the startup time.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -13,23 +13,23 @@ use crate::ring::topology::Topology;
 use crate::storage::metadata::map::MetadataMap;
 use crate::storage::metadata::members::Member;
 
-/// A cluster. Clones share what is in it.
+/// A validated configuration and its ring. Clones share the data.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     pub(super) config: Arc<ClusterConfig>,
     pub(super) ring: Arc<Ring>,
-    /// Of the members of the configuration.
+    /// The topology of the founding members.
     pub(super) topology: Topology,
     pub(super) fingerprint: [u8; 32],
-    /// What its metadata say before anything is heard; empty where there are none.
+    /// The initial metadata, which is empty if dissemination is disabled.
     pub(super) metadata: MetadataMap,
 }
 
 impl Cluster {
-    /// The cluster of a configuration.
+    /// Builds a cluster from a configuration.
     ///
     /// # Errors
-    /// As [`ClusterConfig::validate`].
+    /// Returns the errors of [`ClusterConfig::validate`].
     pub fn new(config: ClusterConfig) -> Result<Cluster, ConfigError> {
         config.validate()?;
         let ring = Arc::new(Ring::new(&config.members, config.vnodes, config.replication));
@@ -40,18 +40,18 @@ impl Cluster {
         Ok(Cluster { config: Arc::new(config), ring, topology, fingerprint, metadata })
     }
 
-    /// Its configuration.
+    /// Returns the configuration.
     pub fn config(&self) -> &ClusterConfig {
         &self.config
     }
 
-    /// Its ring.
+    /// Returns the ring of the founding members.
     pub fn ring(&self) -> &Ring {
         &self.ring
     }
 }
 
-/// Names the ring that a configuration makes: what decides which node replicates which key.
+/// Hashes the settings that determine which node replicates which key.
 pub(super) fn ring_fingerprint(config: &ClusterConfig) -> [u8; 32] {
     let mut members: Vec<NodeId> = config.members.clone();
     members.sort_unstable();

@@ -11,19 +11,20 @@
 //!                  storage, membership -> Output
 //! ```
 //!
-//! A layer calls only the layers below it, which it borrows through a context struct. Work that spans
-//! layers, such as a view change, is sequenced here.
+//! A layer calls only the layers below it, which it borrows through a context struct. Work that
+//! spans layers, such as a view change, is sequenced here.
 //!
-//! *Catching up.* A node that boots without the durable mark that it has compared itself with every other replica of its
-//! ranges (it is new, or it lost its disk) takes and acknowledges writes and coordinates, but answers no replica read: what
-//! it lacks would pass for "never written". It runs a Merkle session with each neighbour, then writes the mark. The mark
-//! names the ring it holds for, so a changed membership or replication means catching up again.
-//! Guarantee: with one replica of a range at a time in this state, no acknowledged write is lost from sight. Two at once may
-//! compare with each other's loss; that is outside what N copies can give.
+//! A new node, or one that lost its disk, must *catch up*. It accepts writes and coordinates
+//! requests, but serves no replica reads, because missing data would look like an absent key. It
+//! runs a Merkle session with every neighbor and then stores a marker. The marker identifies the
+//! ring, so a change of membership or replication requires catching up again. No acknowledged write
+//! is lost as long as only one replica of a range catches up at a time. Two such replicas may
+//! synchronize with each other's incomplete state.
 //!
 //! Invariants:
-//! - One `handle` is one output; what it sends or answers states nothing that is not in its `durable` part or an earlier one's.
-//! - No message of a peer makes this panic: what is impossible is counted and ignored.
+//! - Each `handle` call returns one output. Its messages and replies depend only on state in its
+//!   own or an earlier `durable` part.
+//! - No peer message causes a panic. Invalid messages are counted and ignored.
 
 mod boot;
 pub(crate) mod cluster;
@@ -49,12 +50,14 @@ use crate::repair::handoff::HintedHandoff;
 use crate::storage::Storage;
 use crate::{coordination, gossip, repair};
 
-/// How a node comes into a cluster that runs already.
+/// The parameters with which a node joins a running cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Joining {
-    /// The dead member whose place it takes.
+    /// The dead member that this node replaces.
     pub replaces: Option<NodeId>,
-    /// Where others reach it: opaque to the core, at most [`crate::ring::topology::RingMember::ADDRESS_MAX`] bytes. Empty: they know.
+    /// The node's address, which is opaque to the core and at most
+    /// [`crate::ring::topology::RingMember::ADDRESS_MAX`] bytes long. It is empty if peers already
+    /// know it.
     pub address: Vec<u8>,
 }
 
@@ -72,30 +75,32 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Takes one input; the caller carries out the output.
+    /// Handles one input. The caller must execute the returned output.
     pub fn handle(&mut self, now: Now, input: Input) -> Output {
         self.take_input(now, input);
         core::mem::take(&mut self.node.output)
     }
 
-    /// The same into an empty output of the caller, who drains it and so uses its memory for every input.
+    /// Works like [`Replica::handle`], but fills the caller's empty `output`, so that its
+    /// allocations are reused.
     pub fn handle_into(&mut self, now: Now, input: Input, output: &mut Box<Output>) {
         core::mem::swap(&mut self.node.output, output);
         self.take_input(now, input);
         core::mem::swap(&mut self.node.output, output);
     }
 
-    /// The bug planted in it.
+    /// Returns the planted bug, if any.
     pub fn planted(&self) -> Planted {
         self.node.planted
     }
 
-    /// When to call `handle` with [`Input::Deadline`] at the latest.
+    /// Returns the time at which [`Input::Deadline`] is due.
     pub fn next_deadline(&self) -> Option<Time> {
         Time::earlier(Time::earlier(self.node.timers.next(), self.repair.next_deadline()), self.gossip.next_deadline())
     }
 
-    /// Whether this node has left and everybody who is alive knows: its process has nothing more to do.
+    /// Returns whether this node has left and all live members know it, so that its process can
+    /// exit.
     pub fn has_left(&self) -> bool {
         self.membership.has_left()
     }
@@ -110,8 +115,8 @@ impl Replica {
         call(repair, &mut repair::Context { node, membership, storage })
     }
 
-    /// Makes a call to the repair layer that can finish Merkle sessions, which a join or leave may be
-    /// waiting for.
+    /// Makes a call to the repair layer that can finish Merkle sessions, which a join or leave may
+    /// be waiting for.
     fn drive_repair(&mut self, call: impl FnOnce(&mut Repair, &mut repair::Context<'_>)) {
         self.with_repair(call);
         self.advance_ring_change();

@@ -116,12 +116,13 @@ impl Replica {
             PeerMessage::InView { view, message } => (view, *message),
             message => (View::INITIAL, message),
         };
-        // Who joins is unknown here; who left may have missed it, and may still have requests in work.
-        let may_speak = self.membership.topology().phase(from).is_some() || matches!(message, PeerMessage::Ring(_));
-        if !may_speak && self.membership.is_linked_non_member(from) {
-            return; // It is linked and has not said yet that it joins: that is on its way.
+        // Accept ring messages from joining nodes, which are still unknown. Also accept messages
+        // from nodes that left, which may not know it yet and may have requests in flight.
+        let is_allowed = self.membership.topology().phase(from).is_some() || matches!(message, PeerMessage::Ring(_));
+        if !is_allowed && self.membership.is_linked_non_member(from) {
+            return; // The peer is linked, but its join message has not arrived yet.
         }
-        if from == self.node.identity || !may_speak {
+        if from == self.node.identity || !is_allowed {
             return self.node.counters.note_invalid();
         }
         self.membership.on_heard(&mut self.node, from, &message);

@@ -1,4 +1,4 @@
-//! The status call: what a node says about itself. For people and for the harness; no protocol reads it.
+//! Status reports for operators and the harness. No protocol depends on them.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -14,24 +14,25 @@ use crate::ring::RangeId;
 use crate::storage::causal::CausalStore;
 
 impl Replica {
-    /// Which rare branches this process has taken, and how often.
+    /// Returns how often this process has hit each coverage probe.
     pub fn marks(&self) -> CoverageCounts {
         let mut marks = self.node.counters.marks.clone();
         marks.add(&self.repair.counters().marks);
         marks
     }
 
-    /// Counters of what is stored, for drivers to add to a status: a pass over all of it.
+    /// Returns counters about the stored data, for drivers to add to a status. This scans the
+    /// entire store.
     ///
-    /// `balance_00` and so on tell somebody who asks all nodes how many keys differ between their replicas. They have a byte for each
-    /// group of keys, which adds up to 0 over all nodes while the replicas of these keys are equal, as the last replica of a range counts
-    /// against the others.
+    /// The `balance_NN` counters let a client that queries all nodes estimate how many keys differ
+    /// between replicas. They hold one byte per group of keys. The last replica of a range cancels
+    /// out the others, so each byte sums to 0 over all nodes while the group's replicas agree.
     pub fn stored_counters(&self) -> Vec<(String, u64)> {
         let weight = |range: RangeId| {
             let replicas = self.membership.ring().range_replicas(range).unwrap_or_default();
             match replicas.iter().position(|replica| *replica == self.node.identity) {
                 None => 0,
-                Some(place) if place + 1 == replicas.len() => 0_u8.wrapping_sub(place as u8),
+                Some(index) if index + 1 == replicas.len() => 0_u8.wrapping_sub(index as u8),
                 Some(_) => 1,
             }
         };
@@ -51,7 +52,7 @@ impl Replica {
         counters
     }
 
-    /// The node as it is now. The digest of the state is taken from the data itself, so it costs a pass over all of it.
+    /// Returns the full status. Computing the state digest scans the entire store.
     pub(super) fn status(&mut self) -> StatusReport {
         let merkle_roots = if self.storage.is_dcc() {
             self.storage.causal_mut().table().merkle_roots()
@@ -61,12 +62,12 @@ impl Replica {
         StatusReport { merkle_roots, ..self.sampled_status(self.node.now) }
     }
 
-    /// The status without the roots of the Merkle trees, which are hashed only when somebody asks for them.
+    /// Returns the status without the Merkle roots, which are only computed on request.
     pub fn sampled_status(&mut self, now: Now) -> StatusReport {
         self.node.now = now;
         let named = self.node.counters.named().into_iter().chain(self.repair.counters().named());
         let mut counters: BTreeMap<String, u64> = named.map(|(name, count)| (name.into(), count)).collect();
-        counters.extend(self.marks().hits().map(|(mark, count)| (format!("mark_{}", mark.name()), count)));
+        counters.extend(self.marks().hits().map(|(probe, count)| (format!("mark_{}", probe.name()), count)));
         counters.insert("requests_in_work".into(), self.coordinator.in_flight() as u64);
         let (keys, state_digest) = match self.causal_store() {
             None => (self.storage.lww().table.len(), self.storage.lww().table.state_digest()),
@@ -108,7 +109,7 @@ impl Replica {
         StatusReport { keys: keys as u64, state_digest, counters, overlay, ..self.brief_status() }
     }
 
-    /// The status without what is stored and counted, and without the overlay: those fields are empty.
+    /// Returns the status with empty storage, counter and overlay fields.
     pub fn brief_status(&self) -> StatusReport {
         let (node, incarnation, wall, ready) =
             (self.node.identity, self.node.incarnation, self.node.now.wall, self.membership.is_ready());

@@ -1,22 +1,25 @@
-//! The policy `dcc`: concurrent writes stay side by side, and a write with a causal context replaces what its client has seen.
-//!
-//! Only a replica of the key can make a dot for a write; who is none forwards (see [`crate::coordination::write::forwarding`]).
-//!
-//! What a replica missed is handed over together with what its keeper knows of the key by then, so it is never older than its keeper: a
-//! value that was removed meanwhile is not even sent. Invariant: a hint says nothing that its owner could not have heard by a write. Left to
-//! the Merkle sessions, as with writes that are late: an owner whose log-less comparison (a lost disk, a full dot log) made it account for a
-//! removal and not for what was removed.
+//! The `dcc` conflict policy (dotted causal containers). Concurrent writes are stored as siblings,
+//! and a write with a causal context replaces the values that its client has read.
 //!
 //! ```text
-//! client write -> a replica of the key makes the dot, joins, sends the container to the other replicas, counts acknowledgements
-//!                 (a coordinator that is no replica forwards to one)
-//! client read  -> one full read, R - 1 digests; on a mismatch full reads, join, repair as configured
-//! client scan  -> pages of as few nodes as give R answers about every key; keys on which they differ are read
-//! in between   -> exchanges of bitmap version vectors with the neighbours in turn, Merkle sessions where those can't help
+//! write  a replica creates a dot, sends the container to the others and counts acknowledgements
+//! read   one full read and R - 1 digests; on a mismatch, full reads, a join and read repair
+//! scan   pages from enough nodes for R answers per key; keys on which they differ are read
 //! ```
 //!
-//! Invariants: those of the coordinator (definite means never applied; each replica counts once; bounded work), and those of the
-//! causal store. Dots are made by replicas of the key only, but for writes at level `any` that find none (`proxy_actors`).
+//! Only replicas of a key create dots for it. Other nodes forward the write (see
+//! [`crate::coordination::write::forwarding`]), or use a proxy actor if no replica is reachable.
+//!
+//! Before a hint is delivered, it is joined with the hint holder's current state of the key, so a
+//! value that was deleted in the meantime is not sent. A hint contains nothing that its owner could
+//! not have learned from a write.
+//!
+//! In the background, neighbors exchange bitmap version vectors, and run Merkle sessions where
+//! those do not suffice. Merkle sessions also cover one case that hints, like late writes, do not:
+//! after a comparison without a dot log (a lost disk or a full log), an owner may account for a
+//! delete but not for the deleted value.
+//!
+//! The invariants of the coordinator and of the causal store apply.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -41,13 +44,14 @@ use crate::storage::hints::content::{ContainerUpdate, HintContent};
 use crate::storage::joinable::{Joinable, Siblings};
 use crate::storage::table::Record;
 
-/// Bytes of a message that hands over, beyond which nothing is added to what was kept.
+/// The size of a hint batch, in bytes, beyond which hints are not joined with the stored state.
 const MERGE_BYTES: usize = 512 << 10;
 
 impl Policy for Siblings {
     type Update = ContainerUpdate;
     type Record = Container;
-    /// What a replica does not store says nothing of what it knows to be removed.
+    /// Deletes leave no tombstone, so a page cannot show which values a replica knows to be
+    /// deleted.
     const PAGES_INCLUDE_DELETES: bool = false;
     const PAGE_BYTES: usize = 256 << 10;
 
@@ -59,7 +63,8 @@ impl Policy for Siblings {
         context: &[u8],
     ) -> Started {
         let seen = match CausalContext::decode(context, &write.key) {
-            // A plain delete removes what its coordinator knows; any other write without a context has seen nothing.
+            // A delete without a context removes every value that its coordinator has. Any other
+            // write without a context replaces nothing.
             Ok(_) if context.is_empty() && value.is_none() => None,
             Ok(context) => Some(context.vector),
             Err(error) => return Err(cx.node.counters.refuse(CoverageProbe::ContextRefused, format!("{error}"))),
@@ -134,10 +139,10 @@ impl Policy for Siblings {
         let update = |(key, content): &(Key, HintContent)| {
             let mut parcel = content.parcel()?.clone();
             if store.owns(key) && !planted!(cx.node.planted, HintWithoutContext) {
-                let known = store.get(key);
-                bytes += known.size();
+                let stored = store.get(key);
+                bytes += stored.size();
                 if bytes <= MERGE_BYTES {
-                    parcel.join(&known, &[]);
+                    parcel.join(&stored, &[]);
                 }
             }
             Some((key.clone(), parcel))
@@ -176,7 +181,7 @@ impl Policy for Siblings {
     }
 }
 
-/// The same values as if their writer had seen nothing: a planted bug.
+/// Rebuilds an update with an empty causal context. Only a planted bug does this.
 fn without_context(update: &ContainerUpdate) -> ContainerUpdate {
     let (mut container, seen) = (Container::default(), VersionVector::default());
     update.dots.iter().for_each(|dot| container.write(&seen, *dot, None));

@@ -1,4 +1,5 @@
-//! The policy `lww`: the coordinator stamps a write with its wall clock, and the newest stamp wins.
+//! The `lww` conflict policy (last write wins). The coordinator timestamps each write with its wall
+//! clock, and the newest timestamp wins.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -100,8 +101,8 @@ impl Policy for Register {
     }
 
     fn hint(update: &Version, planted: Planted) -> Option<HintContent> {
-        let is_left_out = planted!(planted, DeletesNotHinted) && update.value.is_none();
-        (!is_left_out).then(|| HintContent::Version(update.clone()))
+        let is_skipped = planted!(planted, DeletesNotHinted) && update.value.is_none();
+        (!is_skipped).then(|| HintContent::Version(update.clone()))
     }
 
     fn hint_updates(_: &Context<'_>, entries: &[(Key, HintContent)]) -> Vec<(Key, Version)> {

@@ -1,7 +1,8 @@
-//! The conflict policies: how a client's write becomes a value that can be joined, where such values lie, and how they travel.
+//! The conflict policies, which define how a write becomes a joinable value, where values are
+//! stored, and which messages carry them.
 //!
-//! All else is the same for both and written once, over this trait: reads, writes, hints, anti-entropy. What joining means is in
-//! [`crate::storage::joinable`].
+//! Reads, writes, scans and hints are generic over the [`Policy`] trait.
+//! [`crate::storage::joinable`] defines the join.
 
 mod dcc;
 mod lww;
@@ -25,7 +26,7 @@ use crate::storage::hints::content::HintContent;
 use crate::storage::joinable::Joinable;
 use crate::storage::table::Record;
 
-/// Evaluates an expression in which a name stands for the policy of this replica's cluster.
+/// Evaluates an expression with a type alias bound to the cluster's conflict policy.
 macro_rules! by_policy {
     ($cx:expr, $policy:ident => $expression:expr) => {
         if $cx.storage.is_dcc() {
@@ -39,48 +40,49 @@ macro_rules! by_policy {
 }
 pub(super) use by_policy;
 
-/// A client's write; without a value a delete.
+/// A client's write, or a delete if there is no value.
 #[derive(Clone, Debug)]
 pub(crate) struct ClientWrite {
     pub(crate) key: Key,
     pub(crate) value: Option<Value>,
     pub(crate) options: WriteOptions,
-    /// What the client has seen of the key, as a read answered it.
+    /// The encoded causal context that an earlier read returned to the client.
     pub(crate) context: Vec<u8>,
 }
 
-/// What coordinators and replicas say to each other, each question before its answer.
+/// The requests and replies between coordinators and replicas, independent of the wire format.
 pub(super) enum DataMessage<P: Policy> {
-    /// Asks a replica, or whoever keeps data for this owner; `true`: for the digest alone.
+    /// Reads a key from a replica, or from the hints held for the given owner. `true` asks for the
+    /// digest only.
     Read(Option<NodeId>, Key, bool),
     ReadReply(ReadAnswer<P>),
-    /// Has an update joined, or kept for this owner.
+    /// Applies an update, or stores it as a hint for the given owner.
     Write(Option<NodeId>, Key, P::Update),
     WriteAck,
-    /// Has many updates joined at once: what was kept for the receiver, or what a scan found it to lack.
+    /// Applies a batch of updates: hints for the receiver, or the repairs of a scan.
     Merge(Vec<(Key, P::Update)>),
-    /// With the places of those that the receiver does not hold.
+    /// Acknowledges a batch, with the indexes of the entries that the receiver did not store.
     MergeAck(Vec<u32>),
-    /// Asks for a page of at most so many rows.
+    /// Asks for a page with at most the given number of rows.
     Scan(KeyRange, u32),
     ScanReply(KeyBound, ScanAnswer<P::Record>),
 }
 
-/// A conflict policy, named by what a replica knows of a key.
+/// A conflict policy. It is implemented on the type that holds a replica's state of one key.
 pub(super) trait Policy: Joinable + From<Self::Record> {
-    /// What a page of a scan has under a key.
+    /// The entry for one key in a scan page.
     type Record: Record;
-    /// What a replica is sent of a key, to be joined with what it knows.
+    /// The change that is sent to a replica and joined with its state of the key.
     type Update: Clone + Debug + Into<HintContent>;
-    /// Whether a page of a scan tells all that its replica knows: removals leave something behind that is told, too.
+    /// Whether scan pages contain tombstones, and so show a replica's complete state.
     const PAGES_INCLUDE_DELETES: bool;
-    /// Bytes of a page, beyond which it is cut. The last entry comes on top.
+    /// The size limit of a page in bytes. The last entry may exceed it.
     const PAGE_BYTES: usize;
 
-    /// Makes a value of a write that was admitted, and spreads it ([`Coordinator::spread`]).
+    /// Turns an admitted write into an update and replicates it ([`Coordinator::spread`]).
     ///
     /// # Errors
-    /// Nothing was applied or sent.
+    /// Returns an error only if nothing was applied or sent.
     fn write(
         coordinator: &mut Coordinator,
         cx: &mut Context<'_>,
@@ -88,45 +90,48 @@ pub(super) trait Policy: Joinable + From<Self::Record> {
         value: Option<Value>,
         context: &[u8],
     ) -> Started;
-    /// What a client hears of its write.
+    /// Returns the client's response to a successful write.
     fn written(update: &Self::Update) -> ClientResponse;
-    /// What a client hears of its read.
+    /// Returns the client's response to a read.
     fn response(self, key: &Key) -> ClientResponse;
 
-    /// What a client hears of its scan: for each row what a read of the key would answer, and where the next page begins.
+    /// Builds the client's response to a scan from the read response of each key and the start of
+    /// the next page.
     fn rows(rows: BTreeMap<Key, ClientResponse>, next: Option<KeyBound>) -> ClientResponse;
 
-    /// What this node stores in a range, in key order.
+    /// Returns this node's entries in a range, in key order.
     fn entries<'a>(cx: &'a Context<'_>, range: &'a KeyRange) -> impl Iterator<Item = (&'a Key, Self::Record)>;
-    /// What this node stores, as one of the key's replicas.
+    /// Returns this node's stored state of a key.
     fn stored(cx: &Context<'_>, token: Token, key: &Key) -> Self;
-    /// [`Joinable::digest`] of that.
+    /// Returns the [`Joinable::digest`] of the stored state.
     fn stored_digest(cx: &Context<'_>, token: Token, key: &Key) -> Digest;
-    /// What this node keeps in place of the key's replicas.
+    /// Returns the state of a key in the hints that this node holds.
     fn hinted(cx: &Context<'_>, key: &Key) -> Self;
-    /// Whether a replica that works as this one does may know this.
+    /// Returns whether a correct replica could have this state.
     fn is_possible(&self, cx: &Context<'_>, key: &Key) -> bool;
-    /// The same of an update.
+    /// Returns whether a correct replica could have sent this update.
     fn is_possible_update(update: &Self::Update, cx: &Context<'_>, key: &Key) -> bool;
-    /// What brings a replica up to this.
+    /// Returns the update that brings a replica up to this state.
     fn into_update(self) -> Self::Update;
-    /// Joins an update into the store of this node, which holds the key; false: it can't be one.
+    /// Joins an update into this node's store, which must own the key. Returns `false` if the
+    /// update is invalid.
     fn apply(cx: &mut Context<'_>, key: Key, update: Self::Update) -> bool;
-    /// What a coordinator keeps of an update for a replica that missed it. `None`: nothing (a planted bug).
+    /// Returns the hint to store for a replica that missed an update. Only a planted bug returns
+    /// `None`.
     fn hint(update: &Self::Update, planted: Planted) -> Option<HintContent>;
-    /// What was kept for an owner, as it is handed over.
+    /// Converts stored hints into the updates to deliver to their owner.
     fn hint_updates(cx: &Context<'_>, entries: &[(Key, HintContent)]) -> Vec<(Key, Self::Update)>;
 
-    /// A message of an operation as it is on the wire, where each policy has its own.
+    /// Converts a message to this policy's wire format.
     fn message(operation: OperationId, message: DataMessage<Self>) -> PeerMessage;
 
-    /// The requests of this policy in work.
+    /// Returns this policy's requests in flight.
     fn requests(coordinator: &Coordinator) -> &Requests<Self>;
-    /// The same to change them.
+    /// Returns this policy's requests in flight for modification.
     fn requests_mut(coordinator: &mut Coordinator) -> &mut Requests<Self>;
 }
 
-/// Sends a message of the data plane on its lane.
+/// Sends a message on the data lane.
 pub(super) fn send_data<P: Policy>(cx: &mut Context<'_>, to: NodeId, id: OperationId, message: DataMessage<P>) {
     cx.send(to, Lane::Data, P::message(id, message));
 }

@@ -1,8 +1,8 @@
-//! Digest reads: the answers of one read and what follows from them. A pure judge without effects; what is done about it is in `read`,
-//! `read_repair` and `speculative_retry`.
+//! Digest reads: collects the answers to one read and decides the next step. This module has no
+//! side effects. The `read`, `repair` and `speculative_retry` modules act on its decisions.
 //!
-//! The *merge listener* is [`difference`]: of any number of answers about one key it makes their join and says for each replica how
-//! its answer differs. Reads of keys and scans share it.
+//! [`difference`] is the *merge listener*: it joins the answers for one key and reports how each
+//! replica differs from the join. Reads and scans share it.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -17,77 +17,77 @@ use crate::planted;
 use crate::planted::Planted;
 use crate::storage::joinable::Joinable;
 
-/// What a contacted replica said.
+/// The state of a contacted replica's answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::coordination) enum Answer<V> {
-    /// Nothing yet; a digest was asked for.
+    /// A digest was requested and has not arrived.
     DigestAsked,
-    /// Nothing yet; the value was asked for.
+    /// The value was requested and has not arrived.
     FullAsked,
     Given(ReadAnswer<V>),
 }
 
-/// Writing the join of the answers to replicas that lack some of it.
+/// The progress of a blocking read repair.
 #[derive(Debug)]
 pub(in crate::coordination) struct Repair<V> {
     pub(in crate::coordination) joined: V,
-    /// Hold it durably.
+    /// The replicas that have stored the joined value durably.
     pub(in crate::coordination) holders: BTreeSet<NodeId>,
-    /// Were sent it.
+    /// The replicas to which the joined value was sent.
     pub(in crate::coordination) sent: BTreeSet<NodeId>,
 }
 
-/// A read in work.
+/// The state of a read in flight.
 #[derive(Debug)]
 pub(in crate::coordination) struct ReadWork<V> {
     pub(in crate::coordination) needed: usize,
-    /// Of these, replicas of the key itself.
+    /// The number of required answers that must come from primary replicas.
     pub(in crate::coordination) primaries: usize,
-    /// Fallback replicas that may be or were contacted, with the replicas in whose place they answer.
+    /// Maps each available fallback to the replica that it substitutes for.
     pub(in crate::coordination) fallbacks: NodeMap<NodeId>,
-    /// A further replica was asked, or the silent again.
+    /// Whether a speculative retry has happened.
     pub(in crate::coordination) retried: bool,
     /// Replicas that may still be contacted, in this read's order.
     pub(in crate::coordination) uncontacted: Vec<NodeId>,
     pub(in crate::coordination) answers: NodeMap<Answer<V>>,
-    /// The first answers did not agree: only full answers help.
+    /// Whether the first answers disagreed, so that only full answers count.
     pub(in crate::coordination) merging: bool,
     pub(in crate::coordination) repair: Option<Repair<V>>,
     pub(in crate::coordination) planted: Planted,
 }
 
-/// What to do with the answers so far.
+/// The next step of a read, given the answers so far.
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::coordination) enum Step<V> {
     Wait,
-    /// Ask these for the value itself.
+    /// Ask these replicas for the full value.
     AskFull(Vec<NodeId>),
     /// The answers agree.
     Agreed(V),
-    /// Their join, and the difference of each replica to it.
+    /// The answers disagreed and have been joined.
     Merged(Difference<V>),
 }
 
-/// What the merge of R full answers found.
+/// The join of R full answers, and how each replica compares with it.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(in crate::coordination) struct Difference<V> {
     pub(in crate::coordination) joined: V,
-    /// Answered as much.
+    /// The replicas whose answer equals the join.
     pub(in crate::coordination) holders: BTreeSet<NodeId>,
-    /// Answered something older.
+    /// The replicas that returned an older state.
     pub(in crate::coordination) older: Vec<NodeId>,
-    /// Answered that they know nothing, where others know something.
+    /// The replicas that have nothing for the key, although others do.
     pub(in crate::coordination) absent: Vec<NodeId>,
 }
 
-/// The merge listener: what each replica answered about one key against the join of the answers.
+/// Joins the answers for one key and compares each replica's answer with the join.
 pub(in crate::coordination) fn difference<'a, V: Joinable + 'a>(
     answered: impl Iterator<Item = (NodeId, &'a V)> + Clone,
     planted: Planted,
 ) -> Difference<V> {
     let mut answers = answered.clone().map(|(_, answer)| answer);
     let mut joined = answers.next().cloned().unwrap_or_default();
-    // Where they agree there is nothing to join.
+    // Skip the join if all answers agree.
     if answers.clone().any(|answer| answer.differs(&joined)) {
         answers.for_each(|answer| joined.join(answer));
     }
@@ -108,8 +108,8 @@ pub(in crate::coordination) fn difference<'a, V: Joinable + 'a>(
 }
 
 impl<V: Joinable> Difference<V> {
-    /// Who lacks some of the join and is to be sent it, each exactly that. Of what is gone, knowing nothing is as good, and it must
-    /// not spread: those that know nothing hold it as well as they ever will.
+    /// Returns the replicas that need a repair. If the join is an expired tombstone (`is_gone`), it
+    /// must not spread, so replicas that have nothing count as holders.
     pub(in crate::coordination) fn lacking(&mut self, is_gone: bool) -> Vec<NodeId> {
         if self.joined == V::default() {
             return Vec::new(); // There is nothing to send.
@@ -126,10 +126,10 @@ impl<V: Joinable> Difference<V> {
 }
 
 impl<V: Joinable> ReadWork<V> {
-    /// Notes an answer; false when this replica was not asked, or has answered before.
+    /// Records an answer. Returns `false` if the replica was not asked or has already answered.
     pub(in crate::coordination) fn note(&mut self, from: NodeId, answer: ReadAnswer<V>) -> bool {
         match (self.answers.get_mut(&from), &answer) {
-            // A digest that was asked for before the value was: the value is still to come.
+            // This digest answers an earlier request. The full value is still to come.
             (Some(Answer::FullAsked), ReadAnswer::Digest(_)) => {}
             (Some(state @ (Answer::DigestAsked | Answer::FullAsked)), _) => *state = Answer::Given(answer),
             _ => return false,
@@ -137,7 +137,7 @@ impl<V: Joinable> ReadWork<V> {
         true
     }
 
-    /// Judges the answers so far.
+    /// Decides the next step from the answers so far.
     pub(in crate::coordination) fn step(&mut self, key: &Key) -> Step<V> {
         let fulls = self.fulls().count();
         let is_digest = |answer: &Answer<V>| matches!(answer, Answer::Given(ReadAnswer::Digest(_)));
@@ -145,8 +145,8 @@ impl<V: Joinable> ReadWork<V> {
         let twice = usize::from(planted!(self.planted, SpeculativeCountsTwice) && self.retried && fulls > 0);
         let is_full = |answer: &Answer<V>| matches!(answer, Answer::Given(ReadAnswer::Full(_)));
         if !self.merging {
-            let told = |answer: &Answer<V>| is_full(answer) || is_digest(answer);
-            if fulls + digests + twice < self.needed || self.primaries_that(told) < self.primaries {
+            let has_answered = |answer: &Answer<V>| is_full(answer) || is_digest(answer);
+            if fulls + digests + twice < self.needed || self.primaries_that(has_answered) < self.primaries {
                 return Step::Wait;
             }
             let Some(first) = self.first_full() else {
@@ -165,7 +165,7 @@ impl<V: Joinable> ReadWork<V> {
         Step::Merged(difference(self.fulls(), self.planted))
     }
 
-    /// The full answers, in the order of the nodes.
+    /// Returns the full answers in node order.
     fn fulls(&self) -> impl Iterator<Item = (NodeId, &V)> + Clone {
         self.answers.iter().filter_map(|(node, answer)| match answer {
             Answer::Given(ReadAnswer::Full(value)) => Some((*node, value)),
@@ -177,13 +177,13 @@ impl<V: Joinable> ReadWork<V> {
         self.fulls().next().map(|(_, value)| value)
     }
 
-    fn nodes_that(&self, is: impl Fn(&Answer<V>) -> bool) -> impl Iterator<Item = NodeId> {
-        self.answers.iter().filter(move |(_, answer)| is(answer)).map(|(node, _)| *node)
+    fn nodes_that(&self, predicate: impl Fn(&Answer<V>) -> bool) -> impl Iterator<Item = NodeId> {
+        self.answers.iter().filter(move |(_, answer)| predicate(answer)).map(|(node, _)| *node)
     }
 
-    /// Replicas of the key itself whose answer is such.
-    fn primaries_that(&self, is: impl Fn(&Answer<V>) -> bool) -> usize {
-        self.nodes_that(is).filter(|node| !self.fallbacks.contains_key(node)).count()
+    /// Counts the primary replicas whose answer matches the predicate.
+    fn primaries_that(&self, predicate: impl Fn(&Answer<V>) -> bool) -> usize {
+        self.nodes_that(predicate).filter(|node| !self.fallbacks.contains_key(node)).count()
     }
 
     fn all_agree(&self, key: &Key, value: &V) -> bool {
@@ -200,24 +200,25 @@ impl<V: Joinable> ReadWork<V> {
         Step::AskFull(nodes)
     }
 
-    /// The replica that a contacted node answers for: itself, or the one in whose place it is asked.
+    /// Returns the replica that a contacted node answers for, which is the node itself unless it is
+    /// a fallback.
     pub(in crate::coordination) fn owner(&self, node: NodeId) -> NodeId {
         self.fallbacks.get(&node).copied().unwrap_or(node)
     }
 
-    /// Answers that count or may still come. Replicas held for dead now may come back before the deadline, those that are catching up
-    /// will not.
+    /// Counts the answers that have arrived or may still arrive. Replicas that are down may return
+    /// before the deadline, but replicas that are catching up are excluded.
     pub(in crate::coordination) fn hopeful(&self) -> usize {
         let catching_up = |answer: &Answer<V>| *answer == Answer::Given(ReadAnswer::CatchingUp);
         self.answers.len() - self.nodes_that(catching_up).count() + self.uncontacted.len()
     }
 
-    /// Contacted replicas that have said nothing yet.
+    /// Returns the contacted replicas that have not answered.
     pub(in crate::coordination) fn silent(&self) -> Vec<NodeId> {
         self.nodes_that(|answer| matches!(answer, Answer::DigestAsked | Answer::FullAsked)).collect()
     }
 
-    /// What it was asked with.
+    /// Returns the options with which to restart this read.
     pub(in crate::coordination) fn options(&self) -> ReadOptions {
         let primaries = (self.primaries > 0).then(|| Level::of(self.primaries));
         ReadOptions { level: Level::of(self.needed), primaries }
@@ -260,7 +261,7 @@ mod tests {
     fn digest(stamp: u64) -> ReadAnswer<Register> {
         ReadAnswer::Digest(version_digest(&key(), Some(&version(stamp))))
     }
-    /// R = 2: the version asked of A, the digest of B.
+    /// Returns a read with R = 2 that asked A for the value and B for the digest.
     fn work() -> ReadWork<Register> {
         ReadWork {
             needed: 2,
@@ -275,7 +276,7 @@ mod tests {
         }
     }
 
-    /// Feeds (from, answer) rows; each must be taken, and the step after it is compared.
+    /// Records each answer, and asserts that it is accepted and leads to the expected step.
     fn check(work: &mut ReadWork<Register>, rows: Vec<(NodeId, ReadAnswer<Register>, Step<Register>)>) {
         for (line, (from, answer, expected)) in rows.into_iter().enumerate() {
             assert!(work.note(from, answer), "row {line}");
@@ -301,7 +302,7 @@ mod tests {
         assert_eq!(with_fallback().options().primaries, Some(Level::of(2)));
         let agreed = Step::Agreed(Some(version(5)));
         check(&mut with_fallback(), vec![(A, full(5), Step::Wait), (B, digest(5), Step::Wait), (C, digest(5), agreed)]);
-        // Where they differ, it takes the values of two primaries.
+        // After a mismatch, the read needs full values from two primaries.
         let ask = Step::AskFull(vec![B, C]);
         let rows =
             vec![(A, full(5), Step::Wait), (B, digest(5), Step::Wait), (C, digest(6), ask), (B, full(5), Step::Wait)];
@@ -326,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mismatch_that_is_gone_when_the_version_comes_names_nobody() {
+    fn a_transient_mismatch_needs_no_repair() {
         let merged = Step::Merged(Difference {
             joined: Some(version(5)),
             holders: BTreeSet::from([A, B]),
@@ -354,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn who_was_not_asked_or_answered_before_does_not_count() {
+    fn unsolicited_and_duplicate_answers_do_not_count() {
         let mut work = work();
         assert!(!work.note(C, full(9)));
         assert!(work.note(A, full(5)));
@@ -372,9 +373,9 @@ mod tests {
         assert!(work.note(B, full(5)));
         assert_eq!(work.step(&key()), Step::Agreed(Some(version(5))));
     }
-    /// A and B answer the same values, and only B knows that what C has besides is removed.
+    /// A and B have the same values, but only B knows that C's extra value was deleted.
     #[test]
-    fn what_one_replica_knows_to_be_removed_stays_away() {
+    fn a_delete_known_to_one_replica_wins() {
         let by = |node| Dot { actor: ActorId::of_store(node, 1), counter: 1 };
         let value = |byte| Some(Value(vec![byte]));
         let mut a = Siblings::default();

@@ -1,8 +1,7 @@
-//! How long this node's recent reads took: a percentile of it says when to ask a further replica.
+//! Recent read latencies. A percentile of them sets the delay before a speculative retry, as in
+//! Cassandra.
 //!
-//! Bounded: the last [`SAMPLES`] reads. The percentile is made anew after every [`RENEW_AFTER`] of them.
-//!
-//! Source: Cassandra's "speculative retry".
+//! The last [`SAMPLES`] reads are retained. The percentile is updated every [`RENEW_AFTER`] reads.
 
 use alloc::vec::Vec;
 
@@ -11,13 +10,13 @@ use crate::common::types::Time;
 const SAMPLES: usize = 128;
 const RENEW_AFTER: usize = 16;
 
-/// Times of recent reads.
+/// The latencies of recent reads.
 #[derive(Debug, Default)]
 pub(in crate::coordination) struct Latencies {
-    /// Nanoseconds; a ring once it is full.
+    /// A ring buffer of latencies in nanoseconds.
     recent: Vec<u64>,
     next: usize,
-    /// The same in ascending order, as of the last renewal.
+    /// A sorted copy of `recent`, as of the last update.
     sorted: Vec<u64>,
 }
 
@@ -36,7 +35,8 @@ impl Latencies {
         }
     }
 
-    /// The time within which `percentile` of a hundred reads were done, in milliseconds, rounded up. `None`: too few reads.
+    /// Returns a latency percentile in milliseconds, rounded up, or `None` if there are too few
+    /// samples.
     pub(in crate::coordination) fn percentile_ms(&self, percentile: u8) -> Option<u64> {
         let rank = (self.sorted.len() * usize::from(percentile)).div_ceil(100);
         self.sorted.get(rank.checked_sub(1)?).map(|ns| ns.div_ceil(1_000_000))

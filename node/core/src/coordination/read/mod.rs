@@ -10,15 +10,16 @@
 //! repairing --R replicas hold it----------------------------------------
 //! ```
 //!
-//! What the answers say is judged in [`self::digests`]; what replicas lack is sent in [`self::repair`]; whom to ask when
-//! they are silent is in [`self::speculative_retry`].
+//! [`self::digests`] compares the answers, [`self::repair`] repairs stale replicas, and
+//! [`self::speculative_retry`] handles slow replicas.
 //!
 //! Invariants:
-//! - With `blocking`, when an answer leaves, R replicas hold what it says durably, so every later read of R replicas meets it
-//!   (if R is a quorum).
-//! - Answers are judged as they were given: the coordinator's own copy is one answer among R, taken once.
-//! - A replica that has not caught up never counts as an answer (its silence would pass for "nothing stored"). It counts as
-//!   a holder once it has acknowledged a repair.
+//! - With `blocking`, R replicas have stored the result durably before it is returned. If R is a
+//!   quorum, every later read of R replicas sees it.
+//! - Answers are compared as they were given. The coordinator's own copy is read once and is one of
+//!   the R answers.
+//! - A replica that is catching up never counts as an answer, because missing data would look like
+//!   an absent key. It counts as a holder once it has acknowledged a repair.
 //!
 //! Source: *Database Internals*, chapter 12, "Read repair" and "Digest reads".
 
@@ -46,7 +47,7 @@ use crate::membership::failure_detector::Liveness;
 use crate::planted;
 
 impl Coordinator {
-    /// A client wants what is stored under `key`.
+    /// Counts and starts a client's read.
     pub(super) fn coordinate_read<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -58,7 +59,7 @@ impl Coordinator {
         self.read_for_client::<P>(cx, requester, key, options);
     }
 
-    /// The same, or the same read again with other replicas.
+    /// Admits and starts a read, either for the first time or after a view change.
     pub(super) fn read_for_client<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -96,7 +97,7 @@ impl Coordinator {
         let fallbacks =
             if planted!(cx.node.planted, StandInNotRead) { Vec::new() } else { choose_fallbacks(cx, &key, &replicas) };
         let mut uncontacted: Vec<NodeId> = replicas.into_iter().filter(|node| *node != cx.node.identity).collect();
-        // A new order for each read, so that load and staleness spread.
+        // Shuffle for each read to spread load and staleness over the replicas.
         uncontacted.shuffle(&mut self.read_order);
         let usable = usize::from(own) + uncontacted.iter().filter(|node| cx.is_usable(**node)).count();
         if usable < primaries {
@@ -139,7 +140,7 @@ impl Coordinator {
         Ok(())
     }
 
-    /// Asks a node that is part of a read; what this node keeps for another is noted at once.
+    /// Sends a read request to `node`. If this node is the fallback, its hints answer immediately.
     pub(super) fn ask_replica<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -151,15 +152,15 @@ impl Coordinator {
         let (key, owner) = (key.clone(), read.owner(node));
         if node == cx.node.identity {
             cx.node.counters.stand_in_reads += 1;
-            let kept = P::hinted(cx, &key);
+            let hinted = P::hinted(cx, &key);
             let (_, read) = self.read_in_flight::<P>(id).expect("looked up above");
-            read.answers.insert(node, Answer::Given(ReadAnswer::Full(kept)));
+            read.answers.insert(node, Answer::Given(ReadAnswer::Full(hinted)));
             return;
         }
         send_data::<P>(cx, node, id, DataMessage::Read(Some(owner).filter(|owner| *owner != node), key, digest_only));
     }
 
-    /// A replica answered a read.
+    /// Handles a replica's reply to a read.
     pub(super) fn on_read_reply<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -187,7 +188,7 @@ impl Coordinator {
         }
     }
 
-    /// Does what the answers so far allow.
+    /// Executes the next step that the answers so far allow.
     pub(super) fn advance_read<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let Some((key, read)) = self.read_in_flight::<P>(id) else { return };
         let merging_before = read.merging;
@@ -222,10 +223,11 @@ impl Coordinator {
     }
 }
 
-/// The best replica not contacted yet: alive before assumed, never dead; fallback replicas last.
+/// Returns the best replica that has not been contacted. Primaries come before fallbacks, and nodes
+/// known to be alive come before nodes assumed to be. Dead nodes are excluded.
 pub(super) fn next_replica<P: Policy>(cx: &Context<'_>, read: &ReadWork<P>) -> Option<NodeId> {
     let liveness = |node: NodeId| match node == cx.node.identity {
-        true => Liveness::Alive, // as a fallback replica
+        true => Liveness::Alive, // This node is a fallback.
         false => cx.membership.liveness(node, cx.node.now.time),
     };
     let usable = read.uncontacted.iter().copied().filter(|node| liveness(*node) != Liveness::Dead);

@@ -1,9 +1,11 @@
-//! Read repair: each replica whose answer differed from the join of all is sent that join, and nothing else is sent.
+//! Read repair: sends the join of all answers to exactly those replicas whose answer differed.
 //!
-//! With `blocking` the client waits until R replicas hold it. When repairs are not acknowledged within the read-repair timeout, the
-//! difference goes to replicas that were not part of it yet, and those count.
+//! With `blocking`, the client waits until R replicas have stored the join. If repairs are not
+//! acknowledged within the read-repair timeout, the join also goes to the remaining replicas, whose
+//! acknowledgements count too.
 //!
-//! Source: *Database Internals*, chapter 12, "Read repair"; repairs of further replicas are Cassandra 4's.
+//! Source: *Database Internals*, chapter 12, "Read repair". Repairing further replicas follows
+//! Cassandra 4.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -21,7 +23,7 @@ use crate::planted;
 use crate::storage::hints::queue::{HintKind, HintOutcome};
 
 impl Coordinator {
-    /// The answers differed and their join is known: repairs as configured.
+    /// Repairs stale replicas after a mismatch, according to the `read_repair` setting.
     pub(in crate::coordination) fn repair_read<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -52,7 +54,7 @@ impl Coordinator {
                 for node in lacking {
                     self.send_repair(cx, id, node, &joined);
                 }
-                // Nobody waits for these: what is sent after the answer or before it leaves at the same moment.
+                // The response does not wait for these repairs. Both leave in the same output.
                 self.answer_read(cx, id, joined);
             }
             ReadRepair::Blocking => {
@@ -66,7 +68,7 @@ impl Coordinator {
                 read.repair = Some(repair);
                 cx.node.counters.read_repairs_blocking += 1;
                 cx.node.counters.hit(CoverageProbe::RepairWaits);
-                // The time for repairs begins now, not with the read.
+                // The repair timeout starts here, not at the start of the read.
                 self.restart_retry_timer::<P>(cx, id);
             }
         }
@@ -96,7 +98,8 @@ impl Coordinator {
         }
     }
 
-    /// Sends the join to a replica that lacks some of it. Whether it holds it already, being this node itself.
+    /// Sends the join to a stale replica. Returns `true` if the replica is this node and already
+    /// counts as a holder.
     fn send_repair<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, node: NodeId, joined: &P) -> bool {
         let (key, read) = self.read_in_flight::<P>(id).expect("only for reads in flight");
         let (key, owner) = (key.clone(), read.owner(node));
@@ -140,9 +143,9 @@ impl Coordinator {
     ) {
         let Some((key, read)) = self.read_in_flight::<P>(id) else { return };
         let Some(mut repair) = read.repair.take() else { return };
-        let known = |node: &NodeId| repair.holders.contains(node) || repair.sent.contains(node);
+        let is_covered = |node: &NodeId| repair.holders.contains(node) || repair.sent.contains(node);
         let unknown: Vec<NodeId> =
-            cx.membership.ring().replicas(key).iter().copied().filter(|node| !known(node)).collect();
+            cx.membership.ring().replicas(key).iter().copied().filter(|node| !is_covered(node)).collect();
         let further: Vec<NodeId> = unknown.into_iter().filter(|node| cx.is_usable(*node)).collect();
         for _ in &further {
             cx.node.counters.read_repairs_widened += 1;

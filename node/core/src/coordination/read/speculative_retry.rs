@@ -1,6 +1,6 @@
-//! Speculative retry: a further replica is asked when those asked so far are slow, or have not caught up.
+//! Speculative retry: contacts another replica when the contacted replicas are slow or catching up.
 //!
-//! How long to wait follows from what reads took lately ([`super::latency`]), or is configured.
+//! The delay is configured, or derived from recent read latencies ([`super::latency`]).
 //!
 //! Source: Cassandra's "speculative retry".
 
@@ -21,17 +21,17 @@ use crate::coordination::{Coordinator, Work};
 use crate::planted;
 
 impl Coordinator {
-    /// How long a read waits for a replica before it asks a further one.
+    /// Returns how long a read waits before it contacts another replica.
     pub(in crate::coordination) fn speculative_delay_ms(&self, cx: &Context<'_>) -> u64 {
         let delay_ms = cx.node.config.speculative_delay_ms.unwrap_or(cx.node.config.repair_patience_ms);
         let percentile = cx.node.config.speculative_percentile;
         percentile.and_then(|percentile| self.latencies.percentile_ms(percentile)).map_or(delay_ms, |ms| {
-            // Never at once: the quickest reads take less than the clock of the timers can tell.
+            // Wait at least 1 ms, because the fastest reads are below the timer resolution.
             ms.clamp(1, delay_ms)
         })
     }
 
-    /// The replicas asked so far took too long.
+    /// Handles the retry timer of a read or scan.
     pub(in crate::coordination) fn on_retry<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let Some(operation) = P::requests_mut(self).operations.get(&id) else { return };
         match &operation.work {
@@ -53,7 +53,8 @@ impl Coordinator {
 
     pub(in crate::coordination) fn restart_retry_timer<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let operation = P::requests(self).operations.get(&id).expect("only for requests in flight");
-        // Another replica soon; those that were asked already only after the whole time, or they would be asked without end.
+        // Contact a new replica after the short delay. Repeat a request only after the full
+        // timeout, to avoid a flood of retries.
         let ms = match &operation.work {
             Work::Read(read) if read.repair.is_none() && next_replica(cx, read).is_some() => {
                 self.speculative_delay_ms(cx)
@@ -68,8 +69,8 @@ impl Coordinator {
         cx.node.timers.set(at, Timer::Retry(id));
     }
 
-    /// Asks one further replica for the value, or the silent ones again when there is none; gives up when there can't be
-    /// enough answers.
+    /// Asks another replica for the value, or asks the silent replicas again if none remains. Fails
+    /// the read if it cannot get enough answers.
     pub(in crate::coordination) fn retry_read<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let requests = P::requests(self);
         let Some(Work::Read(read)) = requests.operations.get(&id).map(|operation| &operation.work) else { return };

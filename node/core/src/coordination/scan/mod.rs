@@ -8,16 +8,17 @@
 //!    +---keys that pages can't decide are read one by one (`dcc`)
 //! ```
 //!
-//! Keys lie on the ring by their hash, so a range of keys lies on all of it: a scan contacts as few nodes as give R answers
-//! about every key. Merging, and what keeps rows from going missing, is in [`self::pages`]. Each replica is sent exactly
-//! what it lacks, in one message ([`self::repair`]).
+//! Keys are placed on the ring by hash, so a key range spans the entire ring. A scan contacts just
+//! enough nodes to get R answers for every key. [`self::pages`] merges their pages without losing
+//! rows. [`self::repair`] sends each replica its missing entries in one message.
 //!
-//! Where removals leave nothing behind, a page says nothing of what its replica knows to be removed. There nothing is joined from pages
-//! ([`Policy::PAGES_INCLUDE_DELETES`]): keys on which they differ are read, and repaired by that.
+//! If deletes leave no tombstones ([`Policy::PAGES_INCLUDE_DELETES`]), pages cannot be joined. Keys
+//! on which they differ are then read individually, which also repairs them.
 //!
-//! Bounded: rows and bytes of a page, rounds (a page over many tombstones is answered short, with where to go on), reads at once, members.
+//! The rows and bytes of a page, the rounds, the concurrent reads and the cluster size are bounded.
+//! A scan over many tombstones returns a short page with the position at which to continue.
 //!
-//! Left out: fallback replicas are not scanned; repairs of a scan are sent again to the silent, not to further replicas.
+//! Fallback replicas are not scanned. Unacknowledged repairs are resent to the same replicas only.
 
 pub(super) mod pages;
 pub(super) mod repair;
@@ -44,14 +45,14 @@ use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId};
 use crate::coordination::admission::Admitted;
 
-/// Answers that a page is made of, for each node; a page that would take more is cut.
+/// The maximum number of replies per contacted node, after which the client gets a short page.
 const ROUNDS_MAX: usize = 32;
-/// Keys of one scan that are read at once.
+/// The maximum number of concurrent reads for one scan.
 const READS_MAX: usize = 64;
-/// A larger cluster is not scanned: each page would need most of its nodes.
+/// The maximum size of a cluster that can be scanned. Each page needs most of the nodes.
 const MEMBERS_MAX: usize = 256;
 
-/// A scan in work.
+/// The state of a scan in flight.
 #[derive(Debug)]
 pub(super) struct ScanWork<P: Policy> {
     pub(super) pages: ScanPages<P>,
@@ -59,16 +60,16 @@ pub(super) struct ScanWork<P: Policy> {
     limit: usize,
     rounds: usize,
     bytes: usize,
-    /// What a read of each key would answer.
+    /// The result so far, as one read response per key.
     rows: BTreeMap<Key, ClientResponse>,
-    /// What replicas lack, by key.
+    /// The repairs that are needed, by key.
     pub(super) lacking: BTreeMap<Key, Lacking<P>>,
-    /// Keys that pages can't decide: to be read, and under way.
+    /// The keys that pages cannot decide and whose reads have not started.
     unread: Vec<Key>,
     reading: BTreeSet<Key>,
-    /// Reads are being started: their answers are only noted.
+    /// Whether a read is being started. An immediate answer is then only recorded.
     is_starting: bool,
-    /// Once the page is done.
+    /// The blocking repair, which starts once the page is complete.
     pub(super) repair: Option<ScanRepair<P>>,
 }
 
@@ -90,7 +91,7 @@ impl<P: Policy> ScanWork<P> {
 }
 
 impl Coordinator {
-    /// A client wants the rows of a range.
+    /// Counts and starts a client's scan.
     pub(super) fn coordinate_scan<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -134,13 +135,13 @@ impl Coordinator {
             is_starting: false,
             repair: None,
         };
-        // A scan is about no single key.
+        // A scan has no single key.
         let id = self.start_operation(cx, requester, Key(Vec::new()), Work::Scan(work));
         self.ask_for_pages::<P>(cx, id, asks);
         Ok(())
     }
 
-    /// The checks before a scan; how many replicas of each key it needs.
+    /// Validates a scan and returns the number of replicas that it needs per key.
     fn admit_scan(
         &mut self,
         cx: &mut Context<'_>,
@@ -158,27 +159,27 @@ impl Coordinator {
         } else {
             None
         };
-        if let Some(sentence) = refusal {
-            return Err(cx.node.counters.error(ClientErrorKind::Refused, sentence));
+        if let Some(message) = refusal {
+            return Err(cx.node.counters.error(ClientErrorKind::Refused, message));
         }
         let needed = check_level(cx, level, false, "")?;
         self.check_capacity(cx)?;
         Ok(needed)
     }
 
-    /// Who can be scanned, best first.
+    /// Returns the nodes that can be scanned, in order of preference.
     fn scan_candidates(&mut self, cx: &mut Context<'_>) -> Vec<NodeId> {
         let mut candidates = reachable_peers(cx);
         candidates.shuffle(&mut self.read_order);
         candidates.sort_by_key(|node| cx.membership.liveness(*node, cx.node.now.time));
         if cx.membership.is_ready() {
-            // Its own answers cost nothing.
+            // Scanning this node needs no messages.
             candidates.insert(0, cx.node.identity);
         }
         candidates
     }
 
-    /// Asks each node for a page; what this node stores itself is noted at once.
+    /// Requests a page from each node. This node's own page is recorded immediately.
     fn ask_for_pages<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId, asks: Vec<(NodeId, KeyRange)>) {
         let mut own = None;
         for (node, range) in asks {
@@ -193,7 +194,7 @@ impl Coordinator {
         }
     }
 
-    /// A replica gave a page.
+    /// Handles a page from a replica.
     pub(super) fn on_scan_reply<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -235,7 +236,7 @@ impl Coordinator {
         }
     }
 
-    /// Decides what the pages so far allow, once all keys are read that they could not decide before.
+    /// Merges the pages received so far, unless reads of undecided keys are outstanding.
     fn advance_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         if !scan.reading.is_empty() || !scan.unread.is_empty() {
@@ -271,7 +272,7 @@ impl Coordinator {
         if scan.unread.is_empty() { self.end_or_ask_again::<P>(cx, id) } else { self.read_undecided::<P>(cx, id) }
     }
 
-    /// Nothing more follows from the pages so far: the end, or further pages.
+    /// Completes the scan, or requests more pages if it needs more rows.
     fn end_or_ask_again<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         let is_long = scan.rounds >= ROUNDS_MAX * scan.pages.contacted();
@@ -314,11 +315,11 @@ impl Coordinator {
         }
         // All may have been answered at once.
         if self.scan_in_flight::<P>(id).is_some_and(|scan| scan.reading.is_empty()) {
-            self.go_on_after_reads::<P>(cx, id);
+            self.resume_after_reads::<P>(cx, id);
         }
     }
 
-    /// The read of a key that pages could not decide is over.
+    /// Handles the result of reading a key that the pages could not decide.
     pub(super) fn on_scan_read<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -330,7 +331,7 @@ impl Coordinator {
         scan.reading.remove(&key);
         match response {
             ClientResponse::Failed(_) => return self.finish::<P>(cx, id, response),
-            // All of it was removed.
+            // All siblings were deleted.
             ClientResponse::Siblings { values, .. } if values.is_empty() => {}
             row => drop(scan.rows.insert(key, row)),
         }
@@ -338,25 +339,26 @@ impl Coordinator {
             return;
         }
         if scan.unread.is_empty() && scan.reading.is_empty() {
-            self.go_on_after_reads::<P>(cx, id);
+            self.resume_after_reads::<P>(cx, id);
         } else {
             self.read_undecided::<P>(cx, id);
         }
     }
 
-    /// Pages may have come meanwhile, and rows may have come to nothing.
-    fn go_on_after_reads<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+    /// Resumes a scan after its reads. More pages may have arrived, and some keys may have turned
+    /// out to be deleted.
+    fn resume_after_reads<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         if scan.is_full() { self.end_or_ask_again::<P>(cx, id) } else { self.advance_scan::<P>(cx, id) }
     }
 
-    /// The nodes asked so far took too long.
+    /// Handles the retry timer of a scan.
     pub(super) fn on_scan_retry<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         if scan.repair.is_some() { self.repair_silent::<P>(cx, id) } else { self.ask_further_nodes::<P>(cx, id) }
     }
 
-    /// Asks all further nodes that can be reached.
+    /// Requests a page from every reachable node that has not been contacted.
     fn ask_further_nodes<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let in_reach = reachable_peers(cx);
         let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
@@ -370,7 +372,7 @@ impl Coordinator {
     }
 }
 
-/// The distinct preference lists of the ring.
+/// Returns the distinct preference lists of the ring.
 fn preference_lists(cx: &Context<'_>) -> BTreeSet<Vec<NodeId>> {
     let ring = cx.membership.ring();
     ring.ranges().filter_map(|range| ring.range_replicas(range.id())).map(<[NodeId]>::to_vec).collect()
@@ -380,7 +382,7 @@ fn reachable_peers(cx: &Context<'_>) -> Vec<NodeId> {
     cx.membership.ring().members().filter(|node| *node != cx.node.identity && cx.is_usable(*node)).collect()
 }
 
-/// What an entry adds to a page, in bytes.
+/// Returns the number of bytes that an entry adds to a page.
 pub(super) fn entry_bytes<P: Policy>(key: &Key, value: &P) -> usize {
     key.0.len() + value.size() + 16
 }

@@ -1,12 +1,13 @@
-//! The pages of one scan and what follows from them: a pure judge without effects. What is done about it is in `scan`.
+//! Merges the pages that replicas return for one scan. This module has no side effects.
 //!
-//! Each contacted node answers with all it stores from some key on, tombstones included, up to its limit; so of each it is known
-//! up to where it is *covered*. A key is *decided* when R of its replicas are covered beyond it: then what they said, or left out,
-//! is merged as in a read of that key. The *frontier* is the first place that is not decided.
+//! Each contacted node returns its entries from a start key up to its limit, including tombstones.
+//! The node then *covers* the range up to its last entry. A key is *decided* when R of its replicas
+//! cover it, and their answers are merged as in a read. The *frontier* is the first position that
+//! is not decided.
 //!
-//! That is the *short-read protection*: behind the last row of a replica that reached its limit nothing is known of it, so
-//! nothing is decided there until it was asked again, however many of its rows were shadowed elsewhere.
-//!
+//! This provides *short-read protection*. Nothing is known about a replica beyond the last row of a
+//! truncated page, so it does not count there until it is asked again, even if other replicas'
+//! tombstones shadow all of its rows.
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
@@ -18,17 +19,17 @@ use crate::planted;
 use crate::planted::Planted;
 use crate::storage::joinable::Joinable;
 
-/// Up to where a node's answers reach.
+/// The part of the range that a node's pages cover.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::coordination) enum Covered {
-    /// Up to this place, without it.
+    /// Up to this bound, exclusive.
     Below(KeyBound),
     /// To the end of the range.
     All,
 }
 
 impl Covered {
-    /// Whether the key lies before this place.
+    /// Returns whether the key is covered.
     fn reaches(&self, key: &Key) -> bool {
         match self {
             Covered::Below(bound) => key.0 < bound.0,
@@ -39,12 +40,12 @@ impl Covered {
 
 #[derive(Debug)]
 struct Pages<V> {
-    /// What it stores, as far as it is not decided yet.
+    /// The node's entries that are not decided yet.
     entries: BTreeMap<Key, V>,
     covered: Covered,
-    /// Where the question under way begins.
+    /// The start of the outstanding page request.
     asked: Option<KeyBound>,
-    /// It has not caught up, and does not count.
+    /// Whether the node is catching up, in which case it does not count.
     catching_up: bool,
 }
 
@@ -56,7 +57,7 @@ pub(in crate::coordination) struct ScanPages<V> {
     /// The distinct preference lists of the ring.
     lists: BTreeSet<Vec<NodeId>>,
     nodes: NodeMap<Pages<V>>,
-    /// Everything before it is decided.
+    /// The part of the range that is decided.
     decided: Covered,
     planted: Planted,
 }
@@ -72,7 +73,8 @@ impl<V: Joinable> ScanPages<V> {
         ScanPages { range, needed, lists, nodes: NodeMap::new(), decided, planted }
     }
 
-    /// Which of `candidates`, best first, it takes for R answers about every key; `None`: they are not enough.
+    /// Selects enough `candidates`, in order of preference, for R answers per key. Returns `None`
+    /// if there are too few.
     pub(in crate::coordination) fn choose(&self, candidates: &[NodeId]) -> Option<Vec<NodeId>> {
         let mut chosen: Vec<NodeId> = Vec::new();
         for list in &self.lists {
@@ -91,7 +93,7 @@ impl<V: Joinable> ScanPages<V> {
         self.nodes.contains_key(&node)
     }
 
-    /// A node becomes part of the scan; the range to ask it for.
+    /// Adds a node to the scan and returns the range to request from it.
     pub(in crate::coordination) fn contact(&mut self, node: NodeId) -> KeyRange {
         let from = match &self.decided {
             Covered::Below(bound) => bound.clone(),
@@ -107,7 +109,7 @@ impl<V: Joinable> ScanPages<V> {
         KeyRange { from, to: self.range.to.clone() }
     }
 
-    /// Notes an answer; false when it answers no question under way, or is none.
+    /// Records a page. Returns `false` if it is malformed or matches no outstanding request.
     pub(in crate::coordination) fn note(&mut self, node: NodeId, from: &KeyBound, answer: ScanAnswer<V>) -> bool {
         let range = &self.range;
         let Some(pages) = self.nodes.get_mut(&node).filter(|pages| pages.asked.as_ref() == Some(from)) else {
@@ -123,7 +125,7 @@ impl<V: Joinable> ScanPages<V> {
                 let more = more && !planted!(self.planted, NoShortReadProtection);
                 let last = entries.last().filter(|_| more).map(|(key, _)| KeyBound::behind(key));
                 pages.covered = last.map_or(Covered::All, Covered::Below);
-                // Who was asked at the start and answers late says nothing more of what others have decided.
+                // Drop the entries of a late page that other replicas have already decided.
                 pages.entries.extend(entries.into_iter().filter(|(key, _)| !self.decided.reaches(key)));
             }
         }
@@ -131,21 +133,21 @@ impl<V: Joinable> ScanPages<V> {
         true
     }
 
-    /// The first place that is not decided.
+    /// Returns the first position that is not decided.
     fn frontier(&self) -> Covered {
         let of_list = |list: &Vec<NodeId>| {
-            let told = list.iter().filter_map(|node| self.nodes.get(node)).filter(|pages| !pages.catching_up);
-            let mut covered: Vec<&Covered> = told.map(|pages| &pages.covered).collect();
+            let answers = list.iter().filter_map(|node| self.nodes.get(node)).filter(|pages| !pages.catching_up);
+            let mut covered: Vec<&Covered> = answers.map(|pages| &pages.covered).collect();
             covered.sort_unstable();
-            // The R-th best: so far at least R of the list are covered.
+            // At least R nodes of the list cover the range up to the R-th highest bound.
             let place = covered.len().checked_sub(self.needed);
             place.map_or(self.decided.clone(), |place| covered[place].clone())
         };
         self.lists.iter().map(of_list).min().expect("a ring has ranges").max(self.decided.clone())
     }
 
-    /// Decides up to the frontier, the keys in order, by what each replica that is covered beyond a key answered about it; stops behind
-    /// the key for which `enough` says so.
+    /// Decides the keys up to the frontier in order, by merging the answers of the replicas that
+    /// cover each key. Stops after the first key for which `enough` returns `true`.
     pub(in crate::coordination) fn decide(
         &mut self,
         replicas: impl Fn(&Key) -> Vec<NodeId>,
@@ -157,13 +159,13 @@ impl<V: Joinable> ScanPages<V> {
         let keys: BTreeSet<Key> = keys.filter(|key| frontier.reaches(key)).cloned().collect();
         let mut all = Vec::new();
         for key in keys {
-            let told: Vec<(NodeId, &V)> = replicas(&key)
+            let answers: Vec<(NodeId, &V)> = replicas(&key)
                 .into_iter()
                 .filter_map(|node| Some((node, self.nodes.get(&node)?)))
                 .filter(|(_, pages)| !pages.catching_up && pages.covered.reaches(&key))
                 .map(|(node, pages)| (node, pages.entries.get(&key).unwrap_or(&nothing)))
                 .collect();
-            let difference = difference(told.into_iter(), self.planted);
+            let difference = difference(answers.into_iter(), self.planted);
             let stop = enough(&key, &difference);
             let behind = KeyBound::behind(&key);
             all.push((key, difference));
@@ -179,7 +181,7 @@ impl<V: Joinable> ScanPages<V> {
         all
     }
 
-    /// Where the next page of the client begins; `None`: all is decided.
+    /// Returns the start of the client's next page, or `None` if the entire range is decided.
     pub(in crate::coordination) fn next(&self) -> Option<KeyBound> {
         match &self.decided {
             Covered::Below(bound) => Some(bound.clone()),
@@ -187,13 +189,14 @@ impl<V: Joinable> ScanPages<V> {
         }
     }
 
-    /// Whom to ask again, and for which range: those that reached their limit and hold up the others.
+    /// Returns the nodes whose truncated pages hold back the frontier, and the range to request
+    /// from each.
     pub(in crate::coordination) fn ask_again(&mut self) -> Vec<(NodeId, KeyRange)> {
         let mut asks = Vec::new();
         for (node, pages) in &mut self.nodes {
             let Covered::Below(bound) = &pages.covered else { continue };
             if pages.asked.is_none() && !pages.catching_up && pages.covered <= self.decided {
-                // Others may have decided beyond where it is covered.
+                // Other replicas may have decided keys beyond this node's coverage.
                 let from = match &self.decided {
                     Covered::Below(decided) => decided.clone().max(bound.clone()),
                     Covered::All => continue,
@@ -210,7 +213,7 @@ impl<V: Joinable> ScanPages<V> {
         self.needed
     }
 
-    /// Nodes whose answers are there and count.
+    /// Counts the nodes that have answered and are not catching up.
     pub(in crate::coordination) fn answered(&self) -> usize {
         self.nodes.values().filter(|pages| pages.asked.is_none() && !pages.catching_up).count()
     }
@@ -237,7 +240,7 @@ mod tests {
     fn bound(name: &str) -> KeyBound {
         KeyBound(name.as_bytes().to_vec())
     }
-    /// `a5` is the value of stamp 5 under a, `a-5` a tombstone.
+    /// Parses an entry. `a5` is a value for key `a` with timestamp 5, and `a-5` is a tombstone.
     fn entry(text: &str) -> (Key, Register) {
         let (name, rest) = text.split_at(1);
         let value = (!rest.starts_with('-')).then(|| Value(vec![1]));
@@ -247,7 +250,7 @@ mod tests {
     fn page(entries: &[&str], more: bool) -> ScanAnswer<Register> {
         ScanAnswer::Page { entries: entries.iter().map(|text| entry(text)).collect(), more }
     }
-    /// R = 2 of A and B, both asked from the start.
+    /// Returns a scan with R = 2 that has contacted A and B.
     fn pages() -> ScanPages<Register> {
         let mut pages = ScanPages::new(KeyRange::default(), 2, BTreeSet::from([vec![A, B]]), Planted::NONE);
         for node in [A, B] {
@@ -266,7 +269,7 @@ mod tests {
     #[test]
     fn nothing_is_decided_behind_the_last_row_of_a_replica_that_reached_its_limit() {
         let mut pages = pages();
-        // B deleted what A has; A reached its limit of two before c, which only it holds.
+        // B deleted A's first two keys. A reached its limit before `c`, which only A holds.
         assert!(pages.note(A, &bound(""), page(&["a1", "b1"], true)));
         assert_eq!(decide(&mut pages), []);
         assert!(pages.note(B, &bound(""), page(&["a-2", "b-2", "d4"], false)));
@@ -309,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_that_were_not_asked_for_or_make_no_sense_are_left_out() {
+    fn unsolicited_and_malformed_pages_are_rejected() {
         let mut pages = pages();
         assert!(!pages.note(NodeId(9), &bound(""), page(&[], false)), "not contacted");
         assert!(!pages.note(A, &bound("x"), page(&[], false)), "another question");
@@ -320,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn whom_a_scan_needs_are_few_and_enough() {
+    fn a_scan_selects_few_nodes_that_cover_every_list() {
         let lists = BTreeSet::from([[1, 2, 3], [2, 3, 4], [3, 4, 1], [4, 1, 2]].map(|list| list.map(NodeId).to_vec()));
         let pages = ScanPages::<Register>::new(KeyRange::default(), 2, lists.clone(), Planted::NONE);
         let all = [1, 2, 3, 4].map(NodeId);

@@ -1,4 +1,5 @@
-//! Repairs of a scan: once a page is done, each replica is sent what it lacks of it, in one message.
+//! Read repair for scans. Once a page is complete, each replica receives its missing entries in one
+//! message.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -18,18 +19,18 @@ use crate::coordination::policy::{DataMessage, Policy, send_data};
 #[derive(Debug)]
 pub(in crate::coordination) struct Lacking<P> {
     pub(in crate::coordination) joined: P,
-    /// How many replicas hold that.
+    /// The number of replicas that have the joined value.
     pub(in crate::coordination) holders: usize,
-    /// Who does not.
+    /// The replicas that lack it.
     pub(in crate::coordination) nodes: Vec<NodeId>,
 }
 
-/// Repairs under way.
+/// The repairs of a scan that are in flight.
 #[derive(Debug)]
 pub(in crate::coordination) struct ScanRepair<P: Policy> {
     needed: usize,
     sent: NodeMap<Vec<(Key, P::Update)>>,
-    /// Keys that too few replicas hold yet, and how many more it takes.
+    /// The number of acknowledgements that each key still needs.
     missing: BTreeMap<Key, usize>,
 }
 
@@ -44,7 +45,7 @@ impl<P: Policy> ScanRepair<P> {
 }
 
 impl Coordinator {
-    /// The page is done: repairs as configured.
+    /// Repairs the replicas of a complete page, according to the `read_repair` setting.
     pub(in crate::coordination) fn repair_scan<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let scan = self.scan_in_flight::<P>(id).expect("only for scans in flight");
         let (lacking, needed) = (core::mem::take(&mut scan.lacking), scan.pages.needed());
@@ -89,7 +90,7 @@ impl Coordinator {
         }
     }
 
-    /// A peer has merged what it was sent at once: a batch of what was kept for it, or the repairs of a scan.
+    /// Handles the acknowledgement of a batch of hints or scan repairs.
     pub(in crate::coordination) fn on_merge_ack<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,

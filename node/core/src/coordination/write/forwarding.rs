@@ -1,13 +1,16 @@
-//! Writes under `dcc` need a dot, and only a replica of the key that is sure of what it has can make one. Who is none forwards the write to
-//! one, and answers its client with what became of it.
+//! Write forwarding under `dcc`.
 //!
-//! Left out: sending a forwarded write again elsewhere. It may have been carried out, and a second dot would make a sibling of it.
+//! Every write needs a dot. A node may create one only if it is a replica of the key, has
+//! synchronized the key's range, and has a clock that covers the range. Any other node would not
+//! know which values it overwrites, and may have created dots for the key before it lost its data.
+//! Such a node forwards the write to a replica and relays the result to its client.
 //!
-//! While the ring changes, `dcc` behaves as last-write-wins does: who serves a key counts, who will serve it is sent its writes, too, and every request in work
-//! begins again with the replicas of the new view. A write keeps its dot: it is the same write, and who has it already notices.
+//! A forwarded write is never retried elsewhere. It may already have been executed, and a second
+//! dot would turn it into a sibling of itself.
 //!
-//! Only who is sure of a range, and whose clock speaks for it, makes dots there: another does not know what it would overwrite, and
-//! may have made dots for the key before it lost it. It forwards, as who is no replica does.
+//! During a ring change, `dcc` behaves like `lww`: current owners count toward the quorum, pending
+//! owners also receive writes, and requests in flight restart in the new view. A restarted write
+//! retains its dot, so replicas recognize the duplicate.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -29,11 +32,13 @@ use crate::storage::causal::VersionVector;
 use crate::storage::hints::content::ContainerUpdate;
 use crate::storage::joinable::Siblings;
 
-/// What the client of a write has seen; `None`: all that the node has which makes the dot.
+/// The causal context of a write. `None` stands for the complete state of the node that creates the
+/// dot.
 pub(in crate::coordination) type Seen = Option<VersionVector>;
 
 impl Coordinator {
-    /// Coordinates a write of a key of which this node is a replica. Whatever is refused here was not applied.
+    /// Creates the dot for a write on this replica and replicates it. An error means that nothing
+    /// was applied.
     pub(in crate::coordination) fn write_here(
         &mut self,
         cx: &mut Context<'_>,
@@ -50,7 +55,7 @@ impl Coordinator {
         self.spread::<Siblings>(cx, write, ContainerUpdate::from(update), true)
     }
 
-    /// Has a replica of the key carry the write out.
+    /// Forwards a write to a replica of the key.
     pub(in crate::coordination) fn forward_write(
         &mut self,
         cx: &mut Context<'_>,
@@ -68,7 +73,7 @@ impl Coordinator {
         Ok(())
     }
 
-    /// A coordinator that is no replica of the key wants a write to be coordinated here.
+    /// Handles a write that another node forwarded to this replica.
     pub(in crate::coordination) fn on_forward(
         &mut self,
         cx: &mut Context<'_>,
@@ -114,7 +119,7 @@ impl Coordinator {
         self.write_here(cx, write, value, seen)
     }
 
-    /// A forwarded write is decided.
+    /// Handles the result of a write that this node forwarded.
     pub(in crate::coordination) fn on_forwarded(
         &mut self,
         cx: &mut Context<'_>,
@@ -133,7 +138,7 @@ impl Coordinator {
     }
 }
 
-/// Tells whoever forwarded a write what became of it.
+/// Sends the result of a forwarded write to the node that forwarded it.
 pub(in crate::coordination) fn answer_forwarded(
     cx: &mut Context<'_>,
     to: NodeId,
@@ -147,7 +152,8 @@ pub(in crate::coordination) fn answer_forwarded(
     cx.send_causal(to, Lane::Data, CausalMessage::Forwarded { operation, error });
 }
 
-/// Whom to forward a write to: somebody near, and rather one that has served the key for long. `None`: only this node is left.
+/// Chooses the replica to forward a write to. It prefers nodes known to be alive, then nodes that
+/// already served the key. Returns `None` if only this node is usable.
 fn best_coordinator(cx: &Context<'_>, key: &Key, usable: Vec<NodeId>) -> Option<NodeId> {
     let token = Token::of_key(key);
     let others = usable.into_iter().filter(|node| *node != cx.node.identity);
@@ -156,7 +162,7 @@ fn best_coordinator(cx: &Context<'_>, key: &Key, usable: Vec<NodeId>) -> Option<
     })
 }
 
-/// The answer where nobody is found who may coordinate a write.
+/// Builds the error for a write for which no node can create a dot.
 fn no_dot_creator_error(cx: &mut Context<'_>) -> ClientError {
     cx.node.counters.hit(CoverageProbe::WriteUnavailable);
     let message = format!("{} has not made sure of the range of this key yet: try again later", cx.node.identity);

@@ -1,17 +1,19 @@
-//! Coordinating a write or a delete: make a value of it ([`Policy::write`]), send it to every replica that is not held for dead, count
-//! distinct acknowledgements.
+//! Coordinates writes and deletes. The coordinator builds an update ([`Policy::write`]), sends it
+//! to every replica that is not marked down, and counts distinct acknowledgements.
 //!
-//! The coordinator's own copy counts at once when it is a replica: outputs are released in order behind their durable
-//! parts, so the client can't hear of it before it is durable.
+//! If the coordinator is a replica, its own copy counts immediately. Outputs are released only
+//! after their durable parts are stored, so the client cannot see the response earlier.
 //!
-//! For a replica that is held for dead, with a sloppy quorum a fallback replica is sent the write, and counts. Where there is none,
-//! and for every replica that has not acknowledged when the time of the request is over, the coordinator keeps a hint, if it
-//! is configured to; a hint counts for level `any` alone, and is as durable as everything else before it is answered.
+//! With a sloppy quorum, a fallback receives the write for each replica that is down, and counts
+//! toward the level. If hints are enabled, the coordinator stores one for each replica that is down
+//! without a fallback or has not acknowledged by the deadline. A hint counts only for level `any`,
+//! and is durable before the response is sent.
 //!
-//! During a change of the ring every write is also sent to those that will own the key; their acknowledgements count for nothing
-//! (see [`crate::ring::topology`]). When the members change meanwhile, the same value is sent again, to the replicas of the new view.
+//! During a ring change, writes also go to the key's pending owners, whose acknowledgements do not
+//! count (see [`crate::ring::topology`]). If the view changes, the same update is sent to the
+//! replicas of the new view.
 //!
-//! Left out: sending again; hints, anti-entropy and read repair bring the silent up to date.
+//! Writes are not retried otherwise. Hints, anti-entropy and read repair update silent replicas.
 
 pub(super) mod forwarding;
 pub(super) mod proxy_actors;
@@ -39,17 +41,18 @@ use crate::storage::hints::content::HintContent;
 use crate::storage::hints::queue::{HintKind, HintOutcome};
 use crate::storage::joinable::Siblings;
 
-/// Writes that were answered and miss acknowledgements, as a multiple of `requests_max`; beyond it they are hinted at once.
+/// The limit on completed writes that await acknowledgements, as a multiple of `requests_max`.
+/// Beyond it, hints are stored immediately.
 const UNACKNOWLEDGED_PER_REQUEST: usize = 4;
 
-/// A write in work.
+/// The state of a write in flight.
 #[derive(Debug)]
 pub(super) struct WriteWork<P: Policy> {
     needed: Needed,
-    /// Who was sent it, and for which replica.
+    /// Maps each recipient to the replica that it represents.
     asked: NodeMap<NodeId>,
     acknowledged: BTreeSet<NodeId>,
-    /// Will own the key, and were sent it, too.
+    /// The pending owners of the key, which also received the write.
     pending: Vec<NodeId>,
     pub(super) update: P::Update,
 }
@@ -59,19 +62,19 @@ pub(super) struct WriteWork<P: Policy> {
 pub(super) struct Unacknowledged<P: Policy> {
     pub(super) key: Key,
     pub(super) update: P::Update,
-    /// Who was sent it, and for which replica.
+    /// Maps each silent recipient to the replica that it represents.
     pub(super) waiting: NodeMap<NodeId>,
     deadline: Time,
 }
 
-/// What an acknowledgement meant.
+/// The effect of an acknowledgement on a write.
 #[derive(Debug, PartialEq, Eq)]
 enum Counted {
     /// The level is reached.
     Reached,
-    /// Not yet.
+    /// More acknowledgements are needed.
     Waiting,
-    /// Its sender was not asked, or had acknowledged before.
+    /// The sender was not asked, or has already acknowledged.
     Unexpected,
 }
 
@@ -85,14 +88,15 @@ impl<P: Policy> WriteWork<P> {
         if is_reached { Counted::Reached } else { Counted::Waiting }
     }
 
-    /// Who has not acknowledged, and for which replica.
+    /// Maps each recipient that has not acknowledged to the replica that it represents.
     fn waiting(&self) -> NodeMap<NodeId> {
         let mut silent = self.asked.clone();
         silent.retain(|node, _| !self.acknowledged.contains(node));
         silent
     }
 
-    /// Whom `node` was sent it for, if it has not acknowledged it.
+    /// Returns the replica that `node` represents, if `node` received the write and has not
+    /// acknowledged it.
     fn unacknowledged(&self, node: NodeId) -> Option<NodeId> {
         self.waiting().get(&node).copied().or_else(|| self.pending.contains(&node).then_some(node))
     }
@@ -111,13 +115,13 @@ impl<P: Policy> WriteWork<P> {
     }
 }
 
-/// The replicas that these nodes were sent a write for.
+/// Returns the replicas that the waiting recipients represent.
 fn owners(waiting: &NodeMap<NodeId>) -> BTreeSet<NodeId> {
     waiting.values().copied().collect()
 }
 
 impl Coordinator {
-    /// A client's write.
+    /// Counts and starts a client's write.
     pub(super) fn coordinate_write<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -153,11 +157,12 @@ impl Coordinator {
         P::write(self, cx, AdmittedWrite { requester, key: write.key, needed, reach }, write.value, &write.context)
     }
 
-    /// Sends an update to the replicas, or to their fallbacks, and waits for acknowledgements. `is_stored`: not to this node's own store,
-    /// which made it.
+    /// Sends an update to the replicas or their fallbacks and waits for acknowledgements.
+    /// `is_stored` means that this node's store already has the update.
     ///
     /// # Errors
-    /// Nobody can be reached, and there was no room for a hint: nothing was stored or sent.
+    /// Returns an error if no node is reachable and no hint could be stored. Nothing was then
+    /// stored or sent.
     pub(super) fn spread<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -166,7 +171,7 @@ impl Coordinator {
         is_stored: bool,
     ) -> Started {
         let AdmittedWrite { requester, key, needed, reach } = write;
-        // Hints lie in the same output as everything else of the write: durable before its answer.
+        // Hints go into the same output as the write, so they are durable before the response.
         let hinted = store_hints::<P>(cx, reach.unserved(), &key, &update);
         let is_hinted = hinted > 0 || planted!(cx.node.planted, AnyWithoutHint);
         if reach.count() == 0 && !is_hinted {
@@ -226,7 +231,8 @@ impl Coordinator {
         Ok(())
     }
 
-    /// The members changed: the same value goes to other replicas. Some of the former ones may have it, so no refusal is definite.
+    /// Sends the same update to the replicas of a new view. Earlier replicas may have applied it,
+    /// so any failure is reported as a timeout.
     pub(super) fn write_in_new_view<P: Policy>(
         &mut self,
         cx: &mut Context<'_>,
@@ -244,8 +250,8 @@ impl Coordinator {
         }
     }
 
-    /// A peer did not know the members that writes were sent to it with, and does now: it is sent again what it has not
-    /// acknowledged. (Reads ask again by themselves.)
+    /// Resends unacknowledged writes to a peer that has just reached the current view. Reads retry
+    /// on their own.
     pub(super) fn resend_writes<P: Policy>(&mut self, cx: &mut Context<'_>, peer: NodeId) {
         let waiting = |(id, operation): (&OperationId, &Operation<P>)| match &operation.work {
             Work::Write(write) => {
@@ -259,9 +265,9 @@ impl Coordinator {
         }
     }
 
-    /// Answers a write. Those that have not acknowledged it yet are waited for still, where hints are kept.
+    /// Completes a write. If hints are enabled, the outstanding acknowledgements are still tracked.
     fn answer_write<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
-        let most = UNACKNOWLEDGED_PER_REQUEST * cx.node.config.requests_max as usize;
+        let limit = UNACKNOWLEDGED_PER_REQUEST * cx.node.config.requests_max as usize;
         let requests = P::requests_mut(self);
         let Some(Operation { key, deadline, work: Work::Write(write), .. }) = requests.operations.get(&id) else {
             unreachable!("only writes in flight are answered")
@@ -270,7 +276,7 @@ impl Coordinator {
         let waiting = (cx.node.config.hints != Hints::None).then(|| write.waiting());
         if let Some(waiting) = waiting.filter(|waiting| !waiting.is_empty()) {
             let (key, update, deadline) = (key.clone(), write.update.clone(), *deadline);
-            if requests.unacknowledged.len() < most {
+            if requests.unacknowledged.len() < limit {
                 requests.unacknowledged.insert(id, Unacknowledged { key, update, waiting, deadline });
                 cx.node.timers.set(deadline, Timer::Unacknowledged(id));
             } else {
@@ -280,7 +286,7 @@ impl Coordinator {
         self.finish::<P>(cx, id, written);
     }
 
-    /// An acknowledgement for a write that was answered, or for nothing that is known.
+    /// Handles an acknowledgement for a completed or unknown write.
     pub(super) fn on_late_acknowledgement<P: Policy>(&mut self, cx: &mut Context<'_>, from: NodeId, id: OperationId) {
         let requests = P::requests_mut(self);
         let Some(missed) = requests.unacknowledged.get_mut(&id) else {
@@ -295,7 +301,7 @@ impl Coordinator {
         }
     }
 
-    /// The time of a write that was answered is over: hints for those that have not acknowledged it.
+    /// Stores hints for the replicas that did not acknowledge a completed write by its deadline.
     pub(super) fn on_unacknowledged<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let Some(missed) = P::requests_mut(self).unacknowledged.remove(&id) else { return };
         if !planted!(cx.node.planted, LateNotHinted) {
@@ -303,14 +309,15 @@ impl Coordinator {
         }
     }
 
-    /// Takes out the writes that were answered and miss acknowledgements still.
+    /// Removes and returns the completed writes that still await acknowledgements.
     pub(super) fn take_unacknowledged<P: Policy>(&mut self, cx: &mut Context<'_>) -> Vec<Unacknowledged<P>> {
         let missed = core::mem::take(&mut P::requests_mut(self).unacknowledged);
         missed.iter().for_each(|(id, missed)| cx.node.timers.clear(missed.deadline, Timer::Unacknowledged(*id)));
         missed.into_values().collect()
     }
 
-    /// The time of a write that was not answered is over: hints, too. Whether level `any` was reached by them.
+    /// Stores hints for a write that timed out. Returns `true` if they satisfied level `any` and
+    /// completed the write.
     pub(super) fn hint_timed_out<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) -> bool {
         let operation = P::requests(self).operations.get(&id);
         let Some(Operation { key, work: Work::Write(write), .. }) = operation else { return false };
@@ -324,7 +331,8 @@ impl Coordinator {
         is_reached
     }
 
-    /// Sends a write that timed out again, if it is still what is stored here: a planted bug.
+    /// Resends a timed-out write with a new timestamp if it is still the stored version. Only a
+    /// planted bug does this.
     pub(super) fn write_again(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let operation = self.registers.operations.get(&id);
         let Some(Operation { key, work: Work::Write(write), .. }) = operation else { return };
@@ -348,7 +356,8 @@ impl Coordinator {
         }
     }
 
-    /// Keeps what was written in a former view and may reach nobody who holds its key now but by this node's sending it again.
+    /// Stores hints for unfinished writes of the previous view, which might otherwise never reach
+    /// the current holders of their keys.
     pub(super) fn hint_unfinished_writes(&mut self, cx: &mut Context<'_>) {
         let missed = self.take_unacknowledged::<Siblings>(cx);
         let is_held = |key: &Key| cx.storage.causal().owns(key);
@@ -369,7 +378,7 @@ impl Coordinator {
     }
 }
 
-/// Who can be reached for a write.
+/// Returns the replicas and fallbacks that a write of `key` can reach.
 pub(super) fn reachable_replicas(cx: &Context<'_>, key: &Key) -> ReachableReplicas {
     reach_among(cx, key, cx.membership.ring().replicas(key))
 }
@@ -379,18 +388,18 @@ fn reach_among(cx: &Context<'_>, key: &Key, replicas: &[NodeId]) -> ReachableRep
     ReachableReplicas { usable, dead, fallbacks: choose_fallbacks(cx, key, replicas) }
 }
 
-/// Whether enough nodes can be reached for a write.
+/// Returns an error unless enough nodes are reachable for a write.
 pub(super) fn check_reachable(
     cx: &mut Context<'_>,
     reach: &ReachableReplicas,
     options: WriteOptions,
     needed: Needed,
 ) -> Started {
-    let hints_do = needed.any && cx.node.config.hints == Hints::Coordinator;
+    let hint_suffices = needed.any && cx.node.config.hints == Hints::Coordinator;
     let error = if reach.usable.len() < needed.primaries {
         let level = options.primaries.unwrap_or(options.level);
         unavailable(cx, level, "primary ", needed.primaries, reach.usable.len())
-    } else if reach.count() < needed.all && !hints_do {
+    } else if reach.count() < needed.all && !hint_suffices {
         unavailable(cx, options.level, "", needed.all, reach.count())
     } else {
         return Ok(());
@@ -399,7 +408,7 @@ pub(super) fn check_reachable(
     Err(error)
 }
 
-/// Sends an update to a replica, or to the node that takes it in its place.
+/// Sends an update to a replica or its fallback.
 pub(super) fn send_update<P: Policy>(
     cx: &mut Context<'_>,
     id: OperationId,
@@ -411,7 +420,7 @@ pub(super) fn send_update<P: Policy>(
     send_data::<P>(cx, to, id, DataMessage::Write(Some(owner).filter(|owner| *owner != to), key, update));
 }
 
-/// Hints as configured for replicas that did not take a write; how many are kept.
+/// Stores hints, if enabled, for replicas that missed a write. Returns the number of hints stored.
 pub(super) fn store_hints<P: Policy>(
     cx: &mut Context<'_>,
     owners: impl IntoIterator<Item = NodeId>,
@@ -423,11 +432,11 @@ pub(super) fn store_hints<P: Policy>(
     }
     let planted = cx.node.planted;
     let others = owners.into_iter().filter(|owner| *owner != cx.node.identity).collect::<Vec<_>>();
-    let mut is_kept = |owner: &NodeId| {
+    let mut is_stored = |owner: &NodeId| {
         P::hint(update, planted)
             .is_some_and(|hint| cx.store_hint(*owner, key, hint, HintKind::Hint) == HintOutcome::Kept)
     };
-    others.iter().filter(|owner| is_kept(owner)).count()
+    others.iter().filter(|owner| is_stored(owner)).count()
 }
 
 #[cfg(test)]

@@ -1,16 +1,20 @@
-//! Writes while no replica of the key is in reach: the coordinator makes the dot itself, as a *proxy actor*, and keeps the container for all
-//! replicas. At level `any` that is enough; with a sloppy quorum fallback replicas take it, too, and count.
+//! Writes under `dcc` while no replica of the key is reachable. The coordinator creates the dot as
+//! a *proxy actor* and stores the container as a hint for every replica. This satisfies level
+//! `any`. With a sloppy quorum, fallbacks also receive the write and count toward the level.
 //!
-//! A replica's clock covers the dots of another one because each tells all that its own dots concern. Nobody asks a node that is no
-//! replica, so its own dots would stay gaps. A proxy actor therefore writes as an actor of its own: a life of the key's first replica that
-//! no process lives, used for the keys of one preference list alone. Each replica of the list is handed every dot of it.
+//! Replicas fill the gaps in their clocks by asking each other about their dots. They never ask a
+//! non-replica, so its own dots would remain gaps forever. A proxy actor therefore has a separate
+//! identity: a synthetic incarnation of the key's first replica, used for one preference list only.
+//! Every replica on the list receives all of its dots.
 //!
-//! Invariant: a container covers all dots of an actor up to the highest it has seen. So a proxy actor writes a key again only while
-//! what it wrote there before is at hand: the first acknowledgement of an owner ends the lives of its lists. So does a change of the
-//! ring, for lists of the same name have other keys then.
+//! Invariant: a container covers all dots of an actor up to the highest that it has seen. A proxy
+//! actor may therefore write a key again only while it still holds its earlier writes. The first
+//! acknowledgement from an owner retires the actors of that owner's lists. A ring change retires
+//! all actors, because it changes which keys a list holds.
 //!
-//! Left out: a proxy actor can't see the siblings that the replicas hold, so those of several outages may be more than one node would
-//! take; and each life stays in the clocks of its list, as that of a lost disk does.
+//! Limitations: a proxy actor cannot see the replicas' siblings, so several outages can exceed the
+//! usual sibling limit. Each retired actor stays in the clocks of its list, like the actor of a
+//! lost disk.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -33,47 +37,49 @@ use crate::storage::hints::content::HintContent;
 use crate::storage::hints::queue::{HintKind, HintOutcome};
 use crate::storage::joinable::Siblings;
 
-/// Bytes of values that all proxy actors together may add to a key: a container has to fit into a message.
+/// The maximum number of value bytes that all proxy actors together may add to a key. A container
+/// must fit into one message.
 const PAYLOAD_MAX: usize = 256 << 10;
 
-/// The lives of a node as proxy actor.
+/// The proxy actors of this node.
 #[derive(Debug, Default)]
 pub(in crate::coordination) struct ProxyActors {
-    /// By preference list: who writes, and how many dots were made.
-    lives: BTreeMap<Vec<NodeId>, Dot>,
-    /// Lives of this process so far.
+    /// The last dot of the current actor for each preference list.
+    last_dots: BTreeMap<Vec<NodeId>, Dot>,
+    /// The number of actors that this process has created.
     count: u64,
 }
 
 impl ProxyActors {
-    /// The next dot for keys of a list. It is made only with [`ProxyActors::made`].
+    /// Returns the next dot for a preference list. The dot is used up only by
+    /// [`ProxyActors::commit`].
     fn next(&mut self, list: &[NodeId], identity: NodeId, incarnation: u64, view: View) -> Dot {
-        if let Some(last) = self.lives.get(list) {
+        if let Some(last) = self.last_dots.get(list) {
             return Dot { counter: last.counter + 1, ..*last };
         }
         self.count += 1;
-        let life = [incarnation, self.count].map(u64::to_be_bytes);
-        let drawn = hash_of(&[b"hearsay guest", &identity.0.to_be_bytes(), life.as_flattened()]);
-        Dot { actor: ActorId::proxy(list[0], view, u64::from_be_bytes(drawn)), counter: 1 }
+        let actor_key = [incarnation, self.count].map(u64::to_be_bytes);
+        let hash = hash_of(&[b"hearsay guest", &identity.0.to_be_bytes(), actor_key.as_flattened()]);
+        Dot { actor: ActorId::proxy(list[0], view, u64::from_be_bytes(hash)), counter: 1 }
     }
 
-    fn made(&mut self, list: &[NodeId], dot: Dot) {
-        self.lives.insert(list.to_vec(), dot);
+    fn commit(&mut self, list: &[NodeId], dot: Dot) {
+        self.last_dots.insert(list.to_vec(), dot);
     }
 
-    /// An owner has taken what was kept for it.
+    /// Retires the actors whose lists contain `owner`, because hints for it have left this node.
     pub(in crate::coordination) fn end(&mut self, owner: NodeId) {
-        self.lives.retain(|list, _| !list.contains(&owner));
+        self.last_dots.retain(|list, _| !list.contains(&owner));
     }
 
-    /// The ring is another.
+    /// Retires all actors after a ring change.
     pub(in crate::coordination) fn end_all(&mut self) {
-        self.lives.clear();
+        self.last_dots.clear();
     }
 }
 
 impl Coordinator {
-    /// A write that no replica of the key can take now. It is refused unless it can be kept here.
+    /// Coordinates a write for which no replica is reachable. Fails unless a hint can be stored.
     pub(in crate::coordination) fn write_by_proxy(
         &mut self,
         cx: &mut Context<'_>,
@@ -81,39 +87,42 @@ impl Coordinator {
         value: Option<Value>,
         seen: Seen,
     ) -> Started {
-        // Level `any`: that it is kept here is enough.
-        let hints_do = write.needed.any && cx.node.config.hints == Hints::Coordinator;
+        // At level `any`, a local hint is sufficient.
+        let hint_suffices = write.needed.any && cx.node.config.hints == Hints::Coordinator;
         let list = cx.membership.ring().replicas(&write.key).to_vec();
-        let mut parcel = cx.handoff.queues().joined(&write.key).unwrap_or_default();
-        // A plain delete removes what its coordinator knows.
-        let seen = seen.unwrap_or_else(|| parcel.container.vector().clone());
-        let unseen = || parcel.container.values().iter().filter(|(dot, _)| !seen.contains(*dot));
+        let mut update = cx.handoff.queues().joined(&write.key).unwrap_or_default();
+        // A delete without a context removes every value that its coordinator has.
+        let seen = seen.unwrap_or_else(|| update.container.vector().clone());
+        let unseen = || update.container.values().iter().filter(|(dot, _)| !seen.contains(*dot));
         let bytes: usize = unseen().map(|(_, value)| value.0.len()).sum();
         let bytes = bytes + value.as_ref().map_or(0, |value| value.0.len());
-        let most = PAYLOAD_MAX / cx.membership.ring().members().count().max(1);
-        if value.is_some() && (unseen().count() >= SIBLINGS_MAX || bytes > most) {
-            return Err(refuse_by_proxy(cx, &format!("and for later it keeps {SIBLINGS_MAX} values of {most} bytes")));
+        let bytes_max = PAYLOAD_MAX / cx.membership.ring().members().count().max(1);
+        if value.is_some() && (unseen().count() >= SIBLINGS_MAX || bytes > bytes_max) {
+            return Err(refuse_by_proxy(
+                cx,
+                &format!("and for later it keeps {SIBLINGS_MAX} values of {bytes_max} bytes"),
+            ));
         }
         let (identity, incarnation, view) = (cx.node.identity, cx.node.incarnation, cx.membership.topology().view());
         let dot = self.proxy_actors.next(&list, identity, incarnation, view);
-        let former: Vec<Dot> = parcel.container.dots().chain([dot]).collect();
-        parcel.container.write(&seen, dot, value);
-        parcel.name(former);
-        // Who stands in is not asked for a while: there is no window then.
-        let kind = if hints_do { HintKind::Hint } else { HintKind::Fallback };
-        let mut kept = 0;
+        let former: Vec<Dot> = update.container.dots().chain([dot]).collect();
+        update.container.write(&seen, dot, value);
+        update.name(former);
+        // Fallback copies are not subject to the hint window.
+        let kind = if hint_suffices { HintKind::Hint } else { HintKind::Fallback };
+        let mut stored = 0;
         for owner in &list {
-            kept += usize::from(
-                cx.store_hint(*owner, &write.key, HintContent::ContainerUpdate(parcel.clone()), kind)
+            stored += usize::from(
+                cx.store_hint(*owner, &write.key, HintContent::ContainerUpdate(update.clone()), kind)
                     == HintOutcome::Kept,
             );
         }
-        if kept == 0 && !planted!(cx.node.planted, AnyWithoutHint) {
+        if stored == 0 && !planted!(cx.node.planted, AnyWithoutHint) {
             return Err(refuse_by_proxy(cx, "and there is no room for a hint"));
         }
-        self.proxy_actors.made(&list, dot);
-        if !hints_do {
-            return self.spread::<Siblings>(cx, write, parcel, true);
+        self.proxy_actors.commit(&list, dot);
+        if !hint_suffices {
+            return self.spread::<Siblings>(cx, write, update, true);
         }
         cx.node.counters.writes_hinted_only += 1;
         self.answer(cx, write.requester, write.key, ClientResponse::Written { stamp: WallTime(0) });

@@ -6,7 +6,7 @@ use alloc::string::String;
 use crate::common::counters::counters;
 
 impl DisseminationCounters {
-    /// Every counter by name.
+    /// Returns every counter by name.
     pub fn by_name(&self) -> BTreeMap<String, u64> {
         self.named().map(|(name, count)| (name.into(), count)).into()
     }
@@ -19,33 +19,33 @@ counters! {
     published,
     /// Broadcasts delivered here, own ones included.
     delivered,
-    /// Payloads received, news or not.
+    /// Payloads received, including duplicates.
     payloads_received,
-    /// Payloads received that were known.
+    /// Duplicate payloads received.
     payloads_duplicate,
-    /// Payloads sent, each broadcast in a message counted.
+    /// Payloads sent. Each broadcast in a message counts.
     payloads_sent,
     /// Bytes of the messages that carry payloads.
     payload_bytes_sent,
     /// Messages sent that carry no payload.
     control_sent,
-    /// Bytes of those.
+    /// Bytes of the messages that carry no payload.
     control_bytes_sent,
-    /// Broadcasts that only the exchange brought.
+    /// Broadcasts that first arrived through the digest exchange.
     delivered_by_exchange,
-    /// Broadcasts given up: their origin is far ahead, or too many origins were heard.
+    /// Broadcasts abandoned because their origin is too far ahead or there are too many origins.
     given_up,
-    /// Broadcasts dropped from the archive before their time, because it was full.
+    /// Broadcasts evicted early from the full archive.
     archive_overflows,
     /// Rumors that this node lost interest in.
     rumors_removed,
     /// GRAFTs sent.
     grafts_sent,
-    /// GRAFTs received for what is no longer held.
+    /// GRAFTs received for broadcasts that are no longer in the archive.
     grafts_in_vain,
     /// PRUNEs sent.
     prunes_sent,
-    /// Links swapped for a shorter way.
+    /// Tree links replaced by a shorter path.
     optimised,
     /// Announced broadcasts that never came.
     missing_expired,
@@ -55,18 +55,18 @@ counters! {
     joins_received,
     /// JOINs sent.
     joins_sent,
-    /// Neighbours put out of the active view for others.
+    /// Neighbors evicted from the active view to admit other peers.
     evictions,
-    /// Neighbours traded to mix the overlay, on this node's initiative.
+    /// Neighbor swaps that this node started to randomize the overlay.
     swaps,
-    /// Neighbours lost because their link broke.
+    /// Neighbors lost because their link broke.
     neighbours_lost,
     /// NEIGHBORs refused.
     neighbors_refused,
     /// Shuffles begun.
     shuffles_sent,
-    /// Peers that were lost and are tried again.
+    /// Attempts to reconnect to a lost peer or a contact.
     probes_sent,
-    /// Messages with impossible content, or of a protocol that is not selected, ignored.
+    /// Messages ignored because they were malformed or belong to another protocol.
     messages_invalid,
 }

@@ -5,10 +5,11 @@ use alloc::vec::Vec;
 use crate::api::peer::dissemination::{DisseminationMessage, Message};
 use crate::common::types::NodeId;
 
-/// What is to be done.
+/// The actions that the caller must execute after an input.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Effects {
-    /// Messages to send, in order per peer; without a link the peer is dialled, and a failure answered by [`Link::Down`](crate::api::io::Link::Down).
+    /// The messages to send, in order per peer. The caller dials a peer that has no link, and
+    /// reports a failure as [`Link::Down`](crate::api::io::Link::Down).
     pub send: Vec<(NodeId, DisseminationMessage)>,
     /// Broadcasts delivered, own ones included.
     pub delivered: Vec<Delivery>,
@@ -19,6 +20,6 @@ pub struct Effects {
 pub struct Delivery {
     /// The broadcast.
     pub message: Message,
-    /// Hops it travelled; 0 at its origin.
+    /// The number of hops that the broadcast traveled, which is 0 at its origin.
     pub round: u16,
 }

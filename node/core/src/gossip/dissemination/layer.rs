@@ -1,4 +1,5 @@
-//! The layer as one state machine: membership, protocol, exchange and log.
+//! The dissemination state machine, which combines peer sampling, a broadcast protocol, the digest
+//! exchange and the message log.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -19,14 +20,14 @@ use crate::common::types::{NodeId, Time};
 use crate::config::dissemination::DisseminationConfig;
 use crate::planted::Planted;
 
-/// What can happen to the layer.
+/// An input to the dissemination layer.
 #[derive(Clone, Debug)]
 pub enum DisseminationInput {
-    /// Publish this.
+    /// A payload to broadcast.
     Publish(Payload),
-    /// A message of a peer.
+    /// A message from a peer.
     Peer {
-        /// Who sent it.
+        /// The sender.
         from: NodeId,
         /// The message.
         message: DisseminationMessage,
@@ -35,12 +36,12 @@ pub enum DisseminationInput {
     Link {
         /// The peer.
         peer: NodeId,
-        /// Its link now.
+        /// The new state of the link.
         state: Link,
     },
-    /// The time that `next_deadline` named has come.
+    /// The time returned by `next_deadline` has been reached.
     Deadline,
-    /// Members came or left: these are all, ascending, this node included.
+    /// The new list of members, in ascending order and including this node.
     Members(Arc<[NodeId]>),
 }
 
@@ -59,8 +60,8 @@ pub struct Dissemination {
 }
 
 impl Dissemination {
-    /// The layer of a node at its start. `members` is ascending and holds the node itself; `incarnation` is unique among the
-    /// starts of this node; the configuration is valid.
+    /// Starts the layer. `members` must be sorted and include this node, `incarnation` must be
+    /// unique among this node's starts, and `config` must be valid.
     pub fn new(
         config: &DisseminationConfig,
         planted: Planted,
@@ -88,7 +89,7 @@ impl Dissemination {
         (layer, effects)
     }
 
-    /// Takes one input.
+    /// Handles one input and returns its effects.
     pub fn handle(&mut self, now: Time, input: DisseminationInput) -> Effects {
         let mut effects = Effects::default();
         match input {
@@ -108,7 +109,7 @@ impl Dissemination {
         effects
     }
 
-    /// When to call `handle` with [`DisseminationInput::Deadline`] at the latest.
+    /// Returns the time at which [`DisseminationInput::Deadline`] is due.
     pub fn next_deadline(&self) -> Option<Time> {
         [
             self.membership.next_deadline(),
@@ -126,12 +127,12 @@ impl Dissemination {
         MessageId { origin: self.identity, incarnation: self.incarnation, sequence: self.published }
     }
 
-    /// Of this node's process.
+    /// Returns the incarnation of this node's process.
     pub fn incarnation(&self) -> u64 {
         self.incarnation
     }
 
-    /// Its neighbours; with full membership all other members.
+    /// Returns this node's neighbors. With full membership, these are all other members.
     pub fn peers(&self) -> Peers<'_> {
         self.membership.peers()
     }
@@ -144,7 +145,7 @@ impl Dissemination {
         }
     }
 
-    /// Peers whose answer is awaited.
+    /// Returns the peers with an outstanding JOIN or NEIGHBOR request.
     pub fn asked(&self) -> Vec<NodeId> {
         match &self.membership {
             PeerSampler::Full(_) => Vec::new(),
@@ -152,17 +153,17 @@ impl Dissemination {
         }
     }
 
-    /// Neighbours by (eager, lazy), where the protocol tells them apart.
+    /// Returns the eager and lazy neighbors, if the protocol distinguishes them.
     pub fn links(&self) -> Option<(&[NodeId], &[NodeId])> {
         self.protocol.links()
     }
 
-    /// What was received and is held.
+    /// Returns the log of received broadcasts.
     pub fn log(&self) -> &MessageLog {
         &self.log
     }
 
-    /// What was done so far.
+    /// Returns the current counters.
     pub fn counters(&self) -> DisseminationCounters {
         DisseminationCounters {
             given_up: self.log.given_up,
@@ -171,7 +172,7 @@ impl Dissemination {
         }
     }
 
-    /// Entries in all tables but views and log.
+    /// Returns the number of entries in all tables except the views and the log.
     pub fn state_size(&self) -> usize {
         let views = match &self.membership {
             PeerSampler::Full(_) => 0,
@@ -180,7 +181,7 @@ impl Dissemination {
         views + self.protocol.state_size()
     }
 
-    /// A broken invariant, as a sentence. For tests and simulations.
+    /// Describes a violated invariant, if there is one. Tests and simulations use this.
     pub fn flaw(&self) -> Option<String> {
         self.protocol.flaw(self.membership.peers())
     }
@@ -202,7 +203,7 @@ impl Dissemination {
         (&mut *self.protocol, &mut self.exchange, context)
     }
 
-    /// Lets the membership work, then tells the protocol whom it gained and lost.
+    /// Calls the peer sampler, then reports added and removed neighbors to the protocol.
     fn with_membership<R>(
         &mut self,
         now: Time,
@@ -222,9 +223,9 @@ impl Dissemination {
         let (protocol, _, mut context) = self.context(now, effects);
         for (peer, change) in changes {
             match change {
-                Change::Up => protocol.neighbour_up(&mut context, peer, false),
-                Change::Spare => protocol.neighbour_up(&mut context, peer, true),
-                Change::Down => protocol.neighbour_down(&mut context, peer),
+                Change::Up => protocol.neighbor_up(&mut context, peer, false),
+                Change::Spare => protocol.neighbor_up(&mut context, peer, true),
+                Change::Down => protocol.neighbor_down(&mut context, peer),
             }
         }
         result
@@ -236,8 +237,8 @@ impl Dissemination {
         self.counters.published += 1;
         self.counters.delivered += 1;
         let message = Message { id, payload };
-        let news = self.log.take(now, &message, 0, None);
-        assert!(news, "a broadcast of this process's own is published once");
+        let is_new = self.log.take(now, &message, 0, None);
+        assert!(is_new, "a broadcast of this process's own is published once");
         effects.delivered.push(Delivery { message, round: 0 });
         let (protocol, _, mut context) = self.context(now, effects);
         protocol.publish(&mut context, id);
@@ -250,9 +251,9 @@ impl Dissemination {
         }
         match message {
             DisseminationMessage::HyParView(message) => {
-                let known = self
+                let is_valid = self
                     .with_membership(now, effects, |membership, context| membership.on_message(context, from, message));
-                self.counters.messages_invalid += u64::from(!known);
+                self.counters.messages_invalid += u64::from(!is_valid);
             }
             DisseminationMessage::Exchange(message) => {
                 let (protocol, exchange, mut context) = self.context(now, effects);
@@ -267,9 +268,9 @@ impl Dissemination {
                 if !protocol.on_message(&mut context, from, message) {
                     self.counters.messages_invalid += 1;
                 }
-                // Sender and receiver disagree about their neighbourhood: the sender is told.
+                // The sender wrongly considers this node a neighbor, so disconnect it.
                 if for_neighbours && !self.membership.peers().contains(from) {
-                    self.with_membership(now, effects, |membership, context| membership.on_stranger(context, from));
+                    self.with_membership(now, effects, |membership, context| membership.on_non_neighbor(context, from));
                 }
             }
         }
@@ -301,7 +302,7 @@ impl Dissemination {
     }
 }
 
-/// Whether a payload from outside is beyond the limit.
+/// Returns whether a received message has a payload that exceeds the size limit.
 fn is_too_long(message: &DisseminationMessage) -> bool {
     use crate::api::peer::dissemination::{ExchangeMessage, RumorMessage};
     let long = |message: &Message| message.payload.0.len() > Payload::TAGGED_MAX;

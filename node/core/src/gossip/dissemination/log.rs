@@ -1,7 +1,7 @@
-//! What a node has received (so that nothing is delivered twice) and what it still holds (so that it can pass it on).
+//! The message log, which detects duplicate broadcasts and retains recent ones for forwarding.
 //!
-//! *Received* is a window per origin and incarnation: everything below `base`, and some above. *Held* is an archive of recent
-//! broadcasts, bounded in number, bytes and age.
+//! Received IDs are tracked in one window per origin and incarnation. Payloads are held in an
+//! archive that is bounded in count, bytes and age.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -9,40 +9,41 @@ use alloc::vec::Vec;
 use crate::api::peer::dissemination::{Message, MessageId, Payload};
 use crate::common::types::{NodeId, Time};
 
-/// Most origins (with their incarnations) whose broadcasts are told apart; the one that was silent the longest goes first.
+/// The maximum number of tracked origins, counting each incarnation. The least recently heard
+/// origin is evicted first.
 pub const WINDOWS_MAX: usize = 16_384;
-/// How far ahead of the first gap a broadcast may be; gaps further behind are given up.
+/// The width of a window in sequence numbers. Gaps that fall further behind are abandoned.
 pub const SPAN: u64 = 4_096;
-/// Most broadcasts held.
+/// The maximum number of broadcasts in the archive.
 pub const HELD_MAX: usize = 4_096;
-/// Most bytes of payload held.
+/// The maximum number of payload bytes in the archive.
 pub const HELD_BYTES_MAX: usize = 4 << 20;
-/// How long a broadcast is held.
+/// How long a broadcast stays in the archive, in milliseconds.
 pub const HELD_MS: u64 = 60_000;
 
 #[derive(Debug, Default)]
 struct Window {
-    /// Everything below was received or given up.
+    /// Every lower sequence number was received or abandoned.
     base: u64,
-    /// Received ones from `base` on, ascending.
+    /// The received sequence numbers from `base` upward, in ascending order.
     above: Vec<u64>,
     used: u64,
 }
 
-/// A broadcast that is held.
+/// A broadcast in the archive.
 #[derive(Clone, Debug)]
 pub struct Held {
-    /// Its content.
+    /// The payload.
     pub payload: Payload,
-    /// Hops it travelled to this node; 0 at its origin.
+    /// The number of hops that it traveled to this node, which is 0 at its origin.
     pub round: u16,
-    /// Who it came from; `None` at its origin.
+    /// The peer that sent it, or `None` at its origin.
     pub from: Option<NodeId>,
-    /// When it came.
+    /// The time of arrival.
     pub at: Time,
 }
 
-/// Both.
+/// The IDs of received broadcasts and the archive of recent payloads.
 #[derive(Debug, Default)]
 pub struct MessageLog {
     windows: BTreeMap<(NodeId, u64), Window>,
@@ -50,21 +51,21 @@ pub struct MessageLog {
     held: BTreeMap<MessageId, Held>,
     order: VecDeque<(Time, MessageId)>,
     bytes: usize,
-    /// Broadcasts that were given up.
+    /// The number of abandoned broadcasts.
     pub(super) given_up: u64,
-    /// Broadcasts that had to leave the archive early.
+    /// The number of broadcasts evicted early from the archive.
     pub(super) overflows: u64,
 }
 
 impl MessageLog {
-    /// Whether it was received before, or given up.
+    /// Returns whether a broadcast was already received or abandoned.
     pub fn is_known(&self, id: MessageId) -> bool {
         self.windows
             .get(&(id.origin, id.incarnation))
             .is_some_and(|window| id.sequence < window.base || window.above.binary_search(&id.sequence).is_ok())
     }
 
-    /// Takes a broadcast; whether it was news.
+    /// Stores a broadcast. Returns whether it was new.
     pub(super) fn take(&mut self, now: Time, message: &Message, round: u16, from: Option<NodeId>) -> bool {
         if !self.note(message.id) {
             return false;
@@ -80,28 +81,28 @@ impl MessageLog {
         true
     }
 
-    /// Notes an id; whether it was new.
+    /// Records an ID in its window. Returns whether it was new.
     fn note(&mut self, id: MessageId) -> bool {
-        let place = (id.origin, id.incarnation);
-        if !self.windows.contains_key(&place) && self.windows.len() >= WINDOWS_MAX {
-            let oldest = self.windows.iter().min_by_key(|(_, window)| window.used).map(|(place, _)| *place);
+        let origin = (id.origin, id.incarnation);
+        if !self.windows.contains_key(&origin) && self.windows.len() >= WINDOWS_MAX {
+            let oldest = self.windows.iter().min_by_key(|(_, window)| window.used).map(|(origin, _)| *origin);
             self.windows.remove(&oldest.expect("the table is full"));
             self.given_up += 1;
         }
         self.uses += 1;
-        let window = self.windows.entry(place).or_default();
+        let window = self.windows.entry(origin).or_default();
         window.used = self.uses;
         if id.sequence < window.base {
             return false;
         }
         let Err(position) = window.above.binary_search(&id.sequence) else { return false };
         window.above.insert(position, id.sequence);
-        let least = id.sequence.saturating_sub(SPAN - 1);
-        if least > window.base {
-            let passed = window.above.partition_point(|sequence| *sequence < least);
-            self.given_up += least - window.base - passed as u64;
+        let lowest = id.sequence.saturating_sub(SPAN - 1);
+        if lowest > window.base {
+            let passed = window.above.partition_point(|sequence| *sequence < lowest);
+            self.given_up += lowest - window.base - passed as u64;
             window.above.drain(..passed);
-            window.base = least;
+            window.base = lowest;
         }
         let mut next = window.base;
         let contiguous = window
@@ -119,35 +120,35 @@ impl MessageLog {
         true
     }
 
-    /// What is held under `id`.
+    /// Returns the archived broadcast with this ID.
     pub fn held(&self, id: MessageId) -> Option<&Held> {
         self.held.get(&id)
     }
 
-    /// A held broadcast as it is sent on: with the hops it has when it arrives.
+    /// Returns an archived broadcast for forwarding, with its hop count incremented.
     pub(super) fn to_send(&self, id: MessageId) -> Option<(u16, Message)> {
         let held = self.held.get(&id)?;
         Some((held.round.saturating_add(1), Message { id, payload: held.payload.clone() }))
     }
 
-    /// Ids of all that is held, in the order of their coming.
+    /// Returns the IDs of all archived broadcasts in order of arrival.
     pub fn ids(&self) -> impl DoubleEndedIterator<Item = MessageId> + '_ {
         self.order.iter().map(|(_, id)| *id)
     }
 
-    /// Ids of the newest `count` that came at `since` or later, newest first.
+    /// Returns the IDs of up to `count` broadcasts that arrived at or after `since`, newest first.
     pub(super) fn recent(&self, since: Time, count: usize) -> impl Iterator<Item = MessageId> + '_ {
         self.order.iter().rev().take_while(move |(at, _)| *at >= since).take(count).map(|(_, id)| *id)
     }
 
-    /// Lets go of what is too old.
+    /// Removes expired broadcasts from the archive.
     pub(super) fn expire(&mut self, now: Time) {
         while self.order.front().is_some_and(|(at, _)| now.since_ms(*at) >= HELD_MS) {
             self.drop_oldest();
         }
     }
 
-    /// When something may be let go.
+    /// Returns the time at which the oldest broadcast expires.
     pub(super) fn next_expiry(&self) -> Option<Time> {
         self.order.front().map(|(at, _)| at.plus_ms(HELD_MS))
     }
@@ -158,12 +159,12 @@ impl MessageLog {
         self.bytes -= held.payload.0.len();
     }
 
-    /// How many origins are told apart.
+    /// Returns the number of tracked origins.
     pub fn windows(&self) -> usize {
         self.windows.len()
     }
 
-    /// How many broadcasts are held, and the bytes of their payloads.
+    /// Returns the number of archived broadcasts and their total payload bytes.
     pub fn size(&self) -> (usize, usize) {
         (self.held.len(), self.bytes)
     }
@@ -186,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn each_broadcast_is_news_once_in_whatever_order() {
+    fn each_broadcast_is_new_once_in_any_order() {
         let mut rng = sub_stream(&[1; 32], "log");
         let (mut log, mut seen) = (MessageLog::default(), BTreeSet::new());
         for _ in 0..4_000 {

@@ -1,26 +1,29 @@
-//! How news spreads: application broadcasts and cluster metadata, by the protocol that the configuration selects.
+//! Spreads application broadcasts and cluster metadata with the configured protocol.
 //!
 //! ```text
 //!      publish        peer messages       links        time
 //!          \               |                |           /
 //!           +---------- Dissemination::handle ---------+
-//!           |   membership: full | hyparview           |   whom to talk to
-//!           |   protocol: direct | periodic | rumor |  |   how news travels
+//!           |   membership: full | hyparview           |   selects peers
+//!           |   protocol: direct | periodic | rumor |  |   forwards broadcasts
 //!           |             tree | plumtree              |
-//!           |   exchange: digests, behind all of them  |   what was missed arrives
-//!           |   log: what was received, what is held   |   at most once, bounded
+//!           |   exchange: digests, for all protocols   |   recovers missed broadcasts
+//!           |   log: received IDs, recent payloads     |   drops duplicates
 //!           +---------------- Effects -----------------+
 //! ```
 //!
-//! A layer of its own: no I/O, no clock, time and chance are inputs. The replica embeds it, and a light simulation drives ten
-//! thousand of them.
+//! The layer performs no I/O, and time and randomness are inputs. The replica embeds it, and a
+//! lightweight simulator runs ten thousand instances.
 //!
 //! Invariants:
-//! - A message is delivered at most once by a node, as long as its origin is among the [`log::WINDOWS_MAX`] last heard.
-//! - Every table and queue is bounded; what is beyond a bound is dropped and counted, never refused with a panic.
-//! - Messages between two nodes are taken to arrive in order while their link is up, as QUIC streams bring them.
+//! - A node delivers a message at most once, as long as its origin is among the
+//!   [`log::WINDOWS_MAX`] most recently heard.
+//! - Every table and queue is bounded. Excess entries are dropped and counted, and never cause a
+//!   panic.
+//! - Messages between two nodes are assumed to arrive in order while their link is up, as on a QUIC
+//!   stream.
 //!
-//! Left out: encryption of payloads, topics (one group, the cluster), total or causal order, flow control of publishers.
+//! Payload encryption, topics, total or causal order, and flow control are not implemented.
 
 mod counters;
 mod effects;

@@ -1,16 +1,17 @@
-//! The exchange of digests between two maps.
+//! Anti-entropy between two metadata maps by an exchange of digests.
 //!
 //! ```text
-//!   A -ROOT-> B            B: equal? then that was all (the idle cost: one short message per period)
-//!   A <-BUCKETS- B         A: which of the 256 differ?
-//!   A -PAGES-> B           A's names and hashes in those that differ
-//!   A <-RECORDS- B         what B has otherwise or A did not list; and the names that B wants
-//!   A -RECORDS-> B         those
+//!   A -ROOT-> B       if the roots are equal, the exchange ends (the idle cost)
+//!   A <-BUCKETS- B    B's 256 bucket hashes
+//!   A -PAGES-> B      A's names and hashes in the buckets that differ
+//!   A <-RECORDS- B    B's differing or unlisted records, and the names that B wants
+//!   A -RECORDS-> B    the wanted records
 //! ```
 //!
-//! Neither side keeps state between two messages: each is answered from the map as it is then. A message that is lost costs the
-//! exchange, and the next one begins anew. Lists are split at [`BYTES_MAX`]; a page says which part of its bucket it covers, so
-//! that what it leaves out is told from what it does not reach.
+//! The exchange is stateless: each message is answered from the current map. A lost message ends
+//! the exchange, and the next one starts over. Lists are split at [`BYTES_MAX`]. Each page states
+//! which part of its bucket it covers, so an absent name can be distinguished from a name on
+//! another page.
 
 use alloc::vec::Vec;
 
@@ -19,27 +20,27 @@ use crate::common::paging::split;
 use crate::planted;
 use crate::storage::metadata::map::{BUCKETS, Merged, MetadataMap, Name, Record};
 
-/// Most bytes of records or names in one message; a record alone is always shorter.
+/// The maximum number of bytes of records or names in one message. A single record always fits.
 pub const BYTES_MAX: usize = 15 * 1024;
 
-/// What a message was good for.
+/// The result of handling an exchange message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Answer {
-    /// To send back, in order.
+    /// The replies to send, in order.
     pub replies: Vec<MetadataMessage>,
     /// Names whose records changed.
     pub changed: Vec<Name>,
-    /// Records and messages that can't be.
+    /// The number of invalid records and messages.
     pub refused: u64,
 }
 
 impl MetadataMap {
-    /// The first message of an exchange.
+    /// Returns the first message of an exchange.
     pub fn begin_exchange(&self) -> MetadataMessage {
         MetadataMessage::Root { root: self.root() }
     }
 
-    /// Takes a message of a peer.
+    /// Handles an exchange message from a peer.
     pub fn on_message(&mut self, message: MetadataMessage) -> Answer {
         let mut answer = Answer::default();
         match message {
@@ -70,7 +71,7 @@ impl MetadataMap {
         answer
     }
 
-    /// What is in these buckets, in lists that fit a message each.
+    /// Lists the contents of the wanted buckets, as one list of pages per message.
     fn pages(&self, wanted: &[bool]) -> Vec<Vec<Page>> {
         let (mut messages, mut pages, mut bytes) = (Vec::new(), Vec::new(), 0);
         for (bucket, names) in self.in_buckets(wanted) {
@@ -121,7 +122,7 @@ impl MetadataMap {
             };
             for (name, hash) in held[&usize::from(page.bucket)].iter().filter(|(name, _)| covered(name)) {
                 let listed = page.names.binary_search_by(|(listed, _)| listed.cmp(name));
-                if listed.is_ok_and(|place| page.names[place].1 == *hash) {
+                if listed.is_ok_and(|index| page.names[index].1 == *hash) {
                     continue;
                 }
                 records.push(((*name).clone(), self.get(name).expect("it is held").clone()));
@@ -130,7 +131,7 @@ impl MetadataMap {
         answer.replies = self.messages(records, wanted);
     }
 
-    /// Records and names in messages that are short enough.
+    /// Splits records and wanted names into messages within the size limit.
     pub(super) fn messages(&self, records: Vec<(Name, Record)>, wanted: Vec<Name>) -> Vec<MetadataMessage> {
         let mut messages = Vec::new();
         let mut last = Vec::new();

@@ -1,22 +1,22 @@
-//! Cluster metadata: a small versioned map that every node holds, and that becomes equal on all of them.
+//! Cluster metadata: a small versioned map that is replicated on every node and converges.
 //!
 //! ```text
-//!   name            record                                          who changes it
-//!   member n7       state, incarnation, tokens, address | gone      n7; the failure mark: anybody
-//!   option x.y      value, version, origin                          any node, at a client's request
+//!   name         record                                       changed by
+//!   member n7    state, incarnation, tokens, address | gone   n7; any node can mark it down
+//!   option x.y   value, version, origin                       any node, at a client's request
 //! ```
 //!
-//! Records merge ([`members`], [`options`]); the map is their product ([`map`]), so that it does not matter in which order,
-//! how often and by whom changes arrive. Changes travel as broadcasts of the selected dissemination protocol; behind it stands a
-//! periodic exchange of digests with one peer ([`exchange`]).
+//! Each record is a CRDT ([`members`], [`options`]), and so is the [`map`]. Changes are broadcast
+//! with the configured dissemination protocol. A periodic digest [`exchange`] with one peer
+//! recovers missed changes.
 //!
 //! Invariants:
-//! - Merging is commutative, associative and idempotent, and nothing ever goes back in its order.
-//! - Only a member itself raises its incarnation, and says so only after that is durable.
-//! - A member that is gone never returns under its id, whatever old digest or message still names it.
-//! - Messages are bounded whatever the size of the cluster: what is longer is split, never refused.
+//! - Merging is commutative, associative, idempotent and monotonic.
+//! - Only a member itself raises its incarnation, and announces it only once it is durable.
+//! - A member that is gone never returns under its ID, even if an old digest or message names it.
+//! - Message sizes do not depend on the cluster size. Long lists are split, never refused.
 //!
-//! Left out: removal of options (an empty value stands for it), conditional changes of options.
+//! Options cannot be changed conditionally or removed. An empty value stands for a removed option.
 //!
 //! [`map`]: crate::storage::metadata::map
 //! [`members`]: crate::storage::metadata::members

@@ -1,13 +1,14 @@
-//! The metadata of one node as a state machine: its own record, what it heard, when it exchanges digests.
+//! The state machine of one node's cluster metadata.
 //!
 //! ```text
-//!   heard of myself what I did not say (a failure mark, an older life): raise my incarnation, say so
-//!   heard of my own end:                                                I am out, and say nothing any more
-//!   a peer left:                                                        drop what is known of it after LEFT_KEPT_MS
+//! a failure mark or conflicting record about this node: refute it with a higher incarnation
+//! this node has left:                                   stop updating its record
+//! a peer has left:                                      drop its details after LEFT_KEPT_MS
 //! ```
 //!
-//! What a node changed itself is announced (a broadcast each list); what it heard is not: the exchange brings that on, and broadcasts
-//! reach others by themselves. Everything that changed is handed to the host, which makes it durable before anything is sent.
+//! A node broadcasts only its own changes. Changes from other nodes spread through their broadcasts
+//! and the digest exchange. Every change is returned to the caller, which makes it durable before
+//! sending anything.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -30,28 +31,29 @@ use crate::storage::metadata::options::OptionRecord;
 pub const LEFT_KEPT_MS: u64 = 60_000;
 
 impl PlaneCounters {
-    /// Every counter by name.
+    /// Returns every counter by name.
     pub fn by_name(&self) -> impl Iterator<Item = (&'static str, u64)> {
         self.named().into_iter()
     }
 }
 
 counters! {
-    /// What the metadata of a node has done.
+    /// The counters of a node's metadata plane.
     pub struct PlaneCounters as "";
     /// Records that changed here, own ones included.
     records_changed,
     /// Records announced by broadcast.
     records_announced,
-    /// Records that came and can't be, or are beyond a bound.
+    /// Received records that were invalid or exceeded a limit.
     records_refused,
     /// Exchanges of digests that this node began.
     exchanges_begun,
-    /// Messages of exchanges that this node received, and whose digest it found different.
+    /// Exchanges that this node began and in which the peer's digest differed.
     exchanges_differed,
-    /// Times that this node raised its incarnation because of what others said of it.
+    /// Times that this node raised its incarnation to refute a record about itself.
     incarnations_raised,
-    /// Times that it heard of an incarnation of its own above the last one it knew: only after it lost its disk.
+    /// Times that this node learned of an own incarnation above its current one. This happens only
+    /// after a disk loss.
     incarnations_unknown,
     /// Failure marks that this node made.
     failures_marked,
@@ -59,14 +61,14 @@ counters! {
     members_collected,
 }
 
-/// What is to be done.
+/// The actions that the caller must execute after an input.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PlaneEffects {
-    /// Names whose records changed: to be made durable first of all.
+    /// The names of the changed records, which must be made durable first.
     pub changed: Vec<Name>,
     /// Lists of records to broadcast, each short enough for one payload.
     pub announce: Vec<Vec<(Name, Record)>>,
-    /// To send to the peer whose message was handled, or that the exchange is with.
+    /// The messages for the peer in the current exchange.
     pub send: Vec<MetadataMessage>,
 }
 
@@ -75,22 +77,22 @@ pub struct PlaneEffects {
 pub struct Plane {
     identity: NodeId,
     map: MetadataMap,
-    /// What this node says of itself.
+    /// This node's own member record.
     own: Member,
     interval_ms: u64,
     next_exchange: Time,
     rng: ChaCha8Rng,
-    /// Members that left, by the time to drop what is known of them.
+    /// The members that left, ordered by the time at which their details are dropped.
     to_collect: BTreeSet<(Time, NodeId)>,
     counters: PlaneCounters,
     planted: Planted,
 }
 
 impl Plane {
-    /// The metadata of a node at its start, and what it has to make durable and to say first.
+    /// Starts the metadata plane and returns it with its initial effects.
     ///
-    /// `own` is what the configuration says of the node itself; `members` are the configured ones; `recovered` is what the store
-    /// held, and `interval_ms` lies between two exchanges.
+    /// `own` and `members` come from the configuration, and `recovered` comes from the store.
+    /// `interval_ms` is the time between digest exchanges.
     pub fn start(
         own: Member,
         members: impl Iterator<Item = Member>,
@@ -103,7 +105,7 @@ impl Plane {
         Plane::start_on(MetadataMap::configured(members), own, recovered, interval_ms, rng, planted, now)
     }
 
-    /// [`Plane::start`] on the map that the nodes of a process have in common.
+    /// Works like [`Plane::start`], but with a map that the nodes of a process share.
     pub(crate) fn start_on(
         map: MetadataMap,
         own: Member,
@@ -131,34 +133,36 @@ impl Plane {
         match plane.map.member(identity).cloned() {
             _ if plane.is_out() => {}
             Some(stored) if started_before => {
-                // Another life: whatever was said of the former one is over.
+                // A restart raises the incarnation, which supersedes all records about the previous
+                // one.
                 plane.own = Member { state: stored.state, replaces: stored.replaces, ..plane.own };
-                plane.raise(&mut effects);
+                plane.raise_incarnation(&mut effects);
             }
-            // As everyone knows it from the configuration; durable, so that the next start is seen to be another one.
+            // All nodes know this record from the configuration. Store it so that the next start is
+            // recognized as a restart.
             Some(configured) if configured == plane.own => effects.changed.push(Name::Member(identity)),
-            _ => plane.state_own(&mut effects),
+            _ => plane.announce_own(&mut effects),
         }
         plane.account(&effects);
         (plane, effects)
     }
 
-    /// The map.
+    /// Returns the metadata map.
     pub fn map(&self) -> &MetadataMap {
         &self.map
     }
 
-    /// What this node says of itself.
+    /// Returns this node's own member record.
     pub fn own(&self) -> &Member {
         &self.own
     }
 
-    /// What was done so far.
+    /// Returns the current counters.
     pub fn counters(&self) -> &PlaneCounters {
         &self.counters
     }
 
-    /// Whether this node is a member no longer.
+    /// Returns whether this node has left the cluster.
     pub fn is_out(&self) -> bool {
         match self.map.member_record(self.identity) {
             Some(MemberRecord::Known { member, .. }) => has_left(member),
@@ -167,8 +171,8 @@ impl Plane {
         }
     }
 
-    /// States something new about the node itself: its place in life, tokens, whom it replaces, its address. A step back in life
-    /// raises the incarnation; who left stays out.
+    /// Changes this node's own record. Any change other than advancing its state raises the
+    /// incarnation. Does nothing if the node has left.
     pub fn set_own(&mut self, change: impl FnOnce(&mut Member)) -> PlaneEffects {
         let mut effects = PlaneEffects::default();
         if self.is_out() {
@@ -183,16 +187,16 @@ impl Plane {
         let forward = self.own.state > before.state;
         let rest = |member: &Member| Member { state: MemberState::Joining, ..member.clone() };
         if forward && rest(&self.own) == rest(&before) {
-            self.state_own(&mut effects);
+            self.announce_own(&mut effects);
         } else {
-            self.raise(&mut effects);
+            self.raise_incarnation(&mut effects);
         }
-        self.settle(&mut effects);
+        self.refute(&mut effects);
         self.account(&effects);
         effects
     }
 
-    /// Declares a dead member out for good: somebody else has its ranges.
+    /// Declares that a dead member has left permanently, after other nodes took over its ranges.
     pub fn declare_left(&mut self, node: NodeId, now: Time) -> PlaneEffects {
         let mut effects = PlaneEffects::default();
         if let Some(member) = self.map.member(node).filter(|member| !has_left(member)) {
@@ -204,7 +208,7 @@ impl Plane {
         effects
     }
 
-    /// Says that these members are held for dead.
+    /// Marks these members as down.
     pub fn mark_down(&mut self, nodes: &[NodeId]) -> PlaneEffects {
         let mut effects = PlaneEffects::default();
         for &node in nodes {
@@ -220,7 +224,8 @@ impl Plane {
         effects
     }
 
-    /// These members are heard again. Only they themselves take the mark away.
+    /// Notes that these members are reachable again. This changes nothing, because only a member
+    /// itself can clear its failure mark.
     pub fn mark_up(&mut self, nodes: &[NodeId]) -> PlaneEffects {
         let mut effects = PlaneEffects::default();
         if planted!(self.planted, ForeignIncarnation) {
@@ -236,10 +241,10 @@ impl Plane {
         effects
     }
 
-    /// Changes an option; the record, or why not.
+    /// Sets an option and returns its new record.
     ///
     /// # Errors
-    /// A sentence: the name or value can't be, or there are too many options.
+    /// Returns a message if the name or value is invalid, or if there are too many options.
     pub fn set_option(&mut self, name: &str, value: &str) -> Result<(OptionRecord, PlaneEffects), &'static str> {
         if !OptionRecord::is_name(name) {
             return Err("invalid option name\n\
@@ -248,13 +253,13 @@ impl Plane {
         if value.len() > OptionRecord::VALUE_MAX {
             return Err("the value is longer than 1024 bytes\nhelp: shorten it");
         }
-        let known = self.map.option(name).map(|option| option.version);
-        if known.is_none() && self.map.options_len() >= OPTIONS_MAX {
+        let current_version = self.map.option(name).map(|option| option.version);
+        if current_version.is_none() && self.map.options_len() >= OPTIONS_MAX {
             return Err("there are 1024 options already: change one of them");
         }
         let highest = self.map.options().map(|(_, option)| option.version).max();
-        let known = if planted!(self.planted, OptionsShareAVersion) { highest } else { known };
-        let version = known.unwrap_or_default().saturating_add(1);
+        let current_version = if planted!(self.planted, OptionsShareAVersion) { highest } else { current_version };
+        let version = current_version.unwrap_or_default().saturating_add(1);
         let record = OptionRecord { version, origin: self.identity, value: value.into() };
         let mut effects = PlaneEffects::default();
         self.put(Name::Option(name.into()), Record::Option(record.clone()), &mut effects);
@@ -262,29 +267,29 @@ impl Plane {
         Ok((record, effects))
     }
 
-    /// Records that a broadcast brought.
+    /// Merges records that arrived in a broadcast.
     pub fn on_announced(&mut self, records: Vec<(Name, Record)>, now: Time) -> PlaneEffects {
         self.on_message(MetadataMessage::Records { records, wanted: Vec::new() }, now)
     }
 
-    /// A message of an exchange.
+    /// Handles a message of the digest exchange.
     pub fn on_message(&mut self, message: MetadataMessage, now: Time) -> PlaneEffects {
         self.counters.exchanges_differed += u64::from(matches!(message, MetadataMessage::Buckets { .. }));
         let answer = self.map.on_message(message);
         self.counters.records_refused += answer.refused;
         let mut effects = PlaneEffects { changed: answer.changed, announce: Vec::new(), send: answer.replies };
         self.note_left(&effects.changed.clone(), now);
-        self.settle(&mut effects);
+        self.refute(&mut effects);
         self.account(&effects);
         effects
     }
 
-    /// When [`Plane::on_deadline`] is to be called at the latest.
+    /// Returns the time at which [`Plane::on_deadline`] is due.
     pub fn next_deadline(&self) -> Time {
         self.to_collect.first().map_or(self.next_exchange, |(at, _)| (*at).min(self.next_exchange))
     }
 
-    /// The time that `next_deadline` named has come; the second is whom to send to, one of `peers`.
+    /// Runs the work that is due. If an exchange starts, also returns the peer chosen from `peers`.
     pub fn on_deadline(&mut self, peers: &[NodeId], now: Time) -> (PlaneEffects, Option<NodeId>) {
         let mut effects = PlaneEffects::default();
         while let Some(&(at, node)) = self.to_collect.first()
@@ -309,7 +314,7 @@ impl Plane {
         (effects, peer)
     }
 
-    /// Merges what this node says, and announces it.
+    /// Merges a local change and announces it.
     fn put(&mut self, name: Name, record: Record, effects: &mut PlaneEffects) {
         if self.map.merge(name.clone(), record) == Merged::Changed {
             let record = self.map.get(&name).expect("it was merged").clone();
@@ -320,42 +325,42 @@ impl Plane {
 
     fn announce(&mut self, records: Vec<(Name, Record)>, effects: &mut PlaneEffects) {
         self.counters.records_announced += records.len() as u64;
-        let known: Vec<(Name, Record)> = core::mem::take(&mut effects.announce).into_iter().flatten().collect();
-        let all = known.into_iter().chain(records).collect();
+        let pending: Vec<(Name, Record)> = core::mem::take(&mut effects.announce).into_iter().flatten().collect();
+        let all = pending.into_iter().chain(records).collect();
         effects.announce = split(all, BYTES_MAX, |(name, record)| name.bytes() + record.bytes());
     }
 
-    fn state_own(&mut self, effects: &mut PlaneEffects) {
+    fn announce_own(&mut self, effects: &mut PlaneEffects) {
         self.put(Name::Member(self.identity), Record::Member(MemberRecord::of(self.own.clone())), effects);
         if planted!(self.planted, IncarnationNotDurable) {
             effects.changed.retain(|name| *name != Name::Member(self.identity));
         }
     }
 
-    /// Says the same again in an incarnation above everything that was ever heard.
-    fn raise(&mut self, effects: &mut PlaneEffects) {
+    /// Announces this node's record with an incarnation above every known one.
+    fn raise_incarnation(&mut self, effects: &mut PlaneEffects) {
         let heard = self.map.member(self.identity).map_or(0, |member| member.incarnation);
         self.own.incarnation = self.own.incarnation.max(heard).saturating_add(1);
-        self.state_own(effects);
+        self.announce_own(effects);
     }
 
-    /// Answers what was said of this node.
-    fn settle(&mut self, effects: &mut PlaneEffects) {
-        let said = match self.map.member_record(self.identity) {
+    /// Refutes a failure mark or a conflicting record about this node.
+    fn refute(&mut self, effects: &mut PlaneEffects) {
+        let conflict = match self.map.member_record(self.identity) {
             Some(MemberRecord::Known { member, down }) if !has_left(member) => (*member != self.own, down.is_some()),
             _ => return,
         };
-        if said == (false, false) || (!said.0 && planted!(self.planted, FailureNotRefuted)) {
+        if conflict == (false, false) || (!conflict.0 && planted!(self.planted, FailureNotRefuted)) {
             return;
         }
-        // A mark that stays whatever is said would be contradicted without end.
-        if !said.0 && planted!(self.planted, FailureMarkOutlives) && self.counters.incarnations_raised > 0 {
+        // With this planted bug the mark never clears, so the node would refute it forever.
+        if !conflict.0 && planted!(self.planted, FailureMarkOutlives) && self.counters.incarnations_raised > 0 {
             return;
         }
         let heard = self.map.member(self.identity).map_or(0, |member| member.incarnation);
         self.counters.incarnations_unknown += u64::from(heard > self.own.incarnation);
         self.counters.incarnations_raised += 1;
-        self.raise(effects);
+        self.raise_incarnation(effects);
     }
 
     fn note_left(&mut self, changed: &[Name], now: Time) {

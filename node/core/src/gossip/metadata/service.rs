@@ -1,8 +1,9 @@
-//! Cluster metadata within the replica: changes become durable, then travel as broadcasts; digests are exchanged on the control
-//! lane; what others changed is applied.
+//! Connects the metadata plane to the node. It stores and broadcasts local changes, exchanges
+//! digests on the control lane, and applies changes from other nodes.
 //!
-//! A cluster has it if it has dissemination; without, members and options are those of the configuration, for ever. Its idle cost
-//! is one message of some ten bytes per node and exchange interval, whatever the size of the cluster.
+//! The plane exists only if dissemination is configured. Otherwise it does not replicate members
+//! and options. Its idle cost is one message of about ten bytes per node and exchange interval,
+//! regardless of the cluster size.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -30,25 +31,26 @@ use crate::storage::metadata::map::{MetadataMap, Name, Record};
 use crate::storage::metadata::members::{Member, MemberState};
 use crate::storage::metadata::options::OptionRecord;
 
-/// Between two exchanges where the configuration switches those of broadcasts off: metadata always has one.
+/// The exchange interval to use if the digest exchange for broadcasts is disabled. Metadata always
+/// needs an exchange.
 const EXCHANGE_INTERVAL_MS: u64 = 2_000;
-/// Most entries of one answer.
+/// The maximum number of entries in one response.
 const PAGE_MAX: u32 = 500;
 
-/// The plane and what is made of it.
+/// The metadata plane and the state derived from it.
 #[derive(Debug)]
 pub(in crate::gossip) struct MetadataService {
     plane: Plane,
     /// The configuration as the node started with it.
     base: Arc<ClusterConfig>,
-    /// Who belongs to the cluster, ascending: all but those that left.
+    /// The members that have not left, in ascending order.
     members: Arc<[NodeId]>,
-    /// The members of the ring that it was last told about.
+    /// The last ring view that was published to the plane.
     published_view: View,
 }
 
 impl MetadataService {
-    /// The plane at the start of a node, if the cluster has one, and what it wants done first.
+    /// Starts the plane, if dissemination is configured, and returns it with its initial effects.
     pub(in crate::gossip) fn start(
         cx: &NodeContext,
         metadata: &MetadataMap,
@@ -84,14 +86,14 @@ impl MetadataService {
         &self.plane
     }
 
-    /// Who belongs to the cluster as this node knows it, ascending.
+    /// Returns the known members that have not left, in ascending order.
     fn current_members(&self) -> impl Iterator<Item = NodeId> {
-        let there = self.plane.map().members().filter(|(member, _)| member.state != MemberState::Left);
-        there.map(|(member, _)| member.node)
+        let present = self.plane.map().members().filter(|(member, _)| member.state != MemberState::Left);
+        present.map(|(member, _)| member.node)
     }
 }
 
-/// What the metadata calls a place in the life of a member of the ring.
+/// Converts a ring phase to the corresponding metadata state.
 fn state_of(phase: Phase) -> MemberState {
     match phase {
         Phase::Joining | Phase::Entering => MemberState::Joining,
@@ -101,7 +103,7 @@ fn state_of(phase: Phase) -> MemberState {
     }
 }
 
-/// The first of these, and whether there are more.
+/// Returns up to `limit` items and whether more remain.
 fn page<T>(mut all: impl Iterator<Item = T>, limit: u32) -> (Vec<T>, bool) {
     (all.by_ref().take(limit.min(PAGE_MAX) as usize).collect(), all.next().is_some())
 }
@@ -110,31 +112,31 @@ const SWITCHED_OFF: &str =
     "this cluster has no metadata plane: add `dissemination: {protocol: plumtree}` to its settings";
 
 impl Gossip {
-    /// Carries out what the plane wants of its start.
+    /// Installs the service and applies its recovered state and initial effects.
     pub(in crate::gossip) fn start_metadata(
         &mut self,
         cx: &mut Context<'_>,
-        host: Box<MetadataService>,
+        service: Box<MetadataService>,
         effects: PlaneEffects,
     ) {
-        let recovered: Vec<Name> = host.plane.map().learned().cloned().collect();
-        self.metadata = Some(host);
+        let recovered: Vec<Name> = service.plane.map().learned().cloned().collect();
+        self.metadata = Some(service);
         self.apply_options(cx);
         self.on_members_changed(cx, &recovered);
         self.apply_metadata_effects(cx, effects, None);
     }
 
-    /// Lets the plane work, and carries out what it wants.
+    /// Calls the plane and applies its effects.
     fn with_plane(&mut self, cx: &mut Context<'_>, work: impl FnOnce(&mut Plane, Time) -> PlaneEffects) {
         let now = cx.node.now.time;
-        let Some(host) = &mut self.metadata else { return };
-        let effects = work(&mut host.plane, now);
+        let Some(service) = &mut self.metadata else { return };
+        let effects = work(&mut service.plane, now);
         self.apply_metadata_effects(cx, effects, None);
     }
 
     fn apply_metadata_effects(&mut self, cx: &mut Context<'_>, effects: PlaneEffects, peer: Option<NodeId>) {
-        let Some(host) = &self.metadata else { return };
-        let map = host.plane.map();
+        let Some(service) = &self.metadata else { return };
+        let map = service.plane.map();
         for name in &effects.changed {
             let record = map.get(name).expect("what changed is there");
             if matches!(name, Name::Option(_)) && planted!(cx.node.planted, OptionsNotDurable) {
@@ -156,13 +158,13 @@ impl Gossip {
         }
     }
 
-    /// The options that are known now, over the configuration that the node started with.
+    /// Applies the current cluster options on top of the initial configuration.
     fn apply_options(&mut self, cx: &mut Context<'_>) {
-        let Some(host) = &self.metadata else { return };
-        let options = host.plane.map().options().map(|(name, option)| (name, option.value.as_str()));
-        let (config, wrong) = host.base.with_options(options);
-        for sentence in wrong {
-            cx.node.output.events.push(Event::Warning(format!("an option of the cluster is not applied: {sentence}")));
+        let Some(service) = &self.metadata else { return };
+        let options = service.plane.map().options().map(|(name, option)| (name, option.value.as_str()));
+        let (config, errors) = service.base.with_options(options);
+        for message in errors {
+            cx.node.output.events.push(Event::Warning(format!("an option of the cluster is not applied: {message}")));
         }
         if config == *cx.node.config {
             return;
@@ -173,25 +175,27 @@ impl Gossip {
         cx.node.config = Arc::new(config);
     }
 
-    /// Tells the overlay if any of these joined or left.
+    /// Notifies the overlay if any of the changed members joined or left.
     fn on_members_changed(&mut self, cx: &mut Context<'_>, changed: &[Name]) {
-        let Some(host) = &mut self.metadata else { return };
-        let is_there = |node| host.plane.map().member(node).is_some_and(|member| member.state != MemberState::Left);
-        let is_news = |node: &NodeId| is_there(*node) != host.members.binary_search(node).is_ok();
-        if !changed.iter().any(|name| matches!(name, Name::Member(node) if is_news(node))) {
+        let Some(service) = &mut self.metadata else { return };
+        let is_present =
+            |node| service.plane.map().member(node).is_some_and(|member| member.state != MemberState::Left);
+        let has_changed = |node: &NodeId| is_present(*node) != service.members.binary_search(node).is_ok();
+        if !changed.iter().any(|name| matches!(name, Name::Member(node) if has_changed(node))) {
             return;
         }
-        host.members = host.current_members().collect();
-        let members = host.members.clone();
+        service.members = service.current_members().collect();
+        let members = service.members.clone();
         cx.node.counters.hit(CoverageProbe::MembersChanged);
         self.on_dissemination(cx, DisseminationInput::Members(members));
     }
 
-    /// The members of the ring changed: the node says where it is in its life, and who is out for good and can't say so.
+    /// After a view change, publishes this node's state and the departure of other members, which
+    /// may be unable to publish it themselves.
     pub(crate) fn publish_ring(&mut self, cx: &mut Context<'_>) {
         let view = cx.membership.topology().view();
         match &mut self.metadata {
-            Some(host) if host.published_view != view => host.published_view = view,
+            Some(service) if service.published_view != view => service.published_view = view,
             _ => return,
         }
         let members = cx.membership.topology().members();
@@ -205,7 +209,7 @@ impl Gossip {
         }
     }
 
-    /// The failure detector changed its mind: others may want to know.
+    /// Publishes the failure detector's events from the current input.
     pub(crate) fn publish_failures(&mut self, cx: &mut Context<'_>) {
         if self.metadata.is_none() || cx.node.output.events.is_empty() {
             return;
@@ -218,8 +222,9 @@ impl Gossip {
                 Event::CatchingUp | Event::CaughtUp | Event::Ring(_) | Event::Warning(_) => {}
             }
         }
-        // Each mark and its refutation cost every node a write. On a crowded machine that makes more links fail, and so on without
-        // end. So a large cluster suspects first, as SWIM does. With one replica nobody would go on watching the suspect.
+        // Each failure mark and its refutation cost every node a write. Under load, that makes more
+        // links fail, which causes more marks. A large cluster therefore suspects a peer first, as
+        // SWIM does. With one replica, no node would continue to monitor the suspect.
         if cx.node.config.replication > 1 && !cx.node.config.is_full_mesh(cx.membership.topology().members().len()) {
             for peer in down.drain(..) {
                 cx.node.timers.set(cx.node.now.time.plus_ms(cx.node.config.heartbeats_ms().1), Timer::Suspicion(peer));
@@ -233,14 +238,14 @@ impl Gossip {
         }
     }
 
-    /// A peer was held for dead a time-out ago.
+    /// Marks a suspected peer as down if it is still dead after the suspicion timeout.
     pub(crate) fn on_suspicion(&mut self, cx: &mut Context<'_>, peer: NodeId) {
         if cx.membership.liveness(peer, cx.node.now.time) == Liveness::Dead {
             self.with_plane(cx, |plane, _| plane.mark_down(&[peer]));
         }
     }
 
-    /// A broadcast of the metadata arrived.
+    /// Handles a metadata broadcast.
     pub(in crate::gossip) fn on_announced(&mut self, cx: &mut Context<'_>, records: Vec<(Name, Record)>) {
         let raised_before = self.incarnations_raised();
         self.with_plane(cx, |plane, now| plane.on_announced(records, now));
@@ -250,11 +255,11 @@ impl Gossip {
     pub(crate) fn on_metadata_message(&mut self, cx: &mut Context<'_>, from: NodeId, message: MetadataMessage) {
         let raised_before = self.incarnations_raised();
         let now = cx.node.now.time;
-        let Some(host) = &mut self.metadata else {
+        let Some(service) = &mut self.metadata else {
             cx.node.counters.messages_invalid += 1;
             return;
         };
-        let effects = host.plane.on_message(message, now);
+        let effects = service.plane.on_message(message, now);
         if !effects.changed.is_empty() {
             cx.node.counters.hit(CoverageProbe::MetadataExchanged);
         }
@@ -263,7 +268,7 @@ impl Gossip {
     }
 
     fn incarnations_raised(&self) -> u64 {
-        self.metadata.as_ref().map_or(0, |host| host.plane.counters().incarnations_raised)
+        self.metadata.as_ref().map_or(0, |service| service.plane.counters().incarnations_raised)
     }
 
     fn mark_refutation(&mut self, cx: &mut Context<'_>, raised_before: u64) {
@@ -273,52 +278,53 @@ impl Gossip {
     }
 
     pub(crate) fn metadata_deadline(&self) -> Option<Time> {
-        self.metadata.as_ref().map(|host| host.plane.next_deadline())
+        self.metadata.as_ref().map(|service| service.plane.next_deadline())
     }
 
     pub(crate) fn on_metadata_deadline(&mut self, cx: &mut Context<'_>) {
-        // Neighbours of the overlay: links to them are there, and it is connected.
-        let peers: Vec<NodeId> = self.broadcast.as_ref().map_or_else(Vec::new, |host| {
-            host.layer().peers().iter().filter(|peer| cx.membership.ring().is_member(*peer)).collect()
+        // Exchange with overlay neighbors, because their links are open and the overlay is
+        // connected.
+        let peers: Vec<NodeId> = self.broadcast.as_ref().map_or_else(Vec::new, |service| {
+            service.layer().peers().iter().filter(|peer| cx.membership.ring().is_member(*peer)).collect()
         });
         let now = cx.node.now.time;
-        let Some(host) = &mut self.metadata else { return };
-        let (effects, peer) = host.plane.on_deadline(&peers, now);
+        let Some(service) = &mut self.metadata else { return };
+        let (effects, peer) = service.plane.on_deadline(&peers, now);
         self.apply_metadata_effects(cx, effects, peer);
     }
 
     pub(crate) fn set_option(&mut self, cx: &mut Context<'_>, name: &str, value: &str) -> ClientResponse {
         let base = match &self.metadata {
             None => return cx.node.counters.refusal(SWITCHED_OFF),
-            Some(host) => host.base.clone(),
+            Some(service) => service.base.clone(),
         };
         if !OptionRecord::is_foreign_name(name)
             && let Err(error) = base.with_option(name, value)
         {
             return cx.node.counters.refusal(error.0);
         }
-        let host = self.metadata.as_mut().expect("it was there");
-        match host.plane.set_option(name, value) {
+        let service = self.metadata.as_mut().expect("it was there");
+        match service.plane.set_option(name, value) {
             Ok((record, effects)) => {
                 self.apply_metadata_effects(cx, effects, None);
                 ClientResponse::OptionSet { version: record.version }
             }
-            Err(sentence) => cx.node.counters.refusal(sentence),
+            Err(message) => cx.node.counters.refusal(message),
         }
     }
 
     pub(crate) fn known_members(&mut self, cx: &mut Context<'_>, after: Option<NodeId>, limit: u32) -> ClientResponse {
-        let Some(host) = &self.metadata else { return cx.node.counters.refusal(SWITCHED_OFF) };
-        let behind = host.plane.map().members().filter(|(member, _)| Some(member.node) > after);
-        let (members, more) = page(behind.map(|(member, down)| KnownMember { member: member.clone(), down }), limit);
+        let Some(service) = &self.metadata else { return cx.node.counters.refusal(SWITCHED_OFF) };
+        let remaining = service.plane.map().members().filter(|(member, _)| Some(member.node) > after);
+        let (members, more) = page(remaining.map(|(member, down)| KnownMember { member: member.clone(), down }), limit);
         ClientResponse::Members { members, more }
     }
 
     pub(crate) fn known_options(&mut self, cx: &mut Context<'_>, after: Option<&str>, limit: u32) -> ClientResponse {
-        let Some(host) = &self.metadata else { return cx.node.counters.refusal(SWITCHED_OFF) };
-        let behind = host.plane.map().options().filter(|(name, _)| Some(*name) > after);
+        let Some(service) = &self.metadata else { return cx.node.counters.refusal(SWITCHED_OFF) };
+        let remaining = service.plane.map().options().filter(|(name, _)| Some(*name) > after);
         let (options, more) =
-            page(behind.map(|(name, it)| NodeOption { name: name.into(), option: it.clone() }), limit);
+            page(remaining.map(|(name, record)| NodeOption { name: name.into(), option: record.clone() }), limit);
         ClientResponse::Options { options, more }
     }
 }

@@ -1,4 +1,4 @@
-//! Broadcasts through whole replicas: published by a client of one, fetched by a client of another.
+//! Tests that a broadcast published on one replica can be fetched from the others.
 
 use alloc::collections::VecDeque;
 use alloc::vec;
@@ -9,30 +9,30 @@ use crate::api::peer::dissemination::Payload;
 use crate::config::dissemination::{BroadcastKind, DisseminationConfig, MembershipKind};
 use crate::*;
 
-/// Replicas whose messages arrive at once; nothing is lost but what goes to a node that is cut off.
-struct Room {
+/// A set of replicas with instant message delivery. Only messages to or from `cut_off` are lost.
+struct Network {
     replicas: Vec<Replica>,
     ms: u64,
     cut_off: Option<NodeId>,
 }
 
-impl Room {
-    fn new(nodes: u16, dissemination: Option<DisseminationConfig>) -> Room {
+impl Network {
+    fn new(nodes: u16, dissemination: Option<DisseminationConfig>) -> Network {
         let members: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
-        let heartbeat_timeout_ms = 3_600_000; // No links are told here: nobody is to be held for dead for that.
+        let heartbeat_timeout_ms = 3_600_000; // No link events are sent here, so peers must not time out.
         let config =
             ClusterConfig { members: members.clone(), dissemination, heartbeat_timeout_ms, ..ClusterConfig::default() };
-        let mut room = Room { replicas: Vec::new(), ms: 0, cut_off: None };
+        let mut network = Network { replicas: Vec::new(), ms: 0, cut_off: None };
         let mut sent = Vec::new();
         for node in members {
             let (replica, output) =
-                Replica::boot(config.clone(), node, 7, RecoveredState::default(), [node.0 as u8; 32], room.now())
+                Replica::boot(config.clone(), node, 7, RecoveredState::default(), [node.0 as u8; 32], network.now())
                     .expect("a good configuration");
-            room.replicas.push(replica);
+            network.replicas.push(replica);
             sent.extend(output.send.into_iter().map(|send| (node, send)));
         }
-        room.carry(sent.into());
-        room
+        network.deliver(sent.into());
+        network
     }
 
     fn now(&self) -> Now {
@@ -40,7 +40,7 @@ impl Room {
         Now { time: Time(ns), wall: WallTime(1_700_000_000_000_000_000 + ns) }
     }
 
-    fn carry(&mut self, mut sent: VecDeque<(NodeId, Send)>) {
+    fn deliver(&mut self, mut sent: VecDeque<(NodeId, Send)>) {
         while let Some((from, Send { to, message, .. })) = sent.pop_front() {
             if self.cut_off.is_some_and(|node| node == to || node == from) {
                 continue;
@@ -54,12 +54,12 @@ impl Room {
     fn wait_ms(&mut self, milliseconds: u64) {
         for _ in 0..milliseconds.div_ceil(10) {
             self.ms += 10;
-            for place in 0..self.replicas.len() {
-                if self.replicas[place].next_deadline().is_some_and(|at| at <= self.now().time) {
+            for index in 0..self.replicas.len() {
+                if self.replicas[index].next_deadline().is_some_and(|at| at <= self.now().time) {
                     let now = self.now();
-                    let output = self.replicas[place].handle(now, Input::Deadline);
-                    let node = NodeId(place as u16 + 1);
-                    self.carry(output.send.into_iter().map(|send| (node, send)).collect());
+                    let output = self.replicas[index].handle(now, Input::Deadline);
+                    let node = NodeId(index as u16 + 1);
+                    self.deliver(output.send.into_iter().map(|send| (node, send)).collect());
                 }
             }
         }
@@ -69,7 +69,7 @@ impl Room {
         let now = self.now();
         let mut output =
             self.replicas[usize::from(node) - 1].handle(now, Input::Client { request_id: RequestId(1), request });
-        self.carry(output.send.into_iter().map(|send| (NodeId(node), send)).collect());
+        self.deliver(output.send.into_iter().map(|send| (NodeId(node), send)).collect());
         output.reply.remove(0).1
     }
 
@@ -100,15 +100,15 @@ fn protocols() -> Vec<DisseminationConfig> {
 }
 
 #[test]
-fn every_protocol_brings_what_is_published_to_every_node() {
+fn every_protocol_delivers_broadcasts_to_every_node() {
     for config in protocols() {
-        let mut room = Room::new(20, Some(config.clone()));
-        room.wait_ms(5_000);
-        assert!(matches!(room.ask(3, publish("one")), ClientResponse::Published { .. }));
-        assert!(matches!(room.ask(17, publish("two")), ClientResponse::Published { .. }));
-        room.wait_ms(30_000);
+        let mut network = Network::new(20, Some(config.clone()));
+        network.wait_ms(5_000);
+        assert!(matches!(network.ask(3, publish("one")), ClientResponse::Published { .. }));
+        assert!(matches!(network.ask(17, publish("two")), ClientResponse::Published { .. }));
+        network.wait_ms(30_000);
         for node in 1..=20 {
-            let mut texts = room.texts(node);
+            let mut texts = network.texts(node);
             texts.sort();
             assert_eq!(texts, [b"one".to_vec(), b"two".to_vec()], "n{node}, {:?}", config.protocol);
         }
@@ -116,29 +116,29 @@ fn every_protocol_brings_what_is_published_to_every_node() {
 }
 
 #[test]
-fn who_was_cut_off_hears_of_it_later() {
+fn an_isolated_node_receives_missed_broadcasts_later() {
     for config in protocols() {
-        let mut room = Room::new(10, Some(config.clone()));
-        room.wait_ms(5_000);
-        room.cut_off = Some(NodeId(9));
-        room.ask(1, publish("news"));
-        room.wait_ms(3_000);
-        assert_eq!(room.texts(9), Vec::<Vec<u8>>::new());
-        room.cut_off = None;
-        room.wait_ms(30_000);
-        assert_eq!(room.texts(9), [b"news".to_vec()], "{:?}", config.protocol);
+        let mut network = Network::new(10, Some(config.clone()));
+        network.wait_ms(5_000);
+        network.cut_off = Some(NodeId(9));
+        network.ask(1, publish("news"));
+        network.wait_ms(3_000);
+        assert_eq!(network.texts(9), Vec::<Vec<u8>>::new());
+        network.cut_off = None;
+        network.wait_ms(30_000);
+        assert_eq!(network.texts(9), [b"news".to_vec()], "{:?}", config.protocol);
     }
 }
 
 #[test]
 fn a_node_reports_its_place_in_the_overlay() {
-    let mut room = Room::new(20, Some(DisseminationConfig::default()));
-    room.wait_ms(5_000);
-    let ClientResponse::Published { id } = room.ask(3, publish("one")) else { panic!("not published") };
-    room.wait_ms(2_000);
+    let mut network = Network::new(20, Some(DisseminationConfig::default()));
+    network.wait_ms(5_000);
+    let ClientResponse::Published { id } = network.ask(3, publish("one")) else { panic!("not published") };
+    network.wait_ms(2_000);
     let mut parents = 0;
     for node in 1..=20 {
-        let ClientResponse::Overlay(report) = room.ask(node, ClientRequest::Overlay) else { panic!("no report") };
+        let ClientResponse::Overlay(report) = network.ask(node, ClientRequest::Overlay) else { panic!("no report") };
         assert_eq!(report.node, NodeId(node));
         assert!((1..=5).contains(&report.active.len()), "{report:?}");
         assert!(report.active.is_sorted_by_key(|neighbour| neighbour.peer));
@@ -151,31 +151,31 @@ fn a_node_reports_its_place_in_the_overlay() {
             link.is_some_and(|link| link.eager)
         }));
     }
-    // Some links were traded meanwhile.
+    // Some links have been swapped since the broadcast.
     assert!((15..=19).contains(&parents), "the link that delivered the broadcast is eager: {parents} of 19");
-    let mut without = Room::new(3, None);
+    let mut without = Network::new(3, None);
     assert!(matches!(without.ask(1, ClientRequest::Overlay), ClientResponse::Failed(_)));
 }
 
 #[test]
-fn the_inbox_is_a_window_and_says_what_was_missed() {
-    let mut room = Room::new(3, Some(DisseminationConfig::default()));
+fn the_inbox_is_bounded_and_reports_missed_broadcasts() {
+    let mut network = Network::new(3, Some(DisseminationConfig::default()));
     for number in 0..5_000 {
-        room.ask(1, publish(&alloc::format!("{number}")));
+        network.ask(1, publish(&alloc::format!("{number}")));
     }
     let ClientResponse::Deliveries { deliveries, next, missed, .. } =
-        room.ask(1, ClientRequest::Deliveries { after: 10, limit: 3 })
+        network.ask(1, ClientRequest::Deliveries { after: 10, limit: 3 })
     else {
         panic!("no deliveries");
     };
     let numbers: Vec<u64> = deliveries.iter().map(|delivered| delivered.number).collect();
     assert_eq!((numbers, next, missed), (vec![905, 906, 907], 907, 894));
-    let last = room.ask(1, ClientRequest::Deliveries { after: 5_000, limit: 3 });
+    let last = network.ask(1, ClientRequest::Deliveries { after: 5_000, limit: 3 });
     assert_eq!(last, ClientResponse::Deliveries { deliveries: vec![], next: 5_000, missed: 0, incarnation: 7 });
 }
 
 #[test]
-fn what_can_never_be_is_refused() {
+fn invalid_broadcast_requests_are_refused() {
     let refused = |response: ClientResponse, why: &str| match response {
         ClientResponse::Failed(error) => {
             assert_eq!(error.kind, ClientErrorKind::Refused);
@@ -183,23 +183,23 @@ fn what_can_never_be_is_refused() {
         }
         other => panic!("{other:?}"),
     };
-    let mut without = Room::new(3, None);
+    let mut without = Network::new(3, None);
     refused(without.ask(1, publish("x")), "no dissemination");
     refused(without.ask(1, ClientRequest::Deliveries { after: 0, limit: 1 }), "no dissemination");
-    let mut room = Room::new(3, Some(DisseminationConfig::default()));
+    let mut network = Network::new(3, Some(DisseminationConfig::default()));
     let long = ClientRequest::Publish { payload: Value(vec![0; Payload::LENGTH_MAX + 1]) };
-    refused(room.ask(1, long), "split it");
-    refused(room.ask(1, ClientRequest::Deliveries { after: 0, limit: 0 }), "at least one");
+    refused(network.ask(1, long), "split it");
+    refused(network.ask(1, ClientRequest::Deliveries { after: 0, limit: 0 }), "at least one");
 }
 
 #[test]
 fn nodes_that_a_peer_made_up_are_not_sent_to() {
     use crate::api::peer::dissemination::{DisseminationMessage, HyParViewMessage, Priority};
-    let mut room = Room::new(3, Some(DisseminationConfig::default()));
-    let now = room.now();
+    let mut network = Network::new(3, Some(DisseminationConfig::default()));
+    let now = network.now();
     let message = HyParViewMessage::ShuffleReply { nodes: vec![NodeId(77), NodeId(0), NodeId(78)] };
     let made_up = |message| PeerMessage::Dissemination(DisseminationMessage::HyParView(message));
-    let replica = &mut room.replicas[0];
+    let replica = &mut network.replicas[0];
     let mut sent = replica.handle(now, Input::Peer { from: NodeId(2), message: made_up(message) }).send;
     let message = HyParViewMessage::Neighbor { priority: Priority::High };
     sent.extend(replica.handle(now, Input::Peer { from: NodeId(3), message: made_up(message) }).send);

@@ -1,4 +1,5 @@
-//! What is kept for others while the ring changes: handed over slowly, so that the change is over long before.
+//! Tests of hints during ring changes. Hint delivery is throttled, so that each change finishes
+//! first.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -8,7 +9,7 @@ use crate::ring::Ring;
 use crate::ring::topology::Phase;
 use crate::*;
 
-/// More than may be sent while a node joins or leaves: each batch holds so few of these that the pace makes them wait.
+/// More hints than the throttled delivery can send during a join or leave.
 const KEYS: usize = 200;
 const VALUE_BYTES: usize = 10 << 10;
 
@@ -27,12 +28,13 @@ fn members(count: u16) -> Vec<NodeId> {
     (1..=count).map(NodeId).collect()
 }
 
-/// The last key in order, and others before it, all of one preference list that `keeper` is not on; with one more member the list has that.
-fn keys_of_one_list(config: &ClusterConfig, keeper: NodeId) -> (Vec<Key>, Vec<NodeId>) {
+/// Returns keys of one preference list that excludes `hint_holder` and that the next member will
+/// join, and the list itself. The first key sorts last.
+fn keys_of_one_list(config: &ClusterConfig, hint_holder: NodeId) -> (Vec<Key>, Vec<NodeId>) {
     let count = u16::try_from(config.members.len()).expect("few");
     let ring = |count| Ring::new(&members(count), config.vnodes, config.replication);
     let (now, then) = (ring(count), ring(count + 1));
-    let gained = |key: &Key| then.is_replica(NodeId(count + 1), key) && !now.is_replica(keeper, key);
+    let gained = |key: &Key| then.is_replica(NodeId(count + 1), key) && !now.is_replica(hint_holder, key);
     let last = (0..).map(|number| key(&format!("z{number}"))).find(gained).expect("some key");
     let list = now.replicas(&last).to_vec();
     let alike = |key: &Key| gained(key) && now.replicas(key) == list;
@@ -57,12 +59,12 @@ fn is_there(cluster: &TestCluster, node: NodeId, key: &Key) -> bool {
     }
 }
 
-/// Writes that only `keeper` has, cut off from everybody; its neighbours are back at the end.
-fn kept_alone(cluster: &mut TestCluster, keeper: NodeId, keys: &[Key]) {
-    cluster.partition(&[keeper]);
+/// Isolates `hint_holder`, writes keys that exist only as its hints, and heals the partition.
+fn write_as_hints_only(cluster: &mut TestCluster, hint_holder: NodeId, keys: &[Key]) {
+    cluster.partition(&[hint_holder]);
     cluster.run_ms(8_000);
     for key in keys {
-        write(cluster, keeper, key, Level::Any);
+        write(cluster, hint_holder, key, Level::Any);
     }
     cluster.heal();
 }
@@ -78,49 +80,50 @@ fn join(cluster: &mut TestCluster, node: NodeId) {
     });
 }
 
-/// A node leaves that alone has what it kept for others.
-pub(super) fn what_a_leaving_node_keeps_is_handed_over(planted: Planted) -> bool {
+/// A node leaves while its hints are the only copies of some writes.
+pub(super) fn a_leaving_node_delivers_its_hints(planted: Planted) -> bool {
     [Conflict::Lww, Conflict::Dcc].into_iter().all(|conflict| {
-        let keeper = NodeId(1);
+        let hint_holder = NodeId(1);
         let mut cluster = TestCluster::ready_planted(settings(5, conflict), 1, planted);
-        let (keys, _) = keys_of_one_list(&cluster.config, keeper);
-        kept_alone(&mut cluster, keeper, &keys);
-        cluster.call(keeper, ClientRequest::Leave);
-        cluster.run_until("it has left", 2_000_000, |cluster| cluster.has_left(keeper));
-        cluster.crash(keeper);
+        let (keys, _) = keys_of_one_list(&cluster.config, hint_holder);
+        write_as_hints_only(&mut cluster, hint_holder, &keys);
+        cluster.call(hint_holder, ClientRequest::Leave);
+        cluster.run_until("it has left", 2_000_000, |cluster| cluster.has_left(hint_holder));
+        cluster.crash(hint_holder);
         cluster.run_ms(10_000);
         let ring = cluster.topology(NodeId(2)).natural().clone();
         keys.iter().all(|key| ring.replicas(key).iter().all(|node| is_there(&cluster, *node, key)))
     })
 }
 
-/// The last thing that is handed over is the first that its keeper wrote, and all that came after it was there before.
-pub(super) fn a_joining_node_waits_for_what_is_kept(planted: Planted) -> bool {
-    let keeper = NodeId(1);
+/// A node joins while hints are pending. The holder's first write is delivered last, after all
+/// later writes.
+pub(super) fn a_joining_node_waits_for_pending_hints(planted: Planted) -> bool {
+    let hint_holder = NodeId(1);
     let mut cluster = TestCluster::ready_planted(settings(5, Conflict::Dcc), 1, planted);
-    let (keys, _) = keys_of_one_list(&cluster.config, keeper);
-    kept_alone(&mut cluster, keeper, &keys);
+    let (keys, _) = keys_of_one_list(&cluster.config, hint_holder);
+    write_as_hints_only(&mut cluster, hint_holder, &keys);
     join(&mut cluster, NodeId(6));
     assert!(cluster.pending() > 0, "all was handed over too early to show anything");
     cluster.run_until("all is handed over", 2_000_000, |cluster| cluster.pending() == 0);
     cluster.run_ms(10_000);
-    let ring = cluster.topology(keeper).natural().clone();
+    let ring = cluster.topology(hint_holder).natural().clone();
     keys.iter().all(|key| ring.replicas(key).iter().all(|node| is_there(&cluster, *node, key)))
 }
 
-/// A fallback replica still keeps what everybody else has deleted and forgotten.
-pub(super) fn what_was_deleted_is_not_brought_to_a_joining_node(planted: Planted) -> bool {
+/// A fallback still holds a value that all replicas have deleted and forgotten.
+pub(super) fn deleted_values_do_not_reach_a_joining_node(planted: Planted) -> bool {
     let config = ClusterConfig { sloppy: true, ..settings(6, Conflict::Dcc) };
     let ring = Ring::new(&config.members, config.vnodes, config.replication);
     let mut cluster = TestCluster::ready_planted(config, 1, planted);
     let (keys, list) = keys_of_one_list(&cluster.config, NodeId(0));
     let last = &keys[0];
     let (owner, away) = (list[0], list[2]);
-    let stand_in = ring.walk(last).nth(3).expect("six nodes");
+    let fallback = ring.walk(last).nth(3).expect("six nodes");
     cluster.crash(away);
     cluster.run_ms(8_000);
     keys.iter().for_each(|key| write(&mut cluster, owner, key, Level::Quorum));
-    cluster.cut_both(stand_in, away);
+    cluster.cut_both(fallback, away);
     cluster.start(away);
     cluster.run_until("it has caught up", 60_000, |cluster| is_there(cluster, away, last));
     let Some(ClientResponse::Siblings { context, .. }) = cluster.get(owner, last, Level::All) else { return false };
@@ -141,43 +144,43 @@ pub(super) fn what_was_deleted_is_not_brought_to_a_joining_node(planted: Planted
 }
 
 #[test]
-fn nothing_kept_is_lost_when_its_keeper_leaves() {
-    assert!(what_a_leaving_node_keeps_is_handed_over(Planted::NONE));
+fn no_hint_is_lost_when_its_holder_leaves() {
+    assert!(a_leaving_node_delivers_its_hints(Planted::NONE));
 }
 
 #[test]
-fn nothing_kept_is_lost_on_a_node_that_joins() {
-    assert!(a_joining_node_waits_for_what_is_kept(Planted::NONE));
+fn no_hint_is_lost_when_a_node_joins() {
+    assert!(a_joining_node_waits_for_pending_hints(Planted::NONE));
 }
 
 #[test]
-fn nothing_deleted_comes_back_by_what_was_kept() {
-    assert!(what_was_deleted_is_not_brought_to_a_joining_node(Planted::NONE));
+fn hints_do_not_resurrect_deleted_values() {
+    assert!(deleted_values_do_not_reach_a_joining_node(Planted::NONE));
 }
 
-/// A cluster with a dead replica of `k`, a node that keeps a write for it and leaves, and the others of the key's list. With one range each,
-/// the first of a list gains nothing when the fourth on the ring leaves, which stands in for it.
-fn leaving_keeper(conflict: Conflict) -> (TestCluster, NodeId, NodeId) {
+/// Returns a cluster, a dead replica of `k`, and the fallback that holds a hint for it. With one
+/// token per node, the dead replica gains no range when that fallback leaves.
+fn cluster_with_hint_holder(conflict: Conflict) -> (TestCluster, NodeId, NodeId) {
     let config = ClusterConfig { vnodes: 1, sloppy: true, ..settings(12, conflict) };
     let ring = Ring::new(&config.members, config.vnodes, config.replication);
     let mut cluster = TestCluster::ready(config, 1);
     let list = ring.replicas(&key("k")).to_vec();
-    let (dead, keeper) = (list[0], ring.walk(&key("k")).nth(3).expect("twelve nodes"));
+    let (dead, hint_holder) = (list[0], ring.walk(&key("k")).nth(3).expect("twelve nodes"));
     cluster.crash(dead);
     cluster.run_ms(8_000);
     write(&mut cluster, list[1], &key("k"), Level::Quorum);
-    assert_eq!(cluster.counter(keeper, "hints_pending"), 1, "{conflict:?}");
-    (cluster, dead, keeper)
+    assert_eq!(cluster.counter(hint_holder, "hints_pending"), 1, "{conflict:?}");
+    (cluster, dead, hint_holder)
 }
 
 #[test]
-fn who_leaves_gives_to_others_what_it_keeps_for_the_dead() {
+fn a_leaving_node_transfers_hints_for_dead_owners() {
     for conflict in [Conflict::Lww, Conflict::Dcc] {
-        let (mut cluster, dead, keeper) = leaving_keeper(conflict);
-        cluster.call(keeper, ClientRequest::Leave);
-        cluster.run_until("it has left", 60_000, |cluster| cluster.has_left(keeper));
-        cluster.crash(keeper);
-        // Under `dcc` the replicas that are there are sent it once more first.
+        let (mut cluster, dead, hint_holder) = cluster_with_hint_holder(conflict);
+        cluster.call(hint_holder, ClientRequest::Leave);
+        cluster.run_until("it has left", 60_000, |cluster| cluster.has_left(hint_holder));
+        cluster.crash(hint_holder);
+        // Under `dcc`, the write is first resent to the live replicas.
         cluster.run_until("another one keeps it for the dead alone", 60_000, |cluster| cluster.pending() == 1);
         cluster.run_ms(10_000);
         assert_eq!(cluster.pending(), 1, "{conflict:?}");
@@ -188,28 +191,30 @@ fn who_leaves_gives_to_others_what_it_keeps_for_the_dead() {
 }
 
 #[test]
-fn who_leaves_stays_while_nobody_takes_what_it_keeps_and_keeps_nobody_from_joining() {
+fn undelivered_hints_delay_a_leave_but_not_a_join() {
     for conflict in [Conflict::Lww, Conflict::Dcc] {
-        let (mut cluster, dead, keeper) = leaving_keeper(conflict);
+        let (mut cluster, dead, hint_holder) = cluster_with_hint_holder(conflict);
         cluster.lost_writes = [NodeId(0)].into();
-        cluster.call(keeper, ClientRequest::Leave);
+        cluster.call(hint_holder, ClientRequest::Leave);
         cluster.run_ms(30_000);
-        assert_eq!(cluster.topology(keeper).phase(keeper), Some(Phase::Leaving), "{conflict:?}");
-        let Some(ClientResponse::Ring(report)) = cluster.call(keeper, ClientRequest::Ring) else { panic!("no ring") };
+        assert_eq!(cluster.topology(hint_holder).phase(hint_holder), Some(Phase::Leaving), "{conflict:?}");
+        let Some(ClientResponse::Ring(report)) = cluster.call(hint_holder, ClientRequest::Ring) else {
+            panic!("no ring")
+        };
         assert_eq!(report.kept_for, [dead], "{conflict:?}");
         cluster.add(NodeId(13), None);
         cluster.start(NodeId(13));
         cluster.run_until("another has joined", 60_000, |cluster| {
-            cluster.topology(keeper).phase(NodeId(13)) == Some(Phase::Normal)
+            cluster.topology(hint_holder).phase(NodeId(13)) == Some(Phase::Normal)
         });
         cluster.start(dead);
-        cluster.run_until("it has left", 60_000, |cluster| cluster.has_left(keeper));
+        cluster.run_until("it has left", 60_000, |cluster| cluster.has_left(hint_holder));
         assert!(is_there(&cluster, dead, &key("k")), "{conflict:?}");
     }
 }
 
 #[test]
-fn who_has_left_acknowledges_nothing_for_a_hint() {
+fn a_node_that_left_does_not_count_hints() {
     let mut cluster = TestCluster::ready(ClusterConfig { replication: 1, ..settings(4, Conflict::Lww) }, 1);
     let owner = cluster.topology(NodeId(1)).natural().replicas(&key("k"))[0];
     let leaver = members(4).into_iter().find(|node| *node != owner).expect("four nodes");
@@ -228,27 +233,28 @@ fn who_has_left_acknowledges_nothing_for_a_hint() {
 #[test]
 fn a_change_of_the_ring_fills_no_queue_beyond_its_bound_and_loses_nothing() {
     const BYTES_MAX: u64 = 20 * VALUE_BYTES as u64;
-    let keeper = NodeId(1);
+    let hint_holder = NodeId(1);
     let config = ClusterConfig { replication: 1, hints_bytes_max: BYTES_MAX, ..settings(8, Conflict::Dcc) };
     let [now, then] = [8, 9].map(|count| Ring::new(&members(count), config.vnodes, 1));
-    // Nearly a full queue for each of several owners, all of keys that the newcomer gains.
+    // Nearly fill the hint queues of several owners with keys that the newcomer will gain.
     let gained = (0..3_000).map(|number| key(&format!("k{number}"))).filter(|key| then.is_replica(NodeId(9), key));
     let now = &now;
-    let of = |owner| gained.clone().filter(move |key| now.is_replica(NodeId(owner), key)).take(18);
-    let keys: Vec<Key> = (2..=8).flat_map(of).collect();
+    let keys_of = |owner| gained.clone().filter(move |key| now.is_replica(NodeId(owner), key)).take(18);
+    let keys: Vec<Key> = (2..=8).flat_map(keys_of).collect();
     assert!(keys.len() > 40, "they would fit into one queue");
     let mut cluster = TestCluster::ready(config, 1);
-    (2..=8).for_each(|owner| cluster.cut_both(keeper, NodeId(owner)));
+    (2..=8).for_each(|owner| cluster.cut_both(hint_holder, NodeId(owner)));
     for key in &keys {
-        // Who shares no range is held for dead only after a try.
-        cluster.get(keeper, key, Level::One);
-        write(&mut cluster, keeper, key, Level::Any);
+        // A node that shares no range is marked down only after a failed request.
+        cluster.get(hint_holder, key, Level::One);
+        write(&mut cluster, hint_holder, key, Level::Any);
     }
     cluster.add(NodeId(9), None);
     cluster.start(NodeId(9));
-    cluster
-        .run_until("the hint holder has heard of it", 10_000, |cluster| cluster.topology(keeper).is_member(NodeId(9)));
-    assert_eq!(cluster.counter(keeper, "hints_pending_n9"), 19, "as many as fit");
+    cluster.run_until("the hint holder has heard of it", 10_000, |cluster| {
+        cluster.topology(hint_holder).is_member(NodeId(9))
+    });
+    assert_eq!(cluster.counter(hint_holder, "hints_pending_n9"), 19, "as many as fit");
     cluster.heal();
     cluster.run_until("all is handed over", 200_000, |cluster| cluster.pending() == 0);
     cluster.run_ms(20_000);
@@ -276,20 +282,21 @@ fn a_member_that_has_handed_over_all_is_not_waited_for_after_a_restart() {
 }
 
 #[test]
-fn who_slept_while_it_lost_and_regained_a_range_brings_back_nothing_deleted() {
+fn losing_and_regaining_a_range_while_down_resurrects_nothing() {
     let config = ClusterConfig { vnodes: 1, replication: 2, hints: Hints::None, ..settings(6, Conflict::Dcc) };
     let list = |more: &[NodeId], key: &Key| Ring::new(&[&members(6), more].concat(), 1, 2).replicas(key).to_vec();
-    // Two keys of one range, and two newcomers whose tokens lie between them and their owners.
+    // Choose two keys of one range, and two newcomers whose tokens lie between the keys and their
+    // owners.
     let deleted = key("k");
     let newcomers: Vec<NodeId> =
         (7..).map(NodeId).filter(|node| list(&[*node], &deleted)[0] == *node).take(2).collect();
     let mut others = (0..).map(|number| key(&format!("k{number}")));
-    let kept = others.find(|key| list(&newcomers, key) == list(&newcomers, &deleted)).expect("some key");
+    let retained = others.find(|key| list(&newcomers, key) == list(&newcomers, &deleted)).expect("some key");
     let ([owner, sleeper], [first, second]) = ([0, 1].map(|at| list(&[], &deleted)[at]), [newcomers[0], newcomers[1]]);
 
     let mut cluster = TestCluster::ready(config, 1);
     write(&mut cluster, owner, &deleted, Level::All);
-    write(&mut cluster, owner, &kept, Level::All);
+    write(&mut cluster, owner, &retained, Level::All);
     let enter = |cluster: &mut TestCluster, node| {
         cluster.add(node, None);
         cluster.start(node);
@@ -311,6 +318,6 @@ fn who_slept_while_it_lost_and_regained_a_range_brings_back_nothing_deleted() {
     cluster.start(sleeper);
     cluster.run_ms(30_000);
     for node in [second, sleeper] {
-        assert_eq!([&kept, &deleted].map(|key| is_there(&cluster, node, key)), [true, false], "{node}");
+        assert_eq!([&retained, &deleted].map(|key| is_there(&cluster, node, key)), [true, false], "{node}");
     }
 }

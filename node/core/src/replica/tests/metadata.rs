@@ -1,4 +1,5 @@
-//! Cluster metadata through whole replicas: options, failures and incarnations in clusters that crash, part and lose disks.
+//! Tests of cluster options, failure marks and incarnations under crashes, partitions and disk
+//! loss.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -17,7 +18,7 @@ fn gossiping(members: u16) -> ClusterConfig {
     ClusterConfig { dissemination: Some(DisseminationConfig::default()), ..config(members, 3) }
 }
 
-/// Five nodes with a link between any two.
+/// Returns a fully connected cluster of five nodes.
 fn cluster(planted: Planted) -> TestCluster {
     let mut cluster = TestCluster::ready_planted(gossiping(5), 1, planted);
     cluster.run_ms(3_000);
@@ -44,11 +45,11 @@ fn members(cluster: &mut TestCluster, node: NodeId) -> Vec<KnownMember> {
     }
 }
 
-fn known(cluster: &mut TestCluster, node: NodeId, of: NodeId) -> KnownMember {
-    members(cluster, node).into_iter().find(|known| known.member.node == of).expect("a member")
+fn known(cluster: &mut TestCluster, node: NodeId, subject: NodeId) -> KnownMember {
+    members(cluster, node).into_iter().find(|known| known.member.node == subject).expect("a member")
 }
 
-/// The incarnation that a node has on its disk for itself.
+/// Returns the node's own incarnation as stored on its disk.
 fn durable_incarnation(cluster: &TestCluster, node: NodeId) -> u64 {
     let own = cluster.metadata_on_disk(node).into_iter().find(|(name, _)| *name == Name::Member(node));
     match own {
@@ -57,8 +58,8 @@ fn durable_incarnation(cluster: &TestCluster, node: NodeId) -> u64 {
     }
 }
 
-/// Whether nobody knows of an incarnation that is not on the disk of the member itself.
-fn incarnations_are_their_own(cluster: &mut TestCluster) -> bool {
+/// Returns whether every known incarnation is durable on the member that it belongs to.
+fn incarnations_are_durable(cluster: &mut TestCluster) -> bool {
     let nodes = cluster.members();
     nodes.iter().all(|&node| {
         members(cluster, node)
@@ -94,14 +95,14 @@ fn an_option_gets_everywhere(planted: Planted) -> bool {
     set(&mut cluster, C, "schema.t2", "two");
     cluster.run_ms(1_000);
     cluster.heal();
-    // Longer than any broadcast is announced to new neighbours.
+    // Wait longer than broadcasts are announced to new neighbors.
     cluster.run_ms(60_000);
     cluster.members().iter().all(|&node| {
         option(&mut cluster, node, "schema.t1").is_some() && option(&mut cluster, node, "schema.t2").is_some()
     })
 }
 
-/// Long parted, so that the broadcasts themselves are forgotten: only the exchange of digests is left.
+/// The partition outlasts the broadcast archive, so only the digest exchange can spread the option.
 fn an_option_gets_everywhere_without_broadcasts(planted: Planted) -> bool {
     let mut cluster = cluster(planted);
     cluster.partition(&[A, B]);
@@ -127,7 +128,7 @@ fn options_survive_a_restart_of_all(planted: Planted) -> bool {
     cluster.members().iter().all(|&node| option(&mut cluster, node, "schema.t1") == Some("one".to_string()))
 }
 
-fn whoever_is_alive_is_nowhere_held_for_dead(planted: Planted) -> bool {
+fn no_live_node_stays_marked_down(planted: Planted) -> bool {
     let mut cluster = cluster(planted);
     cluster.partition(&[A, B]);
     cluster.run_ms(10_000);
@@ -145,11 +146,11 @@ fn only_its_own_disk_raises_an_incarnation(planted: Planted) -> bool {
     let marked = known(&mut cluster, A, C).down.is_some();
     cluster.start(C);
     cluster.run_until("C is linked again", 10_000, |cluster| cluster.links_of(A).contains(&C));
-    // Before and after the news of its return have gone around.
+    // Check repeatedly while the new incarnation of C spreads.
     let mut good = marked;
     for _ in 0..50 {
         cluster.run_ms(40);
-        good &= incarnations_are_their_own(&mut cluster);
+        good &= incarnations_are_durable(&mut cluster);
     }
     good && known(&mut cluster, B, C).member.incarnation >= 1
 }
@@ -166,17 +167,17 @@ fn options_are_durable() {
 }
 
 #[test]
-fn failures_are_known_to_all_and_refuted_by_whom_they_are_about() {
-    assert!(whoever_is_alive_is_nowhere_held_for_dead(Planted::NONE));
+fn failure_marks_spread_and_are_refuted() {
+    assert!(no_live_node_stays_marked_down(Planted::NONE));
 }
 
 #[test]
-fn incarnations_are_durable_before_anybody_hears_of_them() {
+fn incarnations_are_durable_before_they_are_announced() {
     assert!(only_its_own_disk_raises_an_incarnation(Planted::NONE));
 }
 
 #[test]
-fn every_way_to_spread_news_spreads_options_and_failures() {
+fn every_protocol_spreads_options_and_failures() {
     let kinds = [
         (BroadcastKind::Direct, MembershipKind::Full),
         (BroadcastKind::Periodic, MembershipKind::Full),
@@ -185,7 +186,7 @@ fn every_way_to_spread_news_spreads_options_and_failures() {
         (BroadcastKind::Plumtree, MembershipKind::Full),
     ];
     for (protocol, membership) in kinds {
-        // Without an exchange of broadcasts there is still one of metadata.
+        // Metadata has its own exchange even if the exchange of broadcasts is disabled.
         let interval_ms = if protocol == BroadcastKind::Periodic { 500 } else { 0 };
         let exchange = ExchangeConfig { interval_ms, ..ExchangeConfig::default() };
         let dissemination =
@@ -235,7 +236,7 @@ fn an_option_is_applied_on_every_node_and_again_at_its_start() {
 }
 
 #[test]
-fn a_node_that_lost_its_disk_goes_on_above_its_former_lives() {
+fn a_wiped_node_exceeds_its_earlier_incarnations() {
     let mut cluster = cluster(Planted::NONE);
     for _ in 0..3 {
         cluster.crash(C);
@@ -254,7 +255,7 @@ fn a_node_that_lost_its_disk_goes_on_above_its_former_lives() {
         let known = known(&mut cluster, node, C);
         assert!(known.member.incarnation > before && known.down.is_none(), "{node}: {known:?}");
     }
-    assert!(incarnations_are_their_own(&mut cluster) && maps_are_equal(&mut cluster));
+    assert!(incarnations_are_durable(&mut cluster) && maps_are_equal(&mut cluster));
 }
 
 #[test]
@@ -311,7 +312,7 @@ fn a_cluster_without_dissemination_has_no_metadata_and_says_how_to_get_it() {
 }
 
 #[test]
-fn what_is_no_option_is_refused_with_what_is_allowed() {
+fn invalid_options_are_refused_with_help() {
     let mut cluster = cluster(Planted::NONE);
     let long = "x".repeat(2_000);
     let table = [
@@ -374,7 +375,7 @@ mod planted {
 
     found! {
         incarnation_not_durable: IncarnationNotDurable by only_its_own_disk_raises_an_incarnation,
-        failure_not_refuted: FailureNotRefuted by whoever_is_alive_is_nowhere_held_for_dead,
+        failure_not_refuted: FailureNotRefuted by no_live_node_stays_marked_down,
         metadata_never_exchanged: MetadataNeverExchanged by an_option_gets_everywhere_without_broadcasts,
         options_not_durable: OptionsNotDurable by options_survive_a_restart_of_all,
         split_drops_tail: SplitDropsTail by an_option_gets_everywhere_without_broadcasts,

@@ -1,4 +1,4 @@
-//! Tests of whole replicas: tables of (inputs -> outputs) for one, and simulated clusters of several.
+//! Tests of complete replicas, both alone and in simulated clusters.
 
 mod broadcast;
 mod cluster;
@@ -13,6 +13,6 @@ mod single;
 
 use hearsay_soak as soak;
 
-// As in the program: simulated clusters allocate all the time.
+// Use the same allocator as the binary, because simulated clusters allocate heavily.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,12 +1,12 @@
-//! Planted bugs of the data plane: a scenario each that a correct node passes and the bug does not.
+//! One scenario per planted bug of the data plane. Each passes without the bug and fails with it.
 
 use alloc::format;
 use alloc::vec::Vec;
 
 use super::cluster::{TestCluster, config, key};
 use super::hint_rerouting::{
-    a_joining_node_waits_for_what_is_kept, what_a_leaving_node_keeps_is_handed_over,
-    what_was_deleted_is_not_brought_to_a_joining_node,
+    a_joining_node_waits_for_pending_hints, a_leaving_node_delivers_its_hints,
+    deleted_values_do_not_reach_a_joining_node,
 };
 use super::lww::ring;
 use super::lww::ring::Change;
@@ -19,7 +19,7 @@ const A: NodeId = NodeId(1);
 const B: NodeId = NodeId(2);
 const C: NodeId = NodeId(3);
 
-/// Whether all is well.
+/// A scenario that returns `true` if the behavior is correct.
 type Scenario = fn(Planted) -> bool;
 
 fn hinting() -> ClusterConfig {
@@ -46,7 +46,7 @@ fn without_c(config: ClusterConfig, planted: Planted) -> TestCluster {
     cluster
 }
 
-/// C loses every batch until the link breaks.
+/// Hint batches for C are dropped until the link breaks.
 fn a_batch_that_is_lost_is_sent_again(planted: Planted) -> bool {
     let mut cluster = without_c(hinting(), planted);
     cluster.put(A, &key("k"), "x", Level::Quorum);
@@ -59,7 +59,7 @@ fn a_batch_that_is_lost_is_sent_again(planted: Planted) -> bool {
     holds(&cluster, C, "k", "x")
 }
 
-/// A newer hint comes while the older one is on its way: A stands in for C, and is sent the newer version by B.
+/// A receives a newer fallback write for C while the older hint is in flight.
 fn the_newer_of_two_hints_arrives(planted: Planted) -> bool {
     let mut cluster = without_c(hinting(), planted);
     cluster.put(A, &key("k"), "old", Level::Quorum);
@@ -90,16 +90,16 @@ fn a_quorum_is_of_replicas(planted: Planted) -> bool {
     !is_written(cluster.put(A, &key("k"), "x", Level::Quorum))
 }
 
-/// A hint of a value that everybody else has deleted and forgotten.
-fn the_deleted_stay_away(planted: Planted) -> bool {
+/// A holds a hint for a value that the other replicas have deleted and forgotten.
+fn expired_hints_do_not_resurrect_values(planted: Planted) -> bool {
     let mut cluster = without_c(ClusterConfig { tombstone_grace_ms: 8_000, ..hinting() }, planted);
     cluster.put(A, &key("k"), "x", Level::Quorum);
-    // A is stopped, so that no sweep removes its hint before it could be sent.
+    // Stop A, so that no sweep removes its hint before it could be sent.
     cluster.crash(A);
     cluster.run_ms(2_000);
     cluster.call(B, ClientRequest::Delete { key: key("k"), level: Level::One });
     cluster.run_until("B has forgotten", 30_000, |cluster| cluster.stored(B, &key("k")).is_none());
-    // B's hint of the delete must not hide what A's brings back.
+    // Crash B, or its hint of the delete would mask a resurrected value.
     cluster.crash(B);
     cluster.start(C);
     cluster.start(A);
@@ -107,7 +107,7 @@ fn the_deleted_stay_away(planted: Planted) -> bool {
     cluster.stored(C, &key("k")).is_none()
 }
 
-fn what_stand_ins_took_is_read(planted: Planted) -> bool {
+fn fallback_copies_are_read(planted: Planted) -> bool {
     let mut cluster = TestCluster::ready_planted(sloppy(), 1, planted);
     let replicas = cluster.replicas(&key("k"));
     let other = cluster.members().into_iter().find(|node| !replicas.contains(node)).expect("six nodes");
@@ -117,7 +117,7 @@ fn what_stand_ins_took_is_read(planted: Planted) -> bool {
     matches!(cluster.get(other, &key("k"), Level::Quorum), Some(ClientResponse::Read { value: Some(_), .. }))
 }
 
-fn primaries_are_no_stand_ins(planted: Planted) -> bool {
+fn fallbacks_do_not_count_as_primaries(planted: Planted) -> bool {
     let mut cluster = TestCluster::ready_planted(sloppy(), 1, planted);
     let replicas = cluster.replicas(&key("k"));
     replicas[1..].iter().for_each(|node| cluster.crash(*node));
@@ -127,11 +127,11 @@ fn primaries_are_no_stand_ins(planted: Planted) -> bool {
     !is_written(cluster.call(replicas[0], ClientRequest::PutWith { key: key("k"), value, options }))
 }
 
-/// N = 3: an expired tombstone on A alone, which nobody may bring to those that store nothing.
+/// Only A has an expired tombstone, which read repair must not copy to the other replicas.
 fn expired_tombstones_do_not_spread(planted: Planted) -> bool {
     let config = ClusterConfig { merkle_interval_ms: 0, tombstone_grace_ms: 3_000, ..config(3, 3) };
     let mut cluster = TestCluster::ready_planted(config, 1, planted);
-    // A's clock is behind: it keeps the tombstone that the others have swept.
+    // A's clock is behind, so it retains the tombstone after the others have swept it.
     cluster.set_skew_ms(A, -60_000);
     cluster.call(B, ClientRequest::Delete { key: key("k"), level: Level::All });
     cluster.run_until("B and C have swept", 20_000, |cluster| {
@@ -145,7 +145,7 @@ fn expired_tombstones_do_not_spread(planted: Planted) -> bool {
     repairs(&mut cluster) == 0
 }
 
-/// Two of three replicas are silent: there is no quorum, however often one answers.
+/// Two of three replicas are silent, so retries must not produce a quorum.
 fn one_replica_is_no_quorum(planted: Planted) -> bool {
     let mut cluster = TestCluster::ready_planted(config(3, 3), 1, planted);
     cluster.put(A, &key("k"), "x", Level::All);
@@ -160,7 +160,7 @@ fn no_row_goes_missing(planted: Planted) -> bool {
     rows == expected
 }
 
-/// Whether no seed shows anything.
+/// Returns whether no seed produces a violation.
 fn nothing_found(seeds: u64, run: impl Fn(u64) -> ring::Run) -> bool {
     let found = (0..seeds).map(|seed| run(seed).violations).find(|found| !found.is_empty());
     if let Some(violations) = &found {
@@ -173,8 +173,8 @@ fn joins_with_losses_lose_nothing(planted: Planted) -> bool {
     nothing_found(12, |seed| ring::lossy(&[Change::Join(6), Change::Join(7)], seed, planted))
 }
 
-/// A write of a coordinator that knows other owners.
-fn requests_of_another_view_are_not_carried_out(planted: Planted) -> bool {
+/// A write from a coordinator in another view must be ignored.
+fn requests_from_another_view_are_ignored(planted: Planted) -> bool {
     let mut cluster = TestCluster::ready_planted(config(3, 3), 1, planted);
     let version = Version { stamp: WallTime(1), value: Some(Value(alloc::vec![7])) };
     let write = PeerMessage::Write { operation: OperationId(9), key: key("k"), version };
@@ -183,8 +183,8 @@ fn requests_of_another_view_are_not_carried_out(planted: Planted) -> bool {
     cluster.stored(B, &key("k")).is_none()
 }
 
-/// A node that entered and can't ask one of the former owners takes a write.
-fn who_is_unsure_does_not_acknowledge(planted: Planted) -> bool {
+/// A newcomer that has not synchronized a range must store a write without acknowledging it.
+fn an_unsynced_replica_does_not_acknowledge(planted: Planted) -> bool {
     let mut cluster = TestCluster::ready_planted(ring::settings(5), 1, planted);
     let newcomer = NodeId(6);
     cluster.add(newcomer, None);
@@ -207,12 +207,12 @@ fn who_is_unsure_does_not_acknowledge(planted: Planted) -> bool {
     cluster.sent.get("write_ack").copied() == before
 }
 
-fn what_one_node_has_is_handed_over_by_a_join(planted: Planted) -> bool {
-    nothing_found(8, |seed| ring::lonely(Change::Join(6), seed, planted))
+fn a_join_transfers_unreplicated_writes(planted: Planted) -> bool {
+    nothing_found(8, |seed| ring::run_with_unreplicated_writes(Change::Join(6), seed, planted))
 }
 
-fn what_one_node_has_is_handed_over_by_a_leave(planted: Planted) -> bool {
-    nothing_found(4, |seed| ring::lonely(Change::Leave(2), seed, planted))
+fn a_leave_transfers_unreplicated_writes(planted: Planted) -> bool {
+    nothing_found(4, |seed| ring::run_with_unreplicated_writes(Change::Leave(2), seed, planted))
 }
 
 fn pending_nodes_are_written(planted: Planted) -> bool {
@@ -240,20 +240,20 @@ tests! {
     hint_ack_removes_newer: HintAckRemovesNewer => the_newer_of_two_hints_arrives,
     hint_keeps_oldest: HintKeepsOldest => two_hints_for_a_key_are_the_newer,
     hint_counts: HintCounts => a_quorum_is_of_replicas,
-    expired_hint_sent: ExpiredHintSent => the_deleted_stay_away,
-    stand_in_not_read: StandInNotRead => what_stand_ins_took_is_read,
-    stand_in_counts_as_primary: StandInCountsAsPrimary => primaries_are_no_stand_ins,
+    expired_hint_sent: ExpiredHintSent => expired_hints_do_not_resurrect_values,
+    stand_in_not_read: StandInNotRead => fallback_copies_are_read,
+    stand_in_counts_as_primary: StandInCountsAsPrimary => fallbacks_do_not_count_as_primaries,
     expired_tombstone_spread: ExpiredTombstoneSpread => expired_tombstones_do_not_spread,
     speculative_counts_twice: SpeculativeCountsTwice => one_replica_is_no_quorum,
     no_short_read_protection: NoShortReadProtection => no_row_goes_missing,
-    join_serves_unsure: JoinServesUnsure => what_one_node_has_is_handed_over_by_a_join,
+    join_serves_unsure: JoinServesUnsure => a_join_transfers_unreplicated_writes,
     pending_not_written: PendingNotWritten => pending_nodes_are_written,
-    leaves_too_early: LeavesTooEarly => what_one_node_has_is_handed_over_by_a_leave,
-    leaves_with_kept: LeavesWithKept => what_a_leaving_node_keeps_is_handed_over,
-    kept_not_awaited: KeptNotAwaited => a_joining_node_waits_for_what_is_kept,
-    kept_news_not_compared: KeptNewsNotCompared => what_was_deleted_is_not_brought_to_a_joining_node,
-    drops_too_early: DropsTooEarly => what_one_node_has_is_handed_over_by_a_join,
+    leaves_too_early: LeavesTooEarly => a_leave_transfers_unreplicated_writes,
+    leaves_with_kept: LeavesWithKept => a_leaving_node_delivers_its_hints,
+    kept_not_awaited: KeptNotAwaited => a_joining_node_waits_for_pending_hints,
+    kept_news_not_compared: KeptNewsNotCompared => deleted_values_do_not_reach_a_joining_node,
+    drops_too_early: DropsTooEarly => a_join_transfers_unreplicated_writes,
     pending_counts: PendingCounts => joins_with_losses_lose_nothing,
-    other_view_served: OtherViewServed => requests_of_another_view_are_not_carried_out,
-    unsure_acknowledges: UnsureAcknowledges => who_is_unsure_does_not_acknowledge,
+    other_view_served: OtherViewServed => requests_from_another_view_are_ignored,
+    unsure_acknowledges: UnsureAcknowledges => an_unsynced_replica_does_not_acknowledge,
 }

@@ -1,5 +1,5 @@
-//! A crash behind every single output of every node that takes part in a repair: by Merkle trees, and by a blocking read. And what was
-//! kept for a node that is replaced.
+//! Tests that crash each node after each of its outputs during a Merkle repair or a blocking read
+//! repair, and a test of hints for a replaced node.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -16,8 +16,8 @@ fn quiet() -> ClusterConfig {
     ClusterConfig { merkle_interval_ms: 0, ..config(3, 3) }
 }
 
-/// Keys that A alone has, and as many that B alone has.
-fn apart() -> (TestCluster, Vec<Key>) {
+/// Returns a cluster in which half of the keys exist only on A and half only on B.
+fn diverged_cluster() -> (TestCluster, Vec<Key>) {
     let mut cluster = TestCluster::ready(quiet(), 1);
     cluster.lost_writes.insert(NodeId(0));
     let keys: Vec<Key> = (0..24).map(|number| key(&format!("k{number}"))).collect();
@@ -30,14 +30,14 @@ fn apart() -> (TestCluster, Vec<Key>) {
     (cluster, keys)
 }
 
-/// A compares itself with everybody; keys that were moved.
+/// Runs a repair on A against all peers. Returns the number of keys transferred.
 fn repair(cluster: &mut TestCluster) -> u64 {
     for _ in 0..40 {
         match cluster.call(A, ClientRequest::Repair) {
             Some(ClientResponse::Repaired { done, left_out }) if left_out.is_empty() => {
                 return done.iter().map(|report| report.keys_sent + report.keys_received).sum();
             }
-            // Somebody has just started again.
+            // A node has just restarted, so wait and retry.
             _ => cluster.run_ms(500),
         }
     }
@@ -45,21 +45,21 @@ fn repair(cluster: &mut TestCluster) -> u64 {
 }
 
 #[test]
-fn a_crash_behind_any_output_of_a_merkle_repair_loses_nothing_and_the_next_ones_mend_all() {
+fn a_crash_during_a_merkle_repair_loses_nothing_and_later_repairs_converge() {
     for victim in [A, B] {
         for output in 1.. {
-            let (mut cluster, keys) = apart();
-            cluster.crash_behind = Some((victim, cluster.outputs(victim) + output));
+            let (mut cluster, keys) = diverged_cluster();
+            cluster.crash_after = Some((victim, cluster.outputs(victim) + output));
             let id = cluster.request(A, ClientRequest::Repair);
             cluster.run_until("the repair or the node ends", 20_000, |cluster| {
                 cluster.replies.contains_key(&id) || !cluster.is_up(victim)
             });
-            cluster.crash_behind = None;
+            cluster.crash_after = None;
             let over = cluster.is_up(victim);
             if !over {
                 cluster.start(victim);
             }
-            // C may have been compared with A before A had what B has.
+            // Repair twice, because A may have synchronized with C before it received B's keys.
             repair(&mut cluster);
             repair(&mut cluster);
             for key in &keys {
@@ -78,9 +78,10 @@ fn a_crash_behind_any_output_of_a_merkle_repair_loses_nothing_and_the_next_ones_
     }
 }
 
-/// A alone has the newer value. Once a quorum read has returned it, it is read without A, too, whoever crashed meanwhile.
+/// Only A has the newer value. Once a quorum read has returned it, reads without A must return it
+/// too, whichever node crashed.
 #[test]
-fn a_crash_behind_any_output_of_a_blocking_read_repair_takes_no_later_read_back() {
+fn reads_stay_monotonic_after_a_crash_during_blocking_read_repair() {
     let mut answered = 0;
     for victim in [A, B, C] {
         for output in 1.. {
@@ -90,12 +91,12 @@ fn a_crash_behind_any_output_of_a_blocking_read_repair_takes_no_later_read_back(
             cluster.put(A, &key("k"), "new", Level::One);
             cluster.run_ms(20);
             cluster.lost_writes.clear();
-            cluster.crash_behind = Some((victim, cluster.outputs(victim) + output));
+            cluster.crash_after = Some((victim, cluster.outputs(victim) + output));
             let id = cluster.request(A, ClientRequest::Get { key: key("k"), level: Level::Quorum });
             cluster.run_until("the read or its coordinator ends", 5_000, |cluster| {
                 cluster.replies.contains_key(&id) || !cluster.is_up(A)
             });
-            cluster.crash_behind = None;
+            cluster.crash_after = None;
             let over = cluster.is_up(victim);
             let is_new = |response: Option<&ClientResponse>| matches!(response, Some(ClientResponse::Read { value: Some(value), .. }) if value.0 == b"new");
             if is_new(cluster.replies.get(&id)) {
@@ -117,7 +118,7 @@ fn a_crash_behind_any_output_of_a_blocking_read_repair_takes_no_later_read_back(
 }
 
 #[test]
-fn what_was_kept_for_a_node_that_is_replaced_reaches_its_replacement() {
+fn hints_for_a_replaced_node_reach_its_replacement() {
     let (dead, new) = (C, NodeId(4));
     let mut cluster = TestCluster::ready(ClusterConfig { hints: Hints::Coordinator, ..quiet() }, 1);
     cluster.crash(dead);

@@ -1,6 +1,7 @@
 //! Full membership: every member is a peer, whether its link is up or not.
 //!
-//! What is sent to a member that is down is lost; the exchange behind every protocol brings it once the member is back.
+//! Messages to a member that is down are lost. The digest exchange recovers them when the member
+//! returns.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -11,7 +12,7 @@ use crate::common::types::NodeId;
 #[derive(Debug)]
 pub(in crate::gossip::dissemination) struct Full {
     identity: NodeId,
-    /// Ascending; shared by the nodes of one process.
+    /// The members in ascending order. All nodes in a process share the list.
     members: Arc<[NodeId]>,
 }
 

@@ -1,29 +1,31 @@
-//! HyParView (Leitao, Pereira, Rodrigues, "HyParView: a membership protocol for reliable gossip-based broadcast", 2007).
+//! HyParView (Leitao, Pereira, Rodrigues, "HyParView: a membership protocol for reliable
+//! gossip-based broadcast", 2007).
 //!
 //! ```text
 //!            JOIN, NEIGHBOR accepted (by either side)
 //! passive ------------------------------------------> active
 //!    ^                                                  |  |
 //!    |          DISCONNECT (either way)                 |  |  link down
-//!    +--------------------------------------------------+  +-----------> lost (tried again, ever more seldom)
+//!    +--------------------------------------------------+  +-----------> lost (retried)
 //! ```
 //!
-//! The link is the failure detector. Every change of the active view is asked for and answered, so that both sides agree:
-//! JOIN and NEIGHBOR wait for a reply; an answer that comes too late, and traffic from a node that is no neighbour, are
+//! The link is the failure detector. Changes to the active view are confirmed, so that both sides
+//! agree: JOIN and NEIGHBOR wait for a reply. A late reply, or traffic from a non-neighbor, is
 //! answered with DISCONNECT.
 //!
-//! What goes beyond the paper, each for a trouble that real systems had:
-//! - DISCONNECT names who took the place. Whoever is put out turns to the newcomer, who has room: a link A-B becomes A-new-B.
-//!   So any number of nodes may join through one contact at once, and no island forms.
-//! - A peer whose link broke is *lost*: it is tried again, more and more seldom. Once it answers, both take each other in, so
-//!   overlays that a partition parted merge again. Contacts try the other contacts in the same way, so that overlays
-//!   that never knew each other merge, too.
-//! - Active views that are full never change in the paper, so an overlay stays as its joins made it: newcomers near each other, long
-//!   ways. Here a node now and then trades a neighbour with a random passive peer: A-B and C-D become A-C and B-D, more and more
-//!   seldom. Degrees stay, ways become as short as in a random graph.
-//! - A node joins anew only when it has no neighbour at all; otherwise it looks for neighbours of low priority, which put nobody
-//!   out. Candidates that were all tried in vain are tried again more and more seldom.
-//! - The hops of every walk are counted down from at most what the configuration says.
+//! These extensions to the paper each address a problem seen in real systems:
+//! - DISCONNECT names the replacement. The evicted peer contacts the newcomer, which has capacity,
+//!   so a link A-B becomes A-new-B. Any number of nodes can join through one contact without
+//!   forming an island.
+//! - A peer whose link broke is *lost* and is retried with backoff, so overlays merge again after a
+//!   partition. Contacts probe each other in the same way, which merges overlays that never met.
+//! - In the paper, a full active view never changes, so joins leave clusters of newcomers and long
+//!   paths. Here a node occasionally swaps a neighbor for a random passive peer, with backoff: A-B
+//!   and C-D become A-C and B-D. Degrees are preserved, and paths become as short as in a random
+//!   graph.
+//! - A node rejoins only if it has no neighbors. Otherwise it sends low-priority requests, which
+//!   evict no peer. Once all candidates have refused, it retries them with backoff.
+//! - The TTL of every random walk is capped at the configured value.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -39,11 +41,11 @@ use crate::config::dissemination::HyParViewConfig;
 use crate::gossip::dissemination::random;
 use crate::planted;
 
-/// Most lost peers that are remembered.
+/// The maximum number of lost peers that are remembered.
 const LOST_MAX: usize = 16;
-/// Most peers named in a DISCONNECT.
+/// The maximum number of alternative peers in a DISCONNECT.
 const ALTERNATIVES: usize = 3;
-/// Most peers of a sample that are looked at.
+/// The maximum number of peers taken from a shuffle or the contact list.
 const SAMPLE_MAX: usize = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,25 +63,25 @@ pub(in crate::gossip::dissemination) struct HyParView {
     is_contact: bool,
     rng: ChaCha8Rng,
     views: Views,
-    /// Asked and not yet answered, with the time until which the answer is awaited.
+    /// The outstanding requests and their deadlines.
     asked: NodeMap<(Asked, Time)>,
-    /// Passive peers that were asked in vain since the last round began.
+    /// The peers that were already tried in the current round.
     tried: BTreeSet<NodeId>,
     lost: VecDeque<NodeId>,
-    /// What the last shuffle sent away.
+    /// The passive peers that the last shuffle sent. They are evicted first.
     sent: Vec<NodeId>,
     next_shuffle: Time,
-    /// Set while something is wanting.
+    /// The time of the next search for neighbors. It is set while the active view is not full.
     next_replenish: Option<Time>,
     replenish_ms: u64,
     next_probe: Option<Time>,
     probe_ms: u64,
     next_swap: Option<Time>,
     swap_ms: u64,
-    /// Lazy links that others gave up: so many of the next ones begin lazy.
+    /// The number of lazy links that peers closed. As many new links start out lazy.
     spares_owed: usize,
-    /// Until then nobody is asked, as long as there is one neighbour at least.
-    patient_until: Time,
+    /// No neighbor requests are sent before this time, unless the active view is empty.
+    wait_until: Time,
 }
 
 impl HyParView {
@@ -102,7 +104,7 @@ impl HyParView {
         HyParView {
             next_swap,
             swap_ms,
-            patient_until: now,
+            wait_until: now,
             spares_owed: 0,
             views: Views::new(identity, config.active_max, config.passive_max),
             replenish_ms: config.replenish_interval_ms,
@@ -130,12 +132,12 @@ impl HyParView {
         self.views.passive()
     }
 
-    /// Whom an answer is awaited from.
+    /// Returns the peers with an outstanding request.
     pub(in crate::gossip::dissemination) fn asked(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.asked.keys().copied()
     }
 
-    /// Entries in tables beside the views.
+    /// Returns the number of entries in all tables except the views.
     pub(in crate::gossip::dissemination) fn state_size(&self) -> usize {
         self.asked.len() + self.tried.len() + self.lost.len() + self.sent.len()
     }
@@ -160,14 +162,15 @@ impl HyParView {
         Self::send(context, peer, message);
     }
 
-    /// Looks for neighbours while there is room: in the passive view, and at the contacts when there is nobody at all.
+    /// Fills free slots in the active view from the passive view, or joins through a contact if the
+    /// node is isolated.
     fn replenish(&mut self, context: &mut PeerSamplerContext<'_>) {
-        if context.now < self.patient_until && !self.views.active().is_empty() {
+        if context.now < self.wait_until && !self.views.active().is_empty() {
             return;
         }
         loop {
-            let wanting = self.config.active_max.saturating_sub(self.views.active().len() + self.asked.len());
-            if wanting == 0 {
+            let free_slots = self.config.active_max.saturating_sub(self.views.active().len() + self.asked.len());
+            if free_slots == 0 {
                 break;
             }
             let candidates: Vec<NodeId> = self
@@ -180,14 +183,15 @@ impl HyParView {
             let alone = self.views.active().is_empty();
             if let Some(peer) = random::pick(&mut self.rng, &candidates) {
                 self.tried.insert(peer);
-                // One asks with high priority, so that a node that comes back after all puts out one peer, not five.
+                // Only one request has high priority, so that a returning node evicts one peer
+                // instead of five.
                 let urgent = alone && self.asked.values().all(|(asked, _)| *asked == Asked::Neighbor(Priority::Low));
                 let urgent = urgent || planted!(context.planted, RejoinOnEachLoss);
                 let priority = if urgent { Priority::High } else { Priority::Low };
                 self.ask(context, peer, Asked::Neighbor(priority));
                 continue;
             }
-            // Nobody is left to be tried now.
+            // No passive candidates remain.
             if alone && self.asked.is_empty() {
                 let lost = self.lost.iter().copied();
                 let contacts: Vec<NodeId> = self.contacts.iter().copied().chain(lost).collect();
@@ -200,8 +204,8 @@ impl HyParView {
             }
             break;
         }
-        let wanting = !self.views.is_full();
-        if !wanting {
+        let needs_neighbors = !self.views.is_full();
+        if !needs_neighbors {
             self.replenish_ms = self.config.replenish_interval_ms;
             self.next_replenish = None;
             self.tried.clear();
@@ -211,27 +215,27 @@ impl HyParView {
         }
     }
 
-    /// A place is needed soon: no more waiting.
-    fn hurry(&mut self) {
+    /// Resets the backoff of the search for neighbors.
+    fn reset_backoff(&mut self) {
         self.replenish_ms = self.config.replenish_interval_ms;
         self.next_replenish = None;
     }
 
-    /// Takes `peer` into the active view, if need be in place of another.
-    fn take_in(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
+    /// Adds `peer` to the active view, and evicts another neighbor if it is full.
+    fn add_neighbor(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
         let spare = self.spares_owed > 0 && !self.views.is_active(peer);
         self.spares_owed -= usize::from(spare);
-        self.take_in_as(context, peer, if spare { Change::Spare } else { Change::Up });
+        self.add_neighbor_as(context, peer, if spare { Change::Spare } else { Change::Up });
     }
 
-    fn take_in_as(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId, change: Change) {
+    fn add_neighbor_as(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId, change: Change) {
         if self.views.is_active(peer) {
             return;
         }
         if self.views.is_full() {
             let victim = self.victim(context).expect("a full view has somebody");
             context.counters.evictions += 1;
-            self.put_out(context, victim, &[peer]);
+            self.evict(context, victim, &[peer]);
         }
         self.asked.remove(&peer);
         self.tried.remove(&peer);
@@ -240,16 +244,16 @@ impl HyParView {
         context.changes.push((peer, change));
     }
 
-    /// Who is put out when somebody has to be: if possible one that the broadcast tree does not run over.
+    /// Chooses the neighbor to evict, preferably one outside the broadcast tree.
     fn victim(&mut self, context: &PeerSamplerContext<'_>) -> Option<NodeId> {
         let active = self.views.active();
         let spare: Vec<NodeId> = context.spare.iter().copied().filter(|peer| active.contains(peer)).collect();
         random::pick(&mut self.rng, if spare.is_empty() { active } else { &spare })
     }
 
-    /// Removes an active peer and tells it whom it may turn to: first of all `first`, then others of the view. With nobody named
-    /// first it hears of nobody, since somebody will turn to it.
-    fn put_out(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId, first: &[NodeId]) {
+    /// Disconnects a neighbor and suggests alternatives: `first`, then other neighbors. If `first`
+    /// is empty, it suggests none, because another peer will contact the evicted one.
+    fn evict(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId, first: &[NodeId]) {
         self.views.remove_active(peer);
         context.changes.push((peer, Change::Down));
         let mut alternatives = first.to_vec();
@@ -264,20 +268,20 @@ impl HyParView {
         Self::send(context, peer, HyParViewMessage::Disconnect { alternatives });
     }
 
-    /// The end of a swap that was asked; whom it cost the place.
+    /// Accepts a swap request and returns the neighbor that it evicted, if any.
     fn swap_in(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) -> Option<NodeId> {
         if self.views.is_active(peer) || !self.views.is_full() {
-            self.take_in(context, peer);
+            self.add_neighbor(context, peer);
             return None;
         }
         let victim = self.victim(context)?;
         let change = if context.spare.contains(&victim) { Change::Spare } else { Change::Up };
-        self.put_out(context, victim, &[]);
-        self.take_in_as(context, peer, change);
+        self.evict(context, victim, &[]);
+        self.add_neighbor_as(context, peer, change);
         Some(victim)
     }
 
-    /// Trades a neighbour, if there is one too many to take another in.
+    /// Starts a neighbor swap if the active view is full and no request is outstanding.
     fn swap(&mut self, context: &mut PeerSamplerContext<'_>) {
         let longest_ms = self.config.swap_interval_ms.saturating_mul(1_024);
         let jitter = self.rng.random_range(0..=self.swap_ms / 2);
@@ -292,7 +296,7 @@ impl HyParView {
         }
     }
 
-    /// Tells a node that takes this one for its neighbour that it is not.
+    /// Sends DISCONNECT to a peer that wrongly considers this node its neighbor.
     pub(super) fn disconnect(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
         if !self.views.is_active(peer) {
             Self::send(context, peer, HyParViewMessage::Disconnect { alternatives: Vec::new() });
@@ -305,13 +309,13 @@ impl HyParView {
             HyParViewMessage::ForwardJoin { node, ttl } => self.on_forward_join(context, from, node, ttl),
             HyParViewMessage::Neighbor { priority } => {
                 let both_ask = self.asked.contains_key(&from);
-                let room = !self.views.is_full() || self.views.is_active(from) || both_ask;
-                let accepted = priority != Priority::Low || room;
+                let has_capacity = !self.views.is_full() || self.views.is_active(from) || both_ask;
+                let accepted = priority != Priority::Low || has_capacity;
                 let mut replaced = None;
                 if accepted {
                     match priority {
                         Priority::Swap => replaced = self.swap_in(context, from),
-                        Priority::Low | Priority::High => self.take_in(context, from),
+                        Priority::Low | Priority::High => self.add_neighbor(context, from),
                     }
                 } else {
                     context.counters.neighbors_refused += 1;
@@ -336,7 +340,7 @@ impl HyParView {
     fn on_join(&mut self, context: &mut PeerSamplerContext<'_>, node: NodeId) {
         context.counters.joins_received += 1;
         if planted!(context.planted, JoinStaysWithContact) {
-            // The newcomer is not passed on.
+            // The planted bug does not forward the join.
         } else {
             for &peer in self.views.active() {
                 if peer != node {
@@ -344,7 +348,7 @@ impl HyParView {
                 }
             }
         }
-        self.take_in(context, node);
+        self.add_neighbor(context, node);
         Self::send(context, node, HyParViewMessage::NeighborReply { accepted: true, replaced: None });
     }
 
@@ -355,7 +359,7 @@ impl HyParView {
         if node == self.identity || node.0 == 0 {
             return;
         }
-        // It is new, so it is not lost.
+        // A node that is joining is no longer lost.
         self.lost.retain(|lost| *lost != node);
         let ttl = ttl.min(self.config.arwl);
         let next = self.views.random_active(&mut self.rng, &[from, node]);
@@ -386,20 +390,20 @@ impl HyParView {
         let asked = self.asked.remove(&from);
         match (asked, accepted) {
             (_, true) if self.views.is_active(from) => {}
-            // Too late, or there is no room any more for what was only convenient.
+            // Decline a late acceptance, or a low-priority one if the view has filled up.
             (None, true) => self.disconnect(context, from),
             (Some((Asked::Neighbor(Priority::Low), _)), true) if self.views.is_full() => {
                 self.disconnect(context, from);
             }
             (Some((Asked::Neighbor(Priority::Swap), _)), true) if self.views.is_full() => {
                 let victim = self.victim(context).expect("a full view has somebody");
-                // The two that were put out take each other.
+                // The two evicted peers become neighbors of each other.
                 let partner = replaced.filter(|partner| *partner != victim).unwrap_or(from);
                 let change = if context.spare.contains(&victim) { Change::Spare } else { Change::Up };
-                self.put_out(context, victim, &[partner]);
-                self.take_in_as(context, from, change);
+                self.evict(context, victim, &[partner]);
+                self.add_neighbor_as(context, from, change);
             }
-            (Some(_), true) => self.take_in(context, from),
+            (Some(_), true) => self.add_neighbor(context, from),
             (_, false) => {}
         }
     }
@@ -411,20 +415,20 @@ impl HyParView {
         let spare = context.spare.contains(&from) && self.spares_owed < self.config.active_max;
         self.spares_owed += usize::from(spare);
         context.changes.push((from, Change::Down));
-        let known = &alternatives[..alternatives.len().min(ALTERNATIVES)];
+        let suggested = &alternatives[..alternatives.len().min(ALTERNATIVES)];
         let mut candidates = alloc::vec![from];
-        candidates.extend(known);
+        candidates.extend(suggested);
         self.views.add_passive(&mut self.rng, &candidates, &[]);
-        // The one that was put out for another tries that first; not the one that has just shown it the door.
-        if !known.is_empty() || self.views.active().is_empty() {
-            self.hurry();
+        // Try the suggested replacement first, and skip the peer that just disconnected.
+        if !suggested.is_empty() || self.views.active().is_empty() {
+            self.reset_backoff();
         } else {
-            // The other end of a swap will ask soon.
-            self.patient_until = context.now.plus_ms(self.config.replenish_interval_ms);
-            self.next_replenish = Some(self.patient_until);
+            // The other peer that the swap evicted will send a request soon.
+            self.wait_until = context.now.plus_ms(self.config.replenish_interval_ms);
+            self.next_replenish = Some(self.wait_until);
         }
         self.tried.insert(from);
-        let new = known.first().copied().filter(|new| *new != self.identity && new.0 != 0);
+        let new = suggested.first().copied().filter(|new| *new != self.identity && new.0 != 0);
         if let Some(new) = new
             && !self.views.is_active(new)
             && !self.asked.contains_key(&new)
@@ -471,9 +475,9 @@ impl HyParView {
             context.counters.neighbours_lost += 1;
             self.spares_owed = 0;
             context.changes.push((peer, Change::Down));
-            self.hurry();
+            self.reset_backoff();
         }
-        // A contact that can't be reached belongs to an overlay of its own, for all this node knows.
+        // An unreachable contact may belong to a separate overlay.
         if was_active || (was_asked && self.contacts.contains(&peer)) {
             self.note_lost(context, peer);
         }
@@ -482,12 +486,12 @@ impl HyParView {
         }
     }
 
-    /// Forgets everybody who is none of these, ascending.
+    /// Forgets all peers that are not in `members`, which must be sorted.
     pub(super) fn keep_only(&mut self, context: &mut PeerSamplerContext<'_>, members: &[NodeId]) {
         let stays = |node: &NodeId| members.binary_search(node).is_ok();
         self.contacts.retain(stays);
         self.lost.retain(stays);
-        // Spares first: whoever takes the place of a lost neighbour must be one that stays.
+        // Remove passive peers first, so that only a remaining member can replace a lost neighbor.
         let gone: Vec<NodeId> =
             self.views.passive().iter().chain(self.views.active()).copied().filter(|n| !stays(n)).collect();
         for peer in gone {
@@ -516,18 +520,18 @@ impl HyParView {
         self.next_probe = Some(self.next_probe.map_or(at, |next| next.min(at)));
     }
 
-    /// Tries a lost peer, or a fellow contact, again.
+    /// Tries to reconnect to a lost peer or another contact.
     fn probe(&mut self, context: &mut PeerSamplerContext<'_>) {
         let longest_ms = self.config.probe_interval_ms * 8;
         let is_contact = self.is_contact;
         if let Some(peer) = self.lost.pop_front() {
             self.lost.push_back(peer);
-            self.ask_across(context, peer);
+            self.send_probe(context, peer);
             self.probe_ms = (self.probe_ms * 2).min(longest_ms);
         } else if is_contact {
             self.probe_ms = longest_ms;
             if let Some(contact) = random::pick(&mut self.rng, &self.contacts) {
-                self.ask_across(context, contact);
+                self.send_probe(context, contact);
             }
         }
         let again = is_contact || !self.lost.is_empty();
@@ -535,7 +539,7 @@ impl HyParView {
         self.next_probe = again.then(|| context.now.plus_ms(self.probe_ms + jitter));
     }
 
-    fn ask_across(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
+    fn send_probe(&mut self, context: &mut PeerSamplerContext<'_>, peer: NodeId) {
         if !self.views.is_active(peer) && !self.asked.contains_key(&peer) {
             context.counters.probes_sent += 1;
             self.ask(context, peer, Asked::Neighbor(Priority::High));
@@ -565,7 +569,7 @@ impl HyParView {
             self.next_replenish = None;
             self.tried.clear();
             self.replenish_ms = (self.replenish_ms * 2).min(self.config.replenish_interval_ms * 32);
-            // Who has nobody may not wait long.
+            // An isolated node backs off less.
             if self.views.active().is_empty() {
                 self.replenish_ms = self.replenish_ms.min(self.config.replenish_interval_ms * 4);
             }

@@ -1,4 +1,4 @@
-//! Whom a node talks to: all members, or a partial view of them.
+//! Peer sampling, which selects the peers that a node gossips with: all members or a partial view.
 
 mod full;
 mod hyparview;
@@ -33,12 +33,12 @@ pub enum Peers<'a> {
         /// The node itself.
         identity: NodeId,
     },
-    /// The neighbours in a partial view, ascending.
+    /// The neighbors in a partial view, ascending.
     View(&'a [NodeId]),
 }
 
 impl<'a> Peers<'a> {
-    /// Every member, ascending; of a view only its neighbours.
+    /// Returns all members, or the neighbors in a partial view, in ascending order.
     pub(super) fn members(self) -> &'a [NodeId] {
         match self {
             Peers::All { members, .. } => members,
@@ -46,7 +46,7 @@ impl<'a> Peers<'a> {
         }
     }
 
-    /// All of them, ascending.
+    /// Returns the peers in ascending order.
     pub fn iter(self) -> impl Iterator<Item = NodeId> + 'a {
         let own = match self {
             Peers::All { identity, .. } => Some(identity),
@@ -55,7 +55,7 @@ impl<'a> Peers<'a> {
         self.members().iter().copied().filter(move |peer| Some(*peer) != own)
     }
 
-    /// How many there are.
+    /// Returns the number of peers.
     pub fn len(self) -> usize {
         match self {
             Peers::All { members, .. } => members.len().saturating_sub(1),
@@ -63,12 +63,12 @@ impl<'a> Peers<'a> {
         }
     }
 
-    /// Whether there is none.
+    /// Returns whether there are no peers.
     pub fn is_empty(self) -> bool {
         self.len() == 0
     }
 
-    /// Whether `peer` is one of them.
+    /// Returns whether `peer` is one of the peers.
     pub fn contains(self, peer: NodeId) -> bool {
         match self {
             Peers::All { members, identity } => peer != identity && members.binary_search(&peer).is_ok(),
@@ -76,7 +76,8 @@ impl<'a> Peers<'a> {
         }
     }
 
-    /// Up to `count` different ones, in random order. Of many only a few are looked at.
+    /// Returns up to `count` distinct peers in random order. A small sample does not copy the
+    /// member list.
     pub(super) fn sample(self, rng: &mut ChaCha8Rng, count: usize) -> Vec<NodeId> {
         let Peers::All { members, identity } = self else {
             return random::sample(rng, self.members(), count);
@@ -96,30 +97,30 @@ impl<'a> Peers<'a> {
     }
 }
 
-/// What became of a peer.
+/// A change in a peer's status as a neighbor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Change {
-    /// It is a neighbour now.
+    /// The peer became a neighbor.
     Up,
-    /// It is a neighbour now, in place of a spare one.
+    /// The peer became a neighbor and replaces one outside the broadcast tree.
     Spare,
-    /// It is a neighbour no longer.
+    /// The peer is no longer a neighbor.
     Down,
 }
 
-/// What a membership may use while it handles one input.
+/// The state that a peer sampler borrows while it handles one input.
 pub(super) struct PeerSamplerContext<'a> {
     pub(super) now: Time,
     pub(super) counters: &'a mut DisseminationCounters,
     pub(super) effects: &'a mut Effects,
-    /// Neighbours that came and went, in order.
+    /// The added and removed neighbors, in order.
     pub(super) changes: &'a mut Vec<(NodeId, Change)>,
-    /// Neighbours that the broadcast tree does not run over: they are missed the least.
+    /// The neighbors outside the broadcast tree, which are the cheapest to evict.
     pub(super) spare: &'a [NodeId],
     pub(super) planted: Planted,
 }
 
-/// The membership that was selected.
+/// The configured peer sampling protocol.
 #[derive(Debug)]
 pub(super) enum PeerSampler {
     Full(Full),
@@ -151,7 +152,7 @@ impl PeerSampler {
         }
     }
 
-    /// First things to do.
+    /// Finds the initial neighbors.
     pub(super) fn start(&mut self, context: &mut PeerSamplerContext<'_>) {
         match self {
             PeerSampler::Full(full) => full.start(context),
@@ -159,7 +160,7 @@ impl PeerSampler {
         }
     }
 
-    /// A message of HyParView; whether it is of the membership that was selected.
+    /// Handles a HyParView message. Returns `false` if HyParView is not in use.
     pub(super) fn on_message(
         &mut self,
         context: &mut PeerSamplerContext<'_>,
@@ -175,8 +176,8 @@ impl PeerSampler {
         }
     }
 
-    /// A message that only neighbours send came from somebody else.
-    pub(super) fn on_stranger(&mut self, context: &mut PeerSamplerContext<'_>, from: NodeId) {
+    /// Handles a message that only neighbors may send but that came from a non-neighbor.
+    pub(super) fn on_non_neighbor(&mut self, context: &mut PeerSamplerContext<'_>, from: NodeId) {
         if let PeerSampler::HyParView(views) = self {
             views.disconnect(context, from);
         }
@@ -190,11 +191,11 @@ impl PeerSampler {
         }
     }
 
-    /// Members came or left.
+    /// Handles a change of the member list.
     pub(super) fn on_members(&mut self, context: &mut PeerSamplerContext<'_>, members: Arc<[NodeId]>) {
         match self {
             PeerSampler::Full(full) => full.on_members(context, members),
-            // Who is new joins by itself; who left must not be tried again.
+            // New members join on their own. Members that left must not be retried.
             PeerSampler::HyParView(views) => views.keep_only(context, &members),
         }
     }

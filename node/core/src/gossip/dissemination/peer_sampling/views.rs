@@ -1,4 +1,5 @@
-//! The two views of HyParView as bare data: disjoint, bounded, never with the node itself.
+//! The active and passive views of HyParView. They are disjoint and bounded, and never contain the
+//! node itself.
 
 use alloc::vec::Vec;
 
@@ -11,7 +12,7 @@ use crate::gossip::dissemination::random;
 #[derive(Debug)]
 pub(super) struct Views {
     identity: NodeId,
-    /// Ascending.
+    /// The neighbors in ascending order.
     active: Vec<NodeId>,
     passive: Vec<NodeId>,
     active_max: usize,
@@ -42,21 +43,22 @@ impl Views {
     pub(super) fn add_active(&mut self, peer: NodeId) {
         assert!(peer != self.identity && !self.is_full(), "there is room for a peer");
         self.remove_passive(peer);
-        if let Err(place) = self.active.binary_search(&peer) {
-            self.active.insert(place, peer);
+        if let Err(index) = self.active.binary_search(&peer) {
+            self.active.insert(index, peer);
         }
     }
 
-    /// Whether it was there.
+    /// Removes a peer from the active view. Returns whether it was present.
     pub(super) fn remove_active(&mut self, peer: NodeId) -> bool {
-        let place = self.active.binary_search(&peer);
-        if let Ok(place) = place {
-            self.active.remove(place);
+        let index = self.active.binary_search(&peer);
+        if let Ok(index) = index {
+            self.active.remove(index);
         }
-        place.is_ok()
+        index.is_ok()
     }
 
-    /// Adds peers; what must go for them is first of `sent`, then random.
+    /// Adds peers to the passive view. If it is full, peers in `sent` are evicted first, then
+    /// random ones.
     pub(super) fn add_passive(&mut self, rng: &mut ChaCha8Rng, peers: &[NodeId], sent: &[NodeId]) {
         let mut sent = sent.to_vec();
         for &peer in peers {
@@ -64,31 +66,31 @@ impl Views {
                 continue;
             }
             if self.passive.len() >= self.passive_max {
-                let place = loop {
+                let index = loop {
                     match sent.pop() {
                         Some(gone) => {
-                            if let Some(place) = self.passive.iter().position(|known| *known == gone) {
-                                break place;
+                            if let Some(index) = self.passive.iter().position(|candidate| *candidate == gone) {
+                                break index;
                             }
                         }
                         None => break rng.random_range(0..self.passive.len()),
                     }
                 };
-                self.passive.swap_remove(place);
+                self.passive.swap_remove(index);
             }
             self.passive.push(peer);
         }
     }
 
     pub(super) fn remove_passive(&mut self, peer: NodeId) {
-        if let Some(place) = self.passive.iter().position(|known| *known == peer) {
-            self.passive.swap_remove(place);
+        if let Some(index) = self.passive.iter().position(|candidate| *candidate == peer) {
+            self.passive.swap_remove(index);
         }
     }
 
-    /// A random active peer that is not among `but`.
-    pub(super) fn random_active(&self, rng: &mut ChaCha8Rng, but: &[NodeId]) -> Option<NodeId> {
-        let candidates: Vec<NodeId> = self.active.iter().copied().filter(|peer| !but.contains(peer)).collect();
+    /// Returns a random active peer that is not in `excluded`.
+    pub(super) fn random_active(&self, rng: &mut ChaCha8Rng, excluded: &[NodeId]) -> Option<NodeId> {
+        let candidates: Vec<NodeId> = self.active.iter().copied().filter(|peer| !excluded.contains(peer)).collect();
         random::pick(rng, &candidates)
     }
 }
@@ -99,7 +101,7 @@ mod tests {
     use crate::common::rng::sub_stream;
 
     #[test]
-    fn what_was_sent_away_leaves_the_passive_view_first() {
+    fn shuffled_peers_are_evicted_from_the_passive_view_first() {
         let mut rng = sub_stream(&[1; 32], "views");
         let mut views = Views::new(NodeId(1), 2, 4);
         views.add_passive(&mut rng, &[NodeId(2), NodeId(3), NodeId(4), NodeId(5), NodeId(1), NodeId(2)], &[]);

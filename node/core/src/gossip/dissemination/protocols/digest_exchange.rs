@@ -1,13 +1,14 @@
-//! The digest exchange: the whole of `periodic`, and the anti-entropy behind every other protocol.
+//! The digest exchange, which provides anti-entropy for every protocol and is the only mechanism of
+//! `periodic`.
 //!
 //! ```text
 //! pull:   A -ASK-> B    B -OFFER-> A     A -WANT-> B     B -MESSAGES-> A
 //! push:                 A -OFFER-> B     B -WANT-> A     A -MESSAGES-> B
 //! ```
 //!
-//! Ids travel first, so that no payload travels to who has it. An offer names what is held (bounded by the archive) and is
-//! split at [`IDS_MAX`]; with nothing held nothing is offered. Several exchanges at once may bring a broadcast twice: it is
-//! delivered once.
+//! IDs are sent first, so that payloads go only to nodes that lack them. An offer lists the
+//! archived broadcasts in chunks of [`IDS_MAX`], and an empty archive sends no offer. Concurrent
+//! exchanges may fetch a broadcast twice, but it is delivered once.
 
 use alloc::vec::Vec;
 
@@ -28,7 +29,7 @@ pub(in crate::gossip::dissemination) struct Exchange {
 }
 
 impl Exchange {
-    /// At a phase of its own, so that nodes started together do not speak together.
+    /// Starts at a random phase, so that nodes that start together do not send together.
     pub(in crate::gossip::dissemination) fn new(config: ExchangeConfig, mut rng: ChaCha8Rng, now: Time) -> Exchange {
         let phase = config.interval_ms.checked_sub(1).map(|last| 1 + rng.random_range(0..=last));
         Exchange { config, rng, next: phase.map(|phase| now.plus_ms(phase)) }
@@ -56,7 +57,7 @@ impl Exchange {
         }
     }
 
-    /// A message of an exchange; the ids of what was news.
+    /// Handles an exchange message and returns the IDs of newly received broadcasts.
     pub(in crate::gossip::dissemination) fn on_message(
         &mut self,
         context: &mut Context<'_>,
@@ -79,15 +80,15 @@ impl Exchange {
                 }
             }
             ExchangeMessage::Messages { messages } => {
-                let mut news = Vec::new();
+                let mut new_ids = Vec::new();
                 for (round, message) in messages {
                     let id = message.id;
                     if context.receive(from, round, message) {
                         context.counters.delivered_by_exchange += 1;
-                        news.push(id);
+                        new_ids.push(id);
                     }
                 }
-                return news;
+                return new_ids;
             }
         }
         Vec::new()

@@ -1,7 +1,7 @@
-//! Notification: the origin sends to all members, nobody sends on.
+//! Direct mail: the origin sends a broadcast to every member, and no node forwards it.
 //!
-//! Simple; but its cost at the origin grows with the cluster, and when the origin dies half-way the rest hear nothing until the
-//! exchange informs them.
+//! The cost at the origin grows with the cluster. If the origin crashes partway, the remaining
+//! members depend on the digest exchange.
 
 use alloc::vec::Vec;
 

@@ -1,4 +1,4 @@
-//! The interface of the protocols: what each is told, and what it may do.
+//! The broadcast protocols and the [`Broadcast`] trait that they implement.
 
 pub(crate) mod digest_exchange;
 mod direct;
@@ -27,11 +27,11 @@ use crate::config::dissemination::{BroadcastKind, DisseminationConfig};
 use crate::planted;
 use crate::planted::Planted;
 
-/// What a protocol may use while it handles one input.
+/// The state that a protocol borrows while it handles one input.
 pub(super) struct Context<'a> {
     pub(super) now: Time,
     pub(super) identity: NodeId,
-    /// Whom it may talk to.
+    /// The peers that the protocol may send to.
     pub(super) peers: Peers<'a>,
     pub(super) log: &'a mut MessageLog,
     pub(super) counters: &'a mut DisseminationCounters,
@@ -45,14 +45,14 @@ impl Context<'_> {
         self.effects.send.push((to, message));
     }
 
-    /// Sends a held broadcast on, if it is held.
+    /// Forwards an archived broadcast. Returns `false` if it is not in the archive.
     pub(super) fn send_gossip(&mut self, to: NodeId, id: MessageId) -> bool {
         let Some((round, message)) = self.log.to_send(id) else { return false };
         self.send(to, DisseminationMessage::Gossip { round, message });
         true
     }
 
-    /// Takes a broadcast that arrived; whether it was news, and is delivered with this.
+    /// Records a received broadcast and delivers it if it is new. Returns whether it was new.
     pub(super) fn receive(&mut self, from: NodeId, round: u16, message: Message) -> bool {
         self.counters.payloads_received += 1;
         if !self.log.take(self.now, &message, round, Some(from)) {
@@ -70,46 +70,47 @@ impl Context<'_> {
 
 /// A protocol that spreads broadcasts.
 pub(super) trait Broadcast: Debug + Send {
-    /// A broadcast of this node; the log holds it already.
+    /// Spreads a broadcast that this node published. It is already in the log.
     fn publish(&mut self, context: &mut Context<'_>, id: MessageId);
 
-    /// A broadcast that the exchange brought; it is delivered already.
+    /// Handles a broadcast that arrived through the digest exchange and is already delivered.
     fn learned(&mut self, context: &mut Context<'_>, from: NodeId, id: MessageId);
 
-    /// A message of a peer; GOSSIP and what belongs to this protocol. Whether it does.
+    /// Handles a peer's message. Returns `false` if it does not belong to this protocol.
     fn on_message(&mut self, context: &mut Context<'_>, from: NodeId, message: DisseminationMessage) -> bool;
 
-    /// A peer became a neighbour; `spare`: in place of one that the broadcast tree does not run over.
-    fn neighbour_up(&mut self, _context: &mut Context<'_>, _peer: NodeId, _spare: bool) {}
+    /// Handles a new neighbor. `spare` means that it replaces a neighbor outside the broadcast
+    /// tree.
+    fn neighbor_up(&mut self, _context: &mut Context<'_>, _peer: NodeId, _spare: bool) {}
 
-    /// A peer is a neighbour no longer.
-    fn neighbour_down(&mut self, _context: &mut Context<'_>, _peer: NodeId) {}
+    /// Handles the loss of a neighbor.
+    fn neighbor_down(&mut self, _context: &mut Context<'_>, _peer: NodeId) {}
 
-    /// The time that `next_deadline` named has come.
+    /// Runs the work that is due.
     fn on_deadline(&mut self, _context: &mut Context<'_>) {}
 
-    /// When `on_deadline` is to be called at the latest.
+    /// Returns the time at which `on_deadline` is due.
     fn next_deadline(&self) -> Option<Time> {
         None
     }
 
-    /// Neighbours by (eager, lazy), where the protocol tells them apart.
+    /// Returns the eager and lazy neighbors, if the protocol distinguishes them.
     fn links(&self) -> Option<(&[NodeId], &[NodeId])> {
         None
     }
 
-    /// Entries in tables that must stay bounded.
+    /// Returns the number of entries in the tables that must stay bounded.
     fn state_size(&self) -> usize {
         0
     }
 
-    /// A broken invariant of its own state, as a sentence. For tests and simulations.
+    /// Describes a violated invariant, if there is one. Tests and simulations use this.
     fn flaw(&self, _peers: Peers<'_>) -> Option<alloc::string::String> {
         None
     }
 }
 
-/// The registry: one line a protocol.
+/// Creates the configured protocol.
 pub(super) fn make(config: &DisseminationConfig, rng: ChaCha8Rng, now: Time) -> Box<dyn Broadcast> {
     match config.protocol {
         BroadcastKind::Direct => Box::new(Direct),

@@ -1,4 +1,4 @@
-//! Periodic exchange and nothing else: all that happens is what [`super::digest_exchange`] does behind every protocol.
+//! The `periodic` protocol, which sends nothing itself and relies on [`super::digest_exchange`].
 
 use super::{Broadcast, Context};
 use crate::api::peer::dissemination::{DisseminationMessage, MessageId};

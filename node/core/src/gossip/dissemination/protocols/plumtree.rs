@@ -1,27 +1,26 @@
 //! Plumtree (Leitao, Pereira, Rodrigues, "Epidemic broadcast trees", 2007).
 //!
 //! ```text
-//! neighbour:  eager  --PRUNE, or it sent what was known-->  lazy
-//!             lazy   --GRAFT, or it sent news-->            eager
+//! neighbor:   eager  --PRUNE, or it sent a duplicate-->      lazy
+//!             lazy   --GRAFT, or it sent a new broadcast-->  eager
 //! broadcast:  unknown --IHAVE--> missing --GOSSIP--> delivered
-//!                                   | patience: GRAFT to the first announcer, then to the next
+//!                                   | timeout: GRAFT to the first announcer, then to the next
 //!                                   | missing_ms: forgotten
 //! ```
 //!
-//! The patience is learned: twice the longest that the tree took after an announcement, of the last [`LEARNED_FROM`] broadcasts or
-//! more; within `graft_timeout_min_ms` and `graft_timeout_ms`, where it begins. (The paper leaves the time-out to the user: longer
-//! than the longest way of the tree. So a cut branch waits for what this network needs, not for what the slowest would.)
+//! New broadcasts are pushed to eager neighbors immediately and announced to lazy neighbors in
+//! batches. A new neighbor starts eager unless it replaces a lazy one. It receives announcements of
+//! recent broadcasts, because a broadcast whose sender lost all neighbors would otherwise never
+//! spread. A path is replaced if an announced path is at least `threshold` hops shorter.
 //!
-//! Who loses the neighbour that brought the last news of an origin knows that its branch is cut: it waits for the next no longer than
-//! `graft_timeout_min_ms`, whatever it has learned.
+//! The paper leaves the graft timeout to the user. Here it adapts to the network: it is twice the
+//! longest delay between announcement and delivery over at least the last [`LEARNED_FROM`]
+//! broadcasts. It starts at `graft_timeout_ms` and stays between `graft_timeout_min_ms` and that
+//! value. A node that loses the neighbor that delivered an origin's latest broadcast knows that its
+//! branch is cut, and waits only `graft_timeout_min_ms` for that origin.
 //!
-//! News goes to eager neighbours at once and is announced to lazy ones in batches. A new neighbour begins eager (but one traded for
-//! a lazy one), and hears
-//! which recent broadcasts there are: else a broadcast whose sender lost all its neighbours would never be delivered.
-//! A way that is at least `threshold` hops longer than one that was announced is swapped for it.
-//!
-//! Invariants: eager and lazy are disjoint and together the neighbours; every missing broadcast has a timer; all tables are
-//! bounded.
+//! Invariants: the eager and lazy sets partition the neighbors, every missing broadcast has a
+//! timer, and all tables are bounded.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -35,24 +34,24 @@ use crate::config::dissemination::PlumtreeConfig;
 use crate::gossip::dissemination::peer_sampling::Peers;
 use crate::planted;
 
-/// Most broadcasts that are known to be missing.
+/// The maximum number of tracked missing broadcasts.
 const MISSING_MAX: usize = 1_024;
-/// Most announcers remembered for each.
+/// The maximum number of announcers remembered per missing broadcast.
 const ANNOUNCERS_MAX: usize = 8;
-/// So many announcements to one neighbour are sent without waiting for more.
+/// The number of queued announcements for one neighbor that triggers an immediate send.
 const ANNOUNCED_MAX: usize = 128;
 
-/// Broadcasts after which the patience may fall; with fewer, those of other origins, that take other ways, would often be asked
-/// for in vain.
+/// The number of broadcasts after which the graft timeout may decrease. With fewer samples,
+/// broadcasts from other origins, which take other paths, would often cause needless grafts.
 const LEARNED_FROM: u32 = 32;
 
 #[derive(Debug)]
 struct Missing {
-    /// Who announced it and was not asked for it yet, with the hops there, the first first.
+    /// The announcers that have not been asked yet and their hop counts, in order of arrival.
     announcers: Vec<(NodeId, u16)>,
-    /// When the first announcement came.
+    /// The time of the first announcement.
     since: Time,
-    /// Who was asked for it, the last one last.
+    /// The peers that were sent a GRAFT, most recent last.
     asked: Vec<NodeId>,
     timer: Time,
     expires: Time,
@@ -61,16 +60,17 @@ struct Missing {
 #[derive(Debug)]
 pub(in crate::gossip::dissemination) struct Plumtree {
     config: PlumtreeConfig,
-    /// How long an announced broadcast may take by the tree, milliseconds.
-    patience_ms: u64,
-    /// The longest lag of the last [`LEARNED_FROM`] broadcasts, and of those since, milliseconds.
+    /// The current graft timeout in milliseconds.
+    timeout_ms: u64,
+    /// The longest delay in the previous and the current window of [`LEARNED_FROM`] broadcasts, in
+    /// milliseconds.
     lags_ms: [u64; 2],
-    /// How many there were since.
+    /// The number of broadcasts in the current window.
     learned_from: u32,
-    /// Both ascending.
+    /// The eager neighbors. This list and `lazy` are sorted.
     eager: Vec<NodeId>,
     lazy: Vec<NodeId>,
-    /// Origins whose last news came from a neighbour that is none any more.
+    /// The origins whose latest broadcast came from a neighbor that has since been lost.
     cut: BTreeSet<NodeId>,
     missing: BTreeMap<MessageId, Missing>,
     timers: BTreeSet<(Time, MessageId)>,
@@ -79,15 +79,15 @@ pub(in crate::gossip::dissemination) struct Plumtree {
 }
 
 fn insert(list: &mut Vec<NodeId>, peer: NodeId) {
-    if let Err(place) = list.binary_search(&peer) {
-        list.insert(place, peer);
+    if let Err(index) = list.binary_search(&peer) {
+        list.insert(index, peer);
     }
 }
 
 fn remove(list: &mut Vec<NodeId>, peer: NodeId) -> bool {
     match list.binary_search(&peer) {
-        Ok(place) => {
-            list.remove(place);
+        Ok(index) => {
+            list.remove(index);
             true
         }
         Err(_) => false,
@@ -101,7 +101,7 @@ fn has(list: &[NodeId], peer: NodeId) -> bool {
 impl Plumtree {
     pub(in crate::gossip::dissemination) fn new(config: PlumtreeConfig) -> Plumtree {
         Plumtree {
-            patience_ms: config.graft_timeout_ms,
+            timeout_ms: config.graft_timeout_ms,
             lags_ms: [config.graft_timeout_ms, 0],
             learned_from: 0,
             config,
@@ -165,32 +165,33 @@ impl Plumtree {
         Time(now.0.saturating_sub(self.config.recent_ms * 1_000_000))
     }
 
-    /// To all neighbours but those that are known to have it.
+    /// Pushes or announces a broadcast to all neighbors except those in `known_at`.
     fn spread(&mut self, context: &mut Context<'_>, id: MessageId, known_at: &[NodeId]) {
-        for place in 0..self.eager.len() {
-            if !known_at.contains(&self.eager[place]) {
-                context.send_gossip(self.eager[place], id);
+        for index in 0..self.eager.len() {
+            if !known_at.contains(&self.eager[index]) {
+                context.send_gossip(self.eager[index], id);
             }
         }
-        for place in 0..self.lazy.len() {
-            if !known_at.contains(&self.lazy[place]) {
+        for index in 0..self.lazy.len() {
+            if !known_at.contains(&self.lazy[index]) {
                 if planted!(context.planted, LazyNeighbourPushed) {
-                    context.send_gossip(self.lazy[place], id);
+                    context.send_gossip(self.lazy[index], id);
                 }
-                self.announce(context, self.lazy[place], id);
+                self.announce(context, self.lazy[index], id);
             }
         }
     }
 
-    /// It is here: nobody has to be asked for it.
+    /// Removes a broadcast that has arrived from the missing set and cancels its timer.
     fn found(&mut self, id: MessageId) -> Option<Missing> {
         let missing = self.missing.remove(&id)?;
         self.timers.remove(&(missing.timer, id));
         Some(missing)
     }
 
-    /// The tree brought a broadcast, so long after it was announced.
-    fn learn_patience(&mut self, lag_ms: u64) {
+    /// Updates the graft timeout with a broadcast that the tree delivered `lag_ms` after its
+    /// announcement.
+    fn update_timeout(&mut self, lag_ms: u64) {
         self.lags_ms[1] = self.lags_ms[1].max(lag_ms);
         self.learned_from += 1;
         if self.learned_from == LEARNED_FROM {
@@ -198,12 +199,13 @@ impl Plumtree {
             self.learned_from = 0;
         }
         let longest = self.lags_ms[0].max(self.lags_ms[1]);
-        let most = self.config.graft_timeout_ms;
-        self.patience_ms = longest.saturating_mul(2).clamp(self.config.graft_timeout_min_ms.min(most), most);
+        let max_ms = self.config.graft_timeout_ms;
+        self.timeout_ms = longest.saturating_mul(2).clamp(self.config.graft_timeout_min_ms.min(max_ms), max_ms);
     }
 
-    /// A shorter way was announced: swap the links, if the longer one is still the eager and the shorter the lazy one.
-    fn optimise(&mut self, context: &mut Context<'_>, longer: NodeId, long: u16, shorter: NodeId, short: u16) {
+    /// Switches to a sufficiently shorter path, if the longer link is still eager and the shorter
+    /// link is still lazy.
+    fn shorten_path(&mut self, context: &mut Context<'_>, longer: NodeId, long: u16, shorter: NodeId, short: u16) {
         let worth = u32::from(short) + 1 + u32::from(self.config.threshold) <= u32::from(long);
         if worth && longer != shorter && has(&self.eager, longer) && has(&self.lazy, shorter) {
             context.counters.optimised += 1;
@@ -225,26 +227,27 @@ impl Plumtree {
             return;
         }
         if planted!(context.planted, SenderStaysLazy) {
-            // The link over which news came is not kept.
+            // The planted bug leaves the delivering link lazy.
         } else {
             self.make_eager(from);
         }
         self.cut.remove(&id.origin);
         let missing = self.found(id);
         let Some(missing) = missing else {
-            self.learn_patience(0);
+            self.update_timeout(0);
             self.spread(context, id, &[from]);
             return;
         };
         if missing.asked.last() != Some(&from) {
-            self.learn_patience(context.now.0.saturating_sub(missing.since.0) / 1_000_000);
+            self.update_timeout(context.now.0.saturating_sub(missing.since.0) / 1_000_000);
         }
-        // Whoever announced it has it. A node that has come back and asks for all it missed would send it round once more.
+        // Skip the announcers, which have the broadcast. Otherwise a returning node would resend
+        // everything that it missed.
         let announcers = missing.announcers.iter().map(|(announcer, _)| *announcer);
         let known_at: Vec<NodeId> = announcers.chain(missing.asked).chain([from]).collect();
         self.spread(context, id, &known_at);
         if let Some((shorter, short)) = missing.announcers.into_iter().min_by_key(|(_, short)| *short) {
-            self.optimise(context, from, round, shorter, short);
+            self.shorten_path(context, from, round, shorter, short);
         }
     }
 
@@ -252,14 +255,15 @@ impl Plumtree {
         if context.log.is_known(id) {
             let delivered = context.log.held(id).and_then(|held| Some((held.from?, held.round)));
             if let Some((parent, long)) = delivered {
-                self.optimise(context, parent, long, from, round);
+                self.shorten_path(context, parent, long, from, round);
             }
             return;
         }
         if let Some(missing) = self.missing.get_mut(&id) {
             if missing.announcers.len() < ANNOUNCERS_MAX && missing.announcers.iter().all(|(peer, _)| *peer != from) {
                 missing.announcers.push((from, round));
-                // All announcers so far were asked in vain, and only the expiry was awaited.
+                // All earlier announcers were asked without success, so the timer was set to the
+                // expiry.
                 if missing.timer == missing.expires {
                     let at = context.now.plus_ms(self.config.graft_retry_ms).min(missing.expires);
                     self.timers.remove(&(missing.timer, id));
@@ -277,8 +281,8 @@ impl Plumtree {
         }
         let expires = context.now.plus_ms(self.config.missing_ms);
         let is_cut = self.cut.contains(&id.origin);
-        let least_ms = self.config.graft_timeout_min_ms.min(self.patience_ms);
-        let timer = context.now.plus_ms(if is_cut { least_ms } else { self.patience_ms }).min(expires);
+        let min_ms = self.config.graft_timeout_min_ms.min(self.timeout_ms);
+        let timer = context.now.plus_ms(if is_cut { min_ms } else { self.timeout_ms }).min(expires);
         let announcers = alloc::vec![(from, round)];
         self.missing.insert(id, Missing { announcers, since: context.now, asked: Vec::new(), timer, expires });
         if !planted!(context.planted, MissingWithoutTimer) {
@@ -295,7 +299,7 @@ impl Plumtree {
         }
         let announcer = (!missing.announcers.is_empty()).then(|| missing.announcers.remove(0));
         let at = if missing.announcers.is_empty() {
-            // Nobody else is left to be asked; the expiry, unless somebody announces it again.
+            // No announcers remain. Wait for the expiry or a new announcement.
             missing.expires
         } else {
             context.now.plus_ms(self.config.graft_retry_ms).min(missing.expires)
@@ -315,7 +319,7 @@ impl Broadcast for Plumtree {
         self.spread(context, id, &[]);
     }
 
-    /// The tree did not bring it: the neighbours may lack it, too.
+    /// Announces the broadcast, because the tree missed it and the neighbors may lack it too.
     fn learned(&mut self, context: &mut Context<'_>, from: NodeId, id: MessageId) {
         self.found(id);
         for peer in self.eager.iter().chain(&self.lazy).copied().collect::<Vec<NodeId>>() {
@@ -346,8 +350,8 @@ impl Broadcast for Plumtree {
         true
     }
 
-    fn neighbour_up(&mut self, context: &mut Context<'_>, peer: NodeId, spare: bool) {
-        // What takes the place of a lazy link begins lazy: the tree is whole without it.
+    fn neighbor_up(&mut self, context: &mut Context<'_>, peer: NodeId, spare: bool) {
+        // The replacement of a lazy link starts lazy, because the tree is connected without it.
         if spare && !self.eager.is_empty() {
             insert(&mut self.lazy, peer);
         } else if !has(&self.lazy, peer) {
@@ -363,20 +367,20 @@ impl Broadcast for Plumtree {
         }
     }
 
-    fn neighbour_down(&mut self, context: &mut Context<'_>, peer: NodeId) {
+    fn neighbor_down(&mut self, context: &mut Context<'_>, peer: NodeId) {
         if planted!(context.planted, LostNeighbourStaysEager) {
             return;
         }
         remove(&mut self.eager, peer);
         remove(&mut self.lazy, peer);
         self.announcements.remove(&peer);
-        // Only the newest of each origin says which way its news take now.
-        let mut ways: NodeMap<Option<NodeId>> = NodeMap::new();
+        // Only an origin's newest broadcast shows its current path.
+        let mut parents: NodeMap<Option<NodeId>> = NodeMap::new();
         for id in context.log.recent(self.recent_since(context.now), crate::api::peer::dissemination::IDS_MAX) {
-            ways.entry(id.origin).or_insert_with(|| context.log.held(id).and_then(|held| held.from));
+            parents.entry(id.origin).or_insert_with(|| context.log.held(id).and_then(|held| held.from));
         }
-        self.cut.retain(|origin| ways.contains_key(origin));
-        self.cut.extend(ways.iter().filter(|(_, from)| **from == Some(peer)).map(|(origin, _)| *origin));
+        self.cut.retain(|origin| parents.contains_key(origin));
+        self.cut.extend(parents.iter().filter(|(_, from)| **from == Some(peer)).map(|(origin, _)| *origin));
         for missing in self.missing.values_mut() {
             missing.announcers.retain(|(announcer, _)| *announcer != peer);
             missing.asked.retain(|asked| *asked != peer);
@@ -416,9 +420,9 @@ impl Broadcast for Plumtree {
         if let Some(both) = self.eager.iter().find(|peer| has(&self.lazy, **peer)) {
             return Some(format!("{both} is both eager and lazy"));
         }
-        let stranger = self.eager.iter().chain(&self.lazy).find(|peer| !peers.contains(**peer));
-        if let Some(stranger) = stranger {
-            return Some(format!("{stranger} is an eager or lazy peer but not a neighbor"));
+        let non_neighbor = self.eager.iter().chain(&self.lazy).find(|peer| !peers.contains(**peer));
+        if let Some(non_neighbor) = non_neighbor {
+            return Some(format!("{non_neighbor} is an eager or lazy peer but not a neighbor"));
         }
         let links = self.eager.len() + self.lazy.len();
         if links != peers.len() {

@@ -1,21 +1,23 @@
-//! Rumor mongering (Demers and others, "Epidemic algorithms for replicated database maintenance", 1987, section 1.4).
+//! Rumor mongering (Demers and others, "Epidemic algorithms for replicated database maintenance",
+//! 1987, section 1.4).
 //!
 //! ```text
 //! susceptible --first receipt--> infective --interest lost--> removed
 //! ```
 //!
-//! Each round a node contacts `fan_out` random peers: it pushes the rumors it is infective with, or pulls theirs, or both. A contact
-//! costs interest always (*blind*) or when the other knew the rumor (*feedback*): by a *coin* of 1/k, or when a *counter*
-//! reaches k. In detail, as the paper's tables have it:
+//! In each round a node contacts `fan_out` random peers and pushes its hot rumors, pulls theirs, or
+//! both. Either every contact reduces interest (*blind*), or only a contact with a peer that knew
+//! the rumor (*feedback*). The rumor is then removed with probability 1/k (*coin*) or after k such
+//! contacts (*counter*). These details match the paper's tables:
 //!
-//! - A rumor heard within the running round of its receiver counts as news for whoever else brings it in that round, and is
-//!   passed on from the next round on: in synchronous cycles the receiver is judged as of the cycle's start.
+//! - A rumor counts as new for the rest of the round in which it arrived, and is passed on from the
+//!   next round. This models the paper's synchronous cycles.
 //! - A useful contact resets the counter.
-//! - Several pulls within a round count once; any useful one resets.
+//! - All pulls within a round count as one contact, which is useful if any pull was.
 //!
-//! A removed rumor never becomes infective again, and is remembered by the log, not here: the state is bounded by
-//! [`RUMORS_MAX`] hot rumors, the oldest of which is removed when there are more. All are informed only together with
-//! the exchange.
+//! A removed rumor never becomes hot again, and only the log remembers it. At most [`RUMORS_MAX`]
+//! rumors are hot, and the oldest is removed first. Reaching every node requires the digest
+//! exchange.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -29,19 +31,19 @@ use crate::common::types::{NodeId, Time};
 use crate::config::dissemination::{Interest, LossBy, RumorConfig};
 use crate::planted;
 
-/// Most rumors that a node is infective with.
+/// The maximum number of hot rumors.
 const RUMORS_MAX: usize = 1_024;
 
 #[derive(Debug, Default)]
 struct Hot {
-    /// Contacts that cost interest, since the last useful one.
+    /// The number of contacts that reduced interest since the last useful contact.
     counter: u32,
-    /// Heard in the running round.
+    /// Whether the rumor arrived in the current round.
     fresh: bool,
-    /// In the running round: pulls that were answered with it, and whether one was useful.
+    /// Whether a peer pulled the rumor in the current round.
     pulled: bool,
     useful: bool,
-    /// By age.
+    /// The rumor's position in the order of arrival.
     number: u64,
 }
 
@@ -53,14 +55,14 @@ pub(in crate::gossip::dissemination) struct Rumor {
     by_age: BTreeSet<(u64, MessageId)>,
     heard: u64,
     next: Option<Time>,
-    /// Rounds are aligned to this.
+    /// The time to which rounds are aligned.
     phase: Time,
 }
 
 impl Rumor {
     pub(in crate::gossip::dissemination) fn new(config: RumorConfig, mut rng: ChaCha8Rng, now: Time) -> Rumor {
         let phase = now.plus_ms(1 + rng.random_range(0..config.round_ms));
-        // Who pulls has to ask in every round: it can't know what there is.
+        // A pulling node must ask in every round, because it cannot know whether rumors exist.
         let next = config.direction.pulls().then_some(phase);
         Rumor { config, rng, hot: BTreeMap::new(), by_age: BTreeSet::new(), heard: 0, next, phase }
     }
@@ -90,8 +92,8 @@ impl Rumor {
         }
     }
 
-    /// A contact that costs interest.
-    fn cost(&mut self, context: &mut Context<'_>, id: MessageId) {
+    /// Counts a contact that reduces interest, and removes the rumor if interest is lost.
+    fn reduce_interest(&mut self, context: &mut Context<'_>, id: MessageId) {
         let Some(hot) = self.hot.get_mut(&id) else { return };
         hot.counter += 1;
         let lost = match self.config.loss_by {
@@ -107,7 +109,7 @@ impl Rumor {
         self.config.interest == Interest::Blind
     }
 
-    /// The pulls of the round that ends are counted.
+    /// Accounts for the pulls of the round that is ending.
     fn end_round(&mut self, context: &mut Context<'_>) {
         let ids: Vec<MessageId> = self.hot.keys().copied().collect();
         for id in ids {
@@ -118,7 +120,7 @@ impl Rumor {
             if useful && !blind {
                 hot.counter = 0;
             } else if pulled {
-                self.cost(context, id);
+                self.reduce_interest(context, id);
             }
         }
     }
@@ -132,7 +134,7 @@ impl Rumor {
     }
 
     fn start_round(&mut self, context: &mut Context<'_>) {
-        // What the archive no longer holds can't be passed on.
+        // A rumor that has left the archive cannot be passed on.
         let gone: Vec<MessageId> = self.hot.keys().filter(|id| context.log.held(**id).is_none()).copied().collect();
         for id in gone {
             self.remove(context, id);
@@ -144,7 +146,7 @@ impl Rumor {
                 self.send_rumors(context, peer, &ids);
                 if self.is_blind() {
                     for id in ids {
-                        self.cost(context, id);
+                        self.reduce_interest(context, id);
                     }
                 }
             }
@@ -154,7 +156,8 @@ impl Rumor {
         }
     }
 
-    /// Rumors arrive: which were news in this round, and which were known at its start.
+    /// Receives rumors. Returns the IDs that are new in this round and the IDs that were known
+    /// before it.
     fn receive(
         &mut self,
         context: &mut Context<'_>,
@@ -210,7 +213,7 @@ impl Broadcast for Rumor {
                 }
                 if pushes && !self.is_blind() {
                     for id in known.into_iter().take(IDS_MAX) {
-                        self.cost(context, id);
+                        self.reduce_interest(context, id);
                     }
                 }
             }

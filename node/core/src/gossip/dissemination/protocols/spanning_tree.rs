@@ -1,7 +1,8 @@
 //! A static spanning tree over the members: N-1 messages for a broadcast, and no repair.
 //!
-//! The tree is the heap order of the sorted member list: node i hangs on (i-1)/f. A broadcast of any origin travels along
-//! its links away from where it came from. One dead node cuts off its subtree: the baseline that shows why hybrids exist.
+//! The tree is a heap over the sorted member list: the parent of node i is (i-1)/f. A broadcast
+//! from any origin is forwarded on every link except the one on which it arrived. One dead node
+//! cuts off its subtree, so this protocol is the baseline for hybrids such as Plumtree.
 
 use alloc::vec::Vec;
 
@@ -19,16 +20,16 @@ impl Tree {
         Tree { fan_out }
     }
 
-    /// The tree neighbours of `identity`, the parent first.
+    /// The tree neighbors of `identity`, the parent first.
     fn links(&self, members: &[NodeId], identity: NodeId) -> Vec<NodeId> {
-        let Ok(place) = members.binary_search(&identity) else { return Vec::new() };
-        let parent = (place > 0).then(|| members[(place - 1) / self.fan_out]);
-        let first = (place * self.fan_out + 1).min(members.len());
+        let Ok(index) = members.binary_search(&identity) else { return Vec::new() };
+        let parent = (index > 0).then(|| members[(index - 1) / self.fan_out]);
+        let first = (index * self.fan_out + 1).min(members.len());
         let children = &members[first..(first + self.fan_out).min(members.len())];
         parent.into_iter().chain(children.iter().copied()).collect()
     }
 
-    fn send_on(&self, context: &mut Context<'_>, id: MessageId, from: Option<NodeId>) {
+    fn forward(&self, context: &mut Context<'_>, id: MessageId, from: Option<NodeId>) {
         for peer in self.links(context.peers.members(), context.identity) {
             if Some(peer) != from {
                 context.send_gossip(peer, id);
@@ -39,19 +40,19 @@ impl Tree {
 
 impl Broadcast for Tree {
     fn publish(&mut self, context: &mut Context<'_>, id: MessageId) {
-        self.send_on(context, id, None);
+        self.forward(context, id, None);
     }
 
-    /// The exchange reached into a subtree that was cut off: the links below it work.
+    /// Forwards the broadcast, because the exchange may have reached a subtree that was cut off.
     fn learned(&mut self, context: &mut Context<'_>, from: NodeId, id: MessageId) {
-        self.send_on(context, id, Some(from));
+        self.forward(context, id, Some(from));
     }
 
     fn on_message(&mut self, context: &mut Context<'_>, from: NodeId, message: DisseminationMessage) -> bool {
         let DisseminationMessage::Gossip { round, message } = message else { return false };
         let id = message.id;
         if context.receive(from, round, message) {
-            self.send_on(context, id, Some(from));
+            self.forward(context, id, Some(from));
         }
         true
     }

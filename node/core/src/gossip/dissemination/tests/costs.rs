@@ -1,4 +1,4 @@
-//! What the layer counts, which `gossip-cost` and the claims rest on, and the bounds of what it holds.
+//! Tests of the counters that `gossip-cost` and the claims rely on, and of the archive's limits.
 
 use super::*;
 use crate::api::peer::dissemination::{
@@ -7,8 +7,8 @@ use crate::api::peer::dissemination::{
 use crate::config::dissemination::BroadcastKind;
 use crate::gossip::dissemination::log::{HELD_BYTES_MAX, HELD_MAX, SPAN};
 
-fn node() -> Lone {
-    Lone::new(&overlay(), Planted::NONE).with_neighbours(4)
+fn node() -> TestNode {
+    TestNode::new(&overlay(), Planted::NONE).with_neighbors(4)
 }
 
 fn of_length(sequence: u64, length: usize) -> Message {
@@ -16,7 +16,7 @@ fn of_length(sequence: u64, length: usize) -> Message {
 }
 
 #[test]
-fn what_is_published_goes_down_the_tree_and_is_counted_as_sent() {
+fn published_broadcasts_are_sent_and_counted() {
     let mut node = node();
     let before = node.layer.counters();
     node.tree(4, PlumtreeMessage::Prune);
@@ -58,18 +58,18 @@ fn each_repair_of_the_tree_is_counted() {
 }
 
 #[test]
-fn what_an_exchange_brought_is_announced_to_the_others() {
+fn broadcasts_from_an_exchange_are_announced() {
     let mut node = node();
     let message = DisseminationMessage::Exchange(ExchangeMessage::Messages { messages: vec![(3, broadcast(0))] });
     assert_eq!(message.payloads(), 1);
-    node.hears(2, message);
+    node.receive(2, message);
     assert_eq!((node.layer.counters().delivered_by_exchange, node.layer.state_size()), (1, 2));
     node.wait_ms(20);
     assert_eq!(node.sent_tree(), [3, 4].map(|to| (to, PlumtreeMessage::IHave { announced: vec![(id(0), 3)] })));
 }
 
 #[test]
-fn nobody_who_was_asked_for_a_broadcast_gets_it_back() {
+fn a_broadcast_is_not_sent_back_to_grafted_peers() {
     let mut node = node();
     for peer in [2, 3] {
         node.tree(peer, PlumtreeMessage::IHave { announced: vec![(id(0), 1)] });
@@ -81,8 +81,8 @@ fn nobody_who_was_asked_for_a_broadcast_gets_it_back() {
 }
 
 #[test]
-fn what_is_too_long_or_of_another_protocol_is_counted_and_dropped() {
-    let mut node = Lone::new(&full(BroadcastKind::Plumtree), Planted::NONE);
+fn invalid_messages_are_counted_and_dropped() {
+    let mut node = TestNode::new(&full(BroadcastKind::Plumtree), Planted::NONE);
     assert_eq!(links(&node).0.len(), 99, "with full membership the tree begins with all links");
     let long = of_length(0, Payload::TAGGED_MAX + 1);
     let invalid = [
@@ -93,19 +93,19 @@ fn what_is_too_long_or_of_another_protocol_is_counted_and_dropped() {
         (1, DisseminationMessage::Gossip { round: 1, message: broadcast(0) }),
     ];
     for (count, (from, message)) in (1..).zip(invalid) {
-        node.hears(from, message);
+        node.receive(from, message);
         assert_eq!((node.layer.counters().messages_invalid, node.delivered, node.sent.len()), (count, 0, 0));
     }
-    node.hears(2, DisseminationMessage::Gossip { round: 1, message: of_length(0, Payload::TAGGED_MAX) });
+    node.receive(2, DisseminationMessage::Gossip { round: 1, message: of_length(0, Payload::TAGGED_MAX) });
     assert_eq!(node.delivered, 1);
 }
 
 #[test]
 fn the_archive_is_filled_to_its_bounds_and_then_drops_the_oldest() {
-    for (length, room) in [(1, HELD_MAX), (Payload::LENGTH_MAX, HELD_BYTES_MAX / Payload::LENGTH_MAX)] {
+    for (length, capacity) in [(1, HELD_MAX), (Payload::LENGTH_MAX, HELD_BYTES_MAX / Payload::LENGTH_MAX)] {
         let mut node = node();
-        for sequence in 0..room as u64 + 2 {
-            node.hears(2, DisseminationMessage::Gossip { round: 1, message: of_length(sequence, length) });
+        for sequence in 0..capacity as u64 + 2 {
+            node.receive(2, DisseminationMessage::Gossip { round: 1, message: of_length(sequence, length) });
         }
         assert_eq!((node.layer.counters().archive_overflows, node.layer.log().ids().next()), (2, Some(id(2))));
     }

@@ -1,6 +1,5 @@
-//! The state machine by itself: (state, message) -> (state, messages), one node at a time.
-//!
-//! Whole overlays, and what goes wrong in them, are tested in the simulation that drives this layer.
+//! Tests of the dissemination state machine on a single node. The simulator tests complete
+//! overlays.
 
 mod costs;
 mod neighbors;
@@ -28,8 +27,8 @@ use crate::config::dissemination::{
 use crate::planted::Planted;
 use crate::ring::topology::IDS_MAX;
 
-/// A node and its clock.
-struct Lone {
+/// A node under test, with its clock and the messages that it sent.
+struct TestNode {
     layer: Dissemination,
     now: Time,
     sent: Vec<(NodeId, DisseminationMessage)>,
@@ -48,13 +47,13 @@ fn full(protocol: BroadcastKind) -> DisseminationConfig {
     DisseminationConfig { protocol, membership: MembershipKind::Full, ..overlay() }
 }
 
-impl Lone {
-    /// Node 1 of a hundred: the contact, so it joins nobody.
-    fn new(config: &DisseminationConfig, planted: Planted) -> Lone {
+impl TestNode {
+    /// Creates node 1 of 100. It is the contact node, so it sends no JOIN.
+    fn new(config: &DisseminationConfig, planted: Planted) -> TestNode {
         let members: Arc<[NodeId]> = (1..=100).map(NodeId).collect();
         config.validate().expect("a good configuration");
         let (layer, effects) = Dissemination::new(config, planted, NodeId(1), 7, members, &[3; 32], Time(0));
-        Lone { layer, now: Time(0), sent: effects.send, delivered: 0 }
+        TestNode { layer, now: Time(0), sent: effects.send, delivered: 0 }
     }
 
     fn input(&mut self, input: DisseminationInput) {
@@ -63,23 +62,23 @@ impl Lone {
         self.sent.extend(effects.send);
     }
 
-    fn hears(&mut self, from: u16, message: DisseminationMessage) {
+    fn receive(&mut self, from: u16, message: DisseminationMessage) {
         self.input(DisseminationInput::Peer { from: NodeId(from), message });
     }
 
     fn views(&mut self, from: u16, message: HyParViewMessage) {
-        self.hears(from, DisseminationMessage::HyParView(message));
+        self.receive(from, DisseminationMessage::HyParView(message));
     }
 
     fn tree(&mut self, from: u16, message: PlumtreeMessage) {
-        self.hears(from, DisseminationMessage::Plumtree(message));
+        self.receive(from, DisseminationMessage::Plumtree(message));
     }
 
     fn gossip(&mut self, from: u16, sequence: u64, round: u16) {
-        self.hears(from, DisseminationMessage::Gossip { round, message: broadcast(sequence) });
+        self.receive(from, DisseminationMessage::Gossip { round, message: broadcast(sequence) });
     }
 
-    fn loses(&mut self, peer: u16) {
+    fn lose_link(&mut self, peer: u16) {
         self.input(DisseminationInput::Link { peer: NodeId(peer), state: Link::Down });
     }
 
@@ -108,8 +107,8 @@ impl Lone {
         self.take_sent().into_iter().filter_map(take).collect()
     }
 
-    /// Neighbours 2 to `last`, who joined.
-    fn with_neighbours(mut self, last: u16) -> Lone {
+    /// Adds nodes 2 to `last` as neighbors.
+    fn with_neighbors(mut self, last: u16) -> TestNode {
         for node in 2..=last {
             self.views(node, HyParViewMessage::Neighbor { priority: Priority::High });
         }
@@ -126,18 +125,19 @@ fn broadcast(sequence: u64) -> Message {
     Message { id: id(sequence), payload: Payload(Arc::from([0_u8; 8])) }
 }
 
-fn ensure(good: bool, sentence: &str) -> Result<(), String> {
-    if good { Ok(()) } else { Err(format!("not so: {sentence}")) }
+fn ensure(good: bool, message: &str) -> Result<(), String> {
+    if good { Ok(()) } else { Err(format!("not so: {message}")) }
 }
 
-fn links(node: &Lone) -> (Vec<u16>, Vec<u16>) {
+fn links(node: &TestNode) -> (Vec<u16>, Vec<u16>) {
     let (eager, lazy) = node.layer.links().expect("plumtree has links");
     (eager.iter().map(|peer| peer.0).collect(), lazy.iter().map(|peer| peer.0).collect())
 }
 
-/// News: delivered, sent on to the eager but the sender, announced to the lazy, the sender becomes eager.
-fn news_travels_on(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(5);
+/// A new broadcast is delivered, pushed to eager neighbors and announced to lazy ones. Its sender
+/// becomes eager.
+fn new_broadcasts_are_forwarded(planted: Planted) -> Result<(), String> {
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(5);
     node.tree(2, PlumtreeMessage::Prune);
     node.tree(3, PlumtreeMessage::Prune);
     ensure(links(&node) == (vec![4, 5], vec![2, 3]), "who prunes is lazy")?;
@@ -162,9 +162,9 @@ fn news_travels_on(planted: Planted) -> Result<(), String> {
     )
 }
 
-/// What is known: not delivered again, and the sender is told to be lazy.
+/// A duplicate is not delivered, and its sender is pruned.
 fn duplicates_prune(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(4);
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(4);
     node.gossip(2, 0, 1);
     node.take_sent();
     node.gossip(3, 0, 1);
@@ -173,10 +173,10 @@ fn duplicates_prune(planted: Planted) -> Result<(), String> {
     ensure(node.sent_tree() == [(3, PlumtreeMessage::Prune)], "and hears so")
 }
 
-/// Announced and not received: the first announcer is asked after the timeout, the next after a shorter one; it is forgotten in
-/// the end, and asked for again if somebody else announces it.
-fn announced_is_asked_for(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(5);
+/// A missing broadcast is requested from each announcer in turn, including later announcers, and is
+/// eventually forgotten.
+fn announced_broadcasts_are_requested(planted: Planted) -> Result<(), String> {
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(5);
     for peer in [2, 3] {
         node.tree(peer, PlumtreeMessage::Prune);
         node.tree(peer, PlumtreeMessage::IHave { announced: vec![(id(0), 3)] });
@@ -197,16 +197,16 @@ fn announced_is_asked_for(planted: Planted) -> Result<(), String> {
     ensure(node.layer.state_size() <= 1, "what never comes is forgotten")
 }
 
-/// A tree that brought the last broadcasts at once is awaited no longer than the minimum; one that brought one of them late gets
-/// twice that time.
-fn patience_is_learned(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(5);
+/// The graft timeout drops to the minimum for a fast tree, and rises to twice the delay of a late
+/// broadcast.
+fn graft_timeout_adapts(planted: Planted) -> Result<(), String> {
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(5);
     node.tree(3, PlumtreeMessage::Prune);
     for sequence in 0..31 {
         node.gossip(2, sequence, 1);
     }
     node.take_sent();
-    let asked_after = |node: &mut Lone, sequence: u64| {
+    let asked_after = |node: &mut TestNode, sequence: u64| {
         node.tree(3, PlumtreeMessage::IHave { announced: vec![(id(sequence), 1)] });
         (1..=300_u64).find(|_| {
             node.wait_ms(1);
@@ -237,13 +237,13 @@ fn patience_is_learned(planted: Planted) -> Result<(), String> {
     ensure(asked_after(&mut node, 101) == Some(300), "never longer than the maximum")
 }
 
-/// Who lost the neighbour that brought the last news asks for the next soon, and then no sooner than before.
+/// After losing its parent, a node uses the minimum graft timeout until the tree is repaired.
 fn a_cut_branch_asks_soon(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(5);
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(5);
     for peer in [3, 4, 5] {
         node.tree(peer, PlumtreeMessage::Prune);
     }
-    let asked_after = |node: &mut Lone, sequence: u64| {
+    let asked_after = |node: &mut TestNode, sequence: u64| {
         node.take_sent();
         node.tree(3, PlumtreeMessage::IHave { announced: vec![(id(sequence), 1)] });
         (1..=300_u64).find(|_| {
@@ -252,18 +252,18 @@ fn a_cut_branch_asks_soon(planted: Planted) -> Result<(), String> {
         })
     };
     node.gossip(2, 0, 1);
-    node.loses(4);
+    node.lose_link(4);
     ensure(asked_after(&mut node, 1) == Some(300), "a neighbour that brought nothing cuts nothing")?;
     node.gossip(2, 1, 1);
-    node.loses(2);
+    node.lose_link(2);
     ensure(asked_after(&mut node, 2) == Some(40), "the branch is cut")?;
     node.gossip(3, 2, 1);
     ensure(asked_after(&mut node, 3) == Some(300), "it hangs on the tree again")
 }
 
-/// A graft makes the link eager and brings what is held.
+/// A graft makes the link eager and is answered from the archive.
 fn grafts_are_answered(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(4);
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(4);
     node.gossip(2, 0, 1);
     node.tree(3, PlumtreeMessage::Prune);
     node.take_sent();
@@ -275,10 +275,10 @@ fn grafts_are_answered(planted: Planted) -> Result<(), String> {
     ensure(node.layer.counters().grafts_in_vain == 1, "what is not held is counted")
 }
 
-/// A way that is seven hops longer than an announced one is swapped for it, and not one that is six longer.
-fn long_ways_are_swapped(planted: Planted) -> Result<(), String> {
+/// A path is replaced by one that is seven hops shorter, but not by one that is six hops shorter.
+fn long_paths_are_replaced(planted: Planted) -> Result<(), String> {
     for (long, swapped) in [(9, false), (10, true)] {
-        let mut node = Lone::new(&overlay(), planted).with_neighbours(4);
+        let mut node = TestNode::new(&overlay(), planted).with_neighbors(4);
         node.tree(3, PlumtreeMessage::Prune);
         node.gossip(2, 0, long);
         node.take_sent();
@@ -290,9 +290,9 @@ fn long_ways_are_swapped(planted: Planted) -> Result<(), String> {
     Ok(())
 }
 
-/// Who becomes a neighbour is eager, and hears of recent broadcasts.
+/// A new neighbor is eager and receives announcements of recent broadcasts.
 fn new_neighbours_hear_announcements(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted);
+    let mut node = TestNode::new(&overlay(), planted);
     node.input(DisseminationInput::Publish(Payload(Arc::from([1_u8; 8]))));
     node.take_sent();
     node.views(2, HyParViewMessage::Join);
@@ -303,23 +303,24 @@ fn new_neighbours_hear_announcements(planted: Planted) -> Result<(), String> {
     ensure(links(&node).0 == [2], "a new neighbour is eager")
 }
 
-/// A neighbour whose link broke leaves the tree, with all that waits for it.
+/// A neighbor whose link broke is removed from the tree, along with its queued announcements.
 fn lost_neighbours_leave_the_tree(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(5);
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(5);
     node.tree(3, PlumtreeMessage::Prune);
     node.gossip(2, 0, 1);
     node.tree(3, PlumtreeMessage::IHave { announced: vec![(id(1), 3)] });
     node.take_sent();
-    node.loses(3);
+    node.lose_link(3);
     ensure(node.layer.flaw().is_none(), "links are neighbours")?;
     node.wait_ms(1_000);
     let to_lost = node.sent_tree().iter().filter(|(to, _)| *to == 3).count();
     ensure(to_lost == 0, "nothing goes to who is gone")
 }
 
-/// A full view takes a newcomer in, passes it on to all others, and names it to whom it puts out.
+/// A node with a full view admits a newcomer, forwards the join, and names the newcomer to the
+/// evicted peer.
 fn joins_are_passed_on(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(6);
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(6);
     node.views(9, HyParViewMessage::Join);
     ensure(node.layer.peers().contains(NodeId(9)) && node.layer.peers().len() == 5, "the newcomer is in")?;
     let sent = node.take_sent();
@@ -341,9 +342,9 @@ fn joins_are_passed_on(planted: Planted) -> Result<(), String> {
     ensure(named, "who is put out hears of the newcomer")
 }
 
-/// Low priority finds room or is refused; high priority is never refused.
+/// A full view refuses a low-priority request, but never a high-priority request.
 fn priorities_decide(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(6);
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(6);
     let reply =
         |accepted| DisseminationMessage::HyParView(HyParViewMessage::NeighborReply { accepted, replaced: None });
     node.views(7, HyParViewMessage::Neighbor { priority: Priority::Low });
@@ -358,10 +359,10 @@ fn priorities_decide(planted: Planted) -> Result<(), String> {
     ensure(node.take_sent().iter().any(disconnect), "an answer to no question is turned down")
 }
 
-/// The hops of a walk are counted down, from at most what is configured, and the walk ends with a link.
+/// The TTL of a join walk is capped and decremented, and the last node requests a link.
 fn walks_are_counted_down(planted: Planted) -> Result<(), String> {
     for (heard, sent_on) in [(6, Some(5)), (200, Some(5)), (1, Some(0)), (0, None)] {
-        let mut node = Lone::new(&overlay(), planted).with_neighbours(4);
+        let mut node = TestNode::new(&overlay(), planted).with_neighbors(4);
         node.views(2, HyParViewMessage::ForwardJoin { node: NodeId(9), ttl: heard });
         let sent = node.take_sent();
         let ttl = sent.iter().find_map(|(_, message)| match message {
@@ -381,12 +382,12 @@ fn walks_are_counted_down(planted: Planted) -> Result<(), String> {
     Ok(())
 }
 
-/// A dead neighbour is replaced from the passive view at nobody's expense.
-fn the_lost_are_replaced_politely(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(6);
+/// A dead neighbor is replaced from the passive view with a low-priority request.
+fn lost_neighbors_are_replaced_with_low_priority(planted: Planted) -> Result<(), String> {
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(6);
     node.views(2, HyParViewMessage::ShuffleReply { nodes: (20..30).map(NodeId).collect() });
     node.take_sent();
-    node.loses(3);
+    node.lose_link(3);
     let asked: Vec<Priority> = node
         .take_sent()
         .iter()
@@ -398,10 +399,10 @@ fn the_lost_are_replaced_politely(planted: Planted) -> Result<(), String> {
     ensure(asked == [Priority::Low], "one passive peer is asked, with low priority")
 }
 
-/// A neighbour whose link broke is tried again, even if nothing is wanting; more and more seldom.
-fn the_lost_are_tried_again(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(6);
-    node.loses(3);
+/// A lost neighbor is retried with backoff, even if the active view is full.
+fn lost_neighbors_are_retried(planted: Planted) -> Result<(), String> {
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(6);
+    node.lose_link(3);
     node.views(7, HyParViewMessage::Neighbor { priority: Priority::High });
     node.take_sent();
     let mut tries = Vec::new();
@@ -412,15 +413,15 @@ fn the_lost_are_tried_again(planted: Planted) -> Result<(), String> {
         });
         if tried {
             tries.push(second);
-            node.loses(3);
+            node.lose_link(3);
         }
     }
     ensure((3..=20).contains(&tries.len()), "a lost peer is tried a few times in ten minutes")
 }
 
-/// A swap puts one out, and says whom; the two that were put out learn of each other.
+/// A swap evicts one neighbor and names it in the reply.
 fn swaps_keep_degrees(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(6);
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(6);
     node.views(9, HyParViewMessage::Neighbor { priority: Priority::Swap });
     let sent = node.take_sent();
     let replaced = sent.iter().find_map(|(to, message)| match message {
@@ -430,37 +431,37 @@ fn swaps_keep_degrees(planted: Planted) -> Result<(), String> {
         _ => None,
     });
     let gone = replaced.ok_or("not so: the answer names who was put out")?;
-    let told = sent.iter().any(|(to, message)| {
+    let disconnected = sent.iter().any(|(to, message)| {
         *to == gone
             && matches!(message, DisseminationMessage::HyParView(HyParViewMessage::Disconnect { alternatives })
                 if alternatives.is_empty())
     });
-    ensure(told && node.layer.peers().len() == 5, "one neighbour is traded")
+    ensure(disconnected && node.layer.peers().len() == 5, "one neighbour is traded")
 }
 
-/// A neighbour that only the other side knows of is told so.
+/// A peer that wrongly considers this node its neighbor is disconnected.
 fn one_sided_links_end(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&overlay(), planted).with_neighbours(4);
+    let mut node = TestNode::new(&overlay(), planted).with_neighbors(4);
     node.gossip(30, 0, 1);
-    let told = node.take_sent().iter().any(|(to, message)| {
+    let disconnected = node.take_sent().iter().any(|(to, message)| {
         *to == NodeId(30) && matches!(message, DisseminationMessage::HyParView(HyParViewMessage::Disconnect { .. }))
     });
-    ensure(told && node.delivered == 1, "the broadcast is taken, the link is turned down")
+    ensure(disconnected && node.delivered == 1, "the broadcast is taken, the link is turned down")
 }
 
-/// `tree`: one's own links of a heap over the sorted members, and not back to where it came from.
-fn the_static_tree(planted: Planted) -> Result<(), String> {
-    let mut node = Lone::new(&full(BroadcastKind::Tree), planted);
+/// The `tree` protocol forwards on all of the node's tree links except the incoming one.
+fn the_static_tree_forwards_on_its_links(planted: Planted) -> Result<(), String> {
+    let mut node = TestNode::new(&full(BroadcastKind::Tree), planted);
     node.gossip(3, 0, 1);
     let to: Vec<u16> = node.take_sent().iter().map(|(to, _)| to.0).collect();
     ensure(to == [2, 4, 5], "the children but the sender")
 }
 
-/// Rumors: news makes infective; a counter of useless contacts ends it; removed is removed.
+/// A rumor is removed after k useless contacts and never becomes hot again.
 fn rumors_end(planted: Planted) -> Result<(), String> {
     let config =
         DisseminationConfig { rumor: RumorConfig { k: 2, ..RumorConfig::default() }, ..full(BroadcastKind::Rumor) };
-    let mut node = Lone::new(&config, planted);
+    let mut node = TestNode::new(&config, planted);
     let rumor = |round| {
         DisseminationMessage::Rumor(RumorMessage::Rumors { rumors: vec![(round, broadcast(0))], feedback: true })
     };
@@ -468,8 +469,8 @@ fn rumors_end(planted: Planted) -> Result<(), String> {
         let (yes, no) = if needed { (vec![id(0)], vec![]) } else { (vec![], vec![id(0)]) };
         DisseminationMessage::Rumor(RumorMessage::Feedback { needed: yes, known: no })
     };
-    node.hears(9, rumor(1));
-    node.hears(8, rumor(1));
+    node.receive(9, rumor(1));
+    node.receive(8, rumor(1));
     let sent = node.take_sent();
     ensure(
         sent == [(NodeId(9), answer(true)), (NodeId(8), answer(true))],
@@ -477,42 +478,42 @@ fn rumors_end(planted: Planted) -> Result<(), String> {
     )?;
     node.wait_ms(100);
     ensure(node.take_sent().len() == 1, "it is pushed to one peer in a round")?;
-    node.hears(8, rumor(1));
+    node.receive(8, rumor(1));
     ensure(node.take_sent() == [(NodeId(8), answer(false))], "later it is known")?;
     for useful in [false, true, false] {
-        node.hears(7, answer(useful));
+        node.receive(7, answer(useful));
         ensure(node.layer.state_size() == 1, "a useful contact resets the counter")?;
     }
-    node.hears(7, answer(false));
+    node.receive(7, answer(false));
     ensure(node.layer.state_size() == 0, "two useless contacts end it")?;
-    node.hears(6, rumor(5));
+    node.receive(6, rumor(5));
     ensure(node.layer.state_size() == 0, "removed is removed")?;
     node.take_sent();
     node.wait_ms(1_000);
     ensure(node.take_sent().is_empty(), "and is not pushed any more")
 }
 
-/// The exchange: ids first, payloads only to who lacks them.
-fn exchanges_send_what_lacks(planted: Planted) -> Result<(), String> {
+/// The exchange sends IDs first, and sends payloads only on request.
+fn exchanges_send_only_missing_payloads(planted: Planted) -> Result<(), String> {
     let config = DisseminationConfig {
         exchange: ExchangeConfig { interval_ms: 1_000, ..ExchangeConfig::default() },
         ..full(BroadcastKind::Periodic)
     };
-    let mut node = Lone::new(&config, planted);
+    let mut node = TestNode::new(&config, planted);
     let exchange = DisseminationMessage::Exchange;
-    node.hears(9, exchange(ExchangeMessage::Messages { messages: vec![(1, broadcast(0)), (1, broadcast(0))] }));
+    node.receive(9, exchange(ExchangeMessage::Messages { messages: vec![(1, broadcast(0)), (1, broadcast(0))] }));
     ensure(node.delivered == 1, "what an exchange brings is delivered once")?;
-    node.hears(9, exchange(ExchangeMessage::Ask));
+    node.receive(9, exchange(ExchangeMessage::Ask));
     ensure(
         node.take_sent() == [(NodeId(9), exchange(ExchangeMessage::Offer { ids: vec![id(0)] }))],
         "who asks is offered what is held",
     )?;
-    node.hears(9, exchange(ExchangeMessage::Offer { ids: vec![id(0), id(1)] }));
+    node.receive(9, exchange(ExchangeMessage::Offer { ids: vec![id(0), id(1)] }));
     ensure(
         node.take_sent() == [(NodeId(9), exchange(ExchangeMessage::Want { ids: vec![id(1)] }))],
         "only what lacks is wanted",
     )?;
-    node.hears(9, exchange(ExchangeMessage::Want { ids: vec![id(0), id(5)] }));
+    node.receive(9, exchange(ExchangeMessage::Want { ids: vec![id(0), id(5)] }));
     ensure(
         node.take_sent() == [(NodeId(9), exchange(ExchangeMessage::Messages { messages: vec![(2, broadcast(0))] }))],
         "only what is held is sent",
@@ -521,17 +522,17 @@ fn exchanges_send_what_lacks(planted: Planted) -> Result<(), String> {
     ensure(node.take_sent().len() == 2, "each period one peer is offered to and asked")
 }
 
-/// However much is held, no message is longer than its bound.
+/// No message exceeds its size limit, however large the archive is.
 #[test]
 fn long_lists_are_split() {
-    let mut node = Lone::new(&full(BroadcastKind::Direct), Planted::NONE);
+    let mut node = TestNode::new(&full(BroadcastKind::Direct), Planted::NONE);
     let large = |sequence| Message { id: id(sequence), payload: Payload(Arc::from(vec![0_u8; 1_000])) };
     for sequence in 0..2_000 {
         let messages = vec![(1, large(sequence))];
-        node.hears(9, DisseminationMessage::Exchange(ExchangeMessage::Messages { messages }));
+        node.receive(9, DisseminationMessage::Exchange(ExchangeMessage::Messages { messages }));
     }
     node.take_sent();
-    node.hears(9, DisseminationMessage::Exchange(ExchangeMessage::Ask));
+    node.receive(9, DisseminationMessage::Exchange(ExchangeMessage::Ask));
     let offered: Vec<usize> = node
         .take_sent()
         .iter()
@@ -542,17 +543,17 @@ fn long_lists_are_split() {
         .collect();
     assert_eq!((offered.iter().sum::<usize>(), offered.iter().max()), (2_000, Some(&IDS_MAX)));
     let ids = (0..500).map(id).collect();
-    node.hears(9, DisseminationMessage::Exchange(ExchangeMessage::Want { ids }));
+    node.receive(9, DisseminationMessage::Exchange(ExchangeMessage::Want { ids }));
     let sent = node.take_sent();
     let payloads: usize = sent.iter().map(|(_, message)| message.payloads()).sum();
     assert_eq!(payloads, 500);
     assert!(sent.iter().all(|(_, message)| message.bytes() < BATCH_BYTES_MAX + 1_024));
 }
 
-/// Tables stay bounded whatever a peer says.
+/// Tables stay bounded regardless of what peers send.
 #[test]
-fn strangers_fill_no_table() {
-    let mut node = Lone::new(&overlay(), Planted::NONE).with_neighbours(4);
+fn peers_cannot_overflow_any_table() {
+    let mut node = TestNode::new(&overlay(), Planted::NONE).with_neighbors(4);
     for start in 0..100 {
         let announced = (start * 100..start * 100 + 100).map(|sequence| (id(sequence), 1)).collect();
         node.tree(2, PlumtreeMessage::IHave { announced });
@@ -561,21 +562,22 @@ fn strangers_fill_no_table() {
         let nodes = (0..1_000).map(|place| NodeId(number * 300 + place)).collect();
         node.views(3, HyParViewMessage::Shuffle { origin: NodeId(60), ttl: 255, nodes });
         node.views(number, HyParViewMessage::Neighbor { priority: Priority::Low });
-        node.loses(number);
+        node.lose_link(number);
     }
     assert!(node.layer.state_size() < 1_200, "{}", node.layer.state_size());
     assert!(node.layer.passive_view().len() <= 30 && node.layer.peers().len() <= 5);
     assert_eq!(node.layer.flaw(), None);
     let too_long = Message { id: id(77), payload: Payload(Arc::from(vec![0_u8; Payload::TAGGED_MAX + 1])) };
     let delivered = node.delivered;
-    node.hears(2, DisseminationMessage::Gossip { round: 1, message: too_long });
+    node.receive(2, DisseminationMessage::Gossip { round: 1, message: too_long });
     assert_eq!(node.delivered, delivered);
 }
 
-/// A node that was away asks for all it missed. Whoever announced that has it, and need not get it from there once more.
+/// A returning node requests the broadcasts that it missed, and must not send them back to their
+/// announcers.
 #[test]
-fn what_was_announced_is_not_sent_back_to_the_announcers() {
-    let mut node = Lone::new(&overlay(), Planted::NONE).with_neighbours(5);
+fn a_broadcast_is_not_sent_back_to_its_announcers() {
+    let mut node = TestNode::new(&overlay(), Planted::NONE).with_neighbors(5);
     node.tree(5, PlumtreeMessage::Prune);
     for peer in [2, 3, 5] {
         node.tree(peer, PlumtreeMessage::IHave { announced: vec![(id(0), 3)] });
@@ -584,19 +586,19 @@ fn what_was_announced_is_not_sent_back_to_the_announcers() {
     assert_eq!(node.sent_tree(), [(2, PlumtreeMessage::Graft { id: Some(id(0)) })]);
     node.gossip(2, 0, 4);
     node.wait_ms(20);
-    let told: Vec<u16> = node.take_sent().iter().map(|(to, _)| to.0).collect();
-    assert_eq!((node.delivered, told), (1, vec![4]));
+    let recipients: Vec<u16> = node.take_sent().iter().map(|(to, _)| to.0).collect();
+    assert_eq!((node.delivered, recipients), (1, vec![4]));
 }
 
 #[test]
-fn whoever_left_is_spoken_to_no_more_and_whoever_joined_is() {
+fn peers_follow_membership_changes() {
     let members = |nodes: &[u16]| DisseminationInput::Members(nodes.iter().copied().map(NodeId).collect());
-    let mut node = Lone::new(&full(BroadcastKind::Direct), Planted::NONE);
+    let mut node = TestNode::new(&full(BroadcastKind::Direct), Planted::NONE);
     node.input(members(&[1, 2, 200]));
     assert_eq!(node.layer.peers().iter().collect::<Vec<NodeId>>(), [NodeId(2), NodeId(200)]);
     node.input(DisseminationInput::Publish(Payload(Arc::from([7_u8; 8]))));
     assert_eq!(node.take_sent().into_iter().map(|(to, _)| to.0).collect::<Vec<u16>>(), [2, 200]);
-    let mut node = Lone::new(&overlay(), Planted::NONE).with_neighbours(4);
+    let mut node = TestNode::new(&overlay(), Planted::NONE).with_neighbors(4);
     node.views(2, HyParViewMessage::ShuffleReply { nodes: vec![NodeId(60), NodeId(61)] });
     node.take_sent();
     node.input(members(&[1, 2, 4, 61]));
@@ -627,11 +629,11 @@ fn messages_survive_the_wire_and_know_their_length() {
 }
 
 #[test]
-fn rounds_of_rumors_keep_their_phase_whenever_news_comes() {
+fn rumor_rounds_have_a_fixed_phase() {
     let phases = [1_000, 1_030, 2_070].map(|ms| {
-        let mut node = Lone::new(&full(BroadcastKind::Rumor), Planted::NONE);
+        let mut node = TestNode::new(&full(BroadcastKind::Rumor), Planted::NONE);
         node.wait_ms(ms);
-        node.hears(
+        node.receive(
             9,
             DisseminationMessage::Rumor(RumorMessage::Rumors { rumors: vec![(1, broadcast(0))], feedback: true }),
         );
@@ -647,9 +649,9 @@ fn with_full_membership_every_other_member_is_a_peer() {
 }
 
 #[test]
-fn mistakes_in_the_configuration_are_named() {
-    type Mistake = (fn(&mut DisseminationConfig), &'static str);
-    let mistakes: [Mistake; 7] = [
+fn configuration_errors_name_the_setting() {
+    type InvalidCase = (fn(&mut DisseminationConfig), &'static str);
+    let cases: [InvalidCase; 7] = [
         (|config| config.hyparview.active_max = 65, "above 64"),
         (|config| config.hyparview.passive_max = 1_001, "passive_max"),
         (|config| config.protocol = BroadcastKind::Direct, "set membership to full"),
@@ -658,10 +660,10 @@ fn mistakes_in_the_configuration_are_named() {
         (|config| config.hyparview.passive_max = 2, "passive_max"),
         (|config| config.hyparview.shuffle_interval_ms = 0, "choose at least 1"),
     ];
-    for (mistake, expected) in mistakes {
+    for (invalidate, expected) in cases {
         let mut config = DisseminationConfig::default();
         assert_eq!(config.validate(), Ok(()));
-        mistake(&mut config);
+        invalidate(&mut config);
         let error = config.validate().expect_err(expected);
         assert!(error.0.contains(expected), "{error}");
     }
@@ -672,32 +674,32 @@ macro_rules! holds {
         mod holds {
             $(#[test]
             fn $check() {
-                super::$check(super::Planted::NONE).unwrap_or_else(|sentence| panic!("{sentence}"));
+                super::$check(super::Planted::NONE).unwrap_or_else(|message| panic!("{message}"));
             })+
         }
     };
 }
 
 holds! {
-    news_travels_on,
+    new_broadcasts_are_forwarded,
     duplicates_prune,
-    announced_is_asked_for,
-    patience_is_learned,
+    announced_broadcasts_are_requested,
+    graft_timeout_adapts,
     a_cut_branch_asks_soon,
     grafts_are_answered,
-    long_ways_are_swapped,
+    long_paths_are_replaced,
     new_neighbours_hear_announcements,
     lost_neighbours_leave_the_tree,
     joins_are_passed_on,
     priorities_decide,
     walks_are_counted_down,
-    the_lost_are_replaced_politely,
-    the_lost_are_tried_again,
+    lost_neighbors_are_replaced_with_low_priority,
+    lost_neighbors_are_retried,
     swaps_keep_degrees,
     one_sided_links_end,
-    the_static_tree,
+    the_static_tree_forwards_on_its_links,
     rumors_end,
-    exchanges_send_what_lacks,
+    exchanges_send_only_missing_payloads,
 }
 
 /// Every planted bug of this layer breaks one of the checks.
@@ -717,18 +719,18 @@ mod planted {
 
     found! {
         broadcast_delivered_twice: BroadcastDeliveredTwice by duplicates_prune,
-        exchange_never_started: ExchangeNeverStarted by exchanges_send_what_lacks,
+        exchange_never_started: ExchangeNeverStarted by exchanges_send_only_missing_payloads,
         rumor_never_removed: RumorNeverRemoved by rumors_end,
         removed_rumor_returns: RemovedRumorReturns by rumors_end,
         prune_not_sent: PruneNotSent by duplicates_prune,
-        sender_stays_lazy: SenderStaysLazy by news_travels_on,
-        missing_without_timer: MissingWithoutTimer by announced_is_asked_for,
+        sender_stays_lazy: SenderStaysLazy by new_broadcasts_are_forwarded,
+        missing_without_timer: MissingWithoutTimer by announced_broadcasts_are_requested,
         new_neighbour_hears_nothing: NewNeighbourHearsNothing by new_neighbours_hear_announcements,
         lost_neighbour_stays_eager: LostNeighbourStaysEager by lost_neighbours_leave_the_tree,
-        rejoin_on_each_loss: RejoinOnEachLoss by the_lost_are_replaced_politely,
+        rejoin_on_each_loss: RejoinOnEachLoss by lost_neighbors_are_replaced_with_low_priority,
         disconnect_names_nobody: DisconnectNamesNobody by joins_are_passed_on,
         join_stays_with_contact: JoinStaysWithContact by joins_are_passed_on,
         walk_never_ends: WalkNeverEnds by walks_are_counted_down,
-        lost_peers_forgotten: LostPeersForgotten by the_lost_are_tried_again,
+        lost_peers_forgotten: LostPeersForgotten by lost_neighbors_are_retried,
     }
 }

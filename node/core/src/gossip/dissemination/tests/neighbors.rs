@@ -1,24 +1,24 @@
-//! Looking for neighbours: whom, when, and how often.
+//! Tests of the search for neighbors: its candidates, timing and backoff.
 
 use super::*;
 use crate::api::peer::dissemination::{DisseminationMessage, HyParViewMessage, PlumtreeMessage, Priority};
 
-/// Peers that were asked to become neighbours since the last call.
-fn asked(node: &mut Lone) -> Vec<u16> {
+/// Peers that were asked to become neighbors since the last call.
+fn asked(node: &mut TestNode) -> Vec<u16> {
     let is_question = |message: &DisseminationMessage| {
         matches!(message, DisseminationMessage::HyParView(HyParViewMessage::Neighbor { .. }))
     };
     node.take_sent().iter().filter(|(_, message)| is_question(message)).map(|(to, _)| to.0).collect()
 }
 
-fn knows_of(node: &mut Lone, peers: core::ops::Range<u16>) {
+fn knows_of(node: &mut TestNode, peers: core::ops::Range<u16>) {
     node.views(2, HyParViewMessage::ShuffleReply { nodes: peers.map(NodeId).collect() });
 }
 
-/// The other end of a swap asks soon, and would find the place taken.
+/// The other peer that a swap evicted will send a request soon and needs the free slot.
 #[test]
-fn who_was_put_out_without_a_reason_waits_before_it_looks_for_another() {
-    let mut node = Lone::new(&overlay(), Planted::NONE).with_neighbours(6);
+fn a_node_evicted_without_alternatives_waits_before_searching() {
+    let mut node = TestNode::new(&overlay(), Planted::NONE).with_neighbors(6);
     knows_of(&mut node, 20..30);
     node.views(6, HyParViewMessage::Disconnect { alternatives: vec![] });
     node.wait_ms(999);
@@ -27,14 +27,14 @@ fn who_was_put_out_without_a_reason_waits_before_it_looks_for_another() {
     assert_eq!(asked(&mut node).len(), 1);
 }
 
-/// Who has nobody may not wait long.
+/// An isolated node backs off less.
 #[test]
-fn peers_without_room_are_asked_more_and_more_seldom() {
+fn full_peers_are_retried_with_backoff() {
     for (is_alone, expected) in [(false, 10..=40), (true, 60..=240)] {
-        let mut node = Lone::new(&overlay(), Planted::NONE).with_neighbours(if is_alone { 2 } else { 5 });
+        let mut node = TestNode::new(&overlay(), Planted::NONE).with_neighbors(if is_alone { 2 } else { 5 });
         knows_of(&mut node, 20..21);
         if is_alone {
-            node.loses(2);
+            node.lose_link(2);
         }
         let mut questions = 0;
         for _ in 0..2 * 600 {
@@ -49,11 +49,11 @@ fn peers_without_room_are_asked_more_and_more_seldom() {
 }
 
 #[test]
-fn who_is_asked_is_forgotten_if_it_leaves_and_only_then() {
+fn a_neighbor_request_is_dropped_only_if_the_peer_leaves() {
     for stays in [true, false] {
-        let mut node = Lone::new(&overlay(), Planted::NONE).with_neighbours(6);
+        let mut node = TestNode::new(&overlay(), Planted::NONE).with_neighbors(6);
         knows_of(&mut node, 60..61);
-        node.loses(3);
+        node.lose_link(3);
         assert_eq!(asked(&mut node), [60]);
         let members = [1, 2, 4, 5, 6, if stays { 60 } else { 61 }];
         node.input(DisseminationInput::Members(members.map(NodeId).into()));
@@ -64,7 +64,7 @@ fn who_is_asked_is_forgotten_if_it_leaves_and_only_then() {
 
 #[test]
 fn a_newcomer_is_asked_once_and_a_neighbour_not_at_all() {
-    let mut node = Lone::new(&overlay(), Planted::NONE).with_neighbours(4);
+    let mut node = TestNode::new(&overlay(), Planted::NONE).with_neighbors(4);
     for newcomer in [2, 40, 40] {
         node.views(3, HyParViewMessage::ForwardJoin { node: NodeId(newcomer), ttl: 0 });
     }
@@ -72,8 +72,8 @@ fn a_newcomer_is_asked_once_and_a_neighbour_not_at_all() {
 }
 
 #[test]
-fn the_place_of_a_lazy_neighbour_is_taken_by_one_lazy_one() {
-    let mut node = Lone::new(&overlay(), Planted::NONE).with_neighbours(3);
+fn exactly_one_new_neighbor_replaces_a_lazy_neighbor_as_lazy() {
+    let mut node = TestNode::new(&overlay(), Planted::NONE).with_neighbors(3);
     node.tree(3, PlumtreeMessage::Prune);
     node.views(3, HyParViewMessage::Disconnect { alternatives: vec![] });
     for newcomer in [7, 8] {
@@ -87,8 +87,8 @@ fn the_place_of_a_lazy_neighbour_is_taken_by_one_lazy_one() {
 #[test]
 fn a_lost_peer_is_tried_again_unless_it_joins_anew() {
     for (newcomer, is_tried) in [(3, false), (40, true)] {
-        let mut node = Lone::new(&overlay(), Planted::NONE).with_neighbours(6);
-        node.loses(3);
+        let mut node = TestNode::new(&overlay(), Planted::NONE).with_neighbors(6);
+        node.lose_link(3);
         node.views(7, HyParViewMessage::Neighbor { priority: Priority::High });
         node.views(2, HyParViewMessage::ForwardJoin { node: NodeId(newcomer), ttl: 6 });
         node.take_sent();

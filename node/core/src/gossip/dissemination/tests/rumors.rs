@@ -1,4 +1,4 @@
-//! When a node loses interest in a rumor, in each variant of Demers et al. (1987).
+//! Tests of how a node loses interest in a rumor in each variant of Demers et al. (1987).
 
 use super::*;
 use crate::api::peer::dissemination::{DisseminationMessage, ExchangeMessage, RumorMessage};
@@ -6,13 +6,13 @@ use crate::config::dissemination::{BroadcastKind, Direction, DisseminationConfig
 
 const ROUND_MS: u64 = 100;
 
-fn node_of(direction: Direction, interest: Interest, loss_by: LossBy) -> Lone {
+fn node_of(direction: Direction, interest: Interest, loss_by: LossBy) -> TestNode {
     let rumor = RumorConfig { direction, interest, loss_by, k: 3, fan_out: 1, round_ms: ROUND_MS };
-    Lone::new(&DisseminationConfig { rumor, ..full(BroadcastKind::Rumor) }, Planted::NONE)
+    TestNode::new(&DisseminationConfig { rumor, ..full(BroadcastKind::Rumor) }, Planted::NONE)
 }
 
-fn tell(node: &mut Lone, sequence: u64, feedback: bool) {
-    node.hears(
+fn send_rumor(node: &mut TestNode, sequence: u64, feedback: bool) {
+    node.receive(
         2,
         DisseminationMessage::Rumor(RumorMessage::Rumors { rumors: vec![(1, broadcast(sequence))], feedback }),
     );
@@ -24,17 +24,17 @@ fn feedback(was_needed: bool) -> DisseminationMessage {
 }
 
 #[test]
-fn a_counter_ends_a_rumor_after_three_contacts_and_with_feedback_after_three_in_a_row_in_vain() {
+fn a_counter_removes_a_rumor_after_k_blind_or_useless_contacts() {
     for direction in [Direction::Push, Direction::Pull] {
         for (interest, expected) in [(Interest::Blind, 3), (Interest::Feedback, 5)] {
             let mut node = node_of(direction, interest, LossBy::Counter);
-            tell(&mut node, 0, false);
+            send_rumor(&mut node, 0, false);
             for contact in 1..=10 {
                 node.wait_ms(ROUND_MS);
                 if direction == Direction::Pull {
-                    node.hears(3, DisseminationMessage::Rumor(RumorMessage::Pull));
+                    node.receive(3, DisseminationMessage::Rumor(RumorMessage::Pull));
                 }
-                node.hears(3, feedback(contact == 2 && interest == Interest::Feedback));
+                node.receive(3, feedback(contact == 2 && interest == Interest::Feedback));
             }
             let counters = node.layer.counters();
             assert_eq!((counters.payloads_sent, counters.rumors_removed), (expected, 1), "{direction:?} {interest:?}");
@@ -50,28 +50,28 @@ fn a_counter_ends_a_rumor_after_three_contacts_and_with_feedback_after_three_in_
 #[test]
 fn a_coin_ends_one_rumor_in_three_at_each_contact() {
     let mut node = node_of(Direction::Push, Interest::Blind, LossBy::Coin);
-    (0..900).for_each(|sequence| tell(&mut node, sequence, false));
+    (0..900).for_each(|sequence| send_rumor(&mut node, sequence, false));
     node.wait_ms(ROUND_MS);
     assert!((550..650).contains(&node.layer.state_size()), "{} are left", node.layer.state_size());
 }
 
 #[test]
-fn a_rumor_is_news_to_all_who_bring_it_in_one_round_and_is_not_given_away_in_it() {
+fn a_rumor_stays_new_and_unshared_in_its_first_round() {
     let mut node = node_of(Direction::Pull, Interest::Feedback, LossBy::Counter);
-    tell(&mut node, 0, true);
-    tell(&mut node, 0, true);
-    node.hears(3, DisseminationMessage::Rumor(RumorMessage::Pull));
+    send_rumor(&mut node, 0, true);
+    send_rumor(&mut node, 0, true);
+    node.receive(3, DisseminationMessage::Rumor(RumorMessage::Pull));
     assert_eq!(node.take_sent(), vec![(NodeId(2), feedback(true)); 2]);
     node.wait_ms(ROUND_MS);
     node.take_sent();
-    tell(&mut node, 0, true);
+    send_rumor(&mut node, 0, true);
     assert_eq!(node.take_sent(), [(NodeId(2), feedback(false))]);
 }
 
 #[test]
-fn the_oldest_rumor_gives_way_to_the_thousand_and_twenty_fifth() {
+fn the_oldest_rumor_is_evicted_at_the_limit() {
     let mut node = node_of(Direction::Push, Interest::Feedback, LossBy::Counter);
-    (0..=1_024).rev().for_each(|sequence| tell(&mut node, sequence, false));
+    (0..=1_024).rev().for_each(|sequence| send_rumor(&mut node, sequence, false));
     node.wait_ms(ROUND_MS);
     let [(_, DisseminationMessage::Rumor(RumorMessage::Rumors { rumors, feedback: true }))] = &node.sent[..] else {
         panic!("{} messages", node.sent.len());
@@ -80,7 +80,7 @@ fn the_oldest_rumor_gives_way_to_the_thousand_and_twenty_fifth() {
 }
 
 #[test]
-fn what_is_published_or_learned_by_an_exchange_is_told_in_the_next_round_and_not_before() {
+fn new_rumors_are_first_sent_in_the_next_round() {
     let learned = DisseminationMessage::Exchange(ExchangeMessage::Messages { messages: vec![(1, broadcast(0))] });
     let published = DisseminationInput::Publish(broadcast(0).payload);
     for input in [published, DisseminationInput::Peer { from: NodeId(2), message: learned }] {
@@ -97,10 +97,10 @@ fn what_is_published_or_learned_by_an_exchange_is_told_in_the_next_round_and_not
 }
 
 #[test]
-fn a_rumor_that_has_ended_makes_room() {
+fn a_removed_rumor_frees_its_slot() {
     let mut node = node_of(Direction::Push, Interest::Blind, LossBy::Counter);
-    tell(&mut node, 0, false);
+    send_rumor(&mut node, 0, false);
     node.wait_ms(5 * ROUND_MS);
-    (1..=1_025).for_each(|sequence| tell(&mut node, sequence, false));
+    (1..=1_025).for_each(|sequence| send_rumor(&mut node, sequence, false));
     assert_eq!(node.layer.counters().rumors_removed, 2);
 }

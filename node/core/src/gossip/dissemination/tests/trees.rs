@@ -1,23 +1,23 @@
-//! Where all know all: the fixed tree, direct mail, and members that come and go.
+//! Tests with full membership: the static tree, direct mail, Plumtree and membership changes.
 
 use super::*;
 use crate::api::peer::dissemination::{DisseminationMessage, ExchangeMessage, Message, MessageId, PlumtreeMessage};
 use crate::config::dissemination::{BroadcastKind, DisseminationConfig, ExchangeConfig};
 
 /// Node 7 of a hundred.
-fn seventh(config: &DisseminationConfig) -> Lone {
+fn seventh(config: &DisseminationConfig) -> TestNode {
     let members = (1..=100).map(NodeId).collect();
     let (layer, _) = Dissemination::new(config, Planted::NONE, NodeId(7), 7, members, &[3; 32], Time(0));
-    Lone { layer, now: Time(0), sent: Vec::new(), delivered: 0 }
+    TestNode { layer, now: Time(0), sent: Vec::new(), delivered: 0 }
 }
 
-fn gossiped_to(node: &mut Lone) -> Vec<u16> {
+fn gossiped_to(node: &mut TestNode) -> Vec<u16> {
     let is_gossip = |message: &DisseminationMessage| matches!(message, DisseminationMessage::Gossip { .. });
     node.take_sent().iter().filter(|(_, message)| is_gossip(message)).map(|(to, _)| to.0).collect()
 }
 
 #[test]
-fn news_goes_to_the_parent_and_the_children_but_not_back() {
+fn a_broadcast_goes_to_the_parent_and_children_except_its_sender() {
     let mut config = full(BroadcastKind::Tree);
     config.tree.fan_out = 3;
     let mut node = seventh(&config);
@@ -25,7 +25,7 @@ fn news_goes_to_the_parent_and_the_children_but_not_back() {
     assert_eq!(gossiped_to(&mut node), [2, 20, 21, 22]);
     node.gossip(21, 0, 1);
     assert_eq!(gossiped_to(&mut node), [2, 20, 22]);
-    node.hears(2, DisseminationMessage::Exchange(ExchangeMessage::Messages { messages: vec![(1, broadcast(1))] }));
+    node.receive(2, DisseminationMessage::Exchange(ExchangeMessage::Messages { messages: vec![(1, broadcast(1))] }));
     assert_eq!(gossiped_to(&mut node), [20, 21, 22], "what an exchange brings, too");
 }
 
@@ -64,14 +64,14 @@ fn a_broadcast_is_held_for_a_minute_though_nothing_else_happens() {
 }
 
 #[test]
-fn of_too_many_origins_the_one_that_was_silent_longest_is_forgotten() {
+fn the_least_recently_heard_origin_is_evicted() {
     let mut node = seventh(&full(BroadcastKind::Direct));
-    let of = |incarnation| MessageId { incarnation, ..id(0) };
+    let id_with = |incarnation| MessageId { incarnation, ..id(0) };
     for incarnation in (0..=crate::gossip::dissemination::log::WINDOWS_MAX as u64).rev() {
-        let message = Message { id: of(incarnation), ..broadcast(0) };
-        node.hears(2, DisseminationMessage::Gossip { round: 1, message });
+        let message = Message { id: id_with(incarnation), ..broadcast(0) };
+        node.receive(2, DisseminationMessage::Gossip { round: 1, message });
     }
-    let is_known = |incarnation| node.layer.log().is_known(of(incarnation));
+    let is_known = |incarnation| node.layer.log().is_known(id_with(incarnation));
     assert!(is_known(0) && is_known(1) && !is_known(crate::gossip::dissemination::log::WINDOWS_MAX as u64));
 }
 
@@ -85,7 +85,7 @@ fn announcements_beyond_eight_of_one_broadcast_or_a_thousand_broadcasts_are_drop
 }
 
 #[test]
-fn announcements_that_wait_for_their_time_are_no_flaw() {
+fn queued_announcements_violate_no_invariant() {
     let mut node = seventh(&full(BroadcastKind::Plumtree));
     node.tree(3, PlumtreeMessage::Prune);
     node.gossip(2, 0, 1);

@@ -1,4 +1,4 @@
-//! HyParView's upkeep of its views: shuffles, swaps, late answers, probes.
+//! Tests of HyParView's view maintenance: shuffles, swaps, late replies and probes.
 
 use HyParViewMessage::{Disconnect, ForwardJoin, Join, Neighbor, NeighborReply, Shuffle, ShuffleReply};
 
@@ -10,17 +10,17 @@ use crate::config::dissemination::{DisseminationConfig, HyParViewConfig};
 const ACCEPTED: HyParViewMessage = NeighborReply { accepted: true, replaced: None };
 const REFUSED: HyParViewMessage = NeighborReply { accepted: false, replaced: None };
 
-fn node_with(last: u16, change: impl FnOnce(&mut HyParViewConfig)) -> Lone {
+fn node_with(last: u16, change: impl FnOnce(&mut HyParViewConfig)) -> TestNode {
     let mut config = overlay();
     change(&mut config.hyparview);
-    Lone::new(&config, Planted::NONE).with_neighbours(last)
+    TestNode::new(&config, Planted::NONE).with_neighbors(last)
 }
 
 fn ids(nodes: impl IntoIterator<Item = u16>) -> Vec<NodeId> {
     nodes.into_iter().map(NodeId).collect()
 }
 
-fn sent(node: &mut Lone) -> Vec<(u16, HyParViewMessage)> {
+fn sent(node: &mut TestNode) -> Vec<(u16, HyParViewMessage)> {
     let take = |(to, message): (NodeId, DisseminationMessage)| match message {
         DisseminationMessage::HyParView(message) => Some((to.0, message)),
         _ => None,
@@ -28,12 +28,13 @@ fn sent(node: &mut Lone) -> Vec<(u16, HyParViewMessage)> {
     node.take_sent().into_iter().filter_map(take).collect()
 }
 
-fn is_passive(node: &Lone, peer: u16) -> bool {
+fn is_passive(node: &TestNode, peer: u16) -> bool {
     node.layer.passive_view().contains(&NodeId(peer))
 }
 
-/// Waits for the next request of this priority: how many milliseconds that took, and whom it asks.
-fn next_request(node: &mut Lone, priority: Priority) -> (u64, u16) {
+/// Waits for the next request with this priority. Returns the elapsed milliseconds and the
+/// recipient.
+fn next_request(node: &mut TestNode, priority: Priority) -> (u64, u16) {
     let began = node.now;
     for _ in 0..10_000 {
         node.now = node.layer.next_deadline().expect("shuffles never end");
@@ -46,7 +47,7 @@ fn next_request(node: &mut Lone, priority: Priority) -> (u64, u16) {
 }
 
 #[test]
-fn a_shuffle_offers_the_node_and_samples_of_both_views_and_what_was_offered_makes_room() {
+fn a_shuffle_samples_both_views_and_replaces_the_sent_peers() {
     let mut node = node_with(6, |_| {});
     node.views(2, ShuffleReply { nodes: ids(20..50) });
     node.wait_ms(10_000);
@@ -80,7 +81,7 @@ fn a_shuffle_walks_on_and_is_answered_where_it_ends() {
 }
 
 #[test]
-fn swaps_come_four_times_more_seldom_each_time() {
+fn the_swap_interval_quadruples_each_time() {
     let mut node = node_with(6, |config| config.swap_interval_ms = 1_000);
     node.views(2, ShuffleReply { nodes: ids([20]) });
     for expected in [500..=1_500, 750..=1_250, 3_000..=5_000, 12_000..=20_000, 48_000..=80_000] {
@@ -92,7 +93,7 @@ fn swaps_come_four_times_more_seldom_each_time() {
 }
 
 #[test]
-fn the_two_that_a_swap_puts_out_hear_of_each_other() {
+fn peers_evicted_by_a_swap_are_introduced() {
     for (replaced, partner) in [(30, 30), (4, 20)] {
         let mut node = node_with(6, |config| config.swap_interval_ms = 1_000);
         node.tree(4, PlumtreeMessage::Prune);
@@ -106,7 +107,7 @@ fn the_two_that_a_swap_puts_out_hear_of_each_other() {
 }
 
 #[test]
-fn a_node_with_room_swaps_nobody() {
+fn a_node_with_free_slots_does_not_swap() {
     let mut node = node_with(4, |config| config.swap_interval_ms = 100);
     node.views(7, Neighbor { priority: Priority::Swap });
     assert_eq!(sent(&mut node), [(7, ACCEPTED)]);
@@ -117,7 +118,7 @@ fn a_node_with_room_swaps_nobody() {
 }
 
 #[test]
-fn a_yes_that_comes_late_or_finds_no_room_is_declined() {
+fn an_acceptance_is_declined_if_late_or_the_view_is_full() {
     for is_late in [true, false] {
         let mut node = node_with(5, |_| {});
         node.views(2, ShuffleReply { nodes: ids([20]) });
@@ -136,7 +137,7 @@ fn a_yes_that_comes_late_or_finds_no_room_is_declined() {
 }
 
 #[test]
-fn who_is_put_out_turns_to_the_first_alternative_and_insists_when_alone() {
+fn an_evicted_node_asks_the_first_alternative_with_high_priority_if_isolated() {
     let request = |priority| vec![(40, Neighbor { priority })];
     for (last, named, expected) in
         [(3, 40, request(Priority::Low)), (2, 40, request(Priority::High)), (3, 3, vec![]), (3, 1, vec![])]
@@ -151,9 +152,9 @@ fn who_is_put_out_turns_to_the_first_alternative_and_insists_when_alone() {
 fn a_node_alone_joins_at_one_contact_after_the_other() {
     let mut config = overlay();
     config.hyparview.contacts = ids([8, 9]);
-    let mut node = Lone::new(&config, Planted::NONE);
+    let mut node = TestNode::new(&config, Planted::NONE);
     let [(first, Join)] = sent(&mut node)[..] else { panic!("it joins once") };
-    node.loses(first);
+    node.lose_link(first);
     let other = 8 + 9 - first;
     assert_eq!(sent(&mut node), [(other, Join)]);
     assert_eq!((node.layer.counters().joins_sent, node.layer.state_size()), (2, 4), "one asked, two tried, one lost");
@@ -165,7 +166,7 @@ fn a_node_alone_joins_at_one_contact_after_the_other() {
 fn a_lost_peer_is_probed_half_as_often_each_time_down_to_an_eighth() {
     let mut node = node_with(6, |_| {});
     node.wait_ms(20_000);
-    node.loses(3);
+    node.lose_link(3);
     for expected in [5_000..=15_000, 20_000..=25_000, 40_000..=50_000, 80_000..=100_000, 80_000..=100_000] {
         let (waited, to) = next_request(&mut node, Priority::High);
         assert!(to == 3 && expected.contains(&waited), "n{to} after {waited} ms, not {expected:?}");
@@ -179,14 +180,14 @@ fn sixteen_lost_peers_are_remembered() {
     let mut node = node_with(3, |_| {});
     for peer in 20..40 {
         node.views(peer, Neighbor { priority: Priority::Low });
-        node.loses(peer);
+        node.lose_link(peer);
     }
     let probed: Vec<u16> = (0..17).map(|_| next_request(&mut node, Priority::High).1).collect();
     assert_eq!(probed, (24..40).chain([24]).collect::<Vec<_>>());
 }
 
 #[test]
-fn a_full_view_counts_whom_it_refuses_and_whom_it_puts_out() {
+fn a_full_view_counts_refusals_and_evictions() {
     let mut node = node_with(6, |_| {});
     node.views(7, Neighbor { priority: Priority::Low });
     node.views(2, Neighbor { priority: Priority::Low });
@@ -197,10 +198,10 @@ fn a_full_view_counts_whom_it_refuses_and_whom_it_puts_out() {
 }
 
 #[test]
-fn who_has_nobody_asks_one_peer_urgently_and_the_others_politely() {
+fn an_isolated_node_sends_one_high_priority_request() {
     let mut node = node_with(2, |_| {});
     node.views(2, ShuffleReply { nodes: ids(20..30) });
-    node.loses(2);
+    node.lose_link(2);
     let asked = sent(&mut node);
     let count = |priority| asked.iter().filter(|(_, message)| *message == Neighbor { priority }).count();
     assert_eq!([count(Priority::High), count(Priority::Low)], [1, 4]);
@@ -223,16 +224,16 @@ fn a_neighbour_that_accepts_once_more_stays_one() {
 }
 
 #[test]
-fn who_does_not_answer_makes_way_for_the_next_at_once() {
+fn the_next_candidate_is_asked_when_a_request_times_out() {
     let mut node = node_with(6, |config| config.replenish_interval_ms = 5_000);
     node.views(2, ShuffleReply { nodes: ids(20..30) });
-    node.loses(3);
+    node.lose_link(3);
     node.take_sent();
     assert_eq!(next_request(&mut node, Priority::Low).0, 1_000);
 }
 
 #[test]
-fn who_is_put_out_with_alternatives_does_not_wait_before_it_looks_further() {
+fn a_node_evicted_with_alternatives_searches_immediately() {
     let mut node = node_with(6, |_| {});
     node.views(2, ShuffleReply { nodes: ids(20..30) });
     node.views(6, Disconnect { alternatives: ids([40]) });
@@ -252,7 +253,7 @@ fn views_may_be_as_large_as_their_limits() {
 #[test]
 fn a_lost_peer_is_probed_again_and_again_and_a_contact_that_is_a_neighbour_never() {
     let mut node = node_with(6, |config| config.contacts = ids([2]));
-    node.loses(3);
+    node.lose_link(3);
     node.views(7, Neighbor { priority: Priority::High });
     node.wait_ms(300_000);
     assert!(node.layer.counters().probes_sent >= 3);

@@ -1,4 +1,4 @@
-//! The map and its exchange: the laws of merging, what must never happen, and the bounds of messages.
+//! Tests of the metadata map and its exchange: merge laws, invariants and message size limits.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -26,7 +26,7 @@ fn states() -> impl Strategy<Value = MemberState> {
     ]
 }
 
-/// Records of n7 in a small domain, so that they often agree in a part.
+/// Generates records for n7 from a small domain, so that their fields often match.
 fn members() -> impl Strategy<Value = Record> {
     let known = (states(), 0..3_u64, 1..3_u16, prop::option::of(1..3_u16), 0..2_usize, prop::option::of(1..4_u16));
     let known = known.prop_map(|(state, incarnation, vnodes, replaces, address, down)| {
@@ -76,7 +76,7 @@ fn join(one: &Record, other: &Record) -> Record {
     map.get(&name).expect("it was merged").clone()
 }
 
-/// Carries an exchange out; how many messages and bytes it took, and the longest.
+/// Runs an exchange. Returns the number of messages, their total bytes and the longest length.
 fn exchange(one: &mut MetadataMap, other: &mut MetadataMap) -> (usize, usize, usize) {
     let mut sent = vec![(true, one.begin_exchange())];
     let (mut count, mut bytes, mut longest) = (0, 0, 0);
@@ -119,13 +119,14 @@ proptest! {
         let mut map = MetadataMap::new(Planted::NONE);
         let mut before = None;
         for record in history {
-            let said = rank(&record);
+            let received = rank(&record);
             map.merge(Name::Member(NodeId(7)), record);
             let now = rank(map.get(&Name::Member(NodeId(7))).expect("it was merged"));
-            // The mark counts within one incarnation and state only: a later state may be without one only if none was set.
+            // Failure marks are compared separately, because they are ordered only within one
+            // incarnation.
             let place = |(tier, incarnation, state, _): (u8, u64, MemberState, Option<NodeId>)| (tier, incarnation, state);
             prop_assert!(Some(place(now)) >= before.map(place), "{before:?} {now:?}");
-            prop_assert!(place(now) >= place(said), "{said:?} {now:?}");
+            prop_assert!(place(now) >= place(received), "{received:?} {now:?}");
             if let Some(before) = before && (before.0, before.1) == (now.0, now.1) {
                 prop_assert!(now.3 >= before.3, "a failure mark went away in one incarnation");
             }
@@ -134,17 +135,17 @@ proptest! {
     }
 
     #[test]
-    fn a_map_over_shared_members_is_one_that_was_told_of_them(changes in changes()) {
+    fn a_map_with_shared_members_equals_a_map_that_merged_them(changes in changes()) {
         let configured = || [3, 7, 9].map(|node| Member::configured(NodeId(node), 8));
         let shared = MetadataMap::configured(configured());
         let mut over = shared.clone();
-        let mut told = map_of(configured().map(|member| (Name::Member(member.node), Record::Member(MemberRecord::of(member)))));
+        let mut merged = map_of(configured().map(|member| (Name::Member(member.node), Record::Member(MemberRecord::of(member)))));
         for (name, record) in changes {
-            prop_assert_eq!(over.merge(name.clone(), record.clone()), told.merge(name, record));
-            prop_assert_eq!((over.root(), over.len()), (told.root(), told.len()));
+            prop_assert_eq!(over.merge(name.clone(), record.clone()), merged.merge(name, record));
+            prop_assert_eq!((over.root(), over.len()), (merged.root(), merged.len()));
         }
-        prop_assert_eq!(content(&over), content(&told));
-        prop_assert_eq!(exchange(&mut over, &mut told).0, 1, "they have nothing to tell each other");
+        prop_assert_eq!(content(&over), content(&merged));
+        prop_assert_eq!(exchange(&mut over, &mut merged).0, 1, "they have nothing to tell each other");
         prop_assert_eq!(content(&shared).len(), 3, "the others see nothing of it");
     }
 
@@ -199,7 +200,7 @@ fn messages_are_bounded_with_ten_thousand_members_and_nothing_is_refused() {
     assert!(content(&new) == content(&full), "the maps differ");
     assert!(longest <= BYTES_MAX + SLACK, "{longest} bytes in one message");
     assert!(count > 30, "{bytes} bytes in {count} messages are not split");
-    // One member changes: the exchange costs its bucket, not the cluster.
+    // After one member changes, the exchange transfers only its bucket.
     full.merge(member(5_000, 4).0, member(5_000, 4).1);
     let (count, bytes, _) = exchange(&mut new, &mut full);
     assert!(content(&new) == content(&full) && count <= 6, "{count} messages");
@@ -217,7 +218,7 @@ fn one_bucket_larger_than_a_message_is_split_into_pages() {
     let (_, bytes, longest) = exchange(&mut full, &mut half);
     assert!(content(&half) == content(&full), "the maps differ");
     assert!(longest <= BYTES_MAX + SLACK, "{longest} bytes in one message");
-    // The pages, and the missing half once: a page is not taken for the whole bucket.
+    // The missing half is sent only once, because a page is not mistaken for the entire bucket.
     assert!(bytes < 900 * 70 + 450 * 60 + 450 * 70 + 8_000, "{bytes} bytes");
     let (_, bytes, _) = {
         half.merge(option("schema.other", 1, 1, "v").0, option("schema.other", 1, 1, "v").1);
@@ -227,7 +228,7 @@ fn one_bucket_larger_than_a_message_is_split_into_pages() {
 }
 
 #[test]
-fn what_was_collected_is_not_revived_by_whoever_still_knows_it() {
+fn a_collected_member_is_not_revived_by_a_stale_map() {
     let mut old = map_of([with_state(3, 9, MemberState::Normal)]);
     let mut new = map_of([with_state(3, 4, MemberState::Left)]);
     assert!(new.collect(NodeId(3)) && !new.collect(NodeId(3)));
@@ -241,9 +242,9 @@ fn what_was_collected_is_not_revived_by_whoever_still_knows_it() {
 }
 
 #[test]
-fn the_order_of_members_is_as_drawn() {
+fn member_records_merge_in_the_specified_order() {
     use MemberState::*;
-    // (known, heard, kept)
+    // Each row is (stored, received, merged).
     let table = [
         ((1, Normal), (1, Leaving), (1, Leaving)),
         ((1, Leaving), (1, Joining), (1, Leaving)),
@@ -255,13 +256,13 @@ fn the_order_of_members_is_as_drawn() {
     ];
     for ((i1, s1), (i2, s2), (incarnation, state)) in table {
         let map = map_of([with_state(3, i1, s1), with_state(3, i2, s2)]);
-        let kept = map.member(NodeId(3)).expect("it is not gone");
-        assert_eq!((kept.incarnation, kept.state), (incarnation, state), "{i1} {s1:?} and {i2} {s2:?}");
+        let merged = map.member(NodeId(3)).expect("it is not gone");
+        assert_eq!((merged.incarnation, merged.state), (incarnation, state), "{i1} {s1:?} and {i2} {s2:?}");
     }
 }
 
 #[test]
-fn a_failure_mark_belongs_to_one_incarnation_and_to_nobody_that_left() {
+fn a_failure_mark_ends_with_a_new_incarnation_or_a_departure() {
     let marked = |incarnation, by| {
         let member = Member { incarnation, ..Member::configured(NodeId(3), 8) };
         (Name::Member(NodeId(3)), Record::Member(MemberRecord::Known { member, down: Some(NodeId(by)) }))
@@ -276,7 +277,7 @@ fn a_failure_mark_belongs_to_one_incarnation_and_to_nobody_that_left() {
 }
 
 #[test]
-fn changes_of_options_that_travel_at_once_are_lost_only_to_one_another() {
+fn concurrent_option_changes_conflict_only_under_the_same_name() {
     let map = map_of([
         option("schema.a", 1, 1, "one"),
         option("schema.b", 1, 2, "two"),
@@ -288,7 +289,7 @@ fn changes_of_options_that_travel_at_once_are_lost_only_to_one_another() {
 }
 
 #[test]
-fn what_can_not_be_is_refused() {
+fn invalid_records_are_refused() {
     let mut map = MetadataMap::new(Planted::NONE);
     let long = "v".repeat(OptionRecord::VALUE_MAX + 1);
     let far = Member { address: vec![0; Member::ADDRESS_MAX + 1], ..Member::configured(NodeId(1), 8) };
@@ -334,7 +335,7 @@ fn the_names_of_a_full_map_fill_their_messages_and_none_overflows() {
     let lengths: Vec<usize> =
         replies.iter().map(|reply| postcard::to_allocvec(reply).expect("it is ours").len()).collect();
     let (last, full) = lengths.split_last().expect("the buckets differ");
-    // The name that ends a page stands in it twice.
+    // The last name on a page also appears as its bound.
     let about_full = BYTES_MAX * 8 / 10..BYTES_MAX + 200;
     assert!(full.iter().all(|length| about_full.contains(length)) && *last < about_full.end, "{lengths:?}");
     assert!(replies.into_iter().all(|reply| map.on_message(reply).replies.is_empty()), "each name is on its page");

@@ -1,4 +1,4 @@
-//! The plane by itself: who says what of whom, and who is dropped when.
+//! Tests of the metadata plane on a single node: announcements, refutations and departed members.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -31,7 +31,7 @@ fn announced(effects: &PlaneEffects) -> Vec<(Name, Record)> {
 const NORMAL: MemberState = MemberState::Normal;
 
 #[test]
-fn the_first_start_says_nothing_and_every_further_one_raises_the_incarnation() {
+fn only_restarts_raise_and_announce_the_incarnation() {
     let (plane, effects) = start(vec![]);
     assert_eq!((plane.own().incarnation, announced(&effects)), (0, vec![]));
     assert_eq!(effects.changed, [Name::Member(NodeId(1))], "what tells the next start that it is another one");
@@ -41,7 +41,7 @@ fn the_first_start_says_nothing_and_every_further_one_raises_the_incarnation() {
 }
 
 #[test]
-fn what_others_say_of_a_node_is_contradicted_once() {
+fn a_conflicting_record_is_refuted_once() {
     let (mut plane, _) = start(vec![]);
     let table = [
         (record(1, 0, NORMAL, Some(2)), Some(1)),
@@ -61,7 +61,7 @@ fn what_others_say_of_a_node_is_contradicted_once() {
 }
 
 #[test]
-fn who_was_declared_out_stays_out_and_silent() {
+fn a_node_that_left_announces_nothing() {
     for restart in [false, true] {
         let (mut plane, _) = start(vec![]);
         plane.on_announced(vec![record(1, 0, MemberState::Left, None)], Time(0));
@@ -109,7 +109,7 @@ fn members_that_left_are_dropped_after_their_time_for_good() {
     assert!(collected(&plane, 4) && effects.changed == [Name::Member(NodeId(4))]);
     let effects = plane.on_announced(vec![record(3, 9, NORMAL, None)], Time(0));
     assert_eq!((effects, plane.counters().members_collected), (PlaneEffects::default(), 2));
-    // A restart before the time is over begins the time again.
+    // A restart resets the retention period.
     let (mut plane, _) = start(vec![record(2, 2, MemberState::Left, None)]);
     plane.on_deadline(&[], Time::default().plus_ms(LEFT_KEPT_MS));
     assert!(collected(&plane, 2));
@@ -155,7 +155,7 @@ fn exchanges_are_begun_with_one_of_the_peers_every_interval() {
 }
 
 #[test]
-fn the_counters_tell_what_was_changed_announced_refused_and_exchanged() {
+fn counters_track_changes_announcements_refusals_and_exchanges() {
     let misnamed = (Name::Member(NodeId(2)), record(3, 0, NORMAL, None).1);
     let (mut plane, _) = start(vec![misnamed.clone(), record(4, 1, NORMAL, None), record(5, 1, NORMAL, None)]);
     plane.mark_down(&[NodeId(2), NodeId(3)]);
@@ -169,7 +169,7 @@ fn the_counters_tell_what_was_changed_announced_refused_and_exchanged() {
 }
 
 #[test]
-fn a_node_states_what_the_configuration_does_not_say_of_it_and_remembers_whom_it_replaces() {
+fn a_node_announces_its_own_state_and_recovers_the_replaced_member() {
     let own = Member { state: MemberState::Leaving, ..Member::configured(NodeId(1), 8) };
     let (members, rng) = ([Member::configured(NodeId(1), 8)], sub_stream(&[1; 32], "metadata"));
     let (_, effects) = Plane::start(own, members.into_iter(), vec![], 2_000, rng, Planted::NONE, Time(0));

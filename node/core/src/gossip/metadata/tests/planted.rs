@@ -1,4 +1,4 @@
-//! Planted bugs of the metadata: a check each that a correct map passes and the bug does not.
+//! One check per planted metadata bug. Each check passes without the bug and fails with it.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -10,10 +10,10 @@ use crate::storage::metadata::map::{MetadataMap, Name, Record};
 use crate::storage::metadata::members::{Member, MemberRecord, MemberState};
 use crate::storage::metadata::options::OptionRecord;
 
-/// Whether all is well.
+/// A check that returns `true` if the behavior is correct.
 type Check = fn(Planted) -> bool;
 
-fn of(incarnation: u64, state: MemberState, down: Option<u16>) -> (Name, Record) {
+fn member_record(incarnation: u64, state: MemberState, down: Option<u16>) -> (Name, Record) {
     let member = Member { incarnation, state, ..Member::configured(NodeId(3), 8) };
     (Name::Member(NodeId(3)), Record::Member(MemberRecord::Known { member, down: down.map(NodeId) }))
 }
@@ -41,25 +41,31 @@ fn exchanged(planted: Planted, one: Vec<(Name, Record)>, other: Vec<(Name, Recor
     (one, other)
 }
 
-fn who_is_gone_stays_gone(planted: Planted) -> bool {
-    let mut map = map_of(planted, vec![of(1, MemberState::Left, None)]);
+fn a_collected_member_stays_gone(planted: Planted) -> bool {
+    let mut map = map_of(planted, vec![member_record(1, MemberState::Left, None)]);
     map.collect(NodeId(3));
-    let (name, record) = of(2, MemberState::Normal, None);
+    let (name, record) = member_record(2, MemberState::Normal, None);
     map.merge(name, record);
     map.member(NodeId(3)).is_none()
 }
 
 fn states_go_forward(planted: Planted) -> bool {
-    let map = map_of(planted, vec![of(1, MemberState::Leaving, None), of(1, MemberState::Normal, None)]);
+    let map = map_of(
+        planted,
+        vec![member_record(1, MemberState::Leaving, None), member_record(1, MemberState::Normal, None)],
+    );
     map.member(NodeId(3)).is_some_and(|member| member.state == MemberState::Leaving)
 }
 
 fn a_raised_incarnation_refutes(planted: Planted) -> bool {
-    let map = map_of(planted, vec![of(1, MemberState::Normal, Some(2)), of(2, MemberState::Normal, None)]);
+    let map = map_of(
+        planted,
+        vec![member_record(1, MemberState::Normal, Some(2)), member_record(2, MemberState::Normal, None)],
+    );
     map.member_record(NodeId(3)).is_some_and(|record| record.down().is_none())
 }
 
-fn everyone_keeps_the_same_of_two_changes(planted: Planted) -> bool {
+fn option_ties_do_not_depend_on_arrival_order(planted: Planted) -> bool {
     let (one, other) = (option("schema.t", 1, "a"), option("schema.t", 2, "b"));
     let value = |changes| map_of(planted, changes).option("schema.t").map(|option| option.value.clone());
     value(vec![one.clone(), other.clone()]) == value(vec![other, one])
@@ -79,7 +85,7 @@ fn an_exchange_brings_a_single_record(planted: Planted) -> bool {
     one.option("schema.a") == other.option("schema.a")
 }
 
-fn a_member_that_is_heard_again_speaks_for_itself(planted: Planted) -> bool {
+fn only_a_member_raises_its_own_incarnation(planted: Planted) -> bool {
     let members = (1..=3).map(|node| Member::configured(NodeId(node), 8));
     let rng = crate::common::rng::sub_stream(&[1; 32], "metadata");
     let own = Member::configured(NodeId(1), 8);
@@ -101,12 +107,12 @@ macro_rules! found {
 }
 
 found! {
-    collected_member_revived: CollectedMemberRevived by who_is_gone_stays_gone,
+    collected_member_revived: CollectedMemberRevived by a_collected_member_stays_gone,
     state_moves_backward: StateMovesBackward by states_go_forward,
     failure_mark_outlives: FailureMarkOutlives by a_raised_incarnation_refutes,
-    option_tie_by_arrival: OptionTieByArrival by everyone_keeps_the_same_of_two_changes,
+    option_tie_by_arrival: OptionTieByArrival by option_ties_do_not_depend_on_arrival_order,
     options_share_a_version: OptionsShareAVersion by options_do_not_touch_each_other,
     roots_count_records: RootsCountRecords by an_exchange_finds_every_difference,
-    foreign_incarnation: ForeignIncarnation by a_member_that_is_heard_again_speaks_for_itself,
+    foreign_incarnation: ForeignIncarnation by only_a_member_raises_its_own_incarnation,
     split_drops_tail: SplitDropsTail by an_exchange_brings_a_single_record,
 }

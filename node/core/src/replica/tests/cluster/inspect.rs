@@ -1,4 +1,4 @@
-//! What a test may see of a simulated cluster: what nodes store, keep for others, count and report.
+//! Accessors for the stored data, hints, counters and status of the nodes in a test cluster.
 
 use alloc::vec::Vec;
 
@@ -21,14 +21,14 @@ impl TestCluster {
         *self.status(node).counters.get(name).unwrap_or_else(|| panic!("no counter {name}"))
     }
 
-    /// The same of one of the node's own counters, without making a status.
+    /// Returns one of the node's own counters without building a status.
     pub(in crate::replica::tests) fn counter_now(&self, node: NodeId, name: &str) -> u64 {
         let replica = self.nodes[&node].replica.as_ref().expect("the node runs");
         let found = replica.node.counters.named().into_iter().find(|(other, _)| *other == name);
         found.unwrap_or_else(|| panic!("no counter {name}")).1
     }
 
-    /// Whom the only read in work at a node has sent repairs to.
+    /// Returns the replicas to which the node's reads in flight have sent repairs.
     pub(in crate::replica::tests) fn repaired_by(&self, node: NodeId) -> Vec<NodeId> {
         self.nodes[&node].replica.as_ref().expect("the node runs").coordinator.repairs_sent()
     }
@@ -41,22 +41,22 @@ impl TestCluster {
         &self.nodes[&node].events
     }
 
-    /// What the running node knows of a key, under the policy `dcc`.
+    /// Returns a running node's `dcc` container for a key.
     pub(in crate::replica::tests) fn container(&self, node: NodeId, key: &Key) -> Option<Container> {
         Some(self.nodes[&node].replica.as_ref()?.causal_store()?.get(key))
     }
 
-    /// The whole store of the policy `dcc`.
+    /// Returns a running node's `dcc` store.
     pub(in crate::replica::tests) fn causal_store(&self, node: NodeId) -> Option<&CausalStore> {
         self.nodes[&node].replica.as_ref()?.causal_store()
     }
 
-    /// Whether the node's disk has anything under this key.
+    /// Returns whether the node's disk has an entry for this key.
     pub(in crate::replica::tests) fn has_on_disk(&self, node: NodeId, key: &Key) -> bool {
         self.nodes[&node].disk.entries.contains_key(&disk_format::data_key(key))
     }
 
-    /// The clock on the node's disk.
+    /// Returns the `dcc` clock on the node's disk.
     pub(super) fn clock_on_disk(&self, node: NodeId) -> crate::storage::causal::NodeClock {
         let mut content = CausalContent::default();
         for (key, value) in self.nodes[&node].disk.entries.iter().filter(|(key, _)| matches!(key[0], b'c' | b'l')) {
@@ -65,7 +65,7 @@ impl TestCluster {
         content.whole_clock()
     }
 
-    /// What the running node stores.
+    /// Returns a running node's `lww` version of a key.
     pub(in crate::replica::tests) fn stored(&self, node: NodeId, key: &Key) -> Option<Version> {
         self.nodes[&node].replica.as_ref()?.storage.lww().table.get(key).cloned()
     }
@@ -74,7 +74,7 @@ impl TestCluster {
         self.nodes[&node].disk.version(key)
     }
 
-    /// Cluster metadata on a node's disk.
+    /// Returns the cluster metadata on a node's disk.
     pub(in crate::replica::tests) fn metadata_on_disk(
         &self,
         node: NodeId,
@@ -84,8 +84,8 @@ impl TestCluster {
         crate::storage::recovery::decode(RecoveredState { entries }, Conflict::Lww).expect("own entries").metadata
     }
 
-    /// What a node's disk keeps for another.
-    pub(in crate::replica::tests) fn kept_on_disk(&self, node: NodeId, owner: NodeId, key: &Key) -> Option<Version> {
+    /// Returns the `lww` hint for `owner` on a node's disk.
+    pub(in crate::replica::tests) fn hint_on_disk(&self, node: NodeId, owner: NodeId, key: &Key) -> Option<Version> {
         let store_key = crate::storage::hints::codec::hint_key(owner, key);
         let value = self.nodes[&node].disk.entries.get(&store_key)?;
         let content = crate::storage::recovery::decode(
@@ -95,8 +95,8 @@ impl TestCluster {
         content.expect("own entry").hints.remove(0).2.content.version().cloned()
     }
 
-    /// The same under the policy `dcc`.
-    pub(in crate::replica::tests) fn parcel_on_disk(
+    /// Returns the `dcc` hint for `owner` on a node's disk.
+    pub(in crate::replica::tests) fn dcc_hint_on_disk(
         &self,
         node: NodeId,
         owner: NodeId,
@@ -111,11 +111,11 @@ impl TestCluster {
         content.expect("own entry").hints.remove(0).2.content.parcel().cloned()
     }
 
-    pub(super) fn kept_by_anyone(&self, node: NodeId, key: &Key) -> Option<Version> {
-        self.all().into_iter().filter_map(|owner| self.kept_on_disk(node, owner, key)).max()
+    pub(super) fn newest_hint_on_disk(&self, node: NodeId, key: &Key) -> Option<Version> {
+        self.all().into_iter().filter_map(|owner| self.hint_on_disk(node, owner, key)).max()
     }
 
-    /// Records kept for others, in the memory of the running nodes.
+    /// Returns the number of hints that all running nodes hold in memory.
     pub(in crate::replica::tests) fn pending(&self) -> u64 {
         let running = self.nodes.values().filter_map(|state| state.replica.as_ref());
         running.flat_map(|replica| replica.handoff.queues().pending()).map(|(_, records, _)| records).sum()

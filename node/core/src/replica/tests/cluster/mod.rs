@@ -1,8 +1,9 @@
-//! A deterministic cluster in memory: replicas, their disks and links, on one queue of events ordered by (time, sequence).
+//! A deterministic in-memory cluster of replicas, disks and links, driven by one event queue.
 //!
-//! The disk syncs late, and a crash loses what was not synced (or part of it: a write may be durable without anybody
-//! having heard of it). Outputs are released in order, each behind its durable part. On every release the cluster checks
-//! *durable first*: what an acknowledgement or a read answer states must be on the disk by then.
+//! Disks sync with a delay, and a crash loses some or all unsynced writes. A write can therefore be
+//! durable without having been acknowledged. Outputs are released in order, each after its durable
+//! part is synced. On every release, the cluster asserts that acknowledged or returned data is
+//! already on the disk.
 
 mod inspect;
 
@@ -64,19 +65,19 @@ impl Disk {
 
 struct SimNode {
     replica: Option<Replica>,
-    /// Counts starts: what was scheduled for a former start is void.
+    /// The number of starts. Events scheduled before the latest start are ignored.
     start: u64,
     disk: Disk,
     pending: VecDeque<Pending>,
     armed: Option<u64>,
-    /// Added to the wall clock, in nanoseconds.
+    /// The offset of the wall clock in nanoseconds.
     skew: i64,
     events: Vec<Event>,
     /// Outputs made so far.
     outputs: u64,
 }
 
-/// Where a cluster is told to be unkind.
+/// A simulated cluster with fault injection.
 pub(super) struct TestCluster {
     pub(super) config: ClusterConfig,
     seed: u64,
@@ -85,38 +86,38 @@ pub(super) struct TestCluster {
     sequence: u64,
     queue: BTreeMap<(u64, u64), ClusterEvent>,
     nodes: BTreeMap<NodeId, SimNode>,
-    /// Pairs (smaller, larger) with a link.
+    /// The linked pairs, with the smaller ID first.
     links: BTreeSet<(NodeId, NodeId)>,
-    /// Stopped nodes, with what waits for them.
+    /// The paused nodes and their deferred events.
     paused: BTreeMap<NodeId, Vec<ClusterEvent>>,
     /// Lost links that the first of the pair has not noticed yet.
     unnoticed: BTreeSet<(NodeId, NodeId)>,
     /// Messages waiting for a link that is being made.
     dialing: BTreeMap<(NodeId, NodeId), Vec<PeerMessage>>,
-    /// Directed pairs that nothing passes.
+    /// The blocked (sender, receiver) pairs.
     cut: BTreeSet<(NodeId, NodeId)>,
     writes_sent: BTreeMap<(NodeId, NodeId, OperationId), (Key, Version)>,
     reads_sent: BTreeMap<(NodeId, NodeId, OperationId), Key>,
     updates_sent: BTreeMap<(NodeId, NodeId, OperationId), Vec<Update>>,
-    kept_sent: BTreeMap<(NodeId, NodeId, OperationId), (NodeId, Update)>,
-    /// (coordinator, fallback replica, operation): for whom, and what.
-    stand_ins_sent: BTreeMap<(NodeId, NodeId, OperationId), (NodeId, Key, Version)>,
+    fallback_updates_sent: BTreeMap<(NodeId, NodeId, OperationId), (NodeId, Update)>,
+    /// Maps (coordinator, fallback, operation) to the owner, key and version of a fallback write.
+    fallback_writes_sent: BTreeMap<(NodeId, NodeId, OperationId), (NodeId, Key, Version)>,
     merges_sent: BTreeMap<(NodeId, NodeId, OperationId), Vec<(Key, Version)>>,
     /// Messages released so far, by kind.
     pub(super) sent: BTreeMap<&'static str, u64>,
-    /// Writes to these, or to all if there is `n0` among them, are lost on their way.
+    /// The nodes for which incoming writes are dropped. `n0` stands for all nodes.
     pub(super) lost_writes: BTreeSet<NodeId>,
-    /// How those come in that are no members of the configuration.
+    /// The join parameters of the nodes that the configuration does not list.
     joining: BTreeMap<NodeId, Joining>,
-    /// A node that ends at once when it has made so many outputs, before any of the last is released.
-    pub(super) crash_behind: Option<(NodeId, u64)>,
-    /// How often that came about.
-    pub(super) crashed_behind: u64,
-    /// Planted in every node that starts from now on.
+    /// A node to crash when its output count reaches this number, before that output is released.
+    pub(super) crash_after: Option<(NodeId, u64)>,
+    /// The number of crashes that `crash_after` has triggered.
+    pub(super) triggered_crashes: u64,
+    /// The bug to plant in every node that starts afterwards.
     pub(super) planted: Planted,
     requests: BTreeMap<RequestId, (NodeId, u64)>,
     pub(super) replies: BTreeMap<RequestId, ClientResponse>,
-    /// Every output, for comparing two runs.
+    /// A hash of every output, for comparing two runs.
     pub(super) trace: Option<blake3::Hasher>,
 }
 
@@ -143,13 +144,13 @@ impl TestCluster {
             writes_sent: BTreeMap::new(),
             reads_sent: BTreeMap::new(),
             updates_sent: BTreeMap::new(),
-            kept_sent: BTreeMap::new(),
-            stand_ins_sent: BTreeMap::new(),
+            fallback_updates_sent: BTreeMap::new(),
+            fallback_writes_sent: BTreeMap::new(),
             merges_sent: BTreeMap::new(),
             sent: BTreeMap::new(),
             joining: BTreeMap::new(),
-            crash_behind: None,
-            crashed_behind: 0,
+            crash_after: None,
+            triggered_crashes: 0,
             lost_writes: BTreeSet::new(),
             planted,
             requests: BTreeMap::new(),
@@ -177,7 +178,7 @@ impl TestCluster {
         cluster
     }
 
-    /// A node that is no member of the configuration, with its way in; it is not started.
+    /// Adds a joining node without starting it.
     pub(super) fn add(&mut self, node: NodeId, replaces: Option<NodeId>) {
         let node_state = SimNode {
             replica: None,
@@ -193,33 +194,33 @@ impl TestCluster {
         self.joining.insert(node, Joining { replaces, address: Vec::new() });
     }
 
-    /// Every node, the added ones included.
+    /// Returns all nodes, including added ones.
     pub(super) fn all(&self) -> Vec<NodeId> {
         self.nodes.keys().copied().collect()
     }
 
-    /// The members as a running node knows them.
+    /// Returns the topology that a running node knows.
     pub(super) fn topology(&self, node: NodeId) -> &ring::topology::Topology {
         self.nodes[&node].replica.as_ref().expect("the node runs").membership.topology()
     }
 
-    /// Whether a node has nothing more to do.
+    /// Returns whether a node has finished leaving.
     pub(super) fn has_left(&self, node: NodeId) -> bool {
         self.nodes[&node].replica.as_ref().is_some_and(Replica::has_left)
     }
 
-    /// Whether a node has made sure of the key's range.
+    /// Returns whether a node has synchronized the key's range.
     #[cfg(feature = "planted-bugs")]
     pub(super) fn is_sure(&self, node: NodeId, key: &Key) -> bool {
         self.nodes[&node].replica.as_ref().expect("the node runs").membership.has_synced(key)
     }
 
-    /// Outputs made so far by a node.
+    /// Returns the number of outputs that a node has produced.
     pub(super) fn outputs(&self, node: NodeId) -> u64 {
         self.nodes[&node].outputs
     }
 
-    /// A cluster that has caught up.
+    /// Starts a cluster and waits until every node has caught up.
     pub(super) fn ready(config: ClusterConfig, seed: u64) -> TestCluster {
         TestCluster::ready_planted(config, seed, Planted::NONE)
     }
@@ -271,7 +272,8 @@ impl TestCluster {
         self.take(node, output);
     }
 
-    /// Ends a process as SIGKILL does: outputs not released yet are lost, the oldest of them may be durable nevertheless.
+    /// Kills a node like SIGKILL. Unreleased outputs are lost, but the oldest of them may still be
+    /// durable.
     pub(super) fn crash(&mut self, node: NodeId) {
         let state = self.nodes.get_mut(&node).expect("member");
         if state.replica.take().is_none() {
@@ -294,7 +296,7 @@ impl TestCluster {
         self.dialing.retain(|(from, _), _| *from != node);
     }
 
-    /// Stops a node as SIGSTOP does: what happens to it waits.
+    /// Pauses a node like SIGSTOP and defers its events.
     pub(super) fn pause(&mut self, node: NodeId) {
         if self.is_up(node) && !self.paused.contains_key(&node) {
             self.paused.insert(node, Vec::new());
@@ -316,7 +318,7 @@ impl TestCluster {
         self.paused.contains_key(&node)
     }
 
-    /// The disk is gone. The node must be down.
+    /// Erases the disk of a node, which must be down.
     pub(super) fn wipe(&mut self, node: NodeId) {
         let state = self.nodes.get_mut(&node).expect("member");
         assert!(state.replica.is_none(), "{node} runs");
@@ -341,7 +343,7 @@ impl TestCluster {
         self.cut.insert((from, to));
         let pair = (from.min(to), from.max(to));
         if self.links.contains(&pair) {
-            // The idle time-out of the connection.
+            // The link closes after its idle timeout.
             self.schedule(3_000 * MS, ClusterEvent::LinkLost { a: pair.0, b: pair.1 });
         }
     }
@@ -351,7 +353,7 @@ impl TestCluster {
         self.cut(b, a);
     }
 
-    /// Splits the members in two sides.
+    /// Partitions `side` from the other members.
     pub(super) fn partition(&mut self, side: &[NodeId]) {
         for a in self.members() {
             for b in self.members() {
@@ -366,12 +368,12 @@ impl TestCluster {
         self.cut.clear();
     }
 
-    /// What `from` sends on its link to `to` is lost from now on, while the link seems to live.
+    /// Drops the messages from `from` to `to` while the link appears to be up.
     pub(super) fn lose_silently(&mut self, from: NodeId, to: NodeId) {
         self.cut.insert((from, to));
     }
 
-    pub(super) fn find_again(&mut self, from: NodeId, to: NodeId) {
+    pub(super) fn stop_losing(&mut self, from: NodeId, to: NodeId) {
         self.cut.remove(&(from, to));
     }
 
@@ -380,7 +382,7 @@ impl TestCluster {
         ends.map(|(a, b)| if *a == node { *b } else { *a }).collect()
     }
 
-    /// These members, which are down, are members no longer. All others must be down, too.
+    /// Removes members from the configuration. All nodes must be down.
     pub(super) fn leave(&mut self, gone: &[NodeId]) {
         assert!(self.nodes.values().all(|state| state.replica.is_none()), "a running node knows the former members");
         self.config.members.retain(|node| !gone.contains(node));
@@ -399,7 +401,7 @@ impl TestCluster {
         id
     }
 
-    /// The answer, or `None` when its node crashed.
+    /// Waits for a response. Returns `None` if the request's node crashed.
     pub(super) fn wait(&mut self, id: RequestId) -> Option<ClientResponse> {
         let until = self.now + 10_000 * MS;
         loop {
@@ -431,11 +433,12 @@ impl TestCluster {
 
     // ---- time
 
-    /// Runs until `node` has made so many outputs from now on, or `over` holds; whether the latter.
-    pub(super) fn run_outputs(&mut self, node: NodeId, outputs: u64, over: impl Fn(&TestCluster) -> bool) -> bool {
+    /// Runs until `node` has produced `outputs` more outputs or `is_done` holds. Returns `true` in
+    /// the latter case.
+    pub(super) fn run_outputs(&mut self, node: NodeId, outputs: u64, is_done: impl Fn(&TestCluster) -> bool) -> bool {
         let until = self.nodes[&node].outputs + outputs;
         while self.nodes[&node].outputs < until {
-            if over(self) {
+            if is_done(self) {
                 return true;
             }
             self.step();
@@ -452,12 +455,12 @@ impl TestCluster {
     }
 
     /// Runs until `condition` holds.
-    pub(super) fn run_until(&mut self, what: &str, limit_ms: u64, condition: impl Fn(&TestCluster) -> bool) {
+    pub(super) fn run_until(&mut self, description: &str, limit_ms: u64, condition: impl Fn(&TestCluster) -> bool) {
         let until = self.now + limit_ms * MS;
         while !condition(self) {
             if self.now >= until {
                 let waiting: Vec<String> = self.members().iter().map(|node| self.describe(*node)).collect();
-                panic!("seed {}: not within {limit_ms} ms: {what}\n{}", self.seed, waiting.join("\n"));
+                panic!("seed {}: not within {limit_ms} ms: {description}\n{}", self.seed, waiting.join("\n"));
             }
             self.step();
         }
@@ -512,7 +515,7 @@ impl TestCluster {
                         self.updates_sent.insert((from, to, *operation), alloc::vec![update.clone()]);
                     }
                     if let PeerMessage::Causal(CausalMessage::StandInWrite { operation, owner, update }) = bare {
-                        self.kept_sent.insert((from, to, *operation), (*owner, update.clone()));
+                        self.fallback_updates_sent.insert((from, to, *operation), (*owner, update.clone()));
                     }
                     if let PeerMessage::Causal(CausalMessage::HandOver { operation, updates }) = bare {
                         self.updates_sent.insert((from, to, *operation), updates.clone());
@@ -521,8 +524,8 @@ impl TestCluster {
                         self.reads_sent.insert((from, to, *operation), key.clone());
                     }
                     if let PeerMessage::StandInWrite { operation, owner, key, version } = bare {
-                        let what = (*owner, key.clone(), version.clone());
-                        self.stand_ins_sent.insert((from, to, *operation), what);
+                        let write = (*owner, key.clone(), version.clone());
+                        self.fallback_writes_sent.insert((from, to, *operation), write);
                     }
                     if let PeerMessage::StandInRead { operation, key, .. } = bare {
                         self.reads_sent.insert((from, to, *operation), key.clone());
@@ -530,7 +533,7 @@ impl TestCluster {
                     if let PeerMessage::Merge { operation, entries } = bare {
                         self.merges_sent.insert((from, to, *operation), entries.clone());
                     }
-                    // The frame goes over the wire and back, as it would.
+                    // Encode and decode the frame, as the real transport does.
                     let frame = codec::encode(&message);
                     let message = codec::decode(&frame).expect("own frame");
                     self.feed(to, Input::Peer { from, message });
@@ -604,7 +607,7 @@ impl TestCluster {
         }
     }
 
-    /// Hands a node a message of a peer that never sent it.
+    /// Injects a message as if `from` had sent it.
     #[cfg(feature = "planted-bugs")]
     pub(super) fn deliver(&mut self, from: NodeId, to: NodeId, message: PeerMessage) {
         self.schedule(0, ClusterEvent::Arrive { from, to, message });
@@ -638,9 +641,9 @@ impl TestCluster {
         if let Some(deadline) = arm {
             self.schedule(deadline - self.now, ClusterEvent::Deadline { node, start });
         }
-        if self.crash_behind == Some((node, self.nodes[&node].outputs)) {
-            self.crash_behind = None;
-            self.crashed_behind += 1;
+        if self.crash_after == Some((node, self.nodes[&node].outputs)) {
+            self.crash_after = None;
+            self.triggered_crashes += 1;
             self.crash(node);
         }
     }
@@ -670,7 +673,7 @@ impl TestCluster {
         }
     }
 
-    /// What a message states must be on the disk when it leaves.
+    /// Asserts that the state that an outgoing message claims is on the sender's disk.
     fn check_durable(&self, node: NodeId, send: &Send) {
         let holds = |key: &Key, version: &Version| self.on_disk(node, key).is_some_and(|stored| stored >= *version);
         let gone = |version: &Version| {
@@ -680,9 +683,9 @@ impl TestCluster {
         match send.message.bare() {
             PeerMessage::WriteAck { operation } => {
                 let asked = (send.to, node, *operation);
-                if let Some((_, key, version)) = self.stand_ins_sent.get(&asked) {
-                    let kept = self.kept_by_anyone(node, key).is_some_and(|kept| kept >= *version);
-                    assert!(kept, "seed {}: {node} stood in before durable", self.seed);
+                if let Some((_, key, version)) = self.fallback_writes_sent.get(&asked) {
+                    let hinted = self.newest_hint_on_disk(node, key).is_some_and(|hinted| hinted >= *version);
+                    assert!(hinted, "seed {}: {node} stood in before durable", self.seed);
                     return;
                 }
                 let (key, version) = &self.writes_sent[&asked];
@@ -690,7 +693,7 @@ impl TestCluster {
             }
             PeerMessage::MergeAck { operation, foreign } => {
                 let entries = &self.merges_sent[&(send.to, node, *operation)];
-                let own = entries.iter().enumerate().filter(|(place, _)| !foreign.contains(&(*place as u32)));
+                let own = entries.iter().enumerate().filter(|(index, _)| !foreign.contains(&(*index as u32)));
                 for (_, (key, version)) in own {
                     assert!(gone(version) || holds(key, version), "seed {}: {node} merged before durable", self.seed);
                 }
@@ -698,13 +701,13 @@ impl TestCluster {
             PeerMessage::Causal(
                 CausalMessage::WriteAck { operation } | CausalMessage::HandedOver { operation, .. },
             ) => {
-                if let Some((_, update)) = self.kept_sent.get(&(send.to, node, *operation)) {
-                    let says_all =
-                        |kept: ContainerUpdate| update.container.dots().all(|dot| kept.container.accounts_for(dot));
-                    // For the owner, or for those that hold the key when it is replaced.
+                if let Some((_, update)) = self.fallback_updates_sent.get(&(send.to, node, *operation)) {
+                    let covers_update =
+                        |hinted: ContainerUpdate| update.container.dots().all(|dot| hinted.container.accounts_for(dot));
+                    // The hint may have been rerouted from its owner to the key's new holders.
                     let mut owners = self.all().into_iter();
                     let durable =
-                        owners.any(|owner| self.parcel_on_disk(node, owner, &update.key).is_some_and(says_all));
+                        owners.any(|owner| self.dcc_hint_on_disk(node, owner, &update.key).is_some_and(covers_update));
                     assert!(durable, "seed {}: {node} stood in before durable", self.seed);
                     return;
                 }
@@ -723,9 +726,9 @@ impl TestCluster {
             }
             PeerMessage::ReadReply { operation, answer: ReadAnswer::Full(Some(version)) } => {
                 let key = &self.reads_sent[&(send.to, node, *operation)];
-                let kept = self.kept_by_anyone(node, key).is_some_and(|kept| kept >= *version);
+                let hinted = self.newest_hint_on_disk(node, key).is_some_and(|hinted| hinted >= *version);
                 let gone = version.value.is_none();
-                assert!(gone || kept || holds(key, version), "seed {}: {node} answered before durable", self.seed);
+                assert!(gone || hinted || holds(key, version), "seed {}: {node} answered before durable", self.seed);
             }
             _ => {}
         }
@@ -754,12 +757,12 @@ fn kind(message: &PeerMessage) -> &'static str {
     }
 }
 
-/// A key by name.
+/// Builds a key from a string.
 pub(super) fn key(name: &str) -> Key {
     Key(name.as_bytes().to_vec())
 }
 
-/// A small cluster with short times.
+/// Returns the configuration of a cluster with few tokens and shallow Merkle trees.
 pub(super) fn config(members: u16, replication: u8) -> ClusterConfig {
     ClusterConfig {
         members: (1..=members).map(NodeId).collect(),

@@ -1,4 +1,4 @@
-//! Hinted handoff under the policy `dcc`: containers are kept, arrive, and bring nothing back.
+//! Tests that hinted handoff under `dcc` delivers containers and never resurrects deleted values.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -11,7 +11,7 @@ const A: NodeId = NodeId(1);
 const B: NodeId = NodeId(2);
 const C: NodeId = NodeId(3);
 
-/// What arrives, hints have brought: there are no exchanges.
+/// Disables anti-entropy, so that only hints can deliver missed writes.
 fn hinting(members: u16) -> ClusterConfig {
     ClusterConfig {
         conflict: Conflict::Dcc,
@@ -70,15 +70,15 @@ fn without(config: ClusterConfig, nodes: &[NodeId]) -> TestCluster {
     cluster
 }
 
-/// The replicas of `k`, and a node that is none.
-fn sides(cluster: &TestCluster) -> (Vec<NodeId>, NodeId) {
+/// Returns the replicas of `k` and one non-replica.
+fn replicas_and_others(cluster: &TestCluster) -> (Vec<NodeId>, NodeId) {
     let replicas = cluster.replicas(&key("k"));
     let outside = cluster.members().into_iter().find(|node| !replicas.contains(node)).expect("more nodes than copies");
     (replicas, outside)
 }
 
 #[test]
-fn what_a_dead_replica_missed_is_handed_over_with_its_context() {
+fn hints_are_delivered_with_their_causal_context() {
     let mut cluster = TestCluster::ready(hinting(3), 1);
     assert!(is_written(write(&mut cluster, A, "replaced", Some("old"), &[], Level::All)));
     assert!(is_written(write(&mut cluster, A, "removed", Some("old"), &[], Level::All)));
@@ -93,7 +93,7 @@ fn what_a_dead_replica_missed_is_handed_over_with_its_context() {
         assert!(is_written(write(&mut cluster, A, &format!("{i}"), Some("x"), &[], Level::Quorum)));
     }
     assert_eq!(cluster.counter(A, "hints_pending_n3"), 401, "one for each key");
-    // The coordinators' memory is lost, their disks are not.
+    // Hints must survive a restart of the coordinator.
     cluster.crash(A);
     cluster.start(A);
     cluster.start(C);
@@ -112,7 +112,7 @@ fn a_write_that_was_answered_is_hinted_for_those_that_never_acknowledged_it() {
     assert_eq!(cluster.pending(), 0, "C may acknowledge still");
     cluster.run_ms(1_100);
     assert_eq!(cluster.counter(A, "hints_pending_n3"), 1);
-    // Neither is one that was not answered forgotten.
+    // A write that times out is also hinted.
     cluster.cut_both(A, B);
     let timed_out = write(&mut cluster, A, "l", Some("x"), &[], Level::Quorum);
     assert!(!is_written(timed_out));
@@ -125,7 +125,7 @@ fn a_write_that_was_answered_is_hinted_for_those_that_never_acknowledged_it() {
 #[test]
 fn an_old_hint_brings_nothing_back() {
     let mut cluster = TestCluster::ready(ClusterConfig { exchange_interval_ms: 100, ..hinting(3) }, 1);
-    // A keeps a hint that it can't hand over, while B brings C all, the removal included.
+    // A holds a hint that it cannot deliver, while C learns of the write and its delete from B.
     cluster.cut_both(A, C);
     assert!(is_written(write(&mut cluster, A, "k", Some("x"), &[], Level::Quorum)));
     cluster.run_ms(2_000);
@@ -135,7 +135,7 @@ fn an_old_hint_brings_nothing_back() {
     assert!(is_written(write(&mut cluster, B, "k", None, &context, Level::Quorum)));
     cluster.run_ms(100_000);
     assert_eq!(values_at(&cluster, C, "k"), []);
-    // Only the hint's owner is in reach, so that its keeper knows nothing better.
+    // Crash B, so that the hint holder cannot learn of the delete from it.
     cluster.crash(B);
     cluster.heal();
     cluster.start(A);
@@ -146,7 +146,7 @@ fn an_old_hint_brings_nothing_back() {
 #[test]
 fn any_is_answered_by_a_hint_when_no_replica_is_in_reach_and_loses_nothing() {
     let mut cluster = TestCluster::ready(hinting(4), 1);
-    let (replicas, outside) = sides(&cluster);
+    let (replicas, outside) = replicas_and_others(&cluster);
     assert!(is_written(write(&mut cluster, outside, "k", Some("before"), &[], Level::All)));
     let (_, context) = read(&mut cluster, outside, "k");
     let mut expected = Vec::new();
@@ -182,9 +182,9 @@ fn any_is_answered_by_a_hint_when_no_replica_is_in_reach_and_loses_nothing() {
 }
 
 #[test]
-fn dots_of_guests_leave_nothing_behind() {
+fn proxy_actor_dots_leave_no_state_after_a_delete() {
     let mut cluster = TestCluster::ready(ClusterConfig { exchange_interval_ms: 100, ..hinting(4) }, 1);
-    let (replicas, outside) = sides(&cluster);
+    let (replicas, outside) = replicas_and_others(&cluster);
     replicas.iter().for_each(|node| cluster.crash(*node));
     cluster.run_ms(4_000);
     assert!(is_written(write(&mut cluster, outside, "k", Some("x"), &[], Level::Any)));
@@ -207,7 +207,7 @@ fn dots_of_guests_leave_nothing_behind() {
 fn a_full_queue_drops_hints_and_fails_no_write_but_at_any() {
     let config = ClusterConfig { hints_bytes_max: 200, ..hinting(4) };
     let mut cluster = TestCluster::ready(config, 1);
-    let (replicas, outside) = sides(&cluster);
+    let (replicas, outside) = replicas_and_others(&cluster);
     cluster.crash(replicas[2]);
     cluster.run_ms(4_000);
     for i in 0..20 {
@@ -231,7 +231,7 @@ fn a_crash_at_any_output_of_the_replay_loses_no_hint() {
             for i in 0..5 {
                 assert!(is_written(write(&mut cluster, A, &format!("{i}"), Some("x"), &[], Level::Quorum)));
             }
-            // B must not help.
+            // Crash B, so that only hints can update C.
             cluster.crash(B);
             cluster.start(C);
             let over = cluster.run_outputs(victim, outputs, |cluster| cluster.pending() == 0);
@@ -251,7 +251,7 @@ fn a_crash_at_any_output_of_the_replay_loses_no_hint() {
 }
 
 #[test]
-fn a_container_is_kept_beyond_the_grace_of_tombstones() {
+fn a_container_hint_outlives_the_tombstone_grace_period() {
     let mut cluster = without(ClusterConfig { tombstone_grace_ms: 2_000, ..hinting(3) }, &[C]);
     assert!(is_written(write(&mut cluster, A, "k", Some("kept"), &[], Level::Quorum)));
     cluster.run_ms(10_000);
@@ -261,9 +261,9 @@ fn a_container_is_kept_beyond_the_grace_of_tombstones() {
 }
 
 #[test]
-fn a_proxy_actor_keeps_so_many_bytes_under_a_key_and_no_more() {
+fn a_proxy_actor_limits_the_bytes_per_key() {
     let mut cluster = TestCluster::ready(hinting(4), 1);
-    let (replicas, outsider) = sides(&cluster);
+    let (replicas, outsider) = replicas_and_others(&cluster);
     replicas.iter().for_each(|node| cluster.crash(*node));
     cluster.run_ms(4_000);
     // Each of four members has a quarter of 256 KiB.

@@ -1,4 +1,4 @@
-//! The policy `dcc` in small clusters, case by case.
+//! Scenario tests of small clusters under the `dcc` policy.
 
 mod hints;
 mod nemesis;
@@ -75,7 +75,7 @@ fn clocks_far_apart_lose_nothing() {
 }
 
 #[test]
-fn a_delete_leaves_nothing_behind_and_is_not_undone_by_who_missed_it() {
+fn a_delete_leaves_no_state_and_survives_a_stale_replica() {
     let mut cluster = TestCluster::ready(dcc(3), 3);
     put(&mut cluster, 1, "a", &[]);
     let (_, context) = read(&mut cluster, 1);
@@ -186,7 +186,7 @@ fn a_context_that_no_read_of_the_key_returned_is_refused() {
 }
 
 #[test]
-fn a_store_of_the_other_policy_is_refused_with_the_mend() {
+fn a_store_of_the_other_policy_is_refused_with_help() {
     let boot = |config: ClusterConfig, entries| {
         let recovered = RecoveredState { entries };
         let now = Now::default();
@@ -222,11 +222,11 @@ fn repair(cluster: &mut TestCluster, node: u16) -> (Vec<RepairReport>, Vec<NodeI
 }
 
 #[test]
-fn a_repair_on_demand_mends_both_ways_and_tells_what_differed() {
+fn a_requested_repair_syncs_both_directions_and_reports_differences() {
     for conflict in [Conflict::Lww, Conflict::Dcc] {
         let config = ClusterConfig { merkle_interval_ms: 0, exchange_interval_ms: 0, conflict, ..config(3, 3) };
         let mut cluster = TestCluster::ready(config, 9);
-        // The first exchanges, which compare everything, are over.
+        // Wait for the initial exchanges, which compare everything.
         cluster.run_ms(2_000);
         cluster.partition(&[NodeId(3)]);
         for name in ["a", "b", "c"] {
@@ -241,7 +241,8 @@ fn a_repair_on_demand_mends_both_ways_and_tells_what_differed() {
         let (done, left_out) = repair(&mut cluster, 3);
         assert_eq!((done.len(), left_out.len()), (2, 0));
         let sum = |count: fn(&RepairReport) -> u64| done.iter().map(count).sum::<u64>();
-        // Both sessions run at once, and under dcc who lacks a key says so, for it may have been deleted.
+        // Both sessions run concurrently. Under `dcc`, absent keys are also reported, because they
+        // may have been deleted.
         let received = if conflict == Conflict::Lww { 6 } else { 8 };
         assert_eq!(sum(|report| report.keys_received), received, "{done:?}");
         assert_eq!(sum(|report| report.keys_sent), 2, "{done:?}");

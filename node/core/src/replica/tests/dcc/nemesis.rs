@@ -1,7 +1,8 @@
-//! Random faults and clients with contexts against clusters of the policy `dcc`, over many seeds.
+//! Randomized tests of `dcc` clusters with faults and clients that use causal contexts.
 //!
-//! Judged: a read finds every value that was acknowledged before the read began, unless some write that had seen it was begun; in
-//! the end so do all replicas, and no value is there that an acknowledged write had seen.
+//! A read must return every value that was acknowledged before it began, unless a write that had
+//! seen the value has started. At the end, all replicas must hold those values, and none may hold a
+//! value that an acknowledged write overwrote.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -23,7 +24,7 @@ struct Write {
     key: usize,
     deletes: bool,
     seen: BTreeSet<usize>,
-    /// A read of a quorum need not find it before it was handed over.
+    /// Whether a quorum read may miss the write until its hints are delivered.
     any: bool,
     acknowledged: bool,
     refused: bool,
@@ -31,36 +32,36 @@ struct Write {
 
 enum InFlight {
     Write(usize),
-    /// The key, and what had to be found when the read began.
+    /// The key, and the writes that had to be visible when the read began.
     Read(usize, BTreeSet<usize>),
 }
 
 #[derive(Default)]
 struct Run {
     writes: Vec<Write>,
-    /// Per key, the last context read, and the values that it has seen.
+    /// For each key, the last context that was read and the writes that it covers.
     contexts: [(Vec<u8>, BTreeSet<usize>); KEYS],
     reads: usize,
     siblings: usize,
     wipes: usize,
     hinted_only: u64,
-    stood_in: u64,
+    fallback_writes: u64,
 }
 
 impl Run {
-    /// Values of the key that were acknowledged and that nobody may have overwritten.
-    fn must_be_there(&self, which: usize, in_the_end: bool) -> BTreeSet<usize> {
+    /// Returns the acknowledged writes of a key that cannot have been overwritten.
+    fn required_writes(&self, key_index: usize, in_the_end: bool) -> BTreeSet<usize> {
         let begun = self.writes.iter().filter(|write| !write.refused);
         let overwritten: BTreeSet<usize> = begun.flat_map(|write| write.seen.iter().copied()).collect();
         let there = |(index, write): &(usize, &Write)| {
             let due = write.acknowledged && (in_the_end || !write.any);
-            write.key == which && due && !write.deletes && !overwritten.contains(index)
+            write.key == key_index && due && !write.deletes && !overwritten.contains(index)
         };
         self.writes.iter().enumerate().filter(there).map(|(index, _)| index).collect()
     }
 
-    fn may_not_be_there(&self, which: usize) -> BTreeSet<usize> {
-        let acknowledged = self.writes.iter().filter(|write| write.key == which && write.acknowledged);
+    fn overwritten_writes(&self, key_index: usize) -> BTreeSet<usize> {
+        let acknowledged = self.writes.iter().filter(|write| write.key == key_index && write.acknowledged);
         acknowledged.flat_map(|write| write.seen.iter().copied()).collect()
     }
 }
@@ -95,7 +96,8 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
             30..40 => {
                 let all_ready = members.iter().all(|node| cluster.is_ready(*node));
                 cluster.crash(node);
-                // What only a hint holds is lost with its keeper's disk.
+                // Do not wipe disks when hints are enabled, because a hint may be the only copy of
+                // a write.
                 if all_ready && !hinting && rng.random_bool(0.5) {
                     cluster.wipe(node);
                     run.wipes += 1;
@@ -103,22 +105,25 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
             }
             40..80 if !cluster.is_up(node) => cluster.start(node),
             _ if cluster.is_up(node) => {
-                let which = rng.random_range(0..KEYS);
-                let (key, level) = (keys[which].clone(), Level::Quorum);
+                let key_index = rng.random_range(0..KEYS);
+                let (key, level) = (keys[key_index].clone(), Level::Quorum);
                 if rng.random_bool(0.5) {
                     let id = cluster.request(node, ClientRequest::Get { key, level });
-                    in_flight.insert(id, InFlight::Read(which, run.must_be_there(which, false)));
+                    in_flight.insert(id, InFlight::Read(key_index, run.required_writes(key_index, false)));
                 } else {
                     let deletes = rng.random_bool(0.2);
-                    let (context, seen) =
-                        if deletes || rng.random_bool(0.6) { run.contexts[which].clone() } else { Default::default() };
-                    // A delete that has seen nothing would remove whatever its coordinator knows.
+                    let (context, seen) = if deletes || rng.random_bool(0.6) {
+                        run.contexts[key_index].clone()
+                    } else {
+                        Default::default()
+                    };
+                    // A delete without a context would remove every value that its coordinator has.
                     let deletes = deletes && !context.is_empty();
                     let index = run.writes.len();
                     let value = (!deletes).then(|| Value(index.to_string().into_bytes()));
                     let any = hinting && !sloppy && rng.random_bool(0.3);
                     let (level, any) = if any { (Level::Any, true) } else { (level, sloppy) };
-                    run.writes.push(Write { key: which, deletes, seen, any, acknowledged: false, refused: false });
+                    run.writes.push(Write { key: key_index, deletes, seen, any, acknowledged: false, refused: false });
                     let id = cluster.request(node, ClientRequest::Write { key, value, level, context });
                     in_flight.insert(id, InFlight::Write(index));
                 }
@@ -134,7 +139,7 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
                 (InFlight::Write(index), ClientResponse::Failed(error)) => {
                     run.writes[*index].refused = error.kind.is_definite();
                 }
-                (InFlight::Read(which, must), ClientResponse::Siblings { values, context }) => {
+                (InFlight::Read(key_index, must), ClientResponse::Siblings { values, context }) => {
                     run.reads += 1;
                     run.siblings = run.siblings.max(values.len());
                     let found: BTreeSet<usize> = values.iter().map(index_of).collect();
@@ -142,9 +147,9 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
                     let overwritten: BTreeSet<usize> = begun.flat_map(|write| write.seen.iter().copied()).collect();
                     if let Some(lost) = must.iter().find(|index| !found.contains(index) && !overwritten.contains(index))
                     {
-                        error = Some(format!("a read of k{which} did not find write {lost}, found {found:?}"));
+                        error = Some(format!("a read of k{key_index} did not find write {lost}, found {found:?}"));
                     }
-                    run.contexts[*which] = (context.clone(), found);
+                    run.contexts[*key_index] = (context.clone(), found);
                 }
                 (_, ClientResponse::Failed(_)) => {}
                 (_, other) => panic!("seed {seed}: {other:?}"),
@@ -172,15 +177,15 @@ fn run(config: ClusterConfig, seed: u64) -> Result<Run, String> {
         members.iter().all(|node| cluster.causal_store(*node).is_some_and(|store| store.log().is_empty()))
     });
     run.hinted_only = members.iter().map(|node| cluster.counter(*node, "writes_hinted_only")).sum();
-    run.stood_in = members.iter().map(|node| cluster.counter(*node, "stand_in_writes")).sum();
-    for (which, key) in keys.iter().enumerate() {
+    run.fallback_writes = members.iter().map(|node| cluster.counter(*node, "stand_in_writes")).sum();
+    for (key_index, key) in keys.iter().enumerate() {
         let container = cluster.container(cluster.replicas(key)[0], key).expect("it runs");
         let found: BTreeSet<usize> = container.values().iter().map(|(_, value)| index_of(value)).collect();
-        if let Some(lost) = run.must_be_there(which, true).difference(&found).next() {
-            return Err(format!("write {lost} of k{which} is gone"));
+        if let Some(lost) = run.required_writes(key_index, true).difference(&found).next() {
+            return Err(format!("write {lost} of k{key_index} is gone"));
         }
-        if let Some(back) = run.may_not_be_there(which).intersection(&found).next() {
-            return Err(format!("write {back} of k{which} is there, and was overwritten"));
+        if let Some(back) = run.overwritten_writes(key_index).intersection(&found).next() {
+            return Err(format!("write {back} of k{key_index} is there, and was overwritten"));
         }
     }
     Ok(run)
@@ -227,12 +232,12 @@ fn with_hints_and_writes_at_any_it_holds_as_well() {
 
 #[test]
 fn with_sloppy_quorums_nothing_is_lost_in_the_end() {
-    let (mut stood_in, mut read) = (0, 0);
+    let (mut fallback_writes, mut read) = (0, 0);
     for seed in 0..8 {
         let config = ClusterConfig { hints: Hints::Coordinator, sloppy: true, ..dcc(6) };
         let run = run(config, seed).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
-        stood_in += run.stood_in;
+        fallback_writes += run.fallback_writes;
         read += run.reads;
     }
-    assert!(stood_in > 20 && read > 400, "fallback replicas served {stood_in} writes and {read} reads");
+    assert!(fallback_writes > 20 && read > 400, "fallback replicas served {fallback_writes} writes and {read} reads");
 }

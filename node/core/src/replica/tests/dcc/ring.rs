@@ -1,10 +1,12 @@
-//! Changes of the ring under the policy `dcc`, under load, in rough weather, and with crashes behind every output.
+//! Tests of ring changes under `dcc` with load, random faults and systematic crashes.
 //!
-//! Judged as in [`super::nemesis`]: a read finds every value that was acknowledged before it began, unless some write that had seen
-//! it was begun. When the change is over all owners of a key hold the same, nobody else holds it, no value is there that an
-//! acknowledged write had seen, every log is empty, and of deletes nothing is left, though a member is out for good.
+//! As in [`super::nemesis`], a read must return every value that was acknowledged before it began,
+//! unless a write that had seen the value has started. After the change, exactly the owners of a
+//! key hold it, and they agree. No overwritten value remains, every dot log is empty, and deletes
+//! leave no state, even if a member is gone permanently.
 //!
-//! With hints and sloppy quorums reads may find less for a while, so only the end is judged.
+//! With hints and sloppy quorums, reads may temporarily miss values, so only the final state is
+//! checked.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -36,31 +38,31 @@ struct Write {
 
 enum InFlight {
     Write(usize),
-    /// The key, and what had to be found when the read began.
+    /// The key, and the writes that had to be visible when the read began.
     Read(usize, BTreeSet<usize>),
 }
 
-/// What others keep for a node that is out of reach.
+/// The ways in which a run stores writes for unreachable replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kept {
+enum HintMode {
     Nothing,
-    /// Hints, and what sloppy quorums leave with fallback replicas.
+    /// Quorum writes with hints and fallback replicas.
     Quorums,
-    /// And single writes at `any`, which one node alone may have: nobody may be lost.
+    /// Also writes at level `any`. One node may hold the only copy, so no node may be lost.
     Any,
 }
 
 struct Run {
     cluster: TestCluster,
-    kept: Kept,
+    hint_mode: HintMode,
     rng: ChaCha8Rng,
     keys: Vec<Key>,
     writes: Vec<Write>,
-    /// Per key, the last context read, and the values that it has seen.
+    /// For each key, the last context that was read and the writes that it covers.
     contexts: Vec<(Vec<u8>, BTreeSet<usize>)>,
     in_flight: BTreeMap<RequestId, InFlight>,
     reads: usize,
-    /// Killed for good, or left.
+    /// The nodes that were killed permanently or have left.
     gone: BTreeSet<NodeId>,
     violations: Vec<String>,
 }
@@ -69,20 +71,21 @@ fn index_of(value: &Value) -> usize {
     core::str::from_utf8(&value.0).expect("a number").parse().expect("a number")
 }
 
-fn settings(members: u16, kept: Kept) -> ClusterConfig {
-    // No session by schedule: what a change does not hand over, nothing else brings.
+fn settings(members: u16, hint_mode: HintMode) -> ClusterConfig {
+    // Disable scheduled Merkle sessions, so that they cannot hide data that a change failed to
+    // transfer.
     let exchanges = ClusterConfig { conflict: Conflict::Dcc, exchange_interval_ms: 100, ..config(members, 3) };
-    let hints = if kept == Kept::Nothing { Hints::None } else { Hints::Coordinator };
-    ClusterConfig { merkle_interval_ms: 0, vnodes: 2, hints, sloppy: kept != Kept::Nothing, ..exchanges }
+    let hints = if hint_mode == HintMode::Nothing { Hints::None } else { Hints::Coordinator };
+    ClusterConfig { merkle_interval_ms: 0, vnodes: 2, hints, sloppy: hint_mode != HintMode::Nothing, ..exchanges }
 }
 
 impl Run {
-    fn new(members: u16, kept: Kept, seed: u64, planted: Planted) -> Run {
+    fn new(members: u16, hint_mode: HintMode, seed: u64, planted: Planted) -> Run {
         let mut bytes = [3; 32];
         bytes[..8].copy_from_slice(&seed.to_be_bytes());
         Run {
-            cluster: TestCluster::ready_planted(settings(members, kept), seed, planted),
-            kept,
+            cluster: TestCluster::ready_planted(settings(members, hint_mode), seed, planted),
+            hint_mode,
             rng: sub_stream(&bytes, "dcc ring"),
             keys: (0..KEYS).map(|number| key(&format!("k{number}"))).collect(),
             writes: Vec::new(),
@@ -99,63 +102,65 @@ impl Run {
         self.cluster.all().into_iter().filter(up).collect()
     }
 
-    /// What some write that may have happened has seen.
+    /// Returns the writes that were seen by some write that may have taken effect.
     fn overwritten(&self) -> BTreeSet<usize> {
         let begun = self.writes.iter().filter(|write| !write.refused);
         begun.flat_map(|write| write.seen.iter().copied()).collect()
     }
 
-    fn must_be_there(&self, which: usize) -> BTreeSet<usize> {
+    fn required_writes(&self, key_index: usize) -> BTreeSet<usize> {
         let overwritten = self.overwritten();
         let there = |(index, write): &(usize, &Write)| {
-            write.key == which && write.acknowledged && !write.deletes && !overwritten.contains(index)
+            write.key == key_index && write.acknowledged && !write.deletes && !overwritten.contains(index)
         };
         self.writes.iter().enumerate().filter(there).map(|(index, _)| index).collect()
     }
 
-    fn may_not_be_there(&self, which: usize) -> BTreeSet<usize> {
-        let acknowledged = self.writes.iter().filter(|write| write.key == which && write.acknowledged);
+    fn overwritten_writes(&self, key_index: usize) -> BTreeSet<usize> {
+        let acknowledged = self.writes.iter().filter(|write| write.key == key_index && write.acknowledged);
         acknowledged.flat_map(|write| write.seen.iter().copied()).collect()
     }
 
     fn request(&mut self, node: NodeId) {
-        let which = self.rng.random_range(0..KEYS);
-        let key = self.keys[which].clone();
+        let key_index = self.rng.random_range(0..KEYS);
+        let key = self.keys[key_index].clone();
         if self.rng.random_bool(0.4) {
             let id = self.cluster.request(node, ClientRequest::Get { key, level: Level::Quorum });
-            let must = if self.kept == Kept::Nothing { self.must_be_there(which) } else { BTreeSet::new() };
-            self.in_flight.insert(id, InFlight::Read(which, must));
+            let must =
+                if self.hint_mode == HintMode::Nothing { self.required_writes(key_index) } else { BTreeSet::new() };
+            self.in_flight.insert(id, InFlight::Read(key_index, must));
             return;
         }
-        let level = if self.kept == Kept::Any && self.rng.random_bool(0.4) { Level::Any } else { Level::Quorum };
+        let level =
+            if self.hint_mode == HintMode::Any && self.rng.random_bool(0.4) { Level::Any } else { Level::Quorum };
         let deletes = self.rng.random_bool(0.3);
         let (context, seen) =
-            if deletes || self.rng.random_bool(0.7) { self.contexts[which].clone() } else { Default::default() };
-        // A delete that has seen nothing would remove whatever its coordinator knows.
+            if deletes || self.rng.random_bool(0.7) { self.contexts[key_index].clone() } else { Default::default() };
+        // A delete without a context would remove every value that its coordinator has.
         let deletes = deletes && !context.is_empty();
         let index = self.writes.len();
         let value = (!deletes).then(|| Value(index.to_string().into_bytes()));
-        self.writes.push(Write { key: which, deletes, seen, acknowledged: false, refused: false });
+        self.writes.push(Write { key: key_index, deletes, seen, acknowledged: false, refused: false });
         let id = self.cluster.request(node, ClientRequest::Write { key, value, level, context });
         self.in_flight.insert(id, InFlight::Write(index));
     }
 
-    /// One request, and a moment.
+    /// Sends one request and advances time by a few milliseconds.
     fn step(&mut self) {
         if let Some(&node) = self.up().choose(&mut self.rng) {
             self.request(node);
         }
         let ms = self.rng.random_range(1..8);
         self.cluster.run_ms(ms);
-        self.judge();
-        self.end_those_that_left();
+        self.check_replies();
+        self.stop_departed_nodes();
     }
 
     fn steps(&mut self, count: usize) {
         (0..count).for_each(|_| self.step());
     }
 
-    fn end_those_that_left(&mut self) {
+    fn stop_departed_nodes(&mut self) {
         let over: Vec<NodeId> = self.up().into_iter().filter(|node| self.cluster.has_left(*node)).collect();
         for node in over {
             self.cluster.crash(node);
@@ -163,7 +168,7 @@ impl Run {
         }
     }
 
-    fn judge(&mut self) {
+    fn check_replies(&mut self) {
         let answered: Vec<RequestId> =
             self.in_flight.keys().filter(|id| self.cluster.replies.contains_key(id)).copied().collect();
         for id in answered {
@@ -173,15 +178,17 @@ impl Run {
                 (InFlight::Write(index), ClientResponse::Failed(error)) => {
                     self.writes[index].refused = error.kind.is_definite();
                 }
-                (InFlight::Read(which, must), ClientResponse::Siblings { values, context }) => {
+                (InFlight::Read(key_index, must), ClientResponse::Siblings { values, context }) => {
                     self.reads += 1;
                     let found: BTreeSet<usize> = values.iter().map(index_of).collect();
                     let context = context.clone();
                     let overwritten = self.overwritten();
-                    if let Some(lost) = must.iter().find(|it| !found.contains(it) && !overwritten.contains(it)) {
-                        self.violations.push(format!("a read of k{which} did not find write {lost}, found {found:?}"));
+                    if let Some(lost) = must.iter().find(|index| !found.contains(index) && !overwritten.contains(index))
+                    {
+                        self.violations
+                            .push(format!("a read of k{key_index} did not find write {lost}, found {found:?}"));
                     }
-                    self.contexts[which] = (context, found);
+                    self.contexts[key_index] = (context, found);
                 }
                 (_, ClientResponse::Failed(_)) => {}
                 (_, other) => panic!("{other:?}"),
@@ -236,7 +243,7 @@ impl Run {
         self.is_over()
     }
 
-    /// What is not as it should be when all is over and quiet.
+    /// Describes why the cluster has not converged, or returns `None` if it has.
     fn unfinished(&self) -> Option<String> {
         let up = self.up();
         if self.cluster.pending() > 0 {
@@ -244,10 +251,10 @@ impl Run {
         }
         let topology = self.cluster.topology(up[0]);
         let digest = |node: NodeId, key: &Key| record_digest(key, self.cluster.container(node, key).as_ref());
-        for (which, key) in self.keys.iter().enumerate() {
+        for (key_index, key) in self.keys.iter().enumerate() {
             let owners = topology.natural().replicas(key);
             if let Some(other) = owners.iter().find(|node| digest(**node, key) != digest(owners[0], key)) {
-                return Some(format!("k{which} differs at {} and {other}", owners[0]));
+                return Some(format!("k{key_index} differs at {} and {other}", owners[0]));
             }
         }
         up.iter().find_map(|node| {
@@ -259,7 +266,7 @@ impl Run {
         })
     }
 
-    /// Lets the load end, and judges what is stored.
+    /// Waits for the change to finish and checks the final state.
     fn finish(mut self) -> Run {
         if !self.until_over(8_000) {
             self.violations.push("the change is never over".into());
@@ -272,24 +279,24 @@ impl Run {
                 break;
             }
         }
-        self.judge();
+        self.check_replies();
         self.violations.extend(self.unfinished());
         let up = self.up();
         let topology = self.cluster.topology(up[0]).clone();
-        for (which, key) in self.keys.clone().iter().enumerate() {
+        for (key_index, key) in self.keys.clone().iter().enumerate() {
             let owners = topology.natural().replicas(key);
             let container = self.cluster.container(owners[0], key).expect("it runs");
             let found: BTreeSet<usize> = container.values().iter().map(|(_, value)| index_of(value)).collect();
-            if let Some(lost) = self.must_be_there(which).difference(&found).next() {
-                self.violations.push(format!("write {lost} of k{which} is gone"));
+            if let Some(lost) = self.required_writes(key_index).difference(&found).next() {
+                self.violations.push(format!("write {lost} of k{key_index} is gone"));
             }
-            if let Some(back) = self.may_not_be_there(which).intersection(&found).next() {
-                self.violations.push(format!("write {back} of k{which} is there, and was overwritten"));
+            if let Some(back) = self.overwritten_writes(key_index).intersection(&found).next() {
+                self.violations.push(format!("write {back} of k{key_index} is there, and was overwritten"));
             }
             for node in up.iter().filter(|node| !owners.contains(node)) {
                 let held = self.cluster.container(*node, key).is_some_and(|container| !container.values().is_empty());
                 if held || self.cluster.has_on_disk(*node, key) {
-                    self.violations.push(format!("{node} keeps k{which}, which is not its own"));
+                    self.violations.push(format!("{node} keeps k{key_index}, which is not its own"));
                 }
             }
         }
@@ -297,24 +304,24 @@ impl Run {
     }
 }
 
-fn run(changes: &[Change], kept: Kept, seed: u64, planted: Planted) -> Run {
-    let mut run = Run::new(5, kept, seed, planted);
+fn run(changes: &[Change], hint_mode: HintMode, seed: u64, planted: Planted) -> Run {
+    let mut run = Run::new(5, hint_mode, seed, planted);
     run.steps(150);
     for change in changes {
         run.begin(*change);
-        // The next one begins somewhere in the middle of this one.
+        // Start the next change at a random point during this one.
         let steps = run.rng.random_range(0..120);
         run.steps(steps);
     }
     run.finish()
 }
 
-/// The same with partitions, pauses, crashes and lost writes at random until the changes are begun and for some time after.
-fn rough(changes: &[Change], kept: Kept, seed: u64, planted: Planted) -> Run {
-    let mut run = Run::new(5, kept, seed, planted);
+/// Runs the changes with random partitions, pauses, crashes and lost writes.
+fn run_with_faults(changes: &[Change], hint_mode: HintMode, seed: u64, planted: Planted) -> Run {
+    let mut run = Run::new(5, hint_mode, seed, planted);
     run.steps(60);
     let mut waiting: Vec<Change> = changes.iter().rev().copied().collect();
-    let all_well = |run: &mut Run| {
+    let heal_all = |run: &mut Run| {
         run.cluster.heal();
         for node in run.cluster.all() {
             run.cluster.resume(node);
@@ -327,7 +334,7 @@ fn rough(changes: &[Change], kept: Kept, seed: u64, planted: Planted) -> Run {
         if step % 90 == 0
             && let Some(change) = waiting.pop()
         {
-            all_well(&mut run);
+            heal_all(&mut run);
             run.steps(8);
             run.begin(change);
         }
@@ -359,19 +366,19 @@ fn rough(changes: &[Change], kept: Kept, seed: u64, planted: Planted) -> Run {
         run.step();
     }
     run.cluster.lost_writes.clear();
-    all_well(&mut run);
+    heal_all(&mut run);
     run.finish()
 }
 
-fn assert_good(what: &str, runs: impl Iterator<Item = Run>) {
+fn assert_good(label: &str, runs: impl Iterator<Item = Run>) {
     let (mut reads, mut writes) = (0, 0);
     for (seed, run) in runs.enumerate() {
         let violations: Vec<&String> = run.violations.iter().take(8).collect();
-        assert!(violations.is_empty(), "{what}, seed {seed}: {violations:#?}");
+        assert!(violations.is_empty(), "{label}, seed {seed}: {violations:#?}");
         reads += run.reads;
         writes += run.writes.iter().filter(|write| write.acknowledged).count();
     }
-    assert!(reads > 100 && writes > 100, "{what}: {reads} reads, {writes} writes");
+    assert!(reads > 100 && writes > 100, "{label}: {reads} reads, {writes} writes");
 }
 
 const CHANGES: [&[Change]; 9] = [
@@ -391,47 +398,49 @@ fn changes_lose_nothing_and_bring_nothing_back() {
     for changes in CHANGES {
         assert_good(
             &format!("{changes:?}"),
-            (0..soak::seeds(4)).map(|seed| run(changes, Kept::Nothing, seed, Planted::NONE)),
+            (0..soak::seeds(4)).map(|seed| run(changes, HintMode::Nothing, seed, Planted::NONE)),
         );
     }
 }
 
 #[test]
-fn changes_in_rough_weather_lose_nothing_and_bring_nothing_back() {
+fn changes_under_faults_lose_and_resurrect_nothing() {
     for changes in CHANGES.into_iter().filter(|changes| !matches!(changes[0], Remove(_))) {
         assert_good(
             &format!("{changes:?}"),
-            (0..soak::seeds(5)).map(|seed| rough(changes, Kept::Nothing, seed, Planted::NONE)),
+            (0..soak::seeds(5)).map(|seed| run_with_faults(changes, HintMode::Nothing, seed, Planted::NONE)),
         );
     }
 }
 
 #[test]
-fn what_is_kept_for_others_survives_changes_in_rough_weather() {
+fn hints_survive_changes_under_faults() {
     let nobody_dies = |changes: &[Change]| changes.iter().all(|change| matches!(change, Join(_) | Leave(_)));
-    let (mut by_guests, mut by_stand_ins) = (0, 0);
+    let (mut by_proxies, mut by_fallbacks) = (0, 0);
     for changes in CHANGES.into_iter().filter(|changes| !matches!(changes[0], Remove(_))) {
-        let kept = if nobody_dies(changes) { Kept::Any } else { Kept::Quorums };
-        let runs: Vec<Run> = (0..soak::seeds(5)).map(|seed| rough(changes, kept, seed, Planted::NONE)).collect();
+        let hint_mode = if nobody_dies(changes) { HintMode::Any } else { HintMode::Quorums };
+        let runs: Vec<Run> =
+            (0..soak::seeds(5)).map(|seed| run_with_faults(changes, hint_mode, seed, Planted::NONE)).collect();
         for run in &runs {
             let sum = |name| run.up().into_iter().map(|node| run.cluster.counter_now(node, name)).sum::<u64>();
-            by_guests += sum("writes_hinted_only");
-            by_stand_ins += sum("stand_in_writes");
+            by_proxies += sum("writes_hinted_only");
+            by_fallbacks += sum("stand_in_writes");
         }
         assert_good(&format!("{changes:?}"), runs.into_iter());
     }
     assert!(
-        soak::is_quick() || by_guests > 3 && by_stand_ins > 200,
-        "{by_guests} writes by proxies, {by_stand_ins} by fallback replicas"
+        soak::is_quick() || by_proxies > 3 && by_fallbacks > 200,
+        "{by_proxies} writes by proxies, {by_fallbacks} by fallback replicas"
     );
 }
 
-/// A change with a crash of `victim` behind its output of this number since it began, and how many it made until all was over.
-fn crash_behind(changes: &[Change], kept: Kept, victim: NodeId, output: u64, seed: u64) -> (Run, u64) {
-    let mut run = Run::new(4, kept, seed, Planted::NONE);
+/// Runs the changes and crashes `victim` after the given number of outputs. Also returns the number
+/// of outputs that it produced.
+fn crash_after(changes: &[Change], hint_mode: HintMode, victim: NodeId, output: u64, seed: u64) -> (Run, u64) {
+    let mut run = Run::new(4, hint_mode, seed, Planted::NONE);
     run.steps(60);
     let before = if run.cluster.all().contains(&victim) { run.cluster.outputs(victim) } else { 0 };
-    run.cluster.crash_behind = Some((victim, before.saturating_add(output)));
+    run.cluster.crash_after = Some((victim, before.saturating_add(output)));
     changes.iter().for_each(|change| run.begin(*change));
     let mut away_since = None;
     for number in 0..3_000 {
@@ -451,24 +460,24 @@ fn crash_behind(changes: &[Change], kept: Kept, victim: NodeId, output: u64, see
             run.step();
         } else {
             run.cluster.run_ms(5);
-            run.end_those_that_left();
+            run.stop_departed_nodes();
         }
     }
     let made = run.cluster.outputs(victim) - before;
-    run.cluster.crash_behind = None;
+    run.cluster.crash_after = None;
     (run.finish(), made)
 }
 
-/// Crashes of these nodes behind every output, or every so manieth, while this change is under way.
-fn enumerate(change: Change, kept: Kept, victims: &[u16]) {
+/// Crashes each victim after a regular sample of its outputs during the change, one crash per run.
+fn enumerate(change: Change, hint_mode: HintMode, victims: &[u16]) {
     for victim in victims.iter().copied().map(NodeId) {
-        let (uninterrupted, made) = crash_behind(&[change], kept, victim, u64::MAX, 1);
+        let (uninterrupted, made) = crash_after(&[change], hint_mode, victim, u64::MAX, 1);
         assert!(uninterrupted.violations.is_empty(), "{change:?}: {:#?}", uninterrupted.violations);
         assert!(made > 10, "{change:?}: only {made} outputs of {victim} to crash behind");
-        // Odd, so that all kinds of outputs have their turn.
+        // An odd stride avoids sampling only one of two alternating kinds of output.
         let stride = (made / soak::seeds(30)).max(1) | 1;
         for output in (1..=made).step_by(stride as usize) {
-            let (run, _) = crash_behind(&[change], kept, victim, output, 1);
+            let (run, _) = crash_after(&[change], hint_mode, victim, output, 1);
             let violations = &run.violations;
             assert!(violations.is_empty(), "{change:?}, {victim} behind output {output}: {violations:#?}");
         }
@@ -476,23 +485,23 @@ fn enumerate(change: Change, kept: Kept, victims: &[u16]) {
 }
 
 #[test]
-fn a_crash_behind_an_output_of_a_join_loses_nothing() {
-    enumerate(Join(5), Kept::Nothing, &[5, 1, 2]);
+fn a_crash_after_an_output_of_a_join_loses_nothing() {
+    enumerate(Join(5), HintMode::Nothing, &[5, 1, 2]);
 }
 
 #[test]
-fn a_crash_behind_an_output_of_a_leave_loses_nothing() {
-    enumerate(Leave(2), Kept::Nothing, &[2, 1, 3]);
+fn a_crash_after_an_output_of_a_leave_loses_nothing() {
+    enumerate(Leave(2), HintMode::Nothing, &[2, 1, 3]);
 }
 
 #[test]
-fn a_crash_behind_an_output_of_a_replacement_loses_nothing() {
-    enumerate(Replace(3, 6), Kept::Nothing, &[6, 1, 2]);
+fn a_crash_after_an_output_of_a_replacement_loses_nothing() {
+    enumerate(Replace(3, 6), HintMode::Nothing, &[6, 1, 2]);
 }
 
 #[test]
-fn a_crash_behind_an_output_of_a_change_loses_nothing_that_is_kept() {
-    enumerate(Join(5), Kept::Any, &[1, 5]);
-    enumerate(Leave(2), Kept::Any, &[2, 3]);
-    enumerate(Replace(3, 6), Kept::Quorums, &[1, 6]);
+fn a_crash_during_a_change_loses_no_hint() {
+    enumerate(Join(5), HintMode::Any, &[1, 5]);
+    enumerate(Leave(2), HintMode::Any, &[2, 3]);
+    enumerate(Replace(3, 6), HintMode::Quorums, &[1, 6]);
 }

@@ -1,4 +1,4 @@
-//! Range reads under the policy `dcc`: siblings and contexts row by row, and no row goes missing.
+//! Tests that scans under `dcc` return every row with its siblings and context.
 
 use alloc::format;
 use alloc::string::String;
@@ -11,7 +11,7 @@ const A: NodeId = NodeId(1);
 const B: NodeId = NodeId(2);
 const C: NodeId = NodeId(3);
 
-/// What is repaired, scans have repaired.
+/// Disables anti-entropy, so that only scans can repair replicas.
 fn quiet(members: u16) -> ClusterConfig {
     ClusterConfig { conflict: Conflict::Dcc, merkle_interval_ms: 0, exchange_interval_ms: 0, ..config(members, 3) }
 }
@@ -20,7 +20,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// Follows the pages; the rows as `key=value,value`, with their contexts.
+/// Reads all pages. Returns the rows as `key=value,value` with their contexts.
 fn scan(cluster: &mut TestCluster, node: NodeId, range: KeyRange, limit: u32) -> Vec<(String, Vec<u8>)> {
     let (mut rows, mut range) = (Vec::new(), range);
     loop {
@@ -94,8 +94,8 @@ fn keys_on_which_replicas_differ_are_read_and_repaired() {
     }
 }
 
-/// Of 1400 rows C missed the deletes of one quarter and B those of another, and only these two are left: both reach their limit, and
-/// of what they list some comes to nothing.
+/// Scans 1,400 rows on B and C, each of which missed the deletes of a different quarter. Both reach
+/// their page limit, and some of their rows turn out to be deleted.
 fn shadowed(planted: Planted) -> (Vec<String>, TestCluster) {
     let config = ClusterConfig { read_repair: ReadRepair::None, ..quiet(3) };
     let mut cluster = TestCluster::ready_planted(config, 1, planted);
@@ -141,7 +141,7 @@ fn a_scan_goes_on_without_a_silent_node_and_is_unavailable_without_a_quorum() {
     for i in 0..30 {
         cluster.put(A, &name(i), "x", Level::All);
     }
-    // Nobody knows yet.
+    // The failure detector has not noticed the cut yet.
     cluster.cut_both(A, B);
     for _ in 0..4 {
         assert_eq!(scan(&mut cluster, A, KeyRange::default(), 100).len(), 30);
@@ -162,7 +162,7 @@ fn a_page_that_is_full_in_bytes_waits_for_all_its_reads() {
     cluster.partition(&[C]);
     cluster.run_ms(4_000);
     for i in 0..12 {
-        // Each side fills a page, so that both together have more than one.
+        // Each side fills one page, so the merged result exceeds a page.
         cluster.put(if i % 2 == 0 { A } else { C }, &name(i), &"v".repeat(60 << 10), Level::One);
     }
     cluster.heal();

@@ -1,4 +1,5 @@
-//! Sloppy quorums under the policy `dcc`: fallback replicas take containers, make no dots, serve reads, hand over, and only then forget.
+//! Tests of sloppy quorums under `dcc`. Fallbacks store containers without creating dots, serve
+//! reads, and delete their copies only after delivering them.
 
 use alloc::vec::Vec;
 
@@ -48,8 +49,8 @@ fn values(names: &[&str]) -> Vec<Value> {
     names.iter().map(|name| Value(name.as_bytes().to_vec())).collect()
 }
 
-/// The replicas of `k`, and the others in the order of the ring.
-fn sides(cluster: &TestCluster) -> (Vec<NodeId>, Vec<NodeId>) {
+/// Returns the replicas of `k` and the other nodes in ring order.
+fn replicas_and_others(cluster: &TestCluster) -> (Vec<NodeId>, Vec<NodeId>) {
     let ring = ring::Ring::new(&cluster.config.members, cluster.config.vnodes, cluster.config.replication);
     let walk: Vec<NodeId> = ring.walk(&key("k")).collect();
     (walk[..3].to_vec(), walk[3..].to_vec())
@@ -58,7 +59,7 @@ fn sides(cluster: &TestCluster) -> (Vec<NodeId>, Vec<NodeId>) {
 #[test]
 fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
     let mut cluster = TestCluster::ready(sloppy(), 1);
-    let (replicas, others) = sides(&cluster);
+    let (replicas, others) = replicas_and_others(&cluster);
     assert!(is_written(write(&mut cluster, others[0], Some("old"), &[], Level::All)));
     let (_, context) = read(&mut cluster, others[0]);
     replicas.iter().for_each(|node| cluster.crash(*node));
@@ -68,12 +69,12 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
     for reader in &others {
         assert_eq!(read(&mut cluster, *reader).0, values(&["beside", "new"]), "{reader}");
     }
-    // What is read among fallback replicas can be replaced there, too.
+    // Values read from fallbacks can also be overwritten there.
     let (_, seen) = read(&mut cluster, others[0]);
     assert!(is_written(write(&mut cluster, others[0], Some("both"), &seen, Level::Quorum)));
     assert_eq!(read(&mut cluster, others[2]).0, values(&["both"]));
-    for stand_in in &others {
-        let store = cluster.causal_store(*stand_in).expect("it runs");
+    for fallback in &others {
+        let store = cluster.causal_store(*fallback).expect("it runs");
         assert!(store.table_ref().get(&key("k")).is_none(), "separate from the fallback replica's own data");
     }
     replicas.iter().for_each(|node| cluster.start(*node));
@@ -90,9 +91,9 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
 }
 
 #[test]
-fn a_stand_in_counts_toward_w_and_r_and_not_toward_the_primaries() {
+fn a_fallback_counts_toward_w_and_r_and_not_toward_the_primaries() {
     let mut cluster = TestCluster::ready(sloppy(), 1);
-    let (replicas, others) = sides(&cluster);
+    let (replicas, others) = replicas_and_others(&cluster);
     replicas[1..].iter().for_each(|node| cluster.crash(*node));
     cluster.run_ms(4_000);
     let put = |level, primaries| ClientRequest::PutWith {
@@ -112,16 +113,16 @@ fn a_stand_in_counts_toward_w_and_r_and_not_toward_the_primaries() {
 }
 
 #[test]
-fn a_stand_in_forgets_only_what_its_owner_has_durably() {
+fn a_fallback_drops_a_hint_only_after_its_owner_stored_it() {
     for outputs in 0.. {
         let mut cluster = TestCluster::ready(ClusterConfig { exchange_interval_ms: 0, ..sloppy() }, 1);
-        let (replicas, _) = sides(&cluster);
+        let (replicas, _) = replicas_and_others(&cluster);
         let away = replicas[2];
         cluster.crash(away);
         cluster.run_ms(4_000);
         assert!(is_written(write(&mut cluster, replicas[0], Some("x"), &[], Level::All)));
         assert_eq!(cluster.pending(), 1, "one fallback replica stores it");
-        // Nobody else can help.
+        // Crash the other replicas, so that only the fallback can deliver the write.
         replicas[..2].iter().for_each(|node| cluster.crash(*node));
         cluster.start(away);
         let over = cluster.run_outputs(away, outputs, |cluster| cluster.pending() == 0);
@@ -139,15 +140,16 @@ fn a_stand_in_forgets_only_what_its_owner_has_durably() {
 #[test]
 fn an_old_copy_brings_nothing_back() {
     let mut cluster = TestCluster::ready(sloppy(), 1);
-    let (replicas, _) = sides(&cluster);
+    let (replicas, _) = replicas_and_others(&cluster);
     let away = replicas[2];
     cluster.crash(away);
     cluster.run_ms(4_000);
     assert!(is_written(write(&mut cluster, replicas[0], Some("x"), &[], Level::All)));
-    let keeper = cluster.members().into_iter().find(|node| cluster.parcel_on_disk(*node, away, &key("k")).is_some());
-    let keeper = keeper.expect("a fallback replica is used");
-    // The keeper is cut off while the owner comes back, hears of all, and the value is removed.
-    cluster.partition(&[keeper]);
+    let hint_holder =
+        cluster.members().into_iter().find(|node| cluster.dcc_hint_on_disk(*node, away, &key("k")).is_some());
+    let hint_holder = hint_holder.expect("a fallback replica is used");
+    // Isolate the hint holder while the owner returns and catches up and the value is deleted.
+    cluster.partition(&[hint_holder]);
     cluster.start(away);
     cluster.run_ms(5_000);
     let (found, context) = read(&mut cluster, replicas[0]);

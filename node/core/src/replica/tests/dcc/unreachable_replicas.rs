@@ -1,4 +1,5 @@
-//! Deletes under the policy `dcc` are forgotten though a member is away, or a disk is lost, and that costs no write.
+//! Tests that `dcc` discards the state of deletes, without losing writes, even if a member is down
+//! or a disk is lost.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -10,7 +11,7 @@ const AWAY: NodeId = NodeId(2);
 
 fn cluster(seed: u64) -> TestCluster {
     let exchanges = ClusterConfig { conflict: Conflict::Dcc, exchange_interval_ms: 100, ..config(6, 3) };
-    // Neither hints nor sessions by schedule: nothing is mended by chance.
+    // Disable hints and scheduled Merkle sessions, so that they cannot hide a failure.
     TestCluster::ready(ClusterConfig { merkle_interval_ms: 0, hints: Hints::None, ..exchanges }, seed)
 }
 
@@ -27,7 +28,7 @@ fn write(cluster: &mut TestCluster, node: NodeId, key: &Key, value: Option<Value
     assert!(matches!(answer, Some(ClientResponse::Written { .. })), "{answer:?}");
 }
 
-/// Each at another node, with moments between, so that the nodes' clocks come to differ.
+/// Writes each key through a different node, with pauses, so that the nodes' causal clocks diverge.
 fn put_all(cluster: &mut TestCluster, keys: &[Key]) {
     for (key, node) in keys.iter().zip(up(cluster).into_iter().cycle()) {
         write(cluster, node, key, Some(Value(b"v".to_vec())), Level::Quorum, Vec::new());
@@ -46,13 +47,14 @@ fn bare(cluster: &TestCluster) -> usize {
     up(cluster).into_iter().filter_map(|node| cluster.causal_store(node)).map(|store| store.bare_len()).sum()
 }
 
-/// How many of the keys' holders have a value.
+/// Counts the copies of these keys that have a value, over all running nodes.
 fn copies(cluster: &TestCluster, keys: &[Key]) -> usize {
     let has = |node, key| cluster.container(node, key).is_some_and(|container| !container.values().is_empty());
     keys.iter().map(|key| up(cluster).into_iter().filter(|node| has(*node, key)).count()).sum()
 }
 
-/// `AWAY` has values that others delete while it is gone, and others that nobody else has.
+/// Runs a ring change while `AWAY` is down. It holds values that are deleted meanwhile, and values
+/// that no other node has.
 fn deletes_are_forgotten_and_nothing_is_lost(change: fn(&mut TestCluster)) {
     for seed in 0..2 {
         let mut cluster = cluster(seed);
@@ -76,7 +78,7 @@ fn deletes_are_forgotten_and_nothing_is_lost(change: fn(&mut TestCluster)) {
         cluster.run_until("the deletes are forgotten", 10_000, |cluster| bare(cluster) == 0);
         assert_eq!(cluster.counter(NodeId(1), "causal_awaits_n2"), 1);
 
-        // What they were forgotten by is on the disks.
+        // Restart all nodes to check that the state that replaces the deletes is durable.
         cluster.run_ms(100);
         for node in up(&cluster) {
             cluster.crash(node);
@@ -91,7 +93,7 @@ fn deletes_are_forgotten_and_nothing_is_lost(change: fn(&mut TestCluster)) {
 }
 
 #[test]
-fn a_member_that_is_away_during_a_join_keeps_nobody_from_forgetting_deletes() {
+fn deletes_are_forgotten_although_a_member_misses_a_join() {
     deletes_are_forgotten_and_nothing_is_lost(|cluster| {
         cluster.add(NodeId(7), None);
         cluster.start(NodeId(7));
@@ -99,12 +101,12 @@ fn a_member_that_is_away_during_a_join_keeps_nobody_from_forgetting_deletes() {
 }
 
 #[test]
-fn a_member_that_is_away_during_a_leave_keeps_nobody_from_forgetting_deletes() {
+fn deletes_are_forgotten_although_a_member_misses_a_leave() {
     deletes_are_forgotten_and_nothing_is_lost(|cluster| drop(cluster.call(NodeId(4), ClientRequest::Leave)));
 }
 
 #[test]
-fn what_a_lost_disk_has_told_only_some_keeps_nobody_from_forgetting_deletes() {
+fn deletes_are_forgotten_after_a_disk_loss() {
     let mut cluster = cluster(1);
     put_all(&mut cluster, &keys("last"));
     cluster.crash(AWAY);

@@ -1,4 +1,4 @@
-//! Hinted handoff by the coordinator: what is kept, for how long, and that it arrives.
+//! Tests of how the coordinator stores, expires and delivers hints.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -7,7 +7,7 @@ use crate::replica::tests::cluster::{TestCluster, config, key};
 use crate::*;
 
 fn hinting() -> ClusterConfig {
-    // No Merkle exchange: what arrives, hints have brought.
+    // Disable Merkle sessions, so that only hints can deliver missed writes.
     ClusterConfig { hints: Hints::Coordinator, merkle_interval_ms: 0, ..config(3, 3) }
 }
 
@@ -30,7 +30,7 @@ const A: NodeId = NodeId(1);
 const B: NodeId = NodeId(2);
 const C: NodeId = NodeId(3);
 
-/// C is down and known to be.
+/// Returns a cluster in which C has crashed and is marked down.
 fn without_c(config: ClusterConfig) -> TestCluster {
     let mut cluster = TestCluster::ready(config, 1);
     cluster.crash(C);
@@ -39,7 +39,7 @@ fn without_c(config: ClusterConfig) -> TestCluster {
 }
 
 #[test]
-fn what_a_dead_replica_missed_is_handed_over_and_then_forgotten() {
+fn hints_are_delivered_and_then_removed() {
     let mut cluster = without_c(hinting());
     for i in 0..600 {
         assert!(is_written(cluster.put(A, &key(&format!("{i}")), "x", Level::Quorum)));
@@ -54,7 +54,7 @@ fn what_a_dead_replica_missed_is_handed_over_and_then_forgotten() {
         let stored = cluster.on_disk(C, &key(&format!("{i}"))).expect("handed over");
         assert_eq!(stored.value.is_none(), i == 7);
         cluster.run_ms(10);
-        assert_eq!(cluster.kept_on_disk(A, C, &key(&format!("{i}"))), None);
+        assert_eq!(cluster.hint_on_disk(A, C, &key(&format!("{i}"))), None);
     }
     assert_eq!(cluster.counter(A, "hints_replayed"), 600);
 }
@@ -104,9 +104,9 @@ fn a_hint_counts_for_any_and_for_nothing_else() {
     assert!(is_written(cluster.put(outside, &key("k"), "x", Level::Any)));
     assert_eq!(cluster.counter(outside, "writes_hinted_only"), 1);
     for node in &replicas {
-        assert!(cluster.kept_on_disk(outside, *node, &key("k")).is_some(), "durable before it was answered");
+        assert!(cluster.hint_on_disk(outside, *node, &key("k")).is_some(), "durable before it was answered");
     }
-    // The coordinator's memory is lost, its disk is not.
+    // Hints must survive a restart of the coordinator.
     cluster.crash(outside);
     cluster.start(outside);
     for node in &replicas {
@@ -153,7 +153,7 @@ fn a_full_queue_drops_hints_and_fails_no_write() {
     assert!(cluster.counter(A, "hints_pending_bytes") <= 1_000);
     cluster.start(C);
     cluster.run_until("the hints are handed over", 10_000, |cluster| cluster.pending() == 0);
-    // There is room again.
+    // The queue has capacity again.
     cluster.crash(C);
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(A, &key("again"), "x", Level::Quorum)));
@@ -181,13 +181,13 @@ fn an_old_hint_never_brings_a_deleted_value_back() {
     let mut cluster = without_c(config);
     assert!(is_written(cluster.put(A, &key("k"), "x", Level::Quorum)));
     assert_eq!(cluster.counter(A, "hints_pending_n3"), 1);
-    // B deletes, and its own hint is lost with its disk's room: only A's old hint is left for C.
+    // B deletes the key with hints disabled, so only A's old hint remains for C.
     cluster.config.hints = Hints::None;
     cluster.crash(B);
     cluster.start(B);
     cluster.run_ms(1_000);
     assert!(is_written(delete(&mut cluster, B, "k", Level::Quorum)));
-    // Everybody has forgotten the delete.
+    // Wait until no tombstone remains.
     cluster.run_until("the tombstone is swept", 30_000, |cluster| {
         [A, B].iter().all(|node| cluster.stored(*node, &key("k")).is_none())
     });
@@ -203,7 +203,7 @@ fn a_newer_hint_that_comes_while_an_older_is_in_flight_is_not_lost() {
     let mut cluster = without_c(hinting());
     assert!(is_written(cluster.put(A, &key("k"), "old", Level::Quorum)));
     cluster.start(C);
-    // Until the moment the batch is out and not acknowledged.
+    // Stop when the batch has been sent but not acknowledged.
     let before = cluster.sent.get("merge").copied().unwrap_or(0);
     cluster.run_until("the batch is sent", 10_000, |cluster| cluster.sent.get("merge").copied().unwrap_or(0) > before);
     cluster.cut(A, C);
@@ -220,9 +220,9 @@ fn a_newer_hint_that_comes_while_an_older_is_in_flight_is_not_lost() {
 }
 
 #[test]
-fn batches_that_are_not_acknowledged_are_sent_ever_more_rarely() {
+fn unacknowledged_batches_are_resent_with_backoff() {
     let mut cluster = TestCluster::ready(hinting(), 1);
-    // What A sends is lost; what C sends arrives: A holds C for alive, until the connection gives up.
+    // Later, A's messages to C are dropped while C's arrive, so A still considers C alive.
     cluster.crash(C);
     cluster.run_ms(4_000);
     for i in 0..3 {
@@ -235,13 +235,13 @@ fn batches_that_are_not_acknowledged_are_sent_ever_more_rarely() {
     let timeouts = cluster.counter(A, "hints_replay_timeouts");
     assert!((3..=6).contains(&timeouts), "{timeouts} tries within a minute, after 1, 2, 4, 8, 16 s");
     assert_eq!(cluster.pending(), 3);
-    cluster.find_again(A, C);
+    cluster.stop_losing(A, C);
     cluster.run_until("the hints are handed over", 61_000, |cluster| cluster.pending() == 0);
 }
 
 #[test]
 fn a_crash_at_any_output_of_the_replay_loses_no_hint() {
-    // Each run stops one of the two nodes one output later than the one before, until the replay was over before.
+    // Each run crashes the victim one output later, until the replay finishes before the crash.
     for victim in [A, C] {
         for outputs in 0.. {
             let mut cluster = without_c(hinting());
@@ -249,7 +249,7 @@ fn a_crash_at_any_output_of_the_replay_loses_no_hint() {
             for name in &names {
                 assert!(is_written(cluster.put(A, name, "x", Level::Quorum)));
             }
-            // B must not help.
+            // Crash B, so that only hints can update C.
             cluster.crash(B);
             cluster.start(C);
             let over = cluster.run_outputs(victim, outputs, |cluster| cluster.pending() == 0);

@@ -1,4 +1,4 @@
-//! Levels: what is refused, what is unavailable, and that both are definite.
+//! Tests of consistency levels, and that refused and unavailable requests have no effect.
 
 use alloc::string::String;
 
@@ -22,10 +22,10 @@ fn get_with(cluster: &mut TestCluster, node: NodeId, options: ReadOptions) -> Re
     }
 }
 
-fn refused(result: Result<(), (ClientErrorKind, String)>, sentence: &str) {
-    let (kind, message) = result.expect_err(sentence);
+fn refused(result: Result<(), (ClientErrorKind, String)>, expected: &str) {
+    let (kind, message) = result.expect_err(expected);
     assert_eq!(kind, ClientErrorKind::Refused, "{message}");
-    assert!(message.contains(sentence), "{message}");
+    assert!(message.contains(expected), "{message}");
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn a_level_that_can_never_be_met_is_refused_and_named() {
 }
 
 #[test]
-fn durable_and_primary_acknowledgements_raise_what_is_waited_for() {
+fn durable_and_primary_levels_raise_the_required_acknowledgements() {
     for options in [
         WriteOptions { level: Level::One, primaries: Some(Level::All), durable: None },
         WriteOptions { level: Level::One, primaries: None, durable: Some(Level::All) },
@@ -71,7 +71,7 @@ fn too_few_primaries_are_unavailable_before_anything_is_sent() {
         cluster.crash(*node);
     }
     cluster.run_ms(4_000);
-    // Fallback replicas make a quorum, but no primaries.
+    // Fallbacks count toward the quorum, but not as primaries.
     let quorum = WriteOptions { level: Level::Quorum, primaries: Some(Level::Quorum), durable: None };
     let (kind, message) = put_with(&mut cluster, coordinator, quorum).expect_err("one primary is up");
     assert_eq!(kind, ClientErrorKind::Unavailable);
@@ -89,13 +89,13 @@ fn too_few_primaries_are_unavailable_before_anything_is_sent() {
 }
 
 #[test]
-fn a_read_that_asks_for_primaries_is_not_answered_by_stand_ins() {
+fn a_read_that_asks_for_primaries_is_not_answered_by_fallbacks() {
     let sloppy = ClusterConfig { sloppy: true, merkle_interval_ms: 0, ..config(5, 3) };
     let mut cluster = TestCluster::ready(sloppy, 1);
     let replicas = cluster.replicas(&key("k"));
     cluster.crash(replicas[2]);
     cluster.run_ms(4_000);
-    // The second primary is silent, and nobody knows: the fallback replica is asked meanwhile and must not be enough.
+    // The second primary fails undetected. The fallback answers, but must not satisfy the read.
     cluster.cut_both(replicas[0], replicas[1]);
     let read = ReadOptions { level: Level::Quorum, primaries: Some(Level::Quorum) };
     assert_eq!(get_with(&mut cluster, replicas[0], read).expect_err("one primary").0, ClientErrorKind::Timeout);

@@ -1,7 +1,8 @@
-//! Random faults and concurrent clients against simulated clusters, over many seeds. Each failure names its seed.
+//! Randomized tests of `lww` clusters with faults and concurrent clients. Each failure names its
+//! seed.
 //!
-//! Judged in real time: a read that begins after another answer left must not return anything older than that answer
-//! stated (monotonic quorum reads, and no acknowledged write lost from sight). Stamps order versions.
+//! The tests check real-time order: a read must not return a timestamp older than any response that
+//! was sent before the read began. This covers both monotonic quorum reads and lost writes.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -18,7 +19,7 @@ use crate::*;
 const KEYS: usize = 4;
 const STEPS: usize = 1_500;
 
-/// What a run found.
+/// The violations and statistics of a run.
 #[derive(Default)]
 struct Findings {
     violations: Vec<String>,
@@ -32,7 +33,7 @@ struct Findings {
 
 struct InFlight {
     key: usize,
-    /// The newest stamp stated by an answer before this request began.
+    /// The newest timestamp in any response before this request began.
     floor: u64,
     begun_at_step: usize,
 }
@@ -68,7 +69,7 @@ fn run(config: ClusterConfig, seed: u64) -> Findings {
             11..25 => cluster.heal(),
             25..32 => {
                 let node = *members.choose(&mut rng).expect("members");
-                // One lost disk at a time is what the replication can bear.
+                // Replication tolerates only one lost disk at a time.
                 let all_ready = members.iter().all(|node| cluster.is_ready(*node));
                 cluster.crash(node);
                 if all_ready && rng.random_bool(0.5) {
@@ -85,8 +86,8 @@ fn run(config: ClusterConfig, seed: u64) -> Findings {
             }
             _ => {
                 let node = *members.choose(&mut rng).expect("members");
-                let which = rng.random_range(0..KEYS);
-                let (key, level) = (keys[which].clone(), Level::Quorum);
+                let key_index = rng.random_range(0..KEYS);
+                let (key, level) = (keys[key_index].clone(), Level::Quorum);
                 let request = match rng.random_range(0..10) {
                     0..4 => {
                         let value = Value(format!("{seed} {step}").into_bytes());
@@ -97,7 +98,7 @@ fn run(config: ClusterConfig, seed: u64) -> Findings {
                 };
                 if cluster.is_up(node) && !cluster.is_paused(node) {
                     let id = cluster.request(node, request);
-                    in_flight.insert(id, InFlight { key: which, floor: floors[which], begun_at_step: step });
+                    in_flight.insert(id, InFlight { key: key_index, floor: floors[key_index], begun_at_step: step });
                 }
             }
         }
@@ -155,11 +156,11 @@ fn run(config: ClusterConfig, seed: u64) -> Findings {
             replicas.iter().all(|node| cluster.stored(*node, key) == cluster.stored(replicas[0], key))
         })
     });
-    for (which, key) in keys.iter().enumerate() {
+    for (key_index, key) in keys.iter().enumerate() {
         let replica = cluster.replicas(key)[0];
         let stamp = cluster.stored(replica, key).map_or(0, |version| version.stamp.0);
-        if stamp < floors[which] {
-            findings.violations.push(format!("seed {seed}: k{which} lost what was stated to a client"));
+        if stamp < floors[key_index] {
+            findings.violations.push(format!("seed {seed}: k{key_index} lost what was stated to a client"));
         }
     }
     findings
@@ -180,7 +181,7 @@ fn run_seeds(config: &ClusterConfig, seeds: core::ops::Range<u64>) -> Findings {
     total
 }
 
-/// That a run of seeds was worth something.
+/// Asserts that the runs had enough requests and faults to be meaningful.
 fn assert_evidence(findings: &Findings) {
     assert!(findings.reads > 1_000 && findings.writes > 500, "{} reads, {} writes", findings.reads, findings.writes);
     assert!(findings.indeterminate > 20, "only {} indeterminate", findings.indeterminate);
@@ -200,7 +201,7 @@ fn quorum_reads_are_monotonic_and_nothing_acknowledged_is_lost_with_blocking_rep
 
 #[test]
 fn without_repair_the_same_faults_break_monotonic_reads() {
-    // Anti-entropy is rare, else it would repair what reads do not.
+    // Make anti-entropy rare, or it would hide the missing read repair.
     let config = ClusterConfig { read_repair: ReadRepair::None, merkle_interval_ms: 5_000, ..config(3, 3) };
     let findings = run_seeds(&config, 0..12);
     assert!(!findings.violations.is_empty(), "the judge of the other test would not notice");

@@ -1,4 +1,4 @@
-//! One scenario each: what a cluster must do, on simulated disks and links.
+//! Scenario tests of the basic `lww` protocol on simulated disks and links.
 
 use alloc::vec::Vec;
 
@@ -84,7 +84,7 @@ fn a_wiped_node_answers_no_replica_read_until_it_compared_itself_with_all_others
     cluster.put(a, &key("k"), "x", Level::All);
     cluster.crash(wiped);
     cluster.wipe(wiped);
-    // One of the others is out of reach, so the comparison can't be completed.
+    // One peer is unreachable, so catching up cannot finish.
     cluster.cut_both(b, wiped);
     cluster.start(wiped);
     cluster.run_ms(5_000);
@@ -92,12 +92,12 @@ fn a_wiped_node_answers_no_replica_read_until_it_compared_itself_with_all_others
     assert!(!cluster.is_ready(wiped));
     assert_eq!(cluster.status(wiped).catching_up_from, [b]);
     assert_eq!(cluster.stored(wiped, &key("k")).and_then(|v| v.value), Some(Value(b"x".to_vec())), "it got that of n1");
-    // It coordinates, but is itself no readable replica: n1 alone can't make a quorum.
+    // The wiped node coordinates reads but does not count as a replica, and n1 alone is no quorum.
     assert_eq!(kind_of(cluster.get(wiped, &key("k"), Level::Quorum)), ClientErrorKind::Unavailable);
     assert_eq!(value_of(cluster.get(wiped, &key("k"), Level::One)), Some(b"x".to_vec()));
     assert_eq!(kind_of(cluster.get(a, &key("k"), Level::All)), ClientErrorKind::Unavailable);
     assert!(cluster.counter(wiped, "replica_reads_refused") > 0);
-    // It takes writes and acknowledges them.
+    // The wiped node accepts and acknowledges writes.
     assert!(is_written(cluster.put(a, &key("k2"), "y", Level::All)));
     cluster.heal();
     cluster.run_until("the wiped node has caught up", 10_000, |cluster| cluster.is_ready(wiped));
@@ -123,7 +123,7 @@ fn a_node_that_crashes_while_catching_up_goes_on_catching_up() {
     assert!(!cluster.is_ready(NodeId(3)));
 }
 
-/// N = 3: a version that only n1 holds, n2 out of reach, read through n3.
+/// Returns a healed cluster of three nodes in which only n1 has the newest version.
 fn after_a_minority_write(read_repair: ReadRepair) -> TestCluster {
     let mut cluster = TestCluster::ready(ClusterConfig { read_repair, merkle_interval_ms: 0, ..config(3, 3) }, 1);
     cluster.put(NodeId(1), &key("k"), "old", Level::All);
@@ -182,7 +182,7 @@ fn only_the_key_that_was_read_is_repaired() {
 fn a_silent_replica_is_replaced_by_another_before_the_deadline() {
     let mut cluster = TestCluster::ready(config(3, 3), 1);
     cluster.put(NodeId(1), &key("k"), "x", Level::All);
-    // Nobody knows yet that n2 is out of reach.
+    // The failure detector has not noticed yet that n2 is unreachable.
     cluster.cut_both(NodeId(1), NodeId(2));
     for _ in 0..8 {
         assert_eq!(value_of(cluster.get(NodeId(1), &key("k"), Level::Quorum)), Some(b"x".to_vec()));
@@ -223,7 +223,7 @@ fn tombstones_go_after_their_grace_everywhere_and_do_not_come_back() {
     cluster.put(NodeId(1), &key("k"), "x", Level::All);
     cluster.call(NodeId(1), ClientRequest::Delete { key: key("k"), level: Level::All });
     assert_eq!(cluster.status(NodeId(2)).keys, 1);
-    // One clock behind: its replica sweeps later and must not hand the tombstone back meanwhile.
+    // The replica with the slow clock sweeps later, and must not spread the tombstone meanwhile.
     cluster.set_skew_ms(NodeId(3), -8_000);
     cluster.run_until("n1 and n2 swept", 20_000, |c| {
         [NodeId(1), NodeId(2)].iter().all(|node| c.stored(*node, &key("k")).is_none())
@@ -260,7 +260,7 @@ fn equal_inputs_give_equal_outputs() {
     assert_ne!(run(7), run(8));
 }
 
-/// Groups of keys whose replicas differ, as somebody finds out who asks all nodes.
+/// Counts the key groups whose replicas differ, using the `balance_` counters of all nodes.
 fn groups_differing(cluster: &TestCluster) -> usize {
     let mut sums = [0_u8; table::KEY_GROUPS];
     for node in cluster.members() {
@@ -272,7 +272,7 @@ fn groups_differing(cluster: &TestCluster) -> usize {
 }
 
 #[test]
-fn the_counters_of_all_nodes_tell_how_many_keys_differ() {
+fn balance_counters_show_how_many_keys_differ() {
     let mut cluster = TestCluster::ready(config(5, 3), 1);
     let keys: Vec<Key> = (0..40).map(|number| key(&alloc::format!("{number}"))).collect();
     for key in &keys {

@@ -1,4 +1,4 @@
-//! Read repair and speculative reads: what is sent, to whom, and that nothing is sent without need.
+//! Tests that read repair and speculative retry send exactly the necessary messages.
 
 use crate::replica::tests::cluster::{TestCluster, config, key};
 use crate::*;
@@ -33,13 +33,13 @@ fn blocking_repair_adds_no_message_when_the_replicas_agree() {
         let after = counts(&cluster, kinds);
         core::array::from_fn::<u64, 4, _>(|i| after[i] - before[i])
     };
-    // R - 1 questions and answers, since the coordinator is a replica.
+    // Each read needs R - 1 requests and replies, because the coordinator is a replica.
     assert_eq!(sent(ReadRepair::Blocking), [50, 50, 0, 0]);
     assert_eq!(sent(ReadRepair::None), [50, 50, 0, 0]);
 }
 
 #[test]
-fn each_replica_is_sent_what_it_lacks_and_the_others_nothing() {
+fn only_stale_replicas_are_repaired() {
     let mut cluster = TestCluster::ready(quiet(5, 5), 1);
     cluster.put(A, &key("k"), "old", Level::All);
     cluster.partition(&[NodeId(4), NodeId(5)]);
@@ -64,11 +64,11 @@ fn a_repair_that_is_not_acknowledged_goes_to_replicas_not_contacted_yet_and_thes
     let mut cluster = TestCluster::ready(quiet(5, 5), 1);
     cluster.put(A, &key("k"), "old", Level::All);
     cluster.partition(&[A]);
-    // Known to A alone.
+    // This write reaches only A.
     assert!(matches!(cluster.put(A, &key("k"), "new", Level::Quorum), Some(ClientResponse::Failed(_))));
     cluster.heal();
     cluster.run_ms(4_000);
-    // Every disk but A's is slow: whoever A repairs first is silent for longer than the patience.
+    // The replicas that A repairs first are cut off below, so their repairs time out.
     let id = cluster.request(A, ClientRequest::Get { key: key("k"), level: Level::Quorum });
     cluster.run_until("a repair is on its way", 1_000, |cluster| cluster.counter_now(A, "read_repairs_sent") > 0);
     let asked = cluster.repaired_by(A);
@@ -82,7 +82,7 @@ fn a_repair_that_is_not_acknowledged_goes_to_replicas_not_contacted_yet_and_thes
     assert!(holders.count() >= 3);
 }
 
-/// Milliseconds that the slowest of many reads took, with one replica silent and nobody knowing.
+/// Returns the latency of the slowest read, in milliseconds, after one replica fails undetected.
 fn slowest_read_ms(config: ClusterConfig) -> (u64, TestCluster) {
     let mut cluster = TestCluster::ready(config, 1);
     cluster.put(A, &key("k"), "x", Level::All);
@@ -102,8 +102,8 @@ fn slowest_read_ms(config: ClusterConfig) -> (u64, TestCluster) {
 #[test]
 fn another_replica_is_asked_after_the_delay_or_the_percentile_of_recent_reads() {
     let base = || ClusterConfig { repair_patience_ms: 200, ..quiet(3, 3) };
-    let (patience, _) = slowest_read_ms(base());
-    assert!((200..300).contains(&patience), "{patience}");
+    let (default_delay, _) = slowest_read_ms(base());
+    assert!((200..300).contains(&default_delay), "{default_delay}");
     let (delay, mut cluster) = slowest_read_ms(ClusterConfig { speculative_delay_ms: Some(40), ..base() });
     assert!((40..60).contains(&delay), "{delay}");
     assert!(cluster.counter(A, "speculative_reads") > 0);
@@ -119,7 +119,7 @@ fn a_short_delay_does_not_ask_the_same_replicas_without_end() {
     cluster.cut_both(A, B);
     cluster.cut_both(A, NodeId(3));
     assert!(matches!(cluster.get(A, &key("k"), Level::Quorum), Some(ClientResponse::Failed(_))));
-    // The third replica after 1 ms, then both once in each patience of 200 ms.
+    // The third replica is asked after 1 ms. Both are then asked again every 200 ms.
     let asked = cluster.counter(A, "speculative_reads");
     assert!((5..=10).contains(&asked), "{asked}");
 }

@@ -1,4 +1,4 @@
-//! Scans: quorum reads of ranges of keys, in pages, with repair.
+//! Tests of paged quorum scans and their repairs.
 
 use alloc::format;
 use alloc::string::String;
@@ -11,7 +11,7 @@ fn quiet() -> ClusterConfig {
     ClusterConfig { merkle_interval_ms: 0, ..config(5, 3) }
 }
 
-/// Follows the pages; the rows as `key=value`, and how many pages there were.
+/// Reads all pages. Returns the rows as `key=value` and the number of pages.
 fn scan(cluster: &mut TestCluster, node: NodeId, range: KeyRange, limit: u32) -> (Vec<String>, u32) {
     let (mut rows, mut pages, mut range) = (Vec::new(), 0, range);
     loop {
@@ -39,8 +39,8 @@ fn name(i: u32) -> Key {
     key(&format!("key{i:03}"))
 }
 
-fn expected(of: impl Iterator<Item = u32>) -> Vec<String> {
-    of.map(|i| format!("key{i:03}=v{i}")).collect()
+fn expected(numbers: impl Iterator<Item = u32>) -> Vec<String> {
+    numbers.map(|i| format!("key{i:03}=v{i}")).collect()
 }
 
 fn filled(config: ClusterConfig, planted: Planted) -> TestCluster {
@@ -64,12 +64,12 @@ fn a_scan_sees_every_row_of_its_range_in_order_whatever_the_page() {
     let range = KeyRange { from: KeyBound(b"key05".to_vec()), to: Some(KeyBound(b"key055".to_vec())) };
     assert_eq!(scan(&mut cluster, NodeId(2), range, 100).0, expected(50..55));
     assert_eq!(scan(&mut cluster, NodeId(2), KeyRange::prefix(b"x"), 100).0, [""; 0]);
-    let turned = KeyRange { from: KeyBound(b"z".to_vec()), to: Some(KeyBound(b"a".to_vec())) };
-    assert_eq!(scan(&mut cluster, NodeId(2), turned, 100).0, [""; 0]);
+    let reversed = KeyRange { from: KeyBound(b"z".to_vec()), to: Some(KeyBound(b"a".to_vec())) };
+    assert_eq!(scan(&mut cluster, NodeId(2), reversed, 100).0, [""; 0]);
 }
 
-/// Rows 0..1200 everywhere but that one replica of each key missed the deletes of all up to 1100, so that its first page
-/// is nothing but rows that are shadowed elsewhere.
+/// Scans 1,200 rows after one replica missed the deletes of the first 1,100. Its entire first page
+/// is shadowed by other replicas' tombstones.
 pub(in crate::replica::tests) fn shadowed(planted: Planted) -> (Vec<String>, TestCluster) {
     let config = ClusterConfig { merkle_interval_ms: 0, read_repair: ReadRepair::None, ..config(3, 3) };
     let mut cluster = TestCluster::ready_planted(config, 1, planted);
@@ -110,7 +110,7 @@ fn a_replica_whose_first_rows_are_shadowed_elsewhere_is_asked_again() {
 }
 
 #[test]
-fn a_scan_repairs_exactly_what_each_replica_lacks_and_nothing_when_they_agree() {
+fn a_scan_repairs_only_stale_entries() {
     for (read_repair, repaired) in [(ReadRepair::Blocking, true), (ReadRepair::Async, true), (ReadRepair::None, false)]
     {
         let mut cluster = TestCluster::ready(ClusterConfig { read_repair, merkle_interval_ms: 0, ..config(3, 3) }, 1);
@@ -153,7 +153,7 @@ fn a_scan_repairs_exactly_what_each_replica_lacks_and_nothing_when_they_agree() 
 #[test]
 fn a_scan_goes_on_without_a_silent_node_and_is_unavailable_without_a_quorum() {
     let mut cluster = filled(quiet(), Planted::NONE);
-    // Nobody knows yet.
+    // The failure detector has not noticed the cut yet.
     cluster.cut_both(NodeId(1), NodeId(2));
     for _ in 0..4 {
         assert_eq!(scan(&mut cluster, NodeId(1), KeyRange::default(), 100).0, expected(0..60));
@@ -174,7 +174,7 @@ fn a_scan_goes_on_without_a_silent_node_and_is_unavailable_without_a_quorum() {
 fn scans_that_make_no_sense_are_refused() {
     let mut cluster = TestCluster::ready(config(3, 3), 1);
     let long = KeyBound(alloc::vec![7; KeyBound::LENGTH_MAX + 1]);
-    for (range, limit, level, sentence) in [
+    for (range, limit, level, expected) in [
         (KeyRange::default(), 0, Level::One, "at least one row"),
         (KeyRange { from: long, to: None }, 1, Level::One, "shorten it"),
         (KeyRange::default(), 1, Level::Count(4), "choose a level from 1 to 3"),
@@ -183,7 +183,7 @@ fn scans_that_make_no_sense_are_refused() {
         match cluster.call(NodeId(1), ClientRequest::Scan { range, limit, level }) {
             Some(ClientResponse::Failed(error)) => {
                 assert_eq!(error.kind, ClientErrorKind::Refused);
-                assert!(error.message.contains(sentence), "{}", error.message);
+                assert!(error.message.contains(expected), "{}", error.message);
             }
             other => panic!("{other:?}"),
         }

@@ -1,4 +1,5 @@
-//! Sloppy quorums: fallback replicas take writes, serve reads, hand over, and only then forget.
+//! Tests of sloppy quorums. Fallbacks accept writes, serve reads, and delete their copies only
+//! after delivering them.
 
 use alloc::vec::Vec;
 
@@ -20,8 +21,8 @@ fn value_of(response: Option<ClientResponse>) -> Option<Vec<u8>> {
     }
 }
 
-/// The replicas of `k`, and the others in the order of the ring.
-fn sides(cluster: &TestCluster) -> (Vec<NodeId>, Vec<NodeId>) {
+/// Returns the replicas of `k` and the other nodes in ring order.
+fn replicas_and_others(cluster: &TestCluster) -> (Vec<NodeId>, Vec<NodeId>) {
     let ring = ring::Ring::new(&cluster.config.members, cluster.config.vnodes, cluster.config.replication);
     let walk: Vec<NodeId> = ring.walk(&key("k")).collect();
     assert_eq!(walk[..3], cluster.replicas(&key("k"))[..]);
@@ -31,16 +32,16 @@ fn sides(cluster: &TestCluster) -> (Vec<NodeId>, Vec<NodeId>) {
 #[test]
 fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
     let mut cluster = TestCluster::ready(sloppy(), 1);
-    let (replicas, others) = sides(&cluster);
+    let (replicas, others) = replicas_and_others(&cluster);
     cluster.put(others[0], &key("k"), "old", Level::All);
     replicas.iter().for_each(|node| cluster.crash(*node));
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(others[1], &key("k"), "new", Level::Quorum)));
     cluster.run_ms(20);
-    // Apart from the fallback replicas' own data, and under the owner's name.
-    for (stand_in, owner) in others.iter().zip(&replicas) {
-        assert_eq!(cluster.stored(*stand_in, &key("k")), None);
-        assert!(cluster.kept_on_disk(*stand_in, *owner, &key("k")).is_some(), "{stand_in} for {owner}");
+    // Each fallback stores the write as a hint for its owner, apart from its own data.
+    for (fallback, owner) in others.iter().zip(&replicas) {
+        assert_eq!(cluster.stored(*fallback, &key("k")), None);
+        assert!(cluster.hint_on_disk(*fallback, *owner, &key("k")).is_some(), "{fallback} for {owner}");
     }
     for reader in &others {
         assert_eq!(value_of(cluster.get(*reader, &key("k"), Level::Quorum)), Some(b"new".to_vec()), "{reader}");
@@ -55,36 +56,37 @@ fn writes_and_reads_go_on_when_every_replica_is_away_and_nothing_is_lost() {
 }
 
 #[test]
-fn a_node_that_is_itself_away_stands_in_for_nobody() {
+fn a_dead_node_is_not_chosen_as_a_fallback() {
     let mut cluster = TestCluster::ready(sloppy(), 1);
-    let (replicas, others) = sides(&cluster);
+    let (replicas, others) = replicas_and_others(&cluster);
     cluster.crash(replicas[0]);
     cluster.crash(others[0]);
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(others[2], &key("k"), "x", Level::All)));
-    assert!(cluster.kept_on_disk(others[1], replicas[0], &key("k")).is_some(), "the next behind it does");
+    assert!(cluster.hint_on_disk(others[1], replicas[0], &key("k")).is_some(), "the next behind it does");
 }
 
-/// Two replicas are away, and only one other node is there: the coordinator keeps a hint for the replica that it can't stand in for.
+/// Two replicas are down and only one fallback is available, so the coordinator stores a hint for
+/// the other replica.
 #[test]
-fn what_is_missed_is_kept_once_by_a_stand_in_or_else_by_the_coordinator() {
+fn a_missed_write_is_hinted_once_by_a_fallback_or_the_coordinator() {
     let mut cluster = TestCluster::ready(ClusterConfig { hints: Hints::Coordinator, ..sloppy() }, 1);
-    let (replicas, others) = sides(&cluster);
+    let (replicas, others) = replicas_and_others(&cluster);
     let (dead, coordinator) = (&replicas[..2], replicas[2]);
     dead.iter().chain(&others[..2]).for_each(|node| cluster.crash(*node));
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(coordinator, &key("k"), "x", Level::One)));
     cluster.run_ms(20);
     for owner in dead {
-        let is_kept = |node: &&NodeId| cluster.kept_on_disk(**node, *owner, &key("k")).is_some();
-        assert_eq!([others[2], coordinator].iter().filter(is_kept).count(), 1, "for {owner}");
+        let has_hint = |node: &&NodeId| cluster.hint_on_disk(**node, *owner, &key("k")).is_some();
+        assert_eq!([others[2], coordinator].iter().filter(has_hint).count(), 1, "for {owner}");
     }
 }
 
 #[test]
-fn a_stand_in_that_crashed_hands_over_what_it_took() {
+fn a_fallback_delivers_its_hints_after_a_crash() {
     let mut cluster = TestCluster::ready(sloppy(), 1);
-    let (replicas, others) = sides(&cluster);
+    let (replicas, others) = replicas_and_others(&cluster);
     replicas.iter().for_each(|node| cluster.crash(*node));
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(others[0], &key("k"), "x", Level::All)));
@@ -101,13 +103,13 @@ fn a_stand_in_that_crashed_hands_over_what_it_took() {
 
 #[test]
 fn a_crash_at_any_output_of_the_handing_over_loses_nothing() {
-    let (replicas, others) = sides(&TestCluster::new(sloppy(), 1));
+    let (replicas, others) = replicas_and_others(&TestCluster::new(sloppy(), 1));
     for victim in [replicas[0], others[0]] {
         for outputs in 0.. {
             let mut cluster = TestCluster::ready(sloppy(), 1);
             replicas.iter().for_each(|node| cluster.crash(*node));
             cluster.run_ms(4_000);
-            // Written at ALL: every fallback replica holds it.
+            // Level `all` ensures that every fallback has the write.
             assert!(is_written(cluster.put(others[1], &key("k"), "x", Level::All)));
             replicas.iter().for_each(|node| cluster.start(*node));
             let over = cluster.run_outputs(victim, outputs, |cluster| cluster.pending() == 0);
@@ -125,9 +127,9 @@ fn a_crash_at_any_output_of_the_handing_over_loses_nothing() {
 }
 
 #[test]
-fn a_stand_in_with_a_full_queue_does_not_count() {
+fn a_fallback_with_a_full_queue_does_not_count() {
     let mut cluster = TestCluster::ready(ClusterConfig { hints_bytes_max: 1, ..sloppy() }, 1);
-    let (replicas, others) = sides(&cluster);
+    let (replicas, others) = replicas_and_others(&cluster);
     cluster.crash(replicas[0]);
     cluster.crash(replicas[1]);
     cluster.run_ms(4_000);
@@ -140,13 +142,13 @@ fn a_stand_in_with_a_full_queue_does_not_count() {
 }
 
 #[test]
-fn what_is_kept_for_nodes_that_own_the_key_no_more_goes_to_those_that_do() {
+fn hints_for_former_owners_go_to_the_new_owners() {
     let mut cluster = TestCluster::ready(sloppy(), 1);
-    let (replicas, others) = sides(&cluster);
+    let (replicas, others) = replicas_and_others(&cluster);
     replicas.iter().for_each(|node| cluster.crash(*node));
     cluster.run_ms(4_000);
     assert!(is_written(cluster.put(others[0], &key("k"), "x", Level::All)));
-    // The three replicas are gone for good: the others are told of a cluster without them.
+    // Restart the other nodes with a configuration that omits the three replicas.
     for node in &others {
         cluster.crash(*node);
     }
@@ -163,7 +165,7 @@ fn what_is_kept_for_nodes_that_own_the_key_no_more_goes_to_those_that_do() {
 }
 
 #[test]
-fn a_ring_is_walked_from_the_replicas_on_and_meets_everybody_once() {
+fn a_ring_walk_starts_at_the_replicas_and_visits_each_node_once() {
     let members: Vec<NodeId> = (1..=9).map(NodeId).collect();
     for (vnodes, replication) in [(1, 1), (1, 3), (8, 3), (4, 9)] {
         let ring = ring::Ring::new(&members, vnodes, replication);

@@ -1,8 +1,8 @@
-//! What a node makes of what it finds on its disk.
+//! Tests of how a node boots from the contents of its disk.
 
 use CoverageProbe::{BootWhileCatchingUp, BootWithData, BootWithOtherRing};
 
-use super::ring::{NEW, hear_of};
+use super::ring::{NEW, receive_member_update};
 use super::*;
 use crate::replica::cluster::ring_fingerprint;
 use crate::ring::topology::{Phase, RingMember};
@@ -44,8 +44,8 @@ fn a_node_catches_up_unless_it_did_so_in_this_very_ring() {
 }
 
 #[test]
-fn in_a_changed_ring_it_tells_addresses_and_is_as_sure_of_its_ranges_as_it_was() {
-    let changed = hear_of(&mut Single::new(config(), &[]), NEW, Phase::Joining, b"there").durable.puts;
+fn a_boot_in_a_changed_ring_restores_addresses_and_synced_ranges() {
+    let changed = receive_member_update(&mut Single::new(config(), &[]), NEW, Phase::Joining, b"there").durable.puts;
     let members = changed.iter().filter(|(key, _)| key == b"mring").cloned().collect();
     for (entries, is_sure) in [(changed, true), (members, false)] {
         let (node, output) = boot(config(), None, entries).expect("it boots");
@@ -54,13 +54,15 @@ fn in_a_changed_ring_it_tells_addresses_and_is_as_sure_of_its_ranges_as_it_was()
     }
 }
 
-/// Another ring in the configuration may be a mistake in it, and is no reason to destroy anything.
+/// A different ring in the configuration may be an error, so it must not cause data to be deleted.
 #[test]
 fn keys_of_others_are_dropped_only_where_the_members_have_changed() {
     let config = || ClusterConfig { replication: 1, ..config() };
     let mut before = Single::new(config(), &[]);
     let foreign = data(&before.key_of(&[A]));
-    for (mut entries, dropped) in [(vec![], 0), (hear_of(&mut before, NEW, Phase::Left, b"").durable.puts, 1)] {
+    for (mut entries, dropped) in
+        [(vec![], 0), (receive_member_update(&mut before, NEW, Phase::Left, b"").durable.puts, 1)]
+    {
         entries.push(foreign.clone());
         let (mut node, _) = boot(config(), None, entries).expect("it boots");
         assert_eq!(node.pass_ms(1_000).durable.deletes, vec![foreign.0.clone(); dropped]);
@@ -69,7 +71,7 @@ fn keys_of_others_are_dropped_only_where_the_members_have_changed() {
 }
 
 #[test]
-fn who_joins_has_an_address_of_a_length_that_all_take() {
+fn the_address_of_a_joining_node_is_bounded() {
     for beyond in [0, 1] {
         let joining = Joining { replaces: None, address: vec![b'x'; RingMember::ADDRESS_MAX + beyond] };
         assert_eq!(boot(config(), Some(joining), vec![]).is_err(), beyond == 1);
@@ -98,7 +100,7 @@ fn tools_read_the_versions_that_a_node_could_have_written() {
     assert_eq!(stored_version(&store_key, &too_long), None);
 }
 
-/// Nodes compare digests of these bytes, also with nodes of releases that do not know the setting.
+/// Nodes compare digests of these bytes, including with releases that lack the setting.
 #[test]
 fn digest_reads_are_in_the_bytes_of_a_configuration_only_when_they_are_off() {
     let length = |digest_reads| codec::encode(&ClusterConfig { digest_reads, ..config() }).len();

@@ -1,4 +1,4 @@
-//! Requests and messages at every limit, and just beyond it.
+//! Tests of requests and messages at and just beyond every limit.
 
 use super::*;
 use crate::api::peer::dissemination::{DisseminationMessage, Message, MessageId, Payload};
@@ -16,7 +16,7 @@ fn gossiping() -> Single {
     Single::new(ClusterConfig { dissemination: Some(DisseminationConfig::default()), ..config() }, &[])
 }
 
-/// Whether it is refused; it is counted then, and has no effect.
+/// Returns whether the request is refused, and asserts that a refusal is counted and has no effect.
 fn is_refused(node: &mut Single, request: ClientRequest) -> bool {
     let before = node.counter("requests_refused");
     let output = node.client(request);
@@ -27,7 +27,7 @@ fn is_refused(node: &mut Single, request: ClientRequest) -> bool {
     refused
 }
 
-/// Whether it is counted as invalid; nothing is stored or answered then.
+/// Returns whether the message is counted as invalid, and asserts that it then has no effect.
 fn is_invalid(node: &mut Single, from: NodeId, message: PeerMessage) -> bool {
     let before = node.counter("messages_invalid");
     let output = node.peer(from, message);
@@ -55,8 +55,8 @@ fn a_request_is_taken_at_its_limit_and_refused_beyond() {
             ClientRequest::Publish { payload: bytes(Payload::LENGTH_MAX + beyond) },
             ClientRequest::SetOption { name: "schema.t".into(), value: "x".repeat(1_024 + beyond) },
         ];
-        for (place, request) in requests.into_iter().enumerate() {
-            assert_eq!(is_refused(&mut gossiping(), request), beyond == 1, "request {place}");
+        for (index, request) in requests.into_iter().enumerate() {
+            assert_eq!(is_refused(&mut gossiping(), request), beyond == 1, "request {index}");
         }
     }
 }
@@ -73,15 +73,15 @@ fn a_value_that_no_client_could_have_written_is_taken_from_no_peer() {
             PeerMessage::StandInWrite { operation: ID, owner: B, key: key("b"), version: version.clone() },
             PeerMessage::Merge { operation: ID, entries: vec![(key("c"), version)] },
         ];
-        for (place, message) in messages.into_iter().enumerate() {
-            assert_eq!(is_invalid(&mut node, A, message), beyond == 1, "message {place}");
+        for (index, message) in messages.into_iter().enumerate() {
+            assert_eq!(is_invalid(&mut node, A, message), beyond == 1, "message {index}");
         }
     }
 }
 
 #[test]
-fn a_container_is_kept_for_another_only_if_its_replicas_could_have_made_it() {
-    // Who wrote it, how long it is, and the dot that comes with it.
+fn a_fallback_rejects_invalid_containers() {
+    // Each row is (author, value length, counter of the attached dot, whether it is invalid).
     for (author, length, counter, expected) in [
         (A, 1, 1, false),
         (NodeId(9), 1, 1, true),
@@ -173,7 +173,7 @@ fn a_forwarded_write_asks_for_one_replica_at_least_and_for_all_at_most() {
 }
 
 #[test]
-fn a_store_is_read_with_the_longest_key_and_refused_with_what_no_release_wrote() {
+fn recovery_accepts_the_longest_key_and_rejects_malformed_entries() {
     let opens = |key: Vec<u8>, value: Vec<u8>| {
         crate::storage::recovery::decode(RecoveredState { entries: vec![(key, value)] }, Conflict::Lww).is_ok()
     };

@@ -1,8 +1,8 @@
-//! What the metadata does to the rest of one node.
+//! Tests of how cluster metadata affects the other layers of a node.
 
 use CoverageProbe::{IncarnationRaised, MembersChanged, MetadataExchanged};
 
-use super::ring::hear_of;
+use super::ring::receive_member_update;
 use super::*;
 use crate::api::peer::metadata::MetadataMessage;
 use crate::config::dissemination::{DisseminationConfig, MembershipKind};
@@ -15,17 +15,17 @@ fn gossiping(membership: MembershipKind) -> Single {
     Single::new(ClusterConfig { dissemination, hints: Hints::Coordinator, ..config() }, &[])
 }
 
-fn held_for_down(node: NodeId) -> PeerMessage {
+fn failure_mark(node: NodeId) -> PeerMessage {
     let record = MemberRecord::Known { member: Member::configured(node, config().vnodes), down: Some(A) };
     let records = vec![(Name::Member(node), Record::Member(record))];
     PeerMessage::Metadata(MetadataMessage::Records { records, wanted: Vec::new() })
 }
 
 #[test]
-fn only_what_is_said_of_the_node_itself_raises_its_incarnation_and_only_once() {
+fn only_a_mark_on_this_node_raises_its_incarnation_once() {
     let mut node = gossiping(MembershipKind::Full);
     for (down, marks) in [(B, [1, 0, 0]), (NodeId(1), [2, 1, 0]), (NodeId(1), [2, 1, 0])] {
-        node.peer(A, held_for_down(down));
+        node.peer(A, failure_mark(down));
         assert_eq!(node.marks([MetadataExchanged, IncarnationRaised, MembersChanged]), marks);
     }
 }
@@ -33,15 +33,15 @@ fn only_what_is_said_of_the_node_itself_raises_its_incarnation_and_only_once() {
 #[test]
 fn a_node_without_metadata_counts_it_as_invalid() {
     let mut node = Single::new(config(), &[]);
-    assert!(does_nothing(&node.peer(A, held_for_down(B))));
+    assert!(does_nothing(&node.peer(A, failure_mark(B))));
     assert_eq!(node.counter("messages_invalid"), 1);
 }
 
 #[test]
-fn who_has_left_is_taken_out_of_the_overlay() {
+fn a_member_that_left_is_removed_from_the_overlay() {
     let mut node = gossiping(MembershipKind::Full);
     assert_eq!(node.counter("dissemination_neighbours"), 2);
-    hear_of(&mut node, B, Phase::Left, b"");
+    receive_member_update(&mut node, B, Phase::Left, b"");
     assert_eq!(node.counters(["dissemination_neighbours", "dissemination_flaws"]), [1, 0]);
     assert_eq!(node.marks([MembersChanged]), [1]);
 }

@@ -1,4 +1,4 @@
-//! One replica, input by input: (inputs) -> (what is made durable, sent, answered).
+//! Tests that feed inputs to a single replica and check what it stores, sends and answers.
 //!
 //! The node under test is n1 of a cluster in which every node holds every key.
 
@@ -56,13 +56,13 @@ impl Single {
         self.replica.node.config.members[1..].to_vec()
     }
 
-    /// A key that just these nodes hold.
+    /// Returns a key that is replicated on all of these nodes.
     fn key_of(&self, holders: &[NodeId]) -> Key {
         let is_theirs = |key: &Key| holders.iter().all(|node| self.replica.membership.ring().is_replica(*node, key));
         (0..10_000).map(|number| key(&format!("k{number}"))).find(is_theirs).expect("they share a range")
     }
 
-    /// n1 with what it stored before, having caught up, linked to all others.
+    /// Boots n1 with the given data, caught up and linked to all other members.
     fn new(config: ClusterConfig, stored: &[(Key, Version)]) -> Single {
         let mut entries: Vec<_> = stored
             .iter()
@@ -93,7 +93,7 @@ impl Single {
         self.input(Input::Client { request_id: RequestId(self.requests), request })
     }
 
-    /// A request that is answered at once.
+    /// Sends a request that is answered immediately and returns the response.
     fn ask(&mut self, request: ClientRequest) -> ClientResponse {
         self.client(request).reply.pop().expect("an answer").1
     }
@@ -118,7 +118,8 @@ impl Single {
         self.peer(from, PeerMessage::ReadReply { operation, answer })
     }
 
-    /// Lets time pass, deadline by deadline, while the others send heartbeats; all outputs in one.
+    /// Advances time while the other members send heartbeats. Returns the merged outputs of all
+    /// deadlines.
     fn pass_ms(&mut self, ms: u64) -> Output {
         let until = self.ms + ms;
         let mut all = Output::default();
@@ -161,7 +162,7 @@ fn digest(version: &Version) -> ReadAnswer {
     ReadAnswer::Digest(version_digest(&key("k"), Some(version)))
 }
 
-/// Sends in short: `n2 write`, `n3 read`, `n2 digest`.
+/// Summarizes the sent messages, such as `n2 write`, `n3 read` or `n2 digest`.
 fn sends(output: &Output) -> Vec<String> {
     let name = |message: &PeerMessage| match message {
         PeerMessage::Heartbeat => "heartbeat",
@@ -197,7 +198,7 @@ fn operation(output: &Output) -> OperationId {
     }
 }
 
-/// The reader's answer in short: the stamp above the base, or the kind of failure.
+/// Summarizes the response as the version number that was read, 0 for a write, or the error kind.
 fn answer(output: &Output) -> Option<Result<u64, ClientErrorKind>> {
     match output.reply.as_slice() {
         [] => None,
@@ -226,7 +227,7 @@ fn a_write_is_durable_here_in_the_output_that_sends_it_and_distinct_acknowledgem
 }
 
 #[test]
-fn an_acknowledgement_to_a_former_self_counts_for_nothing() {
+fn an_acknowledgement_for_an_earlier_incarnation_is_ignored() {
     let mut former = Single::new(config(), &[]);
     let id = operation(&former.put(Level::All));
     let now = Now { time: Time(0), wall: WallTime(WALL) };
@@ -259,19 +260,19 @@ fn a_request_that_can_not_be_met_fails_before_anything_happens() {
         (one_down, put(key("k"), 1, Level::All), Unavailable, "can reach 2"),
         (one_down, get(key("k"), Level::All), Unavailable, "can reach 2"),
     ];
-    for (prepare, request, kind, sentence) in table {
+    for (prepare, request, kind, expected) in table {
         let mut node = Single::new(config(), &[]);
         prepare(&mut node);
         let output = node.client(request.clone());
         assert!(output.send.is_empty() && output.durable.is_empty(), "{request:?}");
         let [(_, ClientResponse::Failed(error))] = output.reply.as_slice() else { panic!("{output:?}") };
         assert_eq!(error.kind, kind, "{error:?}");
-        assert!(error.message.contains(sentence), "{error:?} should say {sentence}");
+        assert!(error.message.contains(expected), "{error:?} should say {expected}");
     }
 }
 
 #[test]
-fn requests_in_work_are_bounded_and_end_with_their_time() {
+fn requests_in_flight_are_bounded_and_time_out() {
     let mut node = Single::new(ClusterConfig { requests_max: 2, ..config() }, &[]);
     assert_eq!(answer(&node.put(Level::All)), None);
     assert_eq!(answer(&node.get(Level::All)), None);
@@ -296,7 +297,7 @@ fn a_write_goes_on_to_replicas_that_are_not_needed_but_not_to_the_dead() {
 }
 
 #[test]
-fn the_replica_side_acknowledges_newer_and_older_versions_and_ignores_what_is_not_its_own() {
+fn a_replica_acknowledges_any_valid_version_and_ignores_unowned_keys() {
     let mut node = Single::new(config(), &[(key("k"), version(5))]);
     for (stamp, puts) in [(6, 1), (5, 0)] {
         let write = PeerMessage::Write { operation: OperationId(9), key: key("k"), version: version(stamp) };
@@ -370,8 +371,8 @@ fn both_other_replicas_are_chosen_in_turn() {
     assert!(chosen.iter().all(|count| *count > 10), "{chosen:?}");
 }
 
-/// A read at `level` in which n1 holds version 5 and the first other replica asked answers version `other`, digest first.
-/// Answers that replica, the operation, and the output of the merge.
+/// Runs a quorum read in which the contacted replica has version `other` and causes a digest
+/// mismatch. Returns that replica, the operation ID and the output of the merge.
 fn mismatch(node: &mut Single, other: u64) -> (NodeId, OperationId, Output) {
     let output = node.get(Level::Quorum);
     let (peer, id) = (output.send[0].to, operation(&output));
@@ -442,7 +443,7 @@ fn async_repair_answers_at_once_and_none_sends_nothing() {
 }
 
 #[test]
-fn a_silent_replica_is_backed_by_another_after_the_patience() {
+fn another_replica_is_asked_after_the_retry_delay() {
     let mut node = Single::new(config(), &[(key("k"), version(5))]);
     let output = node.get(Level::Quorum);
     let (silent, id) = (output.send[0].to, operation(&output));
@@ -588,7 +589,7 @@ proptest! {
         let _ = codec::decode::<PeerMessage>(&bytes);
         let frame = [&[codec::FRAME_VERSION][..], &bytes].concat();
         if let Ok(message) = codec::decode::<PeerMessage>(&frame) {
-            // Whatever decodes may be handed to a replica.
+            // A replica must survive any message that decodes.
             Single::new(config(), &[]).peer(A, message);
         }
         let _ = codec::decode::<ClientRequest>(&frame);
@@ -623,7 +624,7 @@ fn one_replica_is_asked_for_the_value_unless_this_node_has_it_and_all_are_withou
     assert_eq!(kinds(Single::new(ClusterConfig { digest_reads: false, ..config() }, &[])), ["read"]);
 }
 
-/// Campaigns set limits on these.
+/// Campaigns set limits on these counters.
 #[test]
 fn each_request_and_message_is_counted_as_what_it_is() {
     let (operation, key) = (OperationId(9), key("k"));

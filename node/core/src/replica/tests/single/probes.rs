@@ -1,10 +1,12 @@
-//! Coverage probes and counters are what a campaign proves its faults with: each counts its own branch, and no other.
+//! Tests that each coverage probe and counter counts exactly its own branch. Campaigns rely on them
+//! as evidence that faults took effect.
 
 use CoverageProbe::*;
 
 use super::*;
 
-/// Answers every read in `output`, and those that follow from it, with this version; the output that asks for no more.
+/// Answers all read requests in `output`, and any follow-up requests, with `version`. Returns the
+/// last output.
 fn answer_reads(node: &mut Single, mut output: Output, version: &Version) -> Output {
     let mut asked = Vec::new();
     loop {
@@ -21,7 +23,7 @@ fn answer_reads(node: &mut Single, mut output: Output, version: &Version) -> Out
 }
 
 #[test]
-fn writes_say_whether_they_skip_the_dead_come_from_outside_or_outrun_the_clock() {
+fn write_probes_count_dead_replicas_non_replica_coordinators_and_raised_stamps() {
     let probes = [WriteSkipsDead, WriteFromOutside, StampRaised];
     let mut node = Single::new(config(), &[]);
     node.put(Level::One);
@@ -50,9 +52,9 @@ fn a_version_that_is_not_taken_is_the_same_one_an_older_one_or_loses_a_tie() {
 
 #[test]
 fn a_read_leaves_its_own_copy_out_only_before_the_node_has_caught_up() {
-    for (mut node, left_out) in [(Single::new(config(), &[]), 0), (Single::boot(config(), Vec::new()), 1)] {
+    for (mut node, skipped) in [(Single::new(config(), &[]), 0), (Single::boot(config(), Vec::new()), 1)] {
         node.get(Level::One);
-        assert_eq!(node.marks([OwnCopyLeftOut]), [left_out]);
+        assert_eq!(node.marks([OwnCopyLeftOut]), [skipped]);
     }
 }
 
@@ -68,17 +70,17 @@ fn a_read_times_out_waiting_for_answers_or_for_its_repair() {
 
     let mut node = Single::new(config(), &[(key("k"), version(5))]);
     let output = node.get(Level::Quorum);
-    let behind = output.send[0].to;
+    let stale = output.send[0].to;
     answer_reads(&mut node, output, &version(4));
     let bytes = node.counter("read_repair_bytes");
-    assert_eq!(node.counter(&format!("read_repairs_to_{behind}")), 1);
-    assert!(bytes > 0 && node.counter(&format!("read_repair_bytes_to_{behind}")) == bytes);
+    assert_eq!(node.counter(&format!("read_repairs_to_{stale}")), 1);
+    assert!(bytes > 0 && node.counter(&format!("read_repair_bytes_to_{stale}")) == bytes);
     node.pass_ms(1_000);
     assert_eq!(node.marks([ReadTimedOut, RepairTimedOut, VersionElsewhere]), [0, 1, 0]);
 }
 
 #[test]
-fn a_write_that_times_out_says_how_far_it_came_and_that_it_may_yet_happen() {
+fn a_write_timeout_reports_progress_and_is_indeterminate() {
     for (primaries, replicas) in [(None, ""), (Some(Level::Quorum), ", 2 of them replicas of the key themselves,")] {
         let mut node = Single::new(config(), &[]);
         let options = WriteOptions { level: Level::All, primaries, durable: None };
@@ -98,7 +100,7 @@ fn a_write_at_any_that_nobody_acknowledges_is_written_by_its_hint() {
 }
 
 #[test]
-fn of_more_answered_writes_than_can_be_waited_for_hints_are_kept_at_once() {
+fn excess_unacknowledged_writes_are_hinted_immediately() {
     let mut node = Single::new(ClusterConfig { requests_max: 1, hints: Hints::Coordinator, ..config() }, &[]);
     for hints in [0, 0, 0, 0, 2] {
         node.put(Level::One);
@@ -107,7 +109,7 @@ fn of_more_answered_writes_than_can_be_waited_for_hints_are_kept_at_once() {
 }
 
 #[test]
-fn a_coordinator_that_is_a_fallback_itself_reads_and_repairs_what_it_keeps() {
+fn a_coordinator_that_is_a_fallback_reads_and_repairs_its_hints() {
     let mut node = Single::new(ClusterConfig { sloppy: true, hints: Hints::Coordinator, ..of_members(4, 3) }, &[]);
     let key = node.key_of(&[A, B, NodeId(4)]);
     node.input(Input::Link { peer: NodeId(4), state: Link::Down });
@@ -137,7 +139,7 @@ fn the_speculative_delay_follows_how_long_reads_took() {
 
 #[test]
 fn a_local_scan_ends_at_its_limit_or_is_cut_at_half_a_megabyte() {
-    // With its key and what surrounds it, each entry takes 128 bytes.
+    // Each entry takes 128 bytes, including its key and overhead.
     for conflict in [Conflict::Lww, Conflict::Dcc] {
         let mut node = Single::new(ClusterConfig { conflict, ..of_members(1, 1) }, &[]);
         let key = |number: u32| key(&format!("{number:06}"));
@@ -156,9 +158,9 @@ fn a_local_scan_ends_at_its_limit_or_is_cut_at_half_a_megabyte() {
 }
 
 #[test]
-fn phi_bears_a_silence_by_the_pace_of_heartbeats_and_of_nothing_else() {
+fn phi_detection_adapts_only_to_heartbeat_intervals() {
     let other = PeerMessage::WriteAck { operation: OperationId(9) };
-    for (detection, message, borne_ms) in [
+    for (detection, message, tolerated_ms) in [
         (Detection::Timeout, PeerMessage::Heartbeat, 1_500..1_800),
         (Detection::Phi, other, 4_600..4_900),
         (Detection::Phi, PeerMessage::Heartbeat, 8_500..9_600),
@@ -170,7 +172,7 @@ fn phi_bears_a_silence_by_the_pace_of_heartbeats_and_of_nothing_else() {
             node.peer(A, message.clone());
         }
         let ms = (1..20_000).find(|_| node.pass_ms(1).events.contains(&Event::PeerDown(A)));
-        assert!(ms.is_some_and(|ms| borne_ms.contains(&ms)), "{detection:?}, {message:?}: {ms:?}");
+        assert!(ms.is_some_and(|ms| tolerated_ms.contains(&ms)), "{detection:?}, {message:?}: {ms:?}");
         let status = node.replica.status().peers;
         assert_eq!(status[0], PeerStatus { peer: A, linked: true, alive: false });
     }
@@ -201,6 +203,6 @@ fn a_fallback_copy_that_is_dropped_unsent_is_worth_a_warning() {
     node.input(Input::Link { peer: B, state: Link::Down });
     let key = node.key_of(&[B]);
     node.peer(A, PeerMessage::StandInWrite { operation: OperationId(9), owner: B, key, version: version(1) });
-    let is_warning = |event: &&Event| matches!(event, Event::Warning(sentence) if sentence.starts_with("1 writes"));
+    let is_warning = |event: &&Event| matches!(event, Event::Warning(message) if message.starts_with("1 writes"));
     assert_eq!(node.pass_ms(7_000).events.iter().filter(is_warning).count(), 1);
 }

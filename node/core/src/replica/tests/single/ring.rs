@@ -1,4 +1,4 @@
-//! What one node does on hearing of other members, and of other views.
+//! Tests of how a node reacts to membership changes and to messages from other views.
 
 use super::*;
 use crate::api::peer::RingMessage;
@@ -6,7 +6,7 @@ use crate::ring::topology::{Phase, RingMember, View};
 
 pub(super) const NEW: NodeId = NodeId(4);
 
-pub(super) fn hear_of(node: &mut Single, member: NodeId, phase: Phase, address: &[u8]) -> Output {
+pub(super) fn receive_member_update(node: &mut Single, member: NodeId, phase: Phase, address: &[u8]) -> Output {
     let mut members = node.replica.membership.topology().members().clone();
     members.insert(member, RingMember { phase, replaces: None, address: address.to_vec() });
     node.peer(A, PeerMessage::Ring(RingMessage::Members(members)))
@@ -15,16 +15,16 @@ pub(super) fn hear_of(node: &mut Single, member: NodeId, phase: Phase, address: 
 #[test]
 fn the_driver_hears_where_a_new_member_is_until_it_has_left() {
     let mut node = Single::new(config(), &[]);
-    let output = hear_of(&mut node, NEW, Phase::Joining, b"there");
+    let output = receive_member_update(&mut node, NEW, Phase::Joining, b"there");
     assert_eq!(output.addresses, [(NEW, b"there".to_vec())]);
     assert!(output.events.contains(&Event::Ring("the ring changes: n4 is joining".into())), "{:?}", output.events);
-    assert_eq!(hear_of(&mut node, NEW, Phase::Left, b"there").addresses, []);
-    hear_of(&mut node, NodeId(5), Phase::Joining, &[0; RingMember::ADDRESS_MAX + 1]);
+    assert_eq!(receive_member_update(&mut node, NEW, Phase::Left, b"there").addresses, []);
+    receive_member_update(&mut node, NodeId(5), Phase::Joining, &[0; RingMember::ADDRESS_MAX + 1]);
     assert_eq!(["ring_changes", "messages_invalid"].map(|name| node.counter(name)), [2, 1]);
 }
 
 #[test]
-fn who_speaks_in_another_view_is_told_the_members_four_times_a_second_at_most() {
+fn a_peer_in_another_view_gets_the_members_at_most_four_times_a_second() {
     let view = View::INITIAL;
     let of_ring = [
         RingMessage::Seen { view, settled: true },
@@ -34,7 +34,7 @@ fn who_speaks_in_another_view_is_told_the_members_four_times_a_second_at_most() 
     let read = PeerMessage::Read { operation: OperationId(9), key: key("k"), digest_only: false };
     for message in of_ring.map(PeerMessage::Ring).into_iter().chain([read]) {
         let mut node = Single::new(config(), &[]);
-        hear_of(&mut node, NEW, Phase::Left, b"");
+        receive_member_update(&mut node, NEW, Phase::Left, b"");
         let members = PeerMessage::Ring(RingMessage::Members(node.replica.membership.topology().members().clone()));
         for (ms, times) in [(300, 1), (301, 0), (549, 0), (550, 1)] {
             node.ms = ms;
@@ -51,7 +51,7 @@ fn a_write_to_a_range_that_was_just_gained_is_stored_and_not_acknowledged() {
     let mut keys = (0..100).map(|number| key(&format!("k{number}")));
     let gained =
         keys.find(|key| !node.replica.membership.ring().is_replica(NodeId(1), key)).expect("a third is of the others");
-    hear_of(&mut node, B, Phase::Left, b"");
+    receive_member_update(&mut node, B, Phase::Left, b"");
     let (operation, view) = (OperationId(9), node.replica.membership.topology().view());
     for message in [
         PeerMessage::Write { operation, key: gained.clone(), version: version(1) },
@@ -66,12 +66,12 @@ fn a_write_to_a_range_that_was_just_gained_is_stored_and_not_acknowledged() {
 }
 
 #[test]
-fn the_report_tells_shares_and_pending_ranges_and_a_probe_changes_that_overlap() {
+fn shares_pending_ranges_and_overlapping_changes_are_reported() {
     let mut node = Single::new(config(), &[]);
     let report = node.replica.ring_report();
     assert!(report.ranges_pending == 0 && report.members.iter().all(|member| member.share == 10_000), "{report:?}");
     for (joiner, overlaps) in [(4, 0), (5, 1), (6, 2)] {
-        let output = hear_of(&mut node, NodeId(joiner), Phase::Joining, b"there");
+        let output = receive_member_update(&mut node, NodeId(joiner), Phase::Joining, b"there");
         assert!(!output.events.contains(&Event::CaughtUp), "it had before");
         assert_eq!(node.marks([CoverageProbe::TwoChanges]), [overlaps]);
     }
@@ -79,16 +79,16 @@ fn the_report_tells_shares_and_pending_ranges_and_a_probe_changes_that_overlap()
 }
 
 #[test]
-fn of_two_addresses_of_a_member_all_take_the_same_and_tell_it_on() {
+fn conflicting_addresses_resolve_deterministically() {
     let mut node = Single::new(config(), &[]);
-    hear_of(&mut node, NodeId(5), Phase::Left, b"gone");
-    hear_of(&mut node, NEW, Phase::Joining, b"b");
-    assert_eq!(hear_of(&mut node, NEW, Phase::Joining, b"a").addresses, []);
-    assert_eq!(hear_of(&mut node, NEW, Phase::Joining, b"c").addresses, [(NEW, b"c".to_vec())]);
+    receive_member_update(&mut node, NodeId(5), Phase::Left, b"gone");
+    receive_member_update(&mut node, NEW, Phase::Joining, b"b");
+    assert_eq!(receive_member_update(&mut node, NEW, Phase::Joining, b"a").addresses, []);
+    assert_eq!(receive_member_update(&mut node, NEW, Phase::Joining, b"c").addresses, [(NEW, b"c".to_vec())]);
     node.ms = 1_000;
-    let told = node.peer(B, PeerMessage::Ring(RingMessage::AnythingKept { view: View::INITIAL })).send;
-    let [Send { message: PeerMessage::Ring(RingMessage::Members(members)), .. }] = &told[..] else {
-        panic!("{told:?}")
+    let sent = node.peer(B, PeerMessage::Ring(RingMessage::AnythingKept { view: View::INITIAL })).send;
+    let [Send { message: PeerMessage::Ring(RingMessage::Members(members)), .. }] = &sent[..] else {
+        panic!("{sent:?}")
     };
     assert_eq!([NEW, NodeId(5)].map(|node| &members[&node].address[..]), [&b"c"[..], b""]);
 }
@@ -96,7 +96,7 @@ fn of_two_addresses_of_a_member_all_take_the_same_and_tell_it_on() {
 #[test]
 fn a_new_link_hears_the_view_and_then_the_writes_that_it_had_refused() {
     let mut node = Single::new(config(), &[]);
-    hear_of(&mut node, NEW, Phase::Left, b"");
+    receive_member_update(&mut node, NEW, Phase::Left, b"");
     let view = node.replica.membership.topology().view();
     let linked = node.input(Input::Link { peer: B, state: Link::Up }).send;
     assert!(
@@ -111,20 +111,20 @@ fn a_new_link_hears_the_view_and_then_the_writes_that_it_had_refused() {
 }
 
 #[test]
-fn a_thousand_strangers_may_speak_while_they_are_linked() {
+fn a_bounded_number_of_linked_non_members_is_tolerated() {
     let mut node = Single::new(config(), &[]);
     (100..=1_124).for_each(|peer| drop(node.input(Input::Link { peer: NodeId(peer), state: Link::Up })));
     node.input(Input::Link { peer: NodeId(100), state: Link::Down });
-    for (stranger, invalid) in [(1_123, 0), (1_124, 1), (100, 2)] {
-        node.peer(NodeId(stranger), PeerMessage::Heartbeat);
-        assert_eq!(node.counter("messages_invalid"), invalid, "n{stranger}");
+    for (non_member, invalid) in [(1_123, 0), (1_124, 1), (100, 2)] {
+        node.peer(NodeId(non_member), PeerMessage::Heartbeat);
+        assert_eq!(node.counter("messages_invalid"), invalid, "n{non_member}");
     }
 }
 
 #[test]
-fn what_is_held_for_later_is_neither_read_nor_scanned() {
+fn pending_ranges_are_neither_read_nor_scanned() {
     let mut node = Single::new(of_members(3, 1), &[]);
-    hear_of(&mut node, B, Phase::Leaving, b"");
+    receive_member_update(&mut node, B, Phase::Leaving, b"");
     let is_pending = |key: &Key| {
         node.replica.storage.lww().table.owns(key) && !node.replica.membership.ring().is_replica(NodeId(1), key)
     };
@@ -145,9 +145,9 @@ fn what_is_held_for_later_is_neither_read_nor_scanned() {
 fn a_node_that_gains_ranges_stays_sure_of_those_that_it_had() {
     let mut node = Single::new(of_members(3, 2), &[]);
     let (had, gained) = (node.key_of(&[NodeId(1), A]), node.key_of(&[A, B]));
-    hear_of(&mut node, NEW, Phase::Left, b"");
+    receive_member_update(&mut node, NEW, Phase::Left, b"");
     assert!(node.replica.membership.has_synced(&had));
-    hear_of(&mut node, B, Phase::Left, b"");
+    receive_member_update(&mut node, B, Phase::Left, b"");
     let mut keys = (0..100).map(|number| key(&format!("k{number}")));
     assert!(!node.replica.membership.has_synced(&gained) && keys.any(|key| node.replica.membership.has_synced(&key)));
 }

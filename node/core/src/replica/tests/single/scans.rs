@@ -1,4 +1,4 @@
-//! Scans, message by message: pages that have to fit into a frame, and replicas that are silent or not ready.
+//! Message-level tests of scans: page size limits, and replicas that are silent or catching up.
 
 use super::*;
 use crate::coordination::LWW_PAGE_BYTES;
@@ -37,7 +37,7 @@ fn a_node_that_has_not_caught_up_gives_no_page() {
 }
 
 #[test]
-fn a_scan_asks_on_after_a_replica_that_is_not_ready_and_its_timeout_says_who_answered() {
+fn a_scan_skips_an_unready_replica_and_its_timeout_reports_progress() {
     let mut node = Single::new(config(), &[]);
     let [Send { to, message: PeerMessage::Scan { operation, .. }, .. }] = node.client(scan(Level::Quorum)).send[..]
     else {
@@ -51,8 +51,8 @@ fn a_scan_asks_on_after_a_replica_that_is_not_ready_and_its_timeout_says_who_ans
     assert_eq!(["speculative_reads", "requests_timed_out"].map(|name| node.counter(name)), [1, 1]);
 }
 
-/// Answers a question for a page with these entries.
-fn give(node: &mut Single, asked: &Send, entries: &[(Key, Version)], more: bool) -> Output {
+/// Answers a page request with these entries.
+fn reply_with_page(node: &mut Single, asked: &Send, entries: &[(Key, Version)], more: bool) -> Output {
     let PeerMessage::Scan { operation, range, .. } = &asked.message else { panic!("{asked:?}") };
     let answer = ScanAnswer::Page { entries: entries.to_vec(), more };
     node.peer(asked.to, PeerMessage::ScanReply { operation: *operation, from: range.from.clone(), answer })
@@ -73,7 +73,7 @@ fn failure(output: Output) -> String {
 fn the_own_copy_is_repaired_at_once_and_counts() {
     let mut node = Single::new(config(), &[]);
     let asked = node.client(scan(Level::Quorum)).send;
-    assert_eq!(give(&mut node, &asked[0], &[row("k")], false).reply.len(), 1);
+    assert_eq!(reply_with_page(&mut node, &asked[0], &[row("k")], false).reply.len(), 1);
     assert_eq!(node.counter("read_repairs_blocking"), 0);
     assert!(node.counter("read_repair_bytes") > 0);
 }
@@ -83,8 +83,8 @@ fn repairs_are_sent_again_until_enough_replicas_have_them() {
     for acknowledging in [&[A, B][..], &[A]] {
         let mut node = Single::new(config(), &[row("k")]);
         let asked = node.client(scan(Level::All)).send;
-        give(&mut node, &asked[0], &[], false);
-        assert_eq!(sends(&give(&mut node, &asked[1], &[], false)), ["n2 merge", "n3 merge"]);
+        reply_with_page(&mut node, &asked[0], &[], false);
+        assert_eq!(sends(&reply_with_page(&mut node, &asked[1], &[], false)), ["n2 merge", "n3 merge"]);
         let again = node.pass_ms(200);
         assert_eq!(sends(&again), ["n2 merge", "n3 merge"]);
         let PeerMessage::Merge { operation, .. } = again.send[0].message else { panic!("no merge") };
@@ -103,9 +103,9 @@ fn repairs_are_sent_again_until_enough_replicas_have_them() {
 fn a_page_out_of_its_range_or_out_of_order_is_no_answer() {
     let mut node = Single::new(config(), &[]);
     let asked = node.client(ClientRequest::Scan { range: KeyRange::prefix(b"k"), limit: 9, level: Level::All }).send;
-    give(&mut node, &asked[0], &[], false);
+    reply_with_page(&mut node, &asked[0], &[], false);
     for entries in [&[row("a")][..], &[row("z")], &[row("k1"), row("k1")]] {
-        assert!(does_nothing(&give(&mut node, &asked[1], entries, false)));
+        assert!(does_nothing(&reply_with_page(&mut node, &asked[1], entries, false)));
     }
     assert!(failure(node.pass_ms(1_000)).starts_with("2 of 3 nodes answered the scan"));
 }
@@ -115,17 +115,17 @@ fn a_silent_replica_is_not_taken_for_one_that_lacks_everything() {
     let mut node = Single::new(config(), &[row("k")]);
     let first = node.client(scan(Level::Quorum)).send[0].to;
     let further = node.pass_ms(200).send.into_iter().find(|send| send.to != first).expect("the other one is asked");
-    let output = give(&mut node, &further, &[row("k")], false);
+    let output = reply_with_page(&mut node, &further, &[row("k")], false);
     assert_eq!((output.reply.len(), sends(&output), node.marks([CoverageProbe::ReadWidened])), (1, vec![], [1]));
 }
 
 #[test]
-fn a_scan_that_comes_row_by_row_ends_after_thirty_two_pages_for_each_node_and_says_where_to_go_on() {
+fn a_scan_returns_a_short_page_at_the_round_limit() {
     let mut node = Single::new(config(), &[]);
     let mut output = node.client(scan(Level::Quorum));
     for number in 100..163 {
         let asked = output.send.pop().expect("the next page is asked for");
-        output = give(&mut node, &asked, &[row(&format!("k{number}"))], true);
+        output = reply_with_page(&mut node, &asked, &[row(&format!("k{number}"))], true);
     }
     assert!(matches!(&output.reply[..], [(_, ClientResponse::Rows { rows, next: Some(_) })] if rows.len() == 63));
 }

@@ -1,6 +1,7 @@
-//! One node under `dcc`: what it counts, whom it believes, and what it keeps of writes when the ring changes under them.
+//! Tests of one node under `dcc`: counters, message validation, and unfinished writes during ring
+//! changes.
 
-use super::ring::{NEW, hear_of};
+use super::ring::{NEW, receive_member_update};
 use super::*;
 use crate::api::peer::RingMessage;
 use crate::ring::Ring;
@@ -21,7 +22,7 @@ fn causal(output: &Output) -> impl Iterator<Item = (NodeId, &CausalMessage)> {
     })
 }
 
-/// n1 writes `k`, and n2 writes over it or beside it.
+/// Writes `k` on n1, then delivers a write from n2 that overwrites it or is concurrent with it.
 fn written_twice(node: &mut Single, overwrites: bool) -> PeerMessage {
     let output = node.put(Level::One);
     let Some((_, CausalMessage::Write { update, .. })) = causal(&output).next() else { panic!("{output:?}") };
@@ -35,7 +36,7 @@ fn written_twice(node: &mut Single, overwrites: bool) -> PeerMessage {
 }
 
 #[test]
-fn writes_are_counted_as_news_or_as_stale_and_keys_by_whether_they_have_siblings() {
+fn applied_writes_stale_writes_and_keys_with_siblings_are_counted() {
     for (overwrites, with_siblings) in [(true, 0), (false, 1)] {
         let mut node = Single::new(dcc(3, Hints::None), &[]);
         let again = written_twice(&mut node, overwrites);
@@ -97,12 +98,13 @@ fn writes_at_any_for_dead_replicas_go_on_with_one_proxy_actor() {
     let dots: Vec<Dot> = node.replica.handoff.queues().joined(&key).expect("it is kept").container.dots().collect();
     assert!(matches!(dots[..], [first, second] if first.actor == second.actor), "{dots:?}");
 
-    // Replicas take the dots of a former view for complete.
-    hear_of(&mut node, NEW, Phase::Left, b"");
+    // Replicas treat the dots of an earlier view as complete, so a new view needs a new proxy
+    // actor.
+    receive_member_update(&mut node, NEW, Phase::Left, b"");
     node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::Any });
-    let (kept, view) =
+    let (hint, view) =
         (node.replica.handoff.queues().joined(&key).expect("it is kept"), node.replica.membership.topology().view());
-    assert_eq!(kept.container.dots().filter(|dot| !dot.actor.is_proxy_of_the_past(view)).count(), 1, "{kept:?}");
+    assert_eq!(hint.container.dots().filter(|dot| !dot.actor.is_proxy_of_the_past(view)).count(), 1, "{hint:?}");
 }
 
 #[test]
@@ -115,39 +117,44 @@ fn a_sloppy_write_at_one_is_not_done_by_a_hint_alone() {
 }
 
 #[test]
-fn an_answered_write_is_kept_for_those_that_had_not_acknowledged_it_when_the_ring_changed() {
+fn a_ring_change_hints_unacknowledged_writes() {
     let mut node = Single::new(dcc(3, Hints::Coordinator), &[]);
     node.put(Level::One);
     assert_eq!(node.counter("hints_pending"), 0);
-    hear_of(&mut node, NEW, Phase::Left, b"");
+    receive_member_update(&mut node, NEW, Phase::Left, b"");
     assert_eq!(node.counters(["hints_pending_n2", "hints_pending_n3"]), [1, 1]);
 }
 
 #[test]
-fn a_write_in_work_is_kept_for_the_new_holders_when_its_key_goes_from_the_disk() {
+fn a_write_in_flight_is_hinted_when_its_key_moves_away() {
     let mut node = Single::new(dcc(2, Hints::None), &[]);
     let later = Ring::new(&[NodeId(1), A, B, NEW], config().vnodes, 2);
     let is_lost =
         |key: &Key| node.replica.membership.ring().is_replica(NodeId(1), key) && !later.is_replica(NodeId(1), key);
     let key = (0..).map(|number| key(&format!("k{number}"))).find(is_lost).expect("n4 takes some");
     node.client(ClientRequest::Put { key: key.clone(), value: Value(vec![7]), level: Level::All });
-    assert!(hear_of(&mut node, NEW, Phase::Normal, b"there").durable.deletes.contains(&disk_format::data_key(&key)));
+    assert!(
+        receive_member_update(&mut node, NEW, Phase::Normal, b"there")
+            .durable
+            .deletes
+            .contains(&disk_format::data_key(&key))
+    );
     assert_eq!(node.counter("hints_pending"), 2);
 }
 
 #[test]
 fn a_neighbour_that_comes_into_the_view_is_exchanged_with_at_once() {
     let mut node = Single::new(dcc(3, Hints::None), &[]);
-    hear_of(&mut node, NEW, Phase::Left, b"");
+    receive_member_update(&mut node, NEW, Phase::Left, b"");
     let output =
         node.peer(B, PeerMessage::Ring(RingMessage::Members(node.replica.membership.topology().members().clone())));
     assert!(causal(&output).any(|(to, message)| to == B && matches!(message, CausalMessage::Exchange(_))));
 }
 
 #[test]
-fn a_comparison_that_began_before_the_last_keeper_had_handed_over_counts_for_nothing() {
+fn a_comparison_started_before_all_hints_arrived_does_not_count() {
     let mut node = Single::new(dcc(3, Hints::None), &[]);
-    hear_of(&mut node, NEW, Phase::Left, b"");
+    receive_member_update(&mut node, NEW, Phase::Left, b"");
     let output =
         node.peer(B, PeerMessage::Ring(RingMessage::Members(node.replica.membership.topology().members().clone())));
     let question = causal(&output).find_map(|(_, message)| match message {
@@ -157,8 +164,8 @@ fn a_comparison_that_began_before_the_last_keeper_had_handed_over_counts_for_not
     let (view, actor) = (node.replica.membership.topology().view(), ActorId::of_store(B, 5));
     let answer = ExchangeMessage::CompareFirst { question: question.expect("it asks at once"), actor, mark: 0 };
     node.peer(B, PeerMessage::InView { view, message: PeerMessage::Causal(CausalMessage::Exchange(answer)).into() });
-    let counts = [A, B].map(|keeper| {
-        node.peer(keeper, PeerMessage::Ring(RingMessage::NothingKept { view }));
+    let counts = [A, B].map(|hint_holder| {
+        node.peer(hint_holder, PeerMessage::Ring(RingMessage::NothingKept { view }));
         node.replica.repair.awaits_comparison(B)
     });
     assert_eq!(counts, [true, false]);

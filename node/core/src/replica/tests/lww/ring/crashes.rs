@@ -1,10 +1,11 @@
-//! A crash behind every single output of every node while the ring changes: join, leave, replacement. The node comes back some moments
-//! later with what its disk has by then; nothing that was acknowledged may be lost, and the change comes to its end.
+//! Tests that crash each node after each of its outputs during a join, leave or replacement. The
+//! node restarts from its disk. The change must complete without losing an acknowledged write.
 
 use super::*;
 use crate::replica::tests::soak;
 
-/// One request in so many steps, so that a change has some dozens of outputs at each node, not thousands.
+/// The number of steps per request. A light load limits each node to a few dozen outputs per
+/// change.
 const QUIET_STEPS: usize = 2;
 
 fn lean() -> ClusterConfig {
@@ -16,11 +17,11 @@ fn quiet_step(run: &mut Run, number: usize) {
         run.step();
     } else {
         run.cluster.run_ms(5);
-        run.end_those_that_left();
+        run.stop_departed_nodes();
     }
 }
 
-/// Begins a change without waiting for an answer: whoever is asked may crash behind it.
+/// Starts a change without waiting for the response, because the node may crash first.
 fn begin(run: &mut Run, change: Change) {
     match change {
         Leave(node) => drop(run.cluster.request(NodeId(node), ClientRequest::Leave)),
@@ -28,15 +29,15 @@ fn begin(run: &mut Run, change: Change) {
     }
 }
 
-/// Changes at once with a crash of `victim` behind its output of this number since they began. How many outputs it made until all was
-/// over, too.
-fn crash_behind(changes: &[Change], victim: NodeId, output: u64, seed: u64) -> (Run, u64) {
+/// Runs concurrent changes and crashes `victim` after the given number of outputs. Also returns the
+/// number of outputs that it produced.
+fn crash_after(changes: &[Change], victim: NodeId, output: u64, seed: u64) -> (Run, u64) {
     let mut run = Run::new(lean(), seed, Planted::NONE);
     for number in 0..40 {
         quiet_step(&mut run, number);
     }
     let before = if run.cluster.all().contains(&victim) { run.cluster.outputs(victim) } else { 0 };
-    run.cluster.crash_behind = Some((victim, before.saturating_add(output)));
+    run.cluster.crash_after = Some((victim, before.saturating_add(output)));
     changes.iter().for_each(|change| begin(&mut run, *change));
     let mut away_since = None;
     for number in 0..3_000 {
@@ -55,52 +56,52 @@ fn crash_behind(changes: &[Change], victim: NodeId, output: u64, seed: u64) -> (
         quiet_step(&mut run, number);
     }
     let made = run.cluster.outputs(victim) - before;
-    run.cluster.crash_behind = None;
+    run.cluster.crash_after = None;
     run.finish();
     (run, made)
 }
 
-/// All crashes of these nodes while these changes are under way.
+/// Crashes each victim after each of its outputs during the changes, one crash per run.
 fn enumerate(changes: &[Change], victims: &[u16]) {
     let victims = victims.iter().copied().map(NodeId);
     for (victim, seed) in victims.flat_map(|victim| (1..=soak::seeds(2)).map(move |seed| (victim, seed))) {
-        let (uninterrupted, made) = crash_behind(changes, victim, u64::MAX, seed);
+        let (uninterrupted, made) = crash_after(changes, victim, u64::MAX, seed);
         assert!(uninterrupted.violations.is_empty(), "{changes:?}: {:#?}", uninterrupted.violations);
         assert!(made > 10, "{changes:?}: only {made} outputs of {victim} to crash behind");
         let mut crashed = 0;
         for output in 1..=made {
-            let (run, _) = crash_behind(changes, victim, output, seed);
+            let (run, _) = crash_after(changes, victim, output, seed);
             let violations = &run.violations;
             assert!(violations.is_empty(), "{changes:?}, {victim} behind output {output}: {violations:#?}");
-            crashed += run.cluster.crashed_behind;
+            crashed += run.cluster.triggered_crashes;
         }
         assert_eq!(crashed, made, "{changes:?}: not every crash of {victim} came about");
     }
 }
 
 #[test]
-fn a_crash_behind_any_output_of_a_join_loses_nothing() {
+fn a_crash_after_any_output_of_a_join_loses_nothing() {
     enumerate(&[Join(5)], &[5, 1, 2, 3, 4]);
 }
 
 #[test]
-fn a_crash_behind_any_output_of_a_leave_loses_nothing() {
+fn a_crash_after_any_output_of_a_leave_loses_nothing() {
     enumerate(&[Leave(2)], &[2, 1, 3, 4]);
 }
 
 #[test]
-fn a_crash_behind_any_output_of_a_replacement_loses_nothing() {
+fn a_crash_after_any_output_of_a_replacement_loses_nothing() {
     enumerate(&[Replace(3, 6)], &[6, 1, 2, 4]);
 }
 
 #[test]
-fn a_crash_behind_any_output_of_two_changes_at_once_loses_nothing() {
+fn a_crash_after_any_output_of_two_changes_at_once_loses_nothing() {
     enumerate(&[Join(5), Leave(2)], &[5, 2, 1]);
     enumerate(&[Join(5), Replace(3, 6)], &[5, 6, 1]);
 }
 
 #[test]
-fn a_replacement_waits_for_the_crash_of_whom_it_replaces_and_puts_it_out_as_it_enters() {
+fn a_replacement_waits_for_the_old_node_to_crash_and_then_removes_it() {
     let (old, new) = (NodeId(4), NodeId(5));
     let mut cluster = TestCluster::ready(config(4, 3), 1);
     cluster.add(new, Some(old));

@@ -1,6 +1,7 @@
-//! Changes of the ring under load: joins, leaves, replacements, removals, one after the other and at once, with crashes at every
-//! step. Judged in real time as in [`super::nemesis`]: a read that begins after another answer left must not return anything older
-//! than that answer stated; at the end all owners of a key hold the same, and nobody else holds it.
+//! Tests of sequential and concurrent joins, leaves, replacements and removals under load.
+//!
+//! As in [`super::nemesis`], a read must not return anything older than an earlier response. At the
+//! end, exactly the owners of a key must hold it, and they must agree.
 
 mod crashes;
 
@@ -27,16 +28,16 @@ const KEYS: usize = 12;
 pub(in crate::replica::tests) enum Change {
     Join(u16),
     Leave(u16),
-    /// The first is killed; the second takes its place.
+    /// The first node is killed and the second replaces it.
     Replace(u16, u16),
-    /// It is killed and nobody takes its place.
+    /// The node is killed and removed without a replacement.
     Remove(u16),
 }
 use Change::*;
 
 struct InFlight {
     key: usize,
-    /// The newest stamp stated by an answer before this request began.
+    /// The newest timestamp in any response before this request began.
     floor: u64,
 }
 
@@ -52,7 +53,7 @@ pub(in crate::replica::tests) struct Run {
     reads: u64,
     writes: u64,
     values: u64,
-    /// Killed for good.
+    /// The nodes that were killed permanently or have left.
     gone: BTreeSet<NodeId>,
 }
 
@@ -76,18 +77,18 @@ impl Run {
         }
     }
 
-    /// Nodes that run and are not on their way out of the test.
+    /// Returns the nodes that are running and not paused.
     fn up(&self) -> Vec<NodeId> {
         let up = |node: &NodeId| self.cluster.is_up(*node) && !self.cluster.is_paused(*node);
         self.cluster.all().into_iter().filter(up).collect()
     }
 
-    /// One request, and a moment.
+    /// Sends one request and advances time by a few milliseconds.
     fn step(&mut self) {
         let up = self.up();
         if let Some(&node) = up.choose(&mut self.rng) {
-            let which = self.rng.random_range(0..KEYS);
-            let (key, level) = (self.keys[which].clone(), Level::Quorum);
+            let key_index = self.rng.random_range(0..KEYS);
+            let (key, level) = (self.keys[key_index].clone(), Level::Quorum);
             let request = match self.rng.random_range(0..10) {
                 0..5 => {
                     self.values += 1;
@@ -97,15 +98,15 @@ impl Run {
                 _ => ClientRequest::Get { key, level },
             };
             let id = self.cluster.request(node, request);
-            self.in_flight.insert(id, InFlight { key: which, floor: self.floors[which] });
+            self.in_flight.insert(id, InFlight { key: key_index, floor: self.floors[key_index] });
         }
         let ms = self.rng.random_range(1..8);
         self.cluster.run_ms(ms);
-        self.judge();
-        self.end_those_that_left();
+        self.check_replies();
+        self.stop_departed_nodes();
     }
 
-    fn end_those_that_left(&mut self) {
+    fn stop_departed_nodes(&mut self) {
         let over: Vec<NodeId> = self.up().into_iter().filter(|node| self.cluster.has_left(*node)).collect();
         for node in over {
             self.cluster.crash(node);
@@ -119,7 +120,7 @@ impl Run {
         }
     }
 
-    fn judge(&mut self) {
+    fn check_replies(&mut self) {
         let (replies, floors, seed) = (&self.cluster.replies, &mut self.floors, self.seed);
         let (violations, reads, writes) = (&mut self.violations, &mut self.reads, &mut self.writes);
         self.in_flight.retain(|id, request| {
@@ -187,7 +188,8 @@ impl Run {
         views.len() == 1 && up.iter().all(|node| expected(node) && self.cluster.is_ready(*node))
     }
 
-    /// Goes on with the load until the change is over, or this long; whether it is.
+    /// Continues the load until the change is complete, for at most `steps` steps. Returns whether
+    /// it completed.
     pub(in crate::replica::tests) fn until_over(&mut self, steps: usize) -> bool {
         for _ in 0..steps {
             if self.is_over() {
@@ -198,14 +200,15 @@ impl Run {
         false
     }
 
-    /// The same without load.
-    fn until_over_alone(&mut self, ms: u64) -> bool {
+    /// Waits without load until the change is complete, for at most `ms` milliseconds. Returns
+    /// whether it completed.
+    fn until_over_without_load(&mut self, ms: u64) -> bool {
         for _ in 0..ms / 10 {
             if self.is_over() {
                 return true;
             }
             self.cluster.run_ms(10);
-            self.end_those_that_left();
+            self.stop_departed_nodes();
         }
         false
     }
@@ -233,7 +236,7 @@ impl Run {
         text
     }
 
-    /// Waits until the owners of each key hold the same, if they ever do.
+    /// Waits up to a minute for the owners of each key to agree.
     fn settle(&mut self) {
         for _ in 0..60 {
             self.cluster.run_ms(1_000);
@@ -248,7 +251,7 @@ impl Run {
         }
     }
 
-    /// Lets the load end, and judges what is stored.
+    /// Waits for the change to finish and checks the final state.
     pub(in crate::replica::tests) fn finish(&mut self) {
         if !self.until_over(8_000) {
             let text = self.describe();
@@ -257,35 +260,36 @@ impl Run {
         }
         self.steps(100);
         self.settle();
-        self.judge();
+        self.check_replies();
         let up = self.up();
         let Some(topology) = up.first().map(|node| self.cluster.topology(*node).clone()) else { return };
-        let talk = self.cluster.sent.get("ring").copied().unwrap_or(0);
-        if talk > 20_000 {
-            self.violations.push(format!("seed {}: {talk} messages about the ring", self.seed));
+        let ring_messages = self.cluster.sent.get("ring").copied().unwrap_or(0);
+        if ring_messages > 20_000 {
+            self.violations.push(format!("seed {}: {ring_messages} messages about the ring", self.seed));
         }
-        for (which, key) in self.keys.clone().iter().enumerate() {
+        for (key_index, key) in self.keys.clone().iter().enumerate() {
             let owners = topology.natural().replicas(key).to_vec();
             let stamps: Vec<u64> = owners
                 .iter()
                 .map(|node| self.cluster.on_disk(*node, key).map_or(0, |version| version.stamp.0))
                 .collect();
             if stamps.iter().any(|stamp| *stamp != stamps[0]) {
-                self.violations.push(format!("seed {}: the owners {owners:?} of k{which} differ", self.seed));
+                self.violations.push(format!("seed {}: the owners {owners:?} of k{key_index} differ", self.seed));
             }
-            if stamps.iter().any(|stamp| *stamp < self.floors[which]) {
-                self.violations.push(format!("seed {}: k{which} lost what was stated to a client", self.seed));
+            if stamps.iter().any(|stamp| *stamp < self.floors[key_index]) {
+                self.violations.push(format!("seed {}: k{key_index} lost what was stated to a client", self.seed));
             }
             for node in up.iter().filter(|node| !owners.contains(node)) {
                 if self.cluster.stored(*node, key).is_some() || self.cluster.on_disk(*node, key).is_some() {
-                    self.violations.push(format!("seed {}: {node} keeps k{which}, which is not its own", self.seed));
+                    self.violations
+                        .push(format!("seed {}: {node} keeps k{key_index}, which is not its own", self.seed));
                 }
             }
         }
     }
 }
 
-/// Rare anti-entropy, so that nothing mends by chance what a change should bring.
+/// Makes anti-entropy rare, so that it does not hide data that a change failed to transfer.
 pub(in crate::replica::tests) fn settings(members: u16) -> ClusterConfig {
     ClusterConfig { merkle_interval_ms: 2_000, ..config(members, 3) }
 }
@@ -295,7 +299,7 @@ pub(in crate::replica::tests) fn run(changes: &[Change], seed: u64, planted: Pla
     run.steps(150);
     for change in changes {
         run.begin(*change);
-        // The next one begins somewhere in the middle of this one.
+        // Start the next change at a random point during this one.
         let steps = run.rng.random_range(0..120);
         run.steps(steps);
     }
@@ -303,8 +307,8 @@ pub(in crate::replica::tests) fn run(changes: &[Change], seed: u64, planted: Pla
     run
 }
 
-/// The same with partitions, one-way losses, pauses and crashes at random until the changes are begun and for some time after.
-pub(in crate::replica::tests) fn rough(changes: &[Change], seed: u64, planted: Planted) -> Run {
+/// Runs the changes with random partitions, one-way losses, pauses and crashes.
+pub(in crate::replica::tests) fn run_with_faults(changes: &[Change], seed: u64, planted: Planted) -> Run {
     let mut run = Run::new(settings(5), seed, planted);
     run.steps(60);
     let mut waiting: Vec<Change> = changes.iter().rev().copied().collect();
@@ -363,9 +367,10 @@ pub(in crate::replica::tests) fn rough(changes: &[Change], seed: u64, planted: P
     run
 }
 
-/// Every write of a client is kept by its coordinator alone, for all that are sent are lost, and each is of a key of its own: only a
-/// change that hands over everything, whoever has it and until the last moment, loses none.
-pub(in crate::replica::tests) fn lonely(change: Change, seed: u64, planted: Planted) -> Run {
+/// Runs a change while all replication messages for writes are dropped. Each write has a unique key
+/// and exists only on its coordinator, so the change must transfer everything up to its last
+/// moment.
+pub(in crate::replica::tests) fn run_with_unreplicated_writes(change: Change, seed: u64, planted: Planted) -> Run {
     let mut run = Run::new(ClusterConfig { merkle_interval_ms: 0, ..settings(5) }, seed, planted);
     run.steps(40);
     run.cluster.lost_writes.insert(NodeId(0));
@@ -382,10 +387,10 @@ pub(in crate::replica::tests) fn lonely(change: Change, seed: u64, planted: Plan
             asked.push((run.cluster.request(node, put), key));
         }
         run.cluster.run_ms(1);
-        run.end_those_that_left();
+        run.stop_departed_nodes();
     }
     run.cluster.lost_writes.clear();
-    if !run.until_over_alone(30_000) {
+    if !run.until_over_without_load(30_000) {
         let text = run.describe();
         run.violations.push(format!("seed {seed}: the change is never over{text}"));
         return run;
@@ -410,7 +415,7 @@ pub(in crate::replica::tests) fn lonely(change: Change, seed: u64, planted: Plan
     run
 }
 
-/// Under load, with all writes to two of the founders lost at any time, though never to newcomers.
+/// Runs the changes under load while writes to two random founding members are dropped.
 pub(in crate::replica::tests) fn lossy(changes: &[Change], seed: u64, planted: Planted) -> Run {
     let mut run = Run::new(ClusterConfig { merkle_interval_ms: 0, ..settings(5) }, seed, planted);
     let founders = run.cluster.members();
@@ -421,7 +426,7 @@ pub(in crate::replica::tests) fn lossy(changes: &[Change], seed: u64, planted: P
         {
             run.begin(change);
             if let Join(node) = change {
-                // It can't ask the first, and so stays pending for long.
+                // The newcomer cannot reach the first founder, so it stays pending for a long time.
                 run.cluster.lose_silently(NodeId(node), founders[0]);
             }
         }
@@ -506,10 +511,10 @@ fn two_changes_at_once_and_one_right_after_the_other_lose_nothing() {
 }
 
 #[test]
-fn changes_in_rough_weather_lose_nothing_and_take_no_quorum_read_back() {
+fn changes_under_faults_lose_nothing_and_reads_stay_monotonic() {
     let changes: [&[Change]; 5] =
         [&[Join(6)], &[Leave(2)], &[Replace(3, 7)], &[Join(6), Join(7)], &[Join(6), Leave(1), Join(7)]];
-    let runs = changes.iter().flat_map(|changes| (0..6).map(|seed| rough(changes, seed, Planted::NONE)));
+    let runs = changes.iter().flat_map(|changes| (0..6).map(|seed| run_with_faults(changes, seed, Planted::NONE)));
     assert_good(&runs.collect::<Vec<_>>());
 }
 
@@ -521,21 +526,22 @@ fn joins_that_take_long_lose_nothing_though_writes_are_lost_on_their_way() {
 }
 
 #[test]
-fn what_one_node_alone_has_is_handed_over_until_the_last_moment() {
+fn unreplicated_writes_survive_a_change() {
     for change in [Join(6), Leave(2)] {
-        let violations: Vec<String> = (0..4).flat_map(|seed| lonely(change, seed, Planted::NONE).violations).collect();
+        let violations: Vec<String> =
+            (0..4).flat_map(|seed| run_with_unreplicated_writes(change, seed, Planted::NONE).violations).collect();
         assert!(violations.is_empty(), "{violations:#?}");
     }
 }
 
 #[test]
-fn a_cluster_that_starts_again_as_a_whole_still_knows_its_members() {
-    assert!(all_start_again());
+fn membership_survives_a_full_restart() {
+    assert!(writes_survive_a_full_restart());
 }
 
-/// After a join all nodes end at once, and the founders start again without the newcomer: what one of them and the newcomer have
-/// acknowledged is still read.
-fn all_start_again() -> bool {
+/// After a join, crashes all nodes and restarts only the founders. Returns whether no read misses a
+/// write that one founder and the newcomer acknowledged.
+fn writes_survive_a_full_restart() -> bool {
     let mut run = run(&[Join(6)], 2, Planted::NONE);
     let newcomer = NodeId(6);
     let topology = run.cluster.topology(newcomer).clone();
@@ -547,9 +553,9 @@ fn all_start_again() -> bool {
         if !owners.contains(&newcomer) {
             continue;
         }
-        let keeper = *owners.iter().find(|node| **node != newcomer).expect("three owners");
-        run.cluster.lost_writes = former.iter().copied().filter(|node| *node != keeper).collect();
-        let put = run.cluster.put(keeper, &key, "new", Level::Quorum);
+        let founder = *owners.iter().find(|node| **node != newcomer).expect("three owners");
+        run.cluster.lost_writes = former.iter().copied().filter(|node| *node != founder).collect();
+        let put = run.cluster.put(founder, &key, "new", Level::Quorum);
         assert!(matches!(put, Some(ClientResponse::Written { .. })), "{put:?}");
     }
     run.cluster.lost_writes.clear();
@@ -573,8 +579,8 @@ fn all_start_again() -> bool {
     good
 }
 
-/// Runs one change with a crash of `node` after so many of its outputs since the change began, and a start `down_ms` later. Answers how
-/// many outputs it made, too.
+/// Runs a change, crashes `node` after the given number of outputs, and restarts it. Also returns
+/// the number of outputs that it produced.
 fn run_with_crash(change: Change, node: NodeId, outputs: u64, seed: u64) -> (Run, u64) {
     let mut run = Run::new(settings(4), seed, Planted::NONE);
     run.steps(60);
@@ -605,7 +611,7 @@ fn a_crash_at_any_step_of_a_change_loses_nothing() {
             let (uninterrupted, made) = run_with_crash(change, NodeId(node), u64::MAX, 1);
             assert!(uninterrupted.violations.is_empty(), "{:#?}", uninterrupted.violations);
             assert!(made > 15, "{change:?}: only {made} outputs of n{node} to crash behind");
-            // Prime, so that all kinds of outputs have their turn.
+            // An odd stride avoids sampling only one of two alternating kinds of output.
             let stride = (made / 14).max(1) | 1;
             for outputs in (0..made).step_by(stride as usize) {
                 let (run, _) = run_with_crash(change, NodeId(node), outputs, 1);
@@ -622,20 +628,20 @@ fn a_coordinator_that_missed_the_change_is_refused_and_does_its_requests_again()
     let stale = NodeId(1);
     run.cluster.pause(stale);
     run.begin(Leave(2));
-    // Without n1 the change may wait for it; the others are in other views than n1 by now.
+    // The change may wait for n1. The other nodes move to a newer view meanwhile.
     run.steps(200);
     run.cluster.resume(stale);
     let before = run.cluster.topology(stale).view();
     run.finish();
-    assert_good(&[run_of(&mut run)]);
+    assert_good(&[take_results(&mut run)]);
     assert_ne!(run.cluster.topology(stale).view(), before);
     let refused: u64 = run.up().iter().map(|node| run.cluster.counter_now(*node, "ring_other_view")).sum();
     let again: u64 = run.up().iter().map(|node| run.cluster.counter_now(*node, "ring_requests_again")).sum();
     assert!(refused > 0 && again > 0, "{refused} refused, {again} again");
 }
 
-/// What was found, without the cluster's further use.
-fn run_of(run: &mut Run) -> Run {
+/// Moves the results of a run into a fresh `Run`, so that the original cluster stays usable.
+fn take_results(run: &mut Run) -> Run {
     let fresh = Run::new(settings(5), 3, Planted::NONE);
     Run { violations: core::mem::take(&mut run.violations), reads: run.reads, writes: run.writes, ..fresh }
 }
@@ -646,7 +652,7 @@ fn a_pending_node_has_every_write_before_it_enters() {
     run.cluster.add(NodeId(6), None);
     run.cluster.start(NodeId(6));
     run.cluster.run_until("n6 is known", 10_000, |cluster| cluster.topology(NodeId(1)).phase(NodeId(6)).is_some());
-    // Nobody answers n6's questions, so it stays where it is.
+    // Drop n6's requests, so that it stays in its current phase.
     for node in 1..=5 {
         run.cluster.lose_silently(NodeId(6), NodeId(node));
     }
@@ -661,7 +667,7 @@ fn a_pending_node_has_every_write_before_it_enters() {
 }
 
 #[test]
-fn changes_that_can_not_be_are_refused_with_the_mend() {
+fn invalid_changes_are_refused_with_help() {
     let mut run = Run::new(settings(3), 1, Planted::NONE);
     for (request, expected) in [
         (ClientRequest::Leave, "let another join first"),
@@ -676,7 +682,7 @@ fn changes_that_can_not_be_are_refused_with_the_mend() {
 }
 
 #[test]
-fn who_left_starts_again_only_to_tell_the_others() {
+fn a_node_that_left_restarts_only_to_report_its_departure() {
     let mut run = run(&[Leave(2)], 1, Planted::NONE);
     run.cluster.start(NodeId(2));
     run.cluster.run_until("n2 has nothing more to do", 10_000, |cluster| cluster.has_left(NodeId(2)));
