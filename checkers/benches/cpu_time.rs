@@ -1,8 +1,10 @@
-//! Processor time and memory of the rows that peers were measured on, each in a process of its own.
+//! Measures CPU time and memory on the workloads for which other checkers were measured. Each row
+//! runs in its own process.
 //!
-//! `cargo bench -p hearsay-checkers --bench cpu_time`; with a name, such as `-- one-key`, only the rows that contain it.
-//! Wall time means little on a busy machine, so the time is that of the processor, threads included, and beside it stands the
-//! same work in units of a reference from the same process: counting the lines of the row's file. Linux only (/proc).
+//! Run `cargo bench -p hearsay-checkers --bench cpu_time`, and add a filter such as `-- one-key` to
+//! select rows. Wall time is unreliable on a busy machine, so this reports the CPU time of all
+//! threads. It also reports that time relative to a reference task in the same process: counting
+//! the lines of the input file. It needs Linux's /proc.
 
 #![expect(clippy::disallowed_methods, reason = "a benchmark reads files")]
 
@@ -34,14 +36,15 @@ const LISTS: Shape = Shape {
 };
 const REGISTERS: Shape = Shape { lists: false, operations: 8, keys: 1_000, writes_per_key: usize::MAX, ..LISTS };
 
-/// What a row reads.
+/// The input of a row.
 #[derive(Clone, Copy)]
 enum Input {
-    /// `history.jsonl`: operations, keys, clients, indeterminate ones of a hundred.
+    /// A `history.jsonl`: operations, keys, clients, and the percentage of indeterminate
+    /// operations.
     Jsonl(u64, u64, u64, u64),
-    /// The same, and of a hundred reads so many return the version before: operations, keys, clients, old ones.
+    /// A history with stale reads: operations, keys, clients, and the percentage of stale reads.
     Old(u64, u64, u64, u64),
-    /// `history.jsonl` of copies that are late: operations, keys, clients, writes by which they are late.
+    /// A history of lagging replicas: operations, keys, clients, and the lag in writes.
     Late(u64, u64, u64, u64),
     Edn(Shape),
     Plume(Shape),
@@ -66,22 +69,22 @@ impl Input {
     }
 }
 
-/// What of the work counts.
+/// The part of the work that is measured.
 #[derive(Clone, Copy, PartialEq)]
 enum How {
-    /// Judging what was read before.
-    Judge,
-    /// Reading, and judging if there is a model.
+    /// Checking a history that is already in memory.
+    Check,
+    /// Reading the history, and checking it if the row has a model.
     Read,
-    /// Both at once, in the memory that is under way.
+    /// Checking the history while streaming it.
     Stream,
 }
 
-/// A row: its name, what it reads, what it judges, and the goal in seconds of processor time.
+/// A benchmark row: its name, its input, its model, and its target in CPU seconds.
 struct Row {
     name: &'static str,
     input: Input,
-    /// Nothing: it only reads.
+    /// The model, or `None` if the row only reads.
     model: Option<&'static str>,
     how: How,
     goal_s: f64,
@@ -106,30 +109,30 @@ const ROWS: &[Row] = &[
     row("one-key-100k linearizable, streamed", ONE_KEY, Some("linearizable"), How::Stream, 0.05),
     row("one-key-10M linearizable, streamed", TEN_MILLION, Some("linearizable"), How::Stream, 5.0),
     row("sessions-1M causal, streamed", MILLION, Some("causal"), How::Stream, 2.0),
-    row("sessions-1M monotonic-reads", MILLION, Some("monotonic-reads"), How::Judge, 2.0),
-    row("sessions-1M read-your-writes", MILLION, Some("read-your-writes"), How::Judge, 2.0),
-    row("sessions-1M monotonic-writes", MILLION, Some("monotonic-writes"), How::Judge, 2.0),
-    row("sessions-1M writes-follow-reads", MILLION, Some("writes-follow-reads"), How::Judge, 2.0),
-    row("sessions-1M pram", MILLION, Some("pram"), How::Judge, 2.0),
-    row("sessions-1M causal", MILLION, Some("causal"), How::Judge, 2.0),
-    row("sessions-1M causal-convergence", MILLION, Some("causal-convergence"), How::Judge, 2.0),
-    row("sessions-100k causal-memory", Input::Jsonl(100_000, 100, 10, 0), Some("causal-memory"), How::Judge, 5.0),
-    row("late-copies-100k pram", LATE, Some("pram"), How::Judge, 2.0),
-    row("late-copies-100k causal", LATE, Some("causal"), How::Judge, 2.0),
-    row("late-copies-100k causal-memory", LATE, Some("causal-memory"), How::Judge, 5.0),
-    row("late-copies-1M causal-memory", LATE_MILLION, Some("causal-memory"), How::Judge, 50.0),
-    row("late-copies-1M pram", LATE_MILLION, Some("pram"), How::Judge, 20.0),
-    row("old-reads-100k two-atomic, 5 clients", Input::Old(100_000, 1, 5, 10), Some("two-atomic"), How::Judge, 0.05),
-    row("old-reads-100k two-atomic, 20 clients", Input::Old(100_000, 1, 20, 10), Some("two-atomic"), How::Judge, 0.05),
-    row("old-reads-1M two-atomic, 100 keys", Input::Old(1_000_000, 100, 20, 10), Some("two-atomic"), How::Judge, 0.5),
+    row("sessions-1M monotonic-reads", MILLION, Some("monotonic-reads"), How::Check, 2.0),
+    row("sessions-1M read-your-writes", MILLION, Some("read-your-writes"), How::Check, 2.0),
+    row("sessions-1M monotonic-writes", MILLION, Some("monotonic-writes"), How::Check, 2.0),
+    row("sessions-1M writes-follow-reads", MILLION, Some("writes-follow-reads"), How::Check, 2.0),
+    row("sessions-1M pram", MILLION, Some("pram"), How::Check, 2.0),
+    row("sessions-1M causal", MILLION, Some("causal"), How::Check, 2.0),
+    row("sessions-1M causal-convergence", MILLION, Some("causal-convergence"), How::Check, 2.0),
+    row("sessions-100k causal-memory", Input::Jsonl(100_000, 100, 10, 0), Some("causal-memory"), How::Check, 5.0),
+    row("late-copies-100k pram", LATE, Some("pram"), How::Check, 2.0),
+    row("late-copies-100k causal", LATE, Some("causal"), How::Check, 2.0),
+    row("late-copies-100k causal-memory", LATE, Some("causal-memory"), How::Check, 5.0),
+    row("late-copies-1M causal-memory", LATE_MILLION, Some("causal-memory"), How::Check, 50.0),
+    row("late-copies-1M pram", LATE_MILLION, Some("pram"), How::Check, 20.0),
+    row("old-reads-100k two-atomic, 5 clients", Input::Old(100_000, 1, 5, 10), Some("two-atomic"), How::Check, 0.05),
+    row("old-reads-100k two-atomic, 20 clients", Input::Old(100_000, 1, 20, 10), Some("two-atomic"), How::Check, 0.05),
+    row("old-reads-1M two-atomic, 100 keys", Input::Old(1_000_000, 100, 20, 10), Some("two-atomic"), How::Check, 0.5),
     row("registers-100k x 8 parsing", REGISTERS_100K, None, How::Read, 0.15),
-    row("registers-100k x 8 read-committed", REGISTERS_100K, Some("read-committed"), How::Judge, 0.14),
-    row("registers-100k x 8 session-read-committed", REGISTERS_100K, Some("session-read-committed"), How::Judge, 0.14),
-    row("registers-100k x 8 read-atomic", REGISTERS_100K, Some("read-atomic"), How::Judge, 0.24),
-    row("registers-100k x 8 session-read-atomic", REGISTERS_100K, Some("session-read-atomic"), How::Judge, 0.24),
-    row("registers-100k x 8 causal", REGISTERS_100K, Some("transactional-causal"), How::Judge, 0.91),
+    row("registers-100k x 8 read-committed", REGISTERS_100K, Some("read-committed"), How::Check, 0.14),
+    row("registers-100k x 8 session-read-committed", REGISTERS_100K, Some("session-read-committed"), How::Check, 0.14),
+    row("registers-100k x 8 read-atomic", REGISTERS_100K, Some("read-atomic"), How::Check, 0.24),
+    row("registers-100k x 8 session-read-atomic", REGISTERS_100K, Some("session-read-atomic"), How::Check, 0.24),
+    row("registers-100k x 8 causal", REGISTERS_100K, Some("transactional-causal"), How::Check, 0.91),
     row("lists-100k parsing", Input::Edn(LISTS), None, How::Read, 0.7),
-    row("lists-100k strict-serializable", Input::Edn(LISTS), Some("strict-serializable"), How::Judge, 1.0),
+    row("lists-100k strict-serializable", Input::Edn(LISTS), Some("strict-serializable"), How::Check, 1.0),
 ];
 
 fn main() {
@@ -161,9 +164,9 @@ fn temporary(row: &Row) -> PathBuf {
 
 /// Measures one row and prints its line.
 fn measure(row: &Row, path: &Path) {
-    let begun = processor_s();
+    let begun = cpu_seconds();
     let lines = count_lines(path);
-    let reference = processor_s() - begun;
+    let reference = cpu_seconds() - begun;
     black_box(lines);
     let before_mb = peak_mb();
     let holds = |verdict: &Verdict| {
@@ -172,19 +175,19 @@ fn measure(row: &Row, path: &Path) {
             println!("{} is unknown: {}", verdict.checker, verdict.explanation.join(" "));
         }
     };
-    let begun = processor_s();
+    let begun = cpu_seconds();
     let spent = if let (How::Stream, Some(model)) = (row.how, row.model) {
         let open = || File::open(path).map(|file| BufReader::with_capacity(1 << 18, file));
         let judged = judge_jsonl(open, &[model], &CheckOptions::default()).expect("a history");
         judged.verdicts.iter().for_each(holds);
-        processor_s() - begun
+        cpu_seconds() - begun
     } else {
         let case = read(row, path);
-        let read_s = processor_s() - begun;
+        let read_s = cpu_seconds() - begun;
         if let Some(model) = row.model {
             holds(&(find(model).expect("a model").check)(&case, &CheckOptions::default()));
         }
-        let all_s = processor_s() - begun;
+        let all_s = cpu_seconds() - begun;
         if row.how == How::Read { all_s } else { all_s - read_s }
     };
     println!(
@@ -227,8 +230,8 @@ fn count_lines(path: &Path) -> usize {
     }
 }
 
-/// Processor time of this process, threads that have ended included, seconds.
-fn processor_s() -> f64 {
+/// Returns the CPU seconds of this process, including threads that have exited.
+fn cpu_seconds() -> f64 {
     let mut sum = 0;
     for task in fs::read_dir("/proc/self/task").expect("this is Linux").flatten() {
         let text = fs::read_to_string(task.path().join("schedstat")).unwrap_or_default();
@@ -237,7 +240,7 @@ fn processor_s() -> f64 {
     sum as f64 / 1e9
 }
 
-/// Most memory that this process had, megabytes.
+/// Returns the peak memory of this process in megabytes.
 fn peak_mb() -> f64 {
     let status = fs::read_to_string("/proc/self/status").expect("this is Linux");
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("the kernel says");

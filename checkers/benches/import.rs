@@ -1,6 +1,6 @@
-//! How fast files of other systems become records, and records operations: `cargo bench -p hearsay-checkers --bench import`.
+//! Measures how fast files are parsed and paired: `cargo bench -p hearsay-checkers --bench import`.
 //!
-//! 100,000 operations of one register by five clients, every value written once, in each format.
+//! Each format has 100,000 operations by five clients on one register, with unique values.
 
 use std::hint::black_box;
 use std::time::Duration;

@@ -1,7 +1,9 @@
-//! The models of registers on histories of the sizes that peers were measured on: parsing apart, judging apart, and both.
+//! Measures parsing and checking of register histories, separately and together, at the sizes for
+//! which other checkers were measured.
 //!
-//! `cargo bench -p hearsay-checkers --bench registers`; with a name, such as `-- one-key`, only that. Histories are made by a small simulation of
-//! atomic registers with overlapping operations, so every model holds and all of its work is done.
+//! Run `cargo bench -p hearsay-checkers --bench registers`, and add a filter such as `-- one-key`
+//! to select benchmarks. The histories come from simulated atomic registers, so every model holds
+//! and does all of its work.
 
 use std::hint::black_box;
 use std::time::Duration;
@@ -85,7 +87,7 @@ fn sessions(c: &mut Criterion) {
     group.finish();
 }
 
-/// Once, since it is long: ten million operations.
+/// Benchmarks a history of ten million operations, with few runs because it is slow.
 fn ten_million(c: &mut Criterion) {
     let mut group = c.benchmark_group("one-key-10M");
     group.sample_size(10).warm_up_time(Duration::from_millis(1)).measurement_time(Duration::from_secs(1));
@@ -99,7 +101,7 @@ fn ten_million(c: &mut Criterion) {
     group.finish();
 }
 
-/// The way through the history with names, for comparison.
+/// Benchmarks the non-compact `History` form, for comparison.
 fn with_names(c: &mut Criterion) {
     let text = jsonl(100_000, 1, 5, 0);
     let mut group = c.benchmark_group("one-key-100k-with-names");

@@ -1,7 +1,9 @@
-//! How long isolation levels take, with parsing and without: `cargo bench -p hearsay-checkers --bench transactions`.
+//! Measures the isolation checks with and without parsing: `cargo bench -p hearsay-checkers --bench
+//! transactions`.
 //!
-//! The rows of the peers: 100,000 list-append transactions judged strict serializable (Elle), and 100,000 transactions of 8
-//! operations on 1000 registers by 20 sessions judged read committed, read atomic and causal (AWDIT).
+//! The workloads match those of other checkers. For Elle, 100,000 list-append transactions are
+//! checked for strict serializability. For AWDIT, 100,000 transactions of 8 operations on 1000
+//! registers by 20 sessions are checked for read committed, read atomic and causal consistency.
 
 #![allow(missing_docs, reason = "criterion's macros make public items without any")]
 

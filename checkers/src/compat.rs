@@ -84,7 +84,8 @@ pub mod svg {
         Panel { width, height, body }
     }
 
-    /// Returns an arrow that follows the SVG path `way` and then runs straight from `from` to `tip`.
+    /// Returns an arrow that follows the SVG path `way` and then runs straight from `from` to
+    /// `tip`.
     pub fn arrow(way: impl Display, from: (f64, f64), tip: (f64, f64), colour: &str, dashes: Option<&str>) -> Markup {
         svg::arrow(way, from, tip, colour, dashes)
     }

@@ -1,8 +1,8 @@
 //! Consistency checkers for histories of operations on distributed systems.
 //!
-//! A checker is a pure function from a [`Case`] to a [`Verdict`]. The verdict is `holds`, `violated`
-//! with a counterexample, or `unknown` with a [`Reason`]. Checkers share no code with the system that
-//! they check. [`checkers`] lists them, and [`judge`] runs them by name.
+//! A checker is a pure function from a [`Case`] to a [`Verdict`]. The verdict is `holds`,
+//! `violated` with a counterexample, or `unknown` with a [`Reason`]. Checkers share no code with
+//! the system that they check. [`checkers`] lists them, and [`judge`] runs them by name.
 //!
 //! # Examples
 //!
@@ -53,8 +53,8 @@
 //! assert!(verdicts.iter().all(|verdict| verdict.judgement == Judgement::Violated));
 //! ```
 //!
-//! To check a data type of your own, implement [`model::Model`]. To check a history that does not fit
-//! in memory, use [`stream`].
+//! To check a data type of your own, implement [`model::Model`]. To check a history that does not
+//! fit in memory, use [`stream`].
 //!
 //! # Source layout
 //!

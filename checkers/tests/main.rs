@@ -1,4 +1,5 @@
-//! All tests of the checkers in one binary: linking one for each file would take longer than most of them run.
+//! The integration tests of the checkers. They share one binary, because linking one per file would
+//! take longer than running most of them.
 
 mod datatypes;
 mod formats;

@@ -8,25 +8,25 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{iter, thread};
 
-/// Does the work on every item, `threads` at a time; the results are in the order of the items.
+/// Applies `work` to every item on up to `threads` threads, and keeps the order of the items.
 pub fn map<T: Sync, R: Send>(items: &[T], threads: u64, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let threads = usize::try_from(threads).unwrap_or(usize::MAX).min(items.len());
     if threads <= 1 {
         return items.iter().map(work).collect();
     }
     let results: Vec<Mutex<Option<R>>> = items.iter().map(|_| Mutex::new(None)).collect();
-    for_each_place(items.len(), threads, &|at| {
+    for_each_index(items.len(), threads, &|at| {
         let result = work(&items[at]);
         *results[at].lock().expect("one thread has each place") = Some(result);
     });
     results.into_iter().map(|result| result.into_inner().ok().flatten().expect("all work is done")).collect()
 }
 
-/// Not generic, so that what starts threads is compiled once.
-fn for_each_place(places: usize, threads: usize, work: &(dyn Fn(usize) + Sync)) {
+/// Calls `work` for every index. It is not generic, so the threading code is compiled once.
+fn for_each_index(count: usize, threads: usize, work: &(dyn Fn(usize) + Sync)) {
     let next = AtomicUsize::new(0);
     let work_on =
-        || iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)).take_while(|at| *at < places).for_each(work);
+        || iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)).take_while(|at| *at < count).for_each(work);
     thread::scope(|scope| {
         let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work_on)).collect();
         workers.into_iter().for_each(|worker| worker.join().unwrap_or_else(|panic| resume_unwind(panic)));
@@ -53,8 +53,9 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_faster_the_order_stays() {
-        // One thread has the items 0 and 2, the other one 1: none of them goes on before the next one is begun.
+    fn order_is_kept_when_threads_interleave() {
+        // One thread gets items 0 and 2, and the other gets item 1. Each item waits for the next to
+        // start.
         let (first, second) = (Barrier::new(2), Barrier::new(2));
         let work = |item: &u64| {
             if *item < 2 {
@@ -70,7 +71,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "the work on 3")]
-    fn a_panic_of_the_work_is_one_of_the_caller() {
+    fn worker_panic_propagates_to_the_caller() {
         map(&[1, 2, 3], 2, |item| assert!(*item != 3, "the work on {item}"));
     }
 }

@@ -1,38 +1,39 @@
-//! What all pictures (SVG) share: the frame, panels one below the other, colours, arrows, and how much of a text is shown.
+//! Building blocks for SVG diagrams: the frame, stacked panels, colors, arrows and text truncation.
 //!
-//! `maud` writes the markup: it escapes text, in attributes too. Plain shapes on a light ground, no scripts and no fonts of their own.
+//! `maud` generates the markup and escapes all text, including attributes. Diagrams use plain
+//! shapes on a light background, with no scripts or embedded fonts.
 
 use std::fmt::Display;
 
 use maud::{Markup, html};
 
-/// About the width of a letter at the usual size, pixels.
+/// The approximate width of a character at the default size, in pixels.
 pub const LETTER: f64 = 7.0;
-/// From one line of text to the next, pixels.
+/// The line height, in pixels.
 pub const LINE: f64 = 18.0;
-/// Around what is drawn, pixels.
+/// The margin around a diagram, in pixels.
 pub const MARGIN: f64 = 20.0;
-/// Of text.
+/// The color of text.
 pub const INK: &str = "#212121";
-/// Of text beside the matter.
+/// The color of secondary text.
 pub const SOFT: &str = "#607d8b";
-/// Of lines that only guide the eye.
+/// The color of grid lines.
 pub const FAINT: &str = "#dfe5e8";
-/// Of what is wrong.
+/// The color of violations.
 pub const WRONG: &str = "#c62828";
 
-/// A part of a picture, as wide as the widest.
+/// A horizontal section of a diagram. The widest panel determines the diagram's width.
 #[derive(Clone, Debug)]
 pub struct Panel {
-    /// Pixels.
+    /// The width in pixels.
     pub width: f64,
-    /// Pixels.
+    /// The height in pixels.
     pub height: f64,
-    /// Its elements; (0, 0) is its upper left corner.
+    /// The elements, with the origin in the upper left corner.
     pub body: Markup,
 }
 
-/// Panels one below the other, as the text of an SVG file.
+/// Stacks the panels vertically and returns the text of an SVG file.
 pub fn picture(title: &str, panels: &[Panel]) -> String {
     let width = panels.iter().map(|panel| panel.width).fold(0.0, f64::max).ceil();
     let top_of = |at: usize| panels[..at].iter().fold(0.0, |top, panel| top + panel.height);
@@ -47,12 +48,13 @@ pub fn picture(title: &str, panels: &[Panel]) -> String {
             }
         }
     };
-    // XML has no place for control characters, not even as references: one in a key would spoil the file.
-    let is_no_xml = |letter: char| (letter < ' ' && !"\t\n\r".contains(letter)) || "\u{fffe}\u{ffff}".contains(letter);
-    svg.into_string().replace(is_no_xml, "\u{fffd}") + "\n"
+    // XML forbids control characters even as references, so one in a key would corrupt the file.
+    let is_invalid_xml =
+        |letter: char| (letter < ' ' && !"\t\n\r".contains(letter)) || "\u{fffe}\u{ffff}".contains(letter);
+    svg.into_string().replace(is_invalid_xml, "\u{fffd}") + "\n"
 }
 
-/// A title, and sentences below it, broken where they are too long.
+/// Returns a panel with a title and wrapped sentences below it.
 pub fn heading(title: &str, sentences: &[String]) -> Panel {
     const LETTERS_MAX: usize = 150;
     let lines: Vec<String> = sentences.iter().flat_map(|sentence| wrapped(sentence, LETTERS_MAX)).collect();
@@ -66,25 +68,25 @@ pub fn heading(title: &str, sentences: &[String]) -> Panel {
     Panel { width, height: 42.0 + LINE * lines.len() as f64, body }
 }
 
-/// A line with a head. `way`: its path but for the last part, which leads straight from `from` to `tip`.
-pub fn arrow(way: impl Display, from: (f64, f64), tip: (f64, f64), colour: &str, dashes: Option<&str>) -> Markup {
+/// Returns an arrow that follows the SVG path `route` and then runs straight from `from` to `tip`.
+pub fn arrow(route: impl Display, from: (f64, f64), tip: (f64, f64), color: &str, dashes: Option<&str>) -> Markup {
     const HEAD: (f64, f64) = (9.0, 4.0);
     let length = (tip.0 - from.0).hypot(tip.1 - from.1).max(1.0);
     let (x, y) = ((tip.0 - from.0) / length, (tip.1 - from.1) / length);
     let back = (tip.0 - HEAD.0 * x, tip.1 - HEAD.0 * y);
     let corner = |side: f64| format!("{} {}", px(back.0 - side * y), px(back.1 + side * x));
     html! {
-        path d={ (way) "L" (px(back.0)) " " (px(back.1)) } fill="none" stroke=(colour) stroke-width="1.5" stroke-dasharray=[dashes] {}
-        polygon points={ (px(tip.0)) " " (px(tip.1)) " " (corner(HEAD.1)) " " (corner(-HEAD.1)) } fill=(colour) {}
+        path d={ (route) "L" (px(back.0)) " " (px(back.1)) } fill="none" stroke=(color) stroke-width="1.5" stroke-dasharray=[dashes] {}
+        polygon points={ (px(tip.0)) " " (px(tip.1)) " " (corner(HEAD.1)) " " (corner(-HEAD.1)) } fill=(color) {}
     }
 }
 
-/// A coordinate with as many digits as can be seen.
+/// Rounds a coordinate to a tenth of a pixel.
 pub fn px(pixels: f64) -> f64 {
     (pixels * 10.0).round() / 10.0
 }
 
-/// The beginning of a text, with an ellipsis if it is longer.
+/// Truncates a text to `letters_max` characters, and appends an ellipsis if it was longer.
 pub fn shortened(text: &str, letters_max: usize) -> String {
     match text.char_indices().nth(letters_max) {
         None => text.to_owned(),
@@ -92,7 +94,7 @@ pub fn shortened(text: &str, letters_max: usize) -> String {
     }
 }
 
-/// The lines of a sentence, as far to the right as it begins. A word that is longer than a line is cut.
+/// Wraps a sentence and repeats its indentation on each line. Overlong words are truncated.
 fn wrapped(sentence: &str, letters_max: usize) -> Vec<String> {
     let indent = sentence.chars().take_while(|letter| *letter == ' ').count();
     let indented = |word: String| "\u{a0}".repeat(indent) + &word;
@@ -120,7 +122,7 @@ mod tests {
         let body = html! { text title=(hostile) { (hostile) } };
         let svg = picture(hostile, &[Panel { width: 1.0, height: 1.0, body }, heading(hostile, &[hostile.to_owned()])]);
         assert!(!svg.contains("<script") && !svg.contains(['\0', '\u{1b}']), "{svg}");
-        // Of the attribute's text no quote is left that could end it.
+        // The attribute must contain no quote that could terminate it.
         let attribute =
             svg.split("<text title=\"").nth(1).and_then(|rest| rest.split("\">").next()).expect("it is there");
         assert!(attribute.ends_with("&amp; \u{fffd}[31m \u{fffd}") && !attribute.contains(['"', '<']), "{attribute}");

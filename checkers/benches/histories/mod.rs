@@ -1,5 +1,5 @@
-//! Histories made by a small simulation of atomic registers with overlapping operations, so every model holds and all of
-//! its work is done; and of registers that fit weaker models only, so that no shorter way decides.
+//! Generates histories for benchmarks. Simulated atomic registers satisfy every model, so a check
+//! does all of its work. Other generators satisfy only weaker models, so no fast path applies.
 
 #![allow(dead_code, reason = "each benchmark uses a part of it")]
 
@@ -17,14 +17,14 @@ impl Spread {
     }
 }
 
-/// `history.jsonl` of atomic registers; `info` of a hundred operations never answer.
+/// Returns a `history.jsonl` of atomic registers in which `info` percent of operations time out.
 pub(crate) fn jsonl(operations: u64, keys: u64, clients: u64, info: u64) -> Vec<u8> {
     let mut text = Vec::with_capacity(operations as usize * 200);
     write_jsonl(operations, keys, clients, info, 0, &mut text);
     text
 }
 
-/// The same, written as it is made; `old` of a hundred reads return the version before the newest.
+/// Like [`jsonl`], but writes to `out`, and `old` percent of reads return the previous version.
 pub(crate) fn write_jsonl(operations: u64, keys: u64, clients: u64, info: u64, old: u64, out: &mut impl Write) {
     let mut spread = Spread(7);
     let mut registers = vec![None; keys as usize];
@@ -84,12 +84,13 @@ pub(crate) fn write_jsonl(operations: u64, keys: u64, clients: u64, info: u64, o
     }
 }
 
-/// `history.jsonl` of registers that are not linearizable, one operation after the other. Each client has a copy: a log of all
-/// writes comes to it in order, on average `late` writes after they were made, and its own writes are there at once. What
-/// came last is what is read, so that causal memory holds.
+/// Writes a `history.jsonl` of sequential operations that satisfies causal memory but is not
+/// linearizable. Each client has a replica that applies its own writes at once, and all other
+/// writes in order with an average lag of `late` writes. A read returns the last applied write.
 pub(crate) fn write_late_copies_jsonl(operations: u64, keys: u64, clients: u64, late: u64, out: &mut impl Write) {
     let mut spread = Spread(13);
-    // Key, value and writer of every write; what each client has of it, and its newest position by key.
+    // The key, value and writer of every write, each client's progress through that log, and its
+    // newest position for each key.
     let mut log: Vec<(u64, u64, u64)> = Vec::new();
     let mut came = vec![0_usize; clients as usize];
     let mut newest = vec![vec![None::<usize>; keys as usize]; clients as usize];
@@ -99,7 +100,7 @@ pub(crate) fn write_late_copies_jsonl(operations: u64, keys: u64, clients: u64, 
         let copy = &mut newest[client as usize];
         let upto = log.len().saturating_sub(spread.below(2 * late + 1) as usize);
         for at in came[client as usize]..upto {
-            // Its own were there already.
+            // The client has already applied its own writes.
             if log[at].2 == client {
                 continue;
             }
@@ -135,7 +136,7 @@ pub(crate) fn write_late_copies_jsonl(operations: u64, keys: u64, clients: u64, 
     }
 }
 
-/// Compare-and-set of the values 0 to 4: a register that works, `clients` at once.
+/// Generates linearizable compare-and-set calls on the values 0 to 4, `clients` at a time.
 pub(crate) fn compare_and_set(operations: u64, clients: u64) -> Vec<Called<RegisterCall>> {
     let mut spread = Spread(11);
     let mut state = 0;
@@ -158,7 +159,8 @@ pub(crate) fn compare_and_set(operations: u64, clients: u64) -> Vec<Called<Regis
                 calls.push(Called { call, began: time, ended: None, optional: false });
             }
             Some(at) => {
-                // It takes effect at its end; a compare-and-set that finds something else is a read of that.
+                // A call takes effect at its end. A compare-and-set that finds another value
+                // becomes a read.
                 match &mut calls[at].call {
                     RegisterCall::Read(value) => *value = state,
                     RegisterCall::Write(value) => state = *value,

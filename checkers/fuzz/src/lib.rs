@@ -6,7 +6,8 @@ use hearsay_checkers::import::{Format, ImportOptions, Settings};
 /// A form feed splits the input into the files of one history.
 const FILE_SEPARATOR: u8 = 0x0c;
 
-/// Reads the bytes as a history, pairs its records, selects its models and writes it in every format.
+/// Reads the bytes as a history, pairs its records, selects its models and writes it in every
+/// format.
 ///
 /// Errors are expected. The fuzzer looks for panics, hangs and excessive allocations.
 pub fn read(bytes: &[u8], format: Format) {

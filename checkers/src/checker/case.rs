@@ -1,4 +1,4 @@
-//! All that a checker may look at.
+//! The input of a checker: a history, and the observations that were made around it.
 
 use std::borrow::Cow;
 
@@ -13,36 +13,36 @@ use crate::util::text::capitalized;
 use crate::verdict::Verdict;
 use crate::verdict::reason::{Inconclusive, Reason};
 
-/// What is judged: the history, and what was observed around it.
+/// The input of a check: the history, and observations of the cluster that produced it.
 #[derive(Clone, Debug, Default)]
 pub struct Case {
-    /// What clients saw.
+    /// The operations that clients performed.
     pub history: History,
-    /// What every node stored at the end, if it was looked at.
+    /// The final contents of every node, if they were read.
     pub final_state: Option<FinalState>,
-    /// Phases of the run, in order. Empty for foreign histories.
+    /// The phases of the run, in order. Empty for imported histories.
     pub phases: Vec<Phase>,
-    /// When faults were in force.
+    /// The intervals in which faults were active.
     pub faults: Vec<FaultWindow>,
     /// The transactions, for a history of transactions.
     pub transactions: Option<TransactionHistory>,
-    /// What was recorded, values as data: for models of other data types than registers.
+    /// The records with arbitrary values, which models of data types other than registers use.
     pub recording: Option<Recording>,
-    /// The registers in compact form, for a history that has no other; looked at first.
+    /// The register operations in compact form. If set, they take precedence over the other forms.
     pub registers: Option<Registers>,
 }
 
-/// Why there is nothing to judge for a model of registers.
+/// The reason why a case has no operations that a register model can check.
 #[derive(Clone, Debug)]
 pub(crate) struct NoRegisters(Inconclusive);
 
 impl NoRegisters {
-    fn of_other_data(sentence: impl Into<String>) -> NoRegisters {
-        NoRegisters(Inconclusive::new(Reason::NotApplicable, sentence))
+    fn not_applicable(message: impl Into<String>) -> NoRegisters {
+        NoRegisters(Inconclusive::new(Reason::NotApplicable, message))
     }
 
     fn collections() -> NoRegisters {
-        NoRegisters::of_other_data("The history has set or counter operations, not register operations.")
+        NoRegisters::not_applicable("The history has set or counter operations, not register operations.")
     }
 
     pub(crate) fn verdict(&self, checker: &str) -> Verdict {
@@ -63,7 +63,8 @@ impl Case {
         })
     }
 
-    /// The registers: of the compact history if there is one, else of the history, else of the recording.
+    /// Returns the register operations from the first form that is present: the compact form, the
+    /// history, or the recording.
     pub(crate) fn registers(&self) -> Result<Cow<'_, Registers>, NoRegisters> {
         match (&self.registers, &self.recording) {
             (Some(registers), _) => Ok(Cow::Borrowed(registers)),
@@ -71,7 +72,7 @@ impl Case {
             (None, Some(recording)) if self.history.operations.is_empty() => {
                 let registers = Registers::from_recording(recording);
                 registers.map(Cow::Owned).map_err(|reason| {
-                    NoRegisters::of_other_data(format!(
+                    NoRegisters::not_applicable(format!(
                         "The history does not consist of register operations: {reason}."
                     ))
                 })
@@ -80,7 +81,7 @@ impl Case {
         }
     }
 
-    /// The history with names: as it is, or of the registers if there is none.
+    /// Returns the history with named keys. If the case has none, builds it from the registers.
     pub(crate) fn named_history(&self) -> Result<Cow<'_, History>, NoRegisters> {
         if self.history.has_collections {
             return Err(NoRegisters::collections());
@@ -95,105 +96,108 @@ impl Case {
 /// A phase of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Phase {
-    /// `warmup`, `faults`, `healed`, `final-reads`.
+    /// The name: `warmup`, `faults`, `healed` or `final-reads`.
     pub name: String,
-    /// Nanoseconds since the start of the run.
+    /// The start, in nanoseconds since the start of the run.
     pub from: u64,
-    /// Nanoseconds since the start of the run.
+    /// The end, in nanoseconds since the start of the run.
     pub to: u64,
 }
 
-/// When a fault was in force.
+/// The interval in which a fault was active.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultWindow {
-    /// Such as `f3`.
+    /// The fault's identifier, such as `f3`.
     pub id: String,
-    /// Such as `partition halves`.
+    /// The fault's description, such as `partition halves`.
     pub name: String,
-    /// Nanoseconds since the start of the run.
+    /// The start, in nanoseconds since the start of the run.
     pub from: u64,
-    /// Nanoseconds since the start of the run.
+    /// The end, in nanoseconds since the start of the run.
     pub to: u64,
 }
 
-/// What every node stored after everything was healed and the load had ended.
+/// The contents of every node after all faults were healed and the workload stopped.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct FinalState {
-    /// Replicas that each key must have.
+    /// The number of replicas that each key must have.
     pub replication: u64,
-    /// From the end of the load until all replicas were seen equal, nanoseconds; `None`: not within the deadline.
+    /// The nanoseconds from the end of the workload until all replicas were observed to be equal,
+    /// or `None` if that did not happen before the deadline.
     pub converged_after: Option<u64>,
-    /// How long was waited at most, nanoseconds.
+    /// The maximum time to wait for convergence, in nanoseconds.
     pub deadline: u64,
     /// Every entry of every node.
     pub entries: Vec<FinalEntry>,
-    /// Nodes that could not be looked at, with the reason.
+    /// The nodes that could not be read, each with the reason.
     pub unreachable: Vec<String>,
-    /// What every node said of itself then; empty: nobody was asked.
+    /// The final status of every node. Empty if it was not collected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<FinalNode>,
 }
 
-/// What one node said of itself at the end. Counts are those of its last process.
+/// The status that a node reported at the end of a run. Counters cover only its last process.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct FinalNode {
-    /// Such as `n3`.
+    /// The node's name, such as `n3`.
     pub node: String,
-    /// Writes that it keeps for other nodes; `None`: it did not say.
+    /// The number of hints that the node still stores for other nodes, if it reported that.
     pub hints_pending: Option<u64>,
-    /// Writes that it ever kept for other nodes.
+    /// The total number of hints that the node has stored for other nodes.
     pub hints_kept: Option<u64>,
-    /// Its dot log, where it has one.
+    /// The node's dot log, if it has one.
     pub dot_log: Option<DotLog>,
-    /// What it found when it compared itself with its neighbours twice in a row; `None`: it did not, or not to the end.
+    /// The result of the second of two consecutive anti-entropy exchanges, or `None` if the
+    /// exchange did not run or did not finish.
     pub second_exchange: Option<SecondExchange>,
-    /// What broadcasts cost it, where nodes spread news.
+    /// The node's broadcast counters, if the cluster uses broadcasts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gossip: Option<Gossip>,
 }
 
-/// What a node counted of the broadcasts it took part in, since its process started.
+/// A node's broadcast counters since its process started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Gossip {
-    /// Broadcasts delivered, own ones included.
+    /// Broadcasts delivered, including the node's own.
     pub delivered: u64,
-    /// Payloads received that were known.
+    /// Payloads received that the node already had.
     pub duplicates: u64,
-    /// Broadcasts it asked for, because the tree did not bring them.
+    /// Broadcasts that the node requested because the tree did not deliver them.
     pub grafts: u64,
     /// Messages sent without a payload.
     pub control: u64,
-    /// Neighbours put out for others.
+    /// Neighbors evicted to make space for other peers.
     pub evictions: u64,
-    /// Times it raised its incarnation because of what others said of it.
+    /// The number of times the node raised its incarnation in response to other nodes' reports
+    /// about it.
     pub incarnations: u64,
-    /// Entries in its tables at the end, beside views and the archive of broadcasts.
+    /// Entries left in the node's tables, not counting its views and its broadcast archive.
     pub left: u64,
-    /// Whether its tables contradict each other.
+    /// Whether the node's tables contradict each other.
     pub flawed: bool,
 }
 
 /// The log of dots that other replicas may lack.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DotLog {
-    /// Dots in it.
+    /// The number of dots in the log.
     pub dots: u64,
-    /// Most that it may hold.
+    /// The maximum number of dots that the log may hold.
     pub limit: u64,
-    /// Dots that its process saw: that it made, or received.
+    /// The number of dots that the node's process created or received.
     pub seen: u64,
     /// Dots dropped because the log was full.
     pub dropped: u64,
 }
 
-/// The second of two comparisons in a row with all neighbours.
+/// The result of the second of two consecutive anti-entropy exchanges with all neighbors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecondExchange {
-    /// Neighbours it was made with.
+    /// The number of neighbors that took part.
     pub peers: u64,
-    /// Neighbours that it was not finished with.
+    /// The number of neighbors with which the exchange did not finish.
     pub left_out: u64,
     /// Ranges compared.
     pub ranges_compared: u64,
@@ -203,28 +207,28 @@ pub struct SecondExchange {
     pub keys_moved: u64,
 }
 
-/// What one node stored under one key.
+/// The value that one node stored under one key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FinalEntry {
-    /// Such as `n3`.
+    /// The node's name, such as `n3`.
     pub node: String,
     /// The key.
     pub key: String,
-    /// `None`: deleted.
+    /// The value, or `None` for a tombstone.
     pub value: Option<u64>,
-    /// The stamp that the node claims, for the explanation only.
+    /// The timestamp that the node reports. It is used only in explanations.
     pub stamp: u64,
-    /// What is stored, where that is no number; the value is a digest of it then.
+    /// The stored content, if it is not a number. In that case `value` is a digest of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<String>,
 }
 
-/// Nanoseconds for each position in a recording, in a history with names: so a position can be told again from what
-/// explanations write for a time.
+/// The nanoseconds that one position of a recording represents in a [`History`]. The scale lets a
+/// position be recovered from the time that an explanation prints.
 const POSITION: u64 = 1_000_000;
 
 impl Registers {
-    /// As [`Registers::to_history`], but a value that is text becomes a number from [`TEXT_VALUES`] on.
+    /// Like [`Registers::to_history`], but maps text values to numbers starting at [`TEXT_VALUES`].
     pub(crate) fn named(&self) -> Result<History, Inconclusive> {
         let first_value = if self.values.is_some() { TEXT_VALUES } else { 0 };
         if self.clock == Clock::Nothing {
@@ -233,13 +237,13 @@ impl Registers {
                 "The history has no real-time order, which this model requires.",
             ));
         }
-        // A process that goes on after an indeterminate operation is a session of its own.
+        // A process that continues after an indeterminate operation starts a new session.
         let unit = if self.clock == Clock::Positions { POSITION } else { 1 };
         let mut process_of = vec![None; self.sessions as usize];
-        let mut taken = std::collections::BTreeSet::new();
+        let mut used_processes = std::collections::BTreeSet::new();
         let operations = self.ops.iter().map(|op| {
             let process = *process_of[op.session as usize].get_or_insert_with(|| {
-                if taken.insert(op.process) {
+                if used_processes.insert(op.process) {
                     op.process
                 } else {
                     ProcessId(SESSION_PROCESS_BASE + u64::from(op.session))
@@ -262,10 +266,11 @@ impl Registers {
         Ok(History { operations, has_collections: false, notes: self.notes.clone() })
     }
 
-    /// The same as a history with names and numbers as values.
+    /// Converts the registers to a history with named keys and numeric values.
     ///
     /// # Errors
-    /// The values are not whole numbers from 0, or there is no real time, as a sentence.
+    /// Returns a message if a value is not a non-negative integer, or if there is no real-time
+    /// order.
     pub fn to_history(&self) -> Result<History, String> {
         if self.values.is_some() {
             return Err("This model requires every value to be a non-negative integer or nil.".to_owned());

@@ -12,7 +12,7 @@ use crate::verdict::reason::Reason;
 use crate::verdict::witness::Orders;
 use crate::verdict::{Judgement, Verdict};
 
-/// `5 ms`, `1.5 s`, `250 us`.
+/// Formats a duration such as `5 ms`, `1.5 s` or `250 us`.
 pub(crate) fn format_duration(nanoseconds: u64) -> String {
     let (unit, name) = match nanoseconds {
         1_000_000_000.. => (1e9, "s"),
@@ -37,27 +37,30 @@ pub(crate) fn clock_dependent_message(error: &str) -> String {
     )
 }
 
-/// The verdict on a recording by a model that is in no registry: `judge` is asked with the intervals that the clocks allow.
+/// Checks a recording against a model that is not in the registry. Calls `check` with the tightest
+/// time bounds that the clock error allows, and confirms a violation with the loosest.
 pub(crate) fn check_with_clock_error(
     name: &str,
     case: &Case,
     options: &CheckOptions,
-    judge: impl Fn(&Case) -> Verdict,
+    check: impl Fn(&Case) -> Verdict,
 ) -> Verdict {
-    let Some(recording) = case.recording.as_ref().filter(|it| options.clock_error > 0 && !it.no_real_time) else {
-        return judge(case);
+    let Some(recording) =
+        case.recording.as_ref().filter(|recording| options.clock_error > 0 && !recording.no_real_time)
+    else {
+        return check(case);
     };
     let error = format_duration(options.clock_error);
     if !recording.has_times() {
         return Verdict::new(name).unknown(Reason::Order, no_timestamps_message(&error));
     }
-    let tight = judge(&with_bound(case, Bound::Tight, options.clock_error));
+    let tight = check(&with_bound(case, Bound::Tight, options.clock_error));
     if tight.judgement != Judgement::Violated {
         return note_clock_error(tight, options);
     }
-    // The order that was looked for between equal clocks is none to show.
+    // Discard any witness order from the tight check, because it is not the one to show.
     options.orders.as_ref().map(Orders::take);
-    let loose = judge(&with_bound(case, Bound::Loose, options.clock_error));
+    let loose = check(&with_bound(case, Bound::Loose, options.clock_error));
     let verdict = if loose.judgement == Judgement::Violated {
         loose
     } else {
@@ -66,17 +69,17 @@ pub(crate) fn check_with_clock_error(
     note_clock_error(verdict, options)
 }
 
-/// What was found under the tight bound, and is not sure.
-pub(crate) fn undecided_order(name: &str, tight: Verdict, why: String) -> Verdict {
+/// Turns a violation that appears only under the tight bound into an `unknown` verdict.
+pub(crate) fn undecided_order(name: &str, tight: Verdict, message: String) -> Verdict {
     let mut verdict = Verdict::new(name);
     verdict.evidence = tight.evidence;
     verdict.assumptions = tight.assumptions;
     verdict.operations = tight.operations;
     verdict.explanation = tight.explanation;
-    verdict.unknown(Reason::Order, why)
+    verdict.unknown(Reason::Order, message)
 }
 
-/// A verdict with the error of the clocks under which it stands, if there is one.
+/// Adds the clock error, if there is one, to the assumptions of a verdict.
 pub(crate) fn note_clock_error(mut verdict: Verdict, options: &CheckOptions) -> Verdict {
     if options.clock_error > 0 {
         let error = format_duration(options.clock_error);
@@ -85,7 +88,7 @@ pub(crate) fn note_clock_error(mut verdict: Verdict, options: &CheckOptions) -> 
     verdict
 }
 
-/// The same under a bound.
+/// Returns a copy of the case with its operation intervals adjusted to `bound`.
 pub(crate) fn with_bound(case: &Case, bound: Bound, clock_error: u64) -> Case {
     let mut case = case.clone();
     if let Some(recording) = &mut case.recording {
@@ -98,7 +101,7 @@ pub(crate) fn with_bound(case: &Case, bound: Bound, clock_error: u64) -> Case {
     case
 }
 
-/// As [`crate::history::recording::interpretation::Bound`] for the records of others: ends are later by what the clocks may differ.
+/// Applies a [`Bound`] to a [`History`] by delaying each completion by the clock error.
 fn widen(history: &mut History, bound: Bound, clock_error: u64) {
     let mut next = BTreeMap::new();
     for (at, operation) in history.operations.iter_mut().enumerate().rev() {

@@ -1,43 +1,48 @@
 //! The guarantees that register models make, and counts of the operations that test them.
 
-/// Counts of the evidence.
+/// Counts of the reads that could have violated each guarantee.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Evidence {
-    /// Reads begun after any client had seen or made a version that replaced an acknowledged one.
+    /// Reads that began after any client had read or written a version that replaced an
+    /// acknowledged one.
     pub(crate) in_time: u64,
-    /// The same after any client had read one.
+    /// Reads that began after any client had read such a version.
     pub(crate) in_time_of_reads: u64,
-    /// Reads before which the session had read, had written, or had either of a version that replaced an acknowledged one.
+    /// Reads whose session had already read a version that replaced an acknowledged one.
     pub(crate) read_before: u64,
+    /// Reads whose session had already written such a version.
     pub(crate) wrote_before: u64,
+    /// Reads whose session had already read or written such a version.
     pub(crate) did_before: u64,
-    /// Reads of keys of which the session had a version before, and of which it had read one.
+    /// Reads of a key of which the session had already read or written a version.
     pub(crate) knew: u64,
+    /// Reads of a key of which the session had already read a version.
     pub(crate) knew_by_reading: u64,
 }
 
-/// What a model promises about the versions that reads return.
+/// A model's guarantee about the versions that reads return.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Guarantee {
-    /// Within a session.
+    /// The guarantee within a session.
     pub(crate) session: SessionGuarantee,
-    /// The same for what sessions did that was over before: operations that do not overlap, in any session.
+    /// Whether the guarantee also covers operations of other sessions that completed earlier.
     pub(crate) real_time: bool,
 }
 
-/// What a session must not fall behind.
+/// The earlier operations of a session that its later operations must reflect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SessionGuarantee {
-    /// What it read before.
+    /// Reads reflect the session's earlier reads.
     Reads,
-    /// What it wrote and deleted before.
+    /// Reads reflect the session's earlier writes and deletes.
     OwnWrites,
-    /// All that it did before; and what it writes and deletes must not fall behind that either.
+    /// Reads, writes and deletes all reflect every earlier operation of the session.
     Everything,
 }
 
 impl SessionGuarantee {
-    /// Whether a read (or else an acknowledged write or delete) binds what comes after it.
+    /// Whether an operation constrains later ones. If `is_read` is false, the operation is an
+    /// acknowledged write or delete.
     pub(crate) fn binds(self, is_read: bool) -> bool {
         match self {
             SessionGuarantee::Reads => is_read,
@@ -46,7 +51,7 @@ impl SessionGuarantee {
         }
     }
 
-    /// Whether a read (or else an acknowledged write or delete) is bound by what came before it.
+    /// Whether an operation is constrained by earlier ones. See [`Self::binds`] for `is_read`.
     pub(crate) fn is_bound(self, is_read: bool) -> bool {
         is_read || self == SessionGuarantee::Everything
     }

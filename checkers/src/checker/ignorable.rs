@@ -3,7 +3,7 @@
 use super::shape::is_acknowledgement;
 use crate::history::recording::pairing::RecordedOperation;
 
-/// Functions whose names say that they neither change nor read data.
+/// Functions whose names imply that they neither change nor read data.
 pub(crate) const IGNORABLE: [&str; 31] = [
     "barrier",
     "checkpoint",
@@ -38,7 +38,7 @@ pub(crate) const IGNORABLE: [&str; 31] = [
     "wait",
 ];
 
-/// Harmless names that some systems use for reads. They are harmless only if they return no data.
+/// Ignorable names that some systems use for reads. They are ignored only if they return no data.
 const MAY_READ: [&str; 4] = ["checkpoint", "refresh", "snapshot", "sync"];
 
 /// Whether the name of the operation says that it neither changes nor reads data.

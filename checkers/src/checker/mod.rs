@@ -20,80 +20,80 @@ use case::Case;
 use guarantee::{Evidence, Guarantee};
 use workload::Workload;
 
-/// A checker.
+/// A consistency model and the function that checks it.
 #[derive(Clone, Copy, Debug)]
 pub struct Checker {
-    /// What it is called in campaigns and verdicts.
+    /// The model's name in campaigns and verdicts.
     pub name: &'static str,
-    /// What holds when it says `holds`, in one sentence.
+    /// One sentence that states what a `holds` verdict guarantees.
     pub meaning: &'static str,
-    /// Where the model comes from.
+    /// The publication that defines the model.
     pub source: &'static str,
-    /// What it judges.
+    /// The kind of history that the model checks.
     pub(crate) domain: Domain,
-    /// What it asks of the order between clients.
+    /// The model's requirement on the real-time order between clients.
     pub(crate) order: TimeOrder,
-    /// Judges a case.
+    /// Checks a case against the model.
     pub check: fn(&Case, &CheckOptions) -> Verdict,
 }
 
-/// What a model judges.
+/// The kind of history that a model checks.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Domain {
-    /// What was seen of a cluster and its clients beside what the registers returned.
+    /// Observations of a cluster and its clients other than the values that reads returned.
     Run,
     /// Registers.
     Registers(RegisterProperties),
     /// Transactions.
     Transactions,
-    /// Another data type: whether a recording is of it.
+    /// Another data type. The function returns whether a recording is of that type.
     Data(fn(&Workload<'_>) -> bool),
-    /// A data type whose functions others take for theirs, too. If a recording is of it, only the models `compatible` it are asked as
-    /// well, if it is also of those.
+    /// A data type whose function names other models also recognize. If `applies` accepts a
+    /// recording, the only other models that can be selected are those in `compatible`.
     Exclusive { applies: fn(&Workload<'_>) -> bool, compatible: &'static [&'static str] },
 }
 
-/// What else is known of a model of registers.
+/// The properties of a register model.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RegisterProperties {
-    /// Whether each key is judged by itself.
+    /// Whether each key is checked independently.
     pub(crate) by_key: bool,
-    /// Whether a history of another system is judged by it unasked.
+    /// Whether imported histories are checked against this model by default.
     pub(crate) is_default: bool,
-    /// What it promises about versions, if that is all of it.
+    /// The guarantee about versions, if it fully defines the model.
     pub(crate) guarantee: Option<Guarantee>,
-    /// Of a model that holds where each register is linearizable, so that one pass over a history can show it: how much of what
-    /// that pass saw could have broken it.
+    /// Set for models that hold whenever each register is linearizable, which a single pass can
+    /// show. Returns the number of operations in that pass that could have violated the model.
     pub(crate) one_pass: Option<fn(&Evidence) -> u64>,
 }
 
 impl RegisterProperties {
-    /// A model that looks at all keys at once.
+    /// A model that checks all keys together.
     pub(crate) const ALL_KEYS: RegisterProperties =
         RegisterProperties { by_key: false, is_default: true, guarantee: None, one_pass: None };
-    /// A model that judges each key by itself.
+    /// A model that checks each key independently.
     pub(crate) const BY_KEY: RegisterProperties = RegisterProperties { by_key: true, ..RegisterProperties::ALL_KEYS };
 }
 
-/// What a model asks of the order in time between operations of different clients.
+/// A model's requirement on the real-time order between operations of different clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TimeOrder {
-    /// Nothing: it compares no times of different clients.
+    /// The model never compares the times of different clients.
     Any,
-    /// Nothing, but which operations belong to one session.
+    /// The model only needs to know which operations belong to the same session.
     Sessions,
-    /// What is known of it counts, and the rest may have been any. `in_sessions`: the strongest model that this one implies and
-    /// that asks for sessions alone.
+    /// The model uses the order where it is known, and allows any order elsewhere. `in_sessions` is
+    /// the strongest implied model that needs only sessions.
     Known { in_sessions: Option<&'static str> },
-    /// Without it there is nothing to say.
+    /// The model cannot be checked without a real-time order.
     Needed,
 }
 
 impl Checker {
-    /// What else is known of it, if it is a model of registers.
+    /// Returns the register properties, if this is a register model.
     pub(crate) fn register_properties(&self) -> Option<&RegisterProperties> {
         match &self.domain {
-            Domain::Registers(of_registers) => Some(of_registers),
+            Domain::Registers(properties) => Some(properties),
             _ => None,
         }
     }

@@ -1,8 +1,10 @@
-//! What the models of other data types than registers share: operations of a recording, key by key, and words for them.
+//! Checks a recording key by key, and formats operations for explanations. The models of data types
+//! other than registers share this code.
 //!
-//! A recording with keys ([`crate::history::recording::Recording::split_keys`]) is judged key by key, as Jepsen's independent tests
-//! are: violated if one key is, else unknown if one is, else it holds. An idle key, with nothing acknowledged that the model
-//! says anything of, leaves the others their verdict and is counted. Order is that of the recording, not of its clocks.
+//! As in Jepsen's independent tests, a recording with keys ([`Recording::split_keys`]) is violated
+//! if any key is violated, otherwise unknown if any key is unknown, and otherwise holds. An idle
+//! key has no acknowledged operation that the model constrains. It is counted but does not affect
+//! the verdict. Operations are ordered by their position in the recording, not by their timestamps.
 
 use std::collections::BTreeMap;
 
@@ -14,15 +16,16 @@ use crate::util::text::{self, counted};
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// Elements named in a sentence; the rest is counted.
+/// The maximum number of elements that a message lists. The rest are counted.
 const NAMED_MAX: usize = 5;
 
-/// Evidence of a key of which nothing was acknowledged that the model says anything of: each model knows for itself. What it can't
-/// read is no such key.
+/// The evidence entry with which a model marks a key as idle. A key whose operations the model
+/// cannot parse is not idle.
 pub(crate) const IDLE_KEYS: &str = "idle_keys";
 
-/// Whether a verdict is unknown for no other reason than that the history has nothing in it that the model could judge, or that
-/// could break it: such a verdict takes nothing from what other models found, and where no model found anything, nothing is known.
+/// Returns whether a verdict is unknown only because the history contains nothing that could
+/// violate the model. Such a verdict does not weaken the verdicts of other models. If every verdict
+/// is of this kind, the overall result is unknown.
 ///
 /// ```
 /// use hearsay_checkers::{CheckOptions, dsl, has_nothing_to_judge, judge};
@@ -35,8 +38,8 @@ pub fn has_nothing_to_judge(verdict: &Verdict) -> bool {
     verdict.reason().is_some_and(Reason::is_vacuous)
 }
 
-/// Judges each key of a case's recording by `check`, which gets the operations in the order of their beginnings and a
-/// verdict without a judgement, and ends it.
+/// Runs `check` on each key of the case's recording. `check` receives the key's operations in
+/// invocation order and an empty verdict, which it completes.
 pub(crate) fn check_each_key(
     name: &str,
     case: &Case,
@@ -45,34 +48,35 @@ pub(crate) fn check_each_key(
     check_each_key_filtered(name, case, |_| true, &check)
 }
 
-/// The same, of the operations whose function `counts`.
+/// Like [`check_each_key`], but only for operations whose function passes `includes`.
 pub(crate) fn check_each_key_filtered(
     name: &str,
     case: &Case,
-    counts: fn(&str) -> bool,
+    includes: fn(&str) -> bool,
     check: &dyn Fn(&[RecordedOperation<'_>], Verdict) -> Verdict,
 ) -> Verdict {
     let verdict = Verdict::new(name);
     let operations = match case.recorded_operations() {
         Ok(operations) => operations,
-        Err(why) => return verdict.inconclusive(why),
+        Err(reason) => return verdict.inconclusive(reason),
     };
     let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
-    for operation in operations.all.into_iter().filter(|operation| counts(operation.f())) {
+    for operation in operations.all.into_iter().filter(|operation| includes(operation.f())) {
         keys.entry(operation.key()).or_default().push(operation);
     }
     if keys.len() <= 1 {
         let only = keys.into_values().next().unwrap_or_default();
         return check(&only, verdict);
     }
-    let of_keys = keys.iter().map(|(key, operations)| {
-        let of_key = check(operations, Verdict::new(name));
-        let is_idle = of_key.judgement == Judgement::Unknown && of_key.evidence.contains_key(IDLE_KEYS);
-        (*key, is_idle, of_key)
+    let key_verdicts = keys.iter().map(|(key, operations)| {
+        let key_verdict = check(operations, Verdict::new(name));
+        let is_idle = key_verdict.judgement == Judgement::Unknown && key_verdict.evidence.contains_key(IDLE_KEYS);
+        (*key, is_idle, key_verdict)
     });
-    let (idle, judged): (Vec<_>, Vec<_>) = of_keys.partition(|(_, is_idle, _)| *is_idle);
-    let (idle_keys, of_keys) = if judged.is_empty() { (0, idle) } else { (idle.len() as u64, judged) };
-    let mut verdict = combine(verdict, of_keys.into_iter().map(|(key, _, of_key)| (key, of_key)).collect());
+    let (idle, checked): (Vec<_>, Vec<_>) = key_verdicts.partition(|(_, is_idle, _)| *is_idle);
+    let (idle_keys, key_verdicts) = if checked.is_empty() { (0, idle) } else { (idle.len() as u64, checked) };
+    let mut verdict =
+        combine(verdict, key_verdicts.into_iter().map(|(key, _, key_verdict)| (key, key_verdict)).collect());
     if idle_keys > 0 {
         verdict.count(IDLE_KEYS, idle_keys);
         let keys = counted(idle_keys, "key");
@@ -83,27 +87,28 @@ pub(crate) fn check_each_key_filtered(
     verdict
 }
 
-/// One verdict over all keys. The explanation is that of the first key with the worst judgement.
-fn combine(mut verdict: Verdict, of_keys: Vec<(Option<&Datum>, Verdict)>) -> Verdict {
-    let count = |judgement| of_keys.iter().filter(|(_, of_key)| of_key.judgement == judgement).count() as u64;
+/// Merges per-key verdicts. The explanation comes from the first key with the worst result.
+fn combine(mut verdict: Verdict, key_verdicts: Vec<(Option<&Datum>, Verdict)>) -> Verdict {
+    let count =
+        |judgement| key_verdicts.iter().filter(|(_, key_verdict)| key_verdict.judgement == judgement).count() as u64;
     let (violated, unknown) = (count(Judgement::Violated), count(Judgement::Unknown));
     let worst = match (violated, unknown) {
         (1.., _) => Judgement::Violated,
         (0, 1..) => Judgement::Unknown,
         (0, 0) => Judgement::Holds,
     };
-    let keys = of_keys.len() as u64;
-    // A key that has nothing to judge takes nothing from what is said of the others.
-    let reasons = || of_keys.iter().filter_map(|(_, of_key)| of_key.reason());
+    let keys = key_verdicts.len() as u64;
+    // Prefer the reason of a key that had something to check.
+    let reasons = || key_verdicts.iter().filter_map(|(_, key_verdict)| key_verdict.reason());
     let reason = reasons().find(|reason| !reason.is_vacuous()).or_else(|| reasons().next());
-    let mut told = false;
-    for (key, of_key) in of_keys {
-        verdict.add_evidence(of_key.evidence);
-        verdict.violations += of_key.violations;
-        if of_key.judgement == worst && !told {
-            told = true;
+    let mut explained = false;
+    for (key, key_verdict) in key_verdicts {
+        verdict.add_evidence(key_verdict.evidence);
+        verdict.violations += key_verdict.violations;
+        if key_verdict.judgement == worst && !explained {
+            explained = true;
             let key = key.map_or_else(|| "Without a key".to_owned(), |key| format!("Key {key}"));
-            verdict.explanation = of_key.explanation;
+            verdict.explanation = key_verdict.explanation;
             if let Some(first) = verdict.explanation.first_mut() {
                 let all = if worst == Judgement::Holds {
                     format!("The model holds for all {keys} keys. ")
@@ -112,34 +117,34 @@ fn combine(mut verdict: Verdict, of_keys: Vec<(Option<&Datum>, Verdict)>) -> Ver
                 };
                 *first = format!("{all}{key}: {first}");
             }
-            verdict.operations = of_key.operations;
-            verdict.liveness = of_key.liveness;
-            let mut kinds = of_key.kinds;
+            verdict.operations = key_verdict.operations;
+            verdict.liveness = key_verdict.liveness;
+            let mut kinds = key_verdict.kinds;
             kinds.append(&mut verdict.kinds);
             verdict.kinds.clear();
             kinds.into_iter().for_each(|kind| verdict.found(&kind.kind, kind.count));
-            verdict.assumptions = of_key.assumptions;
+            verdict.assumptions = key_verdict.assumptions;
         } else {
-            of_key.kinds.into_iter().for_each(|kind| verdict.found(&kind.kind, kind.count));
+            key_verdict.kinds.into_iter().for_each(|kind| verdict.found(&kind.kind, kind.count));
         }
     }
     verdict.count("keys", keys);
     if let Some(reason) = reason.filter(|_| worst == Judgement::Unknown) {
         verdict.count(reason.name(), 1);
     }
-    let of = |count: u64, what: &str| format!("{count} of {keys} keys {what}.");
+    let summary = |count: u64, predicate: &str| format!("{count} of {keys} keys {predicate}.");
     verdict.explanation.extend(match worst {
         Judgement::Violated => {
-            Some(of(violated, if violated == 1 { "violates the model" } else { "violate the model" }))
+            Some(summary(violated, if violated == 1 { "violates the model" } else { "violate the model" }))
         }
-        Judgement::Unknown => Some(of(unknown, "could not be checked")),
+        Judgement::Unknown => Some(summary(unknown, "could not be checked")),
         Judgement::Holds => None,
     });
     verdict.judgement = worst;
     verdict
 }
 
-/// Names of functions that occur in client operations.
+/// Returns the distinct function names of client operations, up to 64 of them.
 pub(crate) fn function_names(recording: &Recording) -> Vec<&str> {
     let mut names: Vec<&str> = Vec::new();
     for record in recording.client_records() {
@@ -150,13 +155,13 @@ pub(crate) fn function_names(recording: &Recording) -> Vec<&str> {
     names
 }
 
-/// `process 3 (op 912)`, or with a time `process 3 at 12.301 s (op 912)`.
+/// Formats an operation as `process 3 (op 912)` or `process 3 at 12.301 s (op 912)`.
 pub(crate) fn operation_label(operation: &RecordedOperation<'_>) -> String {
     let at = operation.invoked_at().map_or_else(String::new, |time| format!(" at {}", text::format_seconds(time)));
     format!("{}{at} ({})", operation.process(), operation.index())
 }
 
-/// `1, 2, 3 and 4 more`.
+/// Formats a list such as `1, 2, 3 and 4 more`.
 pub(crate) fn abbreviated_list<'d>(elements: impl IntoIterator<Item = &'d Datum>) -> String {
     let mut elements = elements.into_iter();
     let named: Vec<String> = elements.by_ref().take(NAMED_MAX).map(ToString::to_string).collect();
@@ -171,7 +176,7 @@ pub(crate) fn ms_between(from: Option<u64>, to: Option<u64>) -> Option<f64> {
     Some(to?.saturating_sub(from?) as f64 / 1e6)
 }
 
-/// Writes median, 99th percentile and maximum of latencies in milliseconds as evidence.
+/// Records the median, 99th percentile and maximum of latencies in milliseconds as evidence.
 pub(crate) fn record_distribution(verdict: &mut Verdict, name: &str, mut latencies: Vec<f64>) {
     latencies.sort_by(f64::total_cmp);
     for (percent, suffix) in [(50, "p50_ms"), (99, "p99_ms"), (100, "max_ms")] {

@@ -1,8 +1,8 @@
-//! What the reads of a history return: one value, or a collection of what was written one by one.
+//! Determines whether reads return single values or collections of the written values.
 //!
-//! `:write 425` and later `:read #{425 430}` are no register: the object is a set, a log or a list. Where single values are
-//! themselves collections (`:write [1 2]`, `:read [1 2]`), it is one. All reads are looked at; those that are empty or nil say
-//! nothing.
+//! If `:write 425` is followed by `:read #{425 430}`, the object is a set, a log or a list. If the
+//! written values are collections themselves (`:write [1 2]`, `:read [1 2]`), it is a register. All
+//! reads are examined, except those that return nil or an empty collection.
 
 use std::collections::BTreeSet;
 
@@ -10,29 +10,29 @@ use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::{Record, Recording};
 
-/// Whether it asks what is there.
+/// Whether the function is a read.
 pub(crate) fn is_read(f: &str) -> bool {
     matches!(f, "read" | "r" | "get") || is_final_read(f)
 }
 
-/// Whether it is a read that a test makes after the system has recovered.
+/// Whether the function is a read that a test makes after the system has recovered.
 pub(crate) fn is_final_read(f: &str) -> bool {
     matches!(f, "final-read" | "final_read" | "read-final" | "strong-read")
 }
 
-/// Whether it writes one value.
+/// Whether the function writes a single value.
 pub(crate) fn is_write(f: &str) -> bool {
     matches!(f, "write" | "w" | "put" | "append" | "insert")
 }
 
-/// What ok reads returned, without nil and empty collections.
+/// Returns the results of successful reads, except nil and empty collections.
 pub(crate) fn results(recording: &Recording) -> impl Iterator<Item = &Datum> {
     let ok_read = |record: &&Record| record.kind == EventType::Ok && is_read(&record.f);
     let is_empty = |value: &Datum| value.is_nil() || value.items().is_some_and(<[Datum]>::is_empty);
     recording.client_records().filter(ok_read).map(|record| &record.value).filter(move |value| !is_empty(value))
 }
 
-/// Whether some read returned a collection, be it empty.
+/// Whether any read returned a collection, even an empty one.
 pub(crate) fn any_collection(recording: &Recording) -> bool {
     let ok_read = |record: &&Record| record.kind == EventType::Ok && is_read(&record.f);
     recording.client_records().filter(ok_read).any(|record| record.value.items().is_some())
@@ -40,7 +40,7 @@ pub(crate) fn any_collection(recording: &Recording) -> bool {
 
 /// Whether clients write single values, and reads return collections of them.
 pub(crate) fn collects_writes(recording: &Recording) -> bool {
-    // Most histories of registers say so with their first read.
+    // For most register histories, the first read decides this.
     if results(recording).next().is_none() || results(recording).any(|value| value.items().is_none()) {
         return false;
     }
@@ -48,7 +48,7 @@ pub(crate) fn collects_writes(recording: &Recording) -> bool {
         let written = recording.client_records().filter(|record| is_write(&record.f) && record.kind == kind);
         written.map(|record| &record.value).filter(|value| !value.is_nil()).collect()
     };
-    // A file may leave out the invocations.
+    // A file may omit the invocations.
     let written = Some(of_kind(EventType::Invoke)).filter(|written| !written.is_empty());
     let written = written.unwrap_or_else(|| of_kind(EventType::Ok));
     if written.is_empty() {

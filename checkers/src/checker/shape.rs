@@ -64,7 +64,8 @@ impl Shape {
     }
 }
 
-/// Whether a result only confirms the operation: it repeats the argument, is blank, or is a word such as `OK`.
+/// Whether a result only confirms the operation: it repeats the argument, is blank, or is a word
+/// such as `OK`.
 pub(crate) fn is_acknowledgement(result: &Datum, operation: &RecordedOperation<'_>) -> bool {
     let confirms = |word: &str| CONFIRMATIONS.iter().any(|known| word.eq_ignore_ascii_case(known));
     result == operation.argument()

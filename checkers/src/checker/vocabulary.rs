@@ -1,11 +1,13 @@
 //! Compares the operations of a recording with the operations that a model understands.
 //!
-//! Every model has a [`Vocabulary`]: the functions that it knows, with the shape of each argument and result. An operation
-//! *fits* if the model takes all of it into account. A result that the model would ignore does not fit, because it might
-//! reveal an anomaly, or show that the function means something else in this workload.
+//! Every model has a [`Vocabulary`]: the functions that it knows, with the shape of each argument
+//! and result. An operation *fits* if the model takes all of it into account. A result that the
+//! model would ignore does not fit, because it might reveal an anomaly, or show that the function
+//! means something else in this workload.
 //!
-//! [`crate::applicable`] selects a model only if every operation fits. If the user names a model, [`crate::selection::preparation`] runs it on
-//! the operations that fit, and [`crate::selection::unrecognized`] decides what that verdict says about the complete history.
+//! [`crate::applicable`] selects a model only if every operation fits. If the user names a model,
+//! [`crate::selection::preparation`] runs it on the operations that fit, and
+//! [`crate::selection::unrecognized`] decides what that verdict says about the complete history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -24,10 +26,11 @@ const QUOTED_MAX: usize = 60;
 pub(crate) struct Vocabulary {
     /// The functions. The first signature that matches an operation applies.
     pub(crate) signatures: &'static [Signature],
-    /// Finds operations that match their signature but conflict with the rest of the history, such as a read that returns
-    /// rows when clients only write numbers.
+    /// Finds operations that match their signature but conflict with the rest of the history, such
+    /// as a read that returns rows when clients only write numbers.
     pub(crate) conflicts: fn(&[RecordedOperation<'_>]) -> Vec<Conflict>,
-    /// Whether the verdict depends on how the history ends, so that a later operation can undo a violation.
+    /// Whether the verdict depends on how the history ends, so that a later operation can undo a
+    /// violation.
     pub(crate) depends_on_end: bool,
 }
 
@@ -113,8 +116,8 @@ pub(crate) fn has_invocation(operation: &RecordedOperation<'_>) -> bool {
     operation.invocation.kind == EventType::Invoke
 }
 
-/// Removes the problems of values that carry no information because they never vary: a placeholder that every read
-/// passes, such as `0`, and a status that every write returns, such as `200`.
+/// Removes the problems of values that carry no information because they never vary: a placeholder
+/// that every read passes, such as `0`, and a status that every write returns, such as `200`.
 fn accept_constants(operations: &[RecordedOperation<'_>], problems: &mut BTreeMap<usize, Problem>) {
     let candidates = problems.iter().filter_map(|(at, problem)| match problem {
         Problem::Argument(Shape::Nothing) => Some((operations[*at].f(), true)),
@@ -201,7 +204,8 @@ fn quoted(value: &Datum) -> String {
     }
 }
 
-/// Returns a copy of the recording without these operations, which must be operations of that recording.
+/// Returns a copy of the recording without these operations, which must be operations of that
+/// recording.
 pub(crate) fn without_operations<'r>(
     recording: &'r Recording,
     operations: impl IntoIterator<Item = RecordedOperation<'r>>,
@@ -212,7 +216,8 @@ pub(crate) fn without_operations<'r>(
     recording.only(|record| !removed.contains(&std::ptr::from_ref(record)))
 }
 
-/// The model that comes closest to a history that no model fits, and the first operation that it does not understand.
+/// The model that comes closest to a history that no model fits, and the first operation that it
+/// does not understand.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Misfit {

@@ -10,10 +10,11 @@ use crate::history::recording::datum::Datum;
 use crate::history::recording::{Record, Recording};
 use crate::history::transactions::micro_operations;
 
-/// What models look at to know whether a recording is theirs. What takes a look at all records is found out once.
+/// The facts from which a model decides whether it applies to a recording. Facts that require a
+/// scan of all records are cached.
 pub(crate) struct Workload<'r> {
     pub(crate) recording: &'r Recording,
-    /// Names of the functions of clients.
+    /// The names of the functions that clients call.
     functions: Vec<&'r str>,
     adds_numbers: OnceCell<bool>,
     collects_writes: OnceCell<bool>,
@@ -27,22 +28,23 @@ impl<'r> Workload<'r> {
         Workload { recording, functions, adds_numbers, collects_writes, has_transactions }
     }
 
-    /// Whether clients call that function.
+    /// Whether clients call the function `f`.
     pub(crate) fn has(&self, f: &str) -> bool {
         self.functions.contains(&f)
     }
 
-    /// Whether clients call such a function.
-    pub(crate) fn has_any(&self, is_it: impl Fn(&str) -> bool) -> bool {
-        self.functions.iter().any(|f| is_it(f))
+    /// Whether clients call any function that matches the predicate.
+    pub(crate) fn has_any(&self, predicate: impl Fn(&str) -> bool) -> bool {
+        self.functions.iter().any(|f| predicate(f))
     }
 
-    /// Whether clients call something, and only such functions.
-    pub(crate) fn has_only(&self, is_it: impl Fn(&str) -> bool) -> bool {
-        !self.functions.is_empty() && self.functions.iter().all(|f| is_it(f))
+    /// Whether clients call at least one function, and all of them match the predicate.
+    pub(crate) fn has_only(&self, predicate: impl Fn(&str) -> bool) -> bool {
+        !self.functions.is_empty() && self.functions.iter().all(|f| predicate(f))
     }
 
-    /// Whether what clients add are amounts, not elements: reads return numbers, or there are none and equal adds.
+    /// Whether `add` increments a counter instead of inserting into a set. It does if reads return
+    /// numbers, or if no read returned a value and some `add` is repeated.
     pub(crate) fn adds_numbers(&self) -> bool {
         *self.adds_numbers.get_or_init(|| {
             let mut results = results(self.recording).peekable();
@@ -65,7 +67,7 @@ impl<'r> Workload<'r> {
         })
     }
 
-    /// Whether there are transactions that are no workload of their own.
+    /// Whether the history has transactions and is not a long-fork workload.
     pub(crate) fn has_transactions(&self) -> bool {
         *self
             .has_transactions
@@ -77,22 +79,23 @@ fn is_transaction(record: &Record) -> bool {
     micro_operations::has_micro_operations(&record.value)
 }
 
-/// Whether two operations of that function have equal keys and values.
+/// Whether two invocations of `f` have the same key and value.
 pub(crate) fn has_repeated_operation(recording: &Recording, f: &str) -> bool {
     let mut seen = BTreeSet::new();
     let begins = |record: &&Record| record.kind == EventType::Invoke && record.f.as_ref() == f;
     !recording.client_records().filter(begins).all(|record| seen.insert((&record.key, &record.value)))
 }
 
-/// Whether the history is Jepsen's long-fork workload: each key is set to 1 by a single write, and the reads divide the
-/// keys into disjoint groups. Any other history of register transactions is checked against the isolation levels, and so is
-/// a history in which a read returns a value that no write can have stored.
-pub(crate) fn is_long_fork(seen: &Workload<'_>) -> bool {
+/// Whether the history is Jepsen's long-fork workload: each key is set to 1 by a single write, and
+/// the reads divide the keys into disjoint groups. Any other history of register transactions is
+/// checked against the isolation levels, and so is a history in which a read returns a value that
+/// no write can have stored.
+pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
     let mut groups: BTreeMap<(Option<&Datum>, &Datum), BTreeSet<&Datum>> = BTreeMap::new();
     let (mut invoked, mut acknowledged, mut failed, mut read) =
         (BTreeSet::new(), BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     let one = Datum::Int(1);
-    for record in seen.recording.client_records() {
+    for record in workload.recording.client_records() {
         let Some(all) = micro_operations(&record.value).filter(|all| !all.is_empty()) else {
             if matches!(record.kind, EventType::Fail | EventType::Info) {
                 continue;
@@ -128,7 +131,7 @@ pub(crate) fn is_long_fork(seen: &Workload<'_>) -> bool {
     groups.values().any(|group| group.len() > 1) && read.iter().all(is_written)
 }
 
-/// The micro-operations of a value, if it is a list of them.
+/// Parses a value as a list of micro-operations.
 pub(crate) fn micro_operations(value: &Datum) -> Option<Vec<(&str, &Datum, &Datum)>> {
     let mut all = Vec::new();
     for item in value.as_list()? {

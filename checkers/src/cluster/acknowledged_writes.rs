@@ -1,13 +1,15 @@
-//! Acknowledged writes are not lost: what is there at the end is not older than any acknowledged write or delete (lost
-//! updates, as in Jepsen's analyses).
+//! Checks that no acknowledged write is lost: the final value of a key must not be older than any
+//! acknowledged write or delete (lost updates, as in Jepsen's analyses).
 //!
-//! "There at the end" are the final states of all nodes. Where the replicas differ, a write that one of them still holds
-//! is not lost (convergence is another checker). Final reads (phase `final-reads`) are judged one by one when all
-//! replicas were seen equal before, since then it does not matter which of them a read asked; without a final state all
-//! final reads of a key together stand for it, which is stated as an assumption. Reads during the run say nothing here: a
-//! replica that has not heard of a write yet is stale, and the write is not lost.
+//! The final values come from the final state of all nodes. If replicas differ, a write that any of
+//! them still holds is not lost; convergence has its own checker. If all replicas were observed to
+//! be equal, each read in the `final-reads` phase is also checked, because it does not matter which
+//! replica served it. Without a final state, the final reads of a key together replace it, and the
+//! verdict lists that as an assumption. Reads during the run are ignored, because a stale replica
+//! does not imply a lost write.
 //!
-//! Under last-write-wins concurrent acknowledged writes replace each other; that is counted, not judged.
+//! Under last-write-wins, concurrent acknowledged writes overwrite each other. They are counted but
+//! are not violations.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +23,7 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `acknowledged-writes` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "acknowledged-writes",
     meaning: "No acknowledged write or delete is lost: the final value of each key is not older than any \
@@ -32,14 +34,13 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// What is there under a key.
+/// The values that the final state or a final read shows for a key.
 struct Observation {
     held: Vec<Option<u64>>,
-    words: String,
+    description: String,
     operation: Option<OpIndex>,
 }
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     verdict.assumptions.push(if options.real_time_writes {
@@ -93,16 +94,16 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     }
 
     let histories = by_key(&case.history);
-    let (mut judged, mut lost_writes, mut superseded, mut not_judged) = (0_u64, 0, 0, None);
-    let mut clearest: Option<(Lost, Observation)> = None;
+    let (mut checked, mut lost_writes, mut superseded, mut ambiguity) = (0_u64, 0, 0, None);
+    let mut first_loss: Option<(Lost, Observation)> = None;
     for key in &final_keys(case, &histories) {
         let Some(history) = key.history else { continue };
-        if let Some(sentence) = history.duplicate_message() {
-            not_judged.get_or_insert(sentence);
+        if let Some(message) = history.duplicate_message() {
+            ambiguity.get_or_insert(message);
             continue;
         }
         let observations = observations(case, key, final_reads_of.get(key.key).map_or(&[], Vec::as_slice));
-        judged += u64::from(!observations.is_empty());
+        checked += u64::from(!observations.is_empty());
         let (mut lost_here, mut kinds_here) = (0, Vec::new());
         for (at, observation) in observations.into_iter().enumerate() {
             let survival = survival(history, &observation.held, options.real_time_writes);
@@ -113,42 +114,42 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             if at == 0 {
                 superseded += survival.superseded;
             }
-            if let (None, Some(lost)) = (&clearest, survival.lost.into_iter().next()) {
-                clearest = Some((lost, observation));
+            if let (None, Some(lost)) = (&first_loss, survival.lost.into_iter().next()) {
+                first_loss = Some((lost, observation));
             }
         }
         lost_writes += lost_here;
         kinds_here.into_iter().for_each(|kind| verdict.found(kind, 1));
     }
-    verdict.count("keys_judged", judged);
+    verdict.count("keys_judged", checked);
     verdict.count("lost", lost_writes);
     verdict.count("superseded_by_concurrent", superseded);
     verdict.violations = lost_writes;
-    if let Some((lost, observation)) = clearest {
+    if let Some((lost, observation)) = first_loss {
         verdict.judgement = Judgement::Violated;
         verdict.explanation = match observation.operation {
-            Some(_) => lost.tell_read(&observation.words),
-            None => lost.tell_held(&observation.words),
+            Some(_) => lost.explain_read(&observation.description),
+            None => lost.explain_stored(&observation.description),
         };
         lost.operations.into_iter().chain(observation.operation).for_each(|operation| verdict.involve(operation));
         return verdict;
     }
-    if let Some(sentence) = not_judged {
-        return verdict.unknown(Reason::Ambiguous, sentence);
+    if let Some(message) = ambiguity {
+        return verdict.unknown(Reason::Ambiguous, message);
     }
-    if judged == 0 {
+    if checked == 0 {
         return verdict
             .unknown(Reason::NotObserved, "No final state or final read covers any key that the clients used.");
     }
-    let sentence = format!(
+    let message = format!(
         "No acknowledged write or delete was lost ({} and {} on {}). Writes or deletes replaced by a concurrent \
          one, which last-write-wins allows: {}.",
         counted(writes, "write"),
         counted(deletes, "delete"),
-        counted(judged, "key"),
+        counted(checked, "key"),
         superseded
     );
-    verdict.because(Judgement::Holds, sentence)
+    verdict.because(Judgement::Holds, message)
 }
 
 fn observations(case: &Case, key: &FinalKey<'_>, final_reads: &[&Operation]) -> Vec<Observation> {
@@ -159,24 +160,29 @@ fn observations(case: &Case, key: &FinalKey<'_>, final_reads: &[&Operation]) -> 
         held.sort_unstable();
         held.dedup();
         if !held.is_empty() {
-            let words: Vec<String> = held.iter().map(|held| format_value(*held)).collect();
-            let words = format!("the final reads returned {}", listed(&words));
-            observations.push(Observation { held, words, operation: None });
+            let description: Vec<String> = held.iter().map(|held| format_value(*held)).collect();
+            let description = format!("the final reads returned {}", listed(&description));
+            observations.push(Observation { held, description, operation: None });
         }
         return observations;
     };
     let mut held: Vec<Option<u64>> = key.entries.iter().map(|entry| entry.value).collect();
     if (held.len() as u64) < state.replication {
-        // Missing on a replica: never there, or deleted and collected.
+        // A replica has no entry: it never had the key, or its tombstone was garbage-collected.
         held.push(None);
     }
     held.sort_unstable();
     held.dedup();
-    observations.push(Observation { held, words: key.holders(), operation: None });
+    observations.push(Observation { held, description: key.holders(), operation: None });
     if state.converged_after.is_some() {
         observations.extend(reads.map(|read| Observation {
             held: vec![read.value],
-            words: format!("a final read by {} returned {} ({})", read.process, format_value(read.value), read.index),
+            description: format!(
+                "a final read by {} returned {} ({})",
+                read.process,
+                format_value(read.value),
+                read.index
+            ),
             operation: Some(read.index),
         }));
     }

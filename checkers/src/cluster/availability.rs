@@ -1,9 +1,10 @@
-//! Availability: the share of operations that succeed, by phase, node and function, and the longest outage (as Jepsen's
-//! `stats` and `perf` report them).
+//! Checks availability: the success rate by phase, node and function, and the longest outage, as
+//! Jepsen's `stats` and `perf` report them.
 //!
-//! An operation belongs to the phase in which it began. An outage lasts from the first operation begun after a success
-//! to the next success, so idle clients make none. Bounds are in [`crate::AvailabilityBounds`]; a phase with too few
-//! operations is not judged, and when no phase can be judged the verdict is unknown.
+//! An operation belongs to the phase in which it began. An outage lasts from the first invocation
+//! after a success until the next success, so idle clients cause no outage. The limits are in
+//! [`crate::AvailabilityBounds`]. A phase with too few operations is skipped, and the verdict is
+//! unknown if every phase is skipped.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `availability` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "availability",
     meaning: "The share of successful operations meets a minimum in each phase (by default 99% in phases without \
@@ -26,17 +27,16 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Phases in which no fault is in force.
-const CALM: [&str; 3] = ["warmup", "healed", "final-reads"];
+/// The phases in which no fault is active.
+const FAULT_FREE_PHASES: [&str; 3] = ["warmup", "healed", "final-reads"];
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let bounds = &options.availability;
     let mut verdict = Verdict::new(CHECKER.name);
     let operations = &operations_of(case);
-    let mut total = Share::default();
-    let mut by_phase: BTreeMap<&str, Share> = BTreeMap::new();
-    let mut others: BTreeMap<(&str, &str), Share> = BTreeMap::new();
+    let mut total = Stats::default();
+    let mut by_phase: BTreeMap<&str, Stats> = BTreeMap::new();
+    let mut others: BTreeMap<(&str, &str), Stats> = BTreeMap::new();
     for operation in operations {
         total.add(operation);
         if let Some(phase) = phase_of(&case.phases, operation.invoked) {
@@ -49,91 +49,93 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     }
     total.write(&mut verdict, "all");
     by_phase.iter_mut().for_each(|(phase, share)| share.write(&mut verdict, &format!("phase.{phase}")));
-    others.iter_mut().for_each(|((of, name), share)| share.write(&mut verdict, &format!("{of}.{name}")));
+    others.iter_mut().for_each(|((dimension, name), share)| share.write(&mut verdict, &format!("{dimension}.{name}")));
     let outage = longest_outage(case, operations);
     if let Some((_, length)) = outage {
         verdict.measure("longest_outage_ms", length as f64 / 1e6);
     }
 
-    let mut judged = 0;
-    let mut broken = Vec::new();
-    let mut told = Vec::new();
-    // Tables show the first sentence alone, and the warm-up says nothing of the run.
+    let mut checked = 0;
+    let mut violations = Vec::new();
+    let mut summary = Vec::new();
+    // Tables show only the first sentence, which should cover the run and not just the warm-up.
     if by_phase.len() != 1 && !operations.is_empty() {
-        told.push(format!("Overall: {}.", total.describe()));
+        summary.push(format!("Overall: {}.", total.describe()));
     }
     let mut phase_names: Vec<&str> = case.phases.iter().map(|phase| phase.name.as_str()).collect();
     phase_names.dedup();
     for name in phase_names {
         let Some(share) = by_phase.get(name) else { continue };
-        told.push(format!("Phase {name}: {}.", share.describe()));
-        let least =
-            if CALM.contains(&name) { Some(bounds.success_share_calm_min) } else { bounds.success_share_faults_min };
-        if let (Some(least), true) = (least, share.begun() >= bounds.operations_min) {
-            judged += 1;
-            if share.share() < least {
-                broken.push(format!("The success rate in phase {name} is below the required {}.", percent(least)));
+        summary.push(format!("Phase {name}: {}.", share.describe()));
+        let minimum = if FAULT_FREE_PHASES.contains(&name) {
+            Some(bounds.success_share_calm_min)
+        } else {
+            bounds.success_share_faults_min
+        };
+        if let (Some(minimum), true) = (minimum, share.begun() >= bounds.operations_min) {
+            checked += 1;
+            if share.share() < minimum {
+                violations
+                    .push(format!("The success rate in phase {name} is below the required {}.", percent(minimum)));
                 verdict.found("low-success", 1);
             }
         }
     }
     if let Some((from, length)) = outage {
         let text = format!("{} ms, starting at {}", length / 1_000_000, text::format_seconds(from));
-        told.push(format!("The longest outage (time without a successful operation) lasted {text}."));
-        if let (Some(most), true) = (bounds.outage_ms_max, total.begun() >= bounds.operations_min) {
-            judged += 1;
-            if length > most.saturating_mul(1_000_000) {
-                broken.push(format!("The longest outage exceeds the limit of {most} ms."));
+        summary.push(format!("The longest outage (time without a successful operation) lasted {text}."));
+        if let (Some(maximum), true) = (bounds.outage_ms_max, total.begun() >= bounds.operations_min) {
+            checked += 1;
+            if length > maximum.saturating_mul(1_000_000) {
+                violations.push(format!("The longest outage exceeds the limit of {maximum} ms."));
                 verdict.found("outage", 1);
             }
         }
     }
-    verdict.violations = broken.len() as u64;
-    verdict.judgement = if broken.is_empty() { Judgement::Holds } else { Judgement::Violated };
-    verdict.explanation = told;
-    verdict.explanation.extend(broken);
-    if judged == 0 {
-        let least = counted(bounds.operations_min, "operation");
-        let sentence = format!(
+    verdict.violations = violations.len() as u64;
+    verdict.judgement = if violations.is_empty() { Judgement::Holds } else { Judgement::Violated };
+    verdict.explanation = summary;
+    verdict.explanation.extend(violations);
+    if checked == 0 {
+        let minimum = counted(bounds.operations_min, "operation");
+        let message = format!(
             "There are too few operations to check availability: no phase with a required success rate has at \
-             least {least}."
+             least {minimum}."
         );
-        return verdict.unknown(Reason::TooLittle, sentence);
+        return verdict.unknown(Reason::TooLittle, message);
     }
     verdict
 }
 
-/// An operation on any data.
+/// An operation on any data type. Times are in nanoseconds.
 struct Operation<'c> {
     f: &'c str,
     node: Option<&'c str>,
-    /// Nanoseconds.
     invoked: u64,
-    /// Nanoseconds; `None`: it was not ok.
+    /// The completion time, if the operation succeeded.
     acknowledged: Option<u64>,
-    /// Nanoseconds.
     completed: Option<u64>,
     outcome: Outcome,
 }
 
 fn operations_of(case: &Case) -> Vec<Operation<'_>> {
-    let registers = case.history.operations.iter().map(|it| Operation {
-        f: it.f.as_str(),
-        node: it.node.as_deref(),
-        invoked: it.invoked,
-        acknowledged: it.acknowledged(),
-        completed: it.completed,
-        outcome: it.outcome,
+    let registers = case.history.operations.iter().map(|op| Operation {
+        f: op.f.as_str(),
+        node: op.node.as_deref(),
+        invoked: op.invoked,
+        acknowledged: op.acknowledged(),
+        completed: op.completed,
+        outcome: op.outcome,
     });
     let recording = case.recording.as_ref().filter(|_| case.history.operations.is_empty());
     let recorded = recording.and_then(|recording| recording.operations().ok()).unwrap_or_default().all;
-    let recorded = recorded.into_iter().map(|it| Operation {
-        f: it.f(),
-        node: it.invocation.node.as_deref(),
-        invoked: it.invoked_at().unwrap_or(0),
-        acknowledged: it.ended_at().filter(|_| it.is_ok()),
-        completed: it.ended_at(),
-        outcome: it.outcome,
+    let recorded = recorded.into_iter().map(|op| Operation {
+        f: op.f(),
+        node: op.invocation.node.as_deref(),
+        invoked: op.invoked_at().unwrap_or(0),
+        acknowledged: op.ended_at().filter(|_| op.is_ok()),
+        completed: op.ended_at(),
+        outcome: op.outcome,
     });
     registers.chain(recorded).collect()
 }
@@ -142,8 +144,8 @@ fn phase_of(phases: &[Phase], time: u64) -> Option<&Phase> {
     phases.iter().find(|phase| phase.from <= time && time < phase.to)
 }
 
-/// Where the longest outage began and how long it was, nanoseconds; between the first operation and the last event of the
-/// load (final reads come after a wait and do not count).
+/// Returns the start and length of the longest outage, in nanoseconds. Final reads are excluded
+/// because they follow a pause.
 fn longest_outage(case: &Case, operations: &[Operation<'_>]) -> Option<(u64, u64)> {
     let load_end = case.phases.iter().find(|phase| phase.name == "final-reads").map_or(u64::MAX, |phase| phase.from);
     let load: Vec<&Operation<'_>> = operations.iter().filter(|op| op.invoked < load_end).collect();
@@ -170,16 +172,17 @@ fn longest_outage(case: &Case, operations: &[Operation<'_>]) -> Option<(u64, u64
     longest
 }
 
+/// Outcome counts and latencies for a group of operations.
 #[derive(Debug, Default)]
-struct Share {
+struct Stats {
     ok: u64,
     fail: u64,
     info: u64,
-    /// Of successes, nanoseconds.
+    /// The latencies of successful operations, in nanoseconds.
     latencies: Vec<u64>,
 }
 
-impl Share {
+impl Stats {
     fn add(&mut self, operation: &Operation<'_>) {
         match operation.outcome {
             Outcome::Ok => self.ok += 1,
@@ -197,7 +200,7 @@ impl Share {
         self.ok as f64 / self.begun() as f64
     }
 
-    /// Nearest rank; the latencies must be sorted.
+    /// Returns a percentile by the nearest-rank method. The latencies must be sorted.
     fn percentile_ms(&self, percent: usize) -> Option<f64> {
         let rank = (self.latencies.len() * percent).div_ceil(100).max(1);
         self.latencies.get(rank - 1).map(|latency| *latency as f64 / 1e6)
@@ -212,7 +215,7 @@ impl Share {
         }
     }
 
-    /// Writes the evidence, and sorts the latencies.
+    /// Sorts the latencies and records the statistics as evidence.
     fn write(&mut self, verdict: &mut Verdict, name: &str) {
         self.latencies.sort_unstable();
         verdict.count(format!("{name}.ok"), self.ok);
@@ -229,7 +232,7 @@ impl Share {
     }
 }
 
-/// Rounded down, so that what misses a bound never looks like meeting it.
+/// Formats a percentage. It rounds down so that a rate below a limit never appears to meet it.
 fn percent(share: f64) -> String {
     let tenths = (share * 1_000.0 + 1e-9).floor();
     format!("{}%", tenths / 10.0)

@@ -1,9 +1,11 @@
-//! Convergence: after everything was healed and the load had ended, all replicas of every key become equal within the
-//! deadline, and equal to something that was written and not certainly overwritten (strong eventual consistency, Shapiro
-//! et al., *Conflict-free replicated data types*, 2011).
+//! Checks convergence: after all faults are healed and the workload stops, the replicas of each key
+//! must become equal before the deadline. Their value must have been written and not definitely
+//! overwritten (strong eventual consistency; Shapiro et al., *Conflict-free replicated data types*,
+//! 2011).
 //!
-//! A key that is stored anywhere must be stored on exactly as many nodes as its replication asks for. Two kinds of
-//! violation are told apart: *not (yet) equal* is one of liveness, a wrong value is one of safety and outranks it.
+//! A key that is stored anywhere must be stored on exactly as many nodes as the replication factor
+//! requires. Replicas that differ violate liveness. A wrong value violates safety and takes
+//! precedence.
 
 use super::final_state::{FinalKey, final_keys, survival};
 use crate::checker::case::{Case, FinalState};
@@ -14,7 +16,7 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `convergence` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "convergence",
     meaning: "After all faults are healed and the workload stops, all replicas of each key converge before the \
@@ -25,10 +27,9 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Keys that an explanation names; the rest are counted.
+/// The maximum number of keys that an explanation lists. The rest are counted.
 const NAMED_MAX: usize = 5;
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let Some(state) = &case.final_state else {
@@ -40,25 +41,26 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     }
     let histories = by_key(&case.history);
     let keys = final_keys(case, &histories);
-    let everyone = state.unreachable.is_empty();
-    let (mut stored, mut differing, mut wrong, mut doubled) = (0, Vec::new(), Vec::new(), None);
+    let all_reachable = state.unreachable.is_empty();
+    let (mut stored, mut differing, mut wrong, mut duplicate_entry) = (0, Vec::new(), Vec::new(), None);
     for key in &keys {
         stored += u64::from(!key.entries.is_empty());
         if let Some(pair) = key.entries.windows(2).find(|pair| pair[0].node == pair[1].node) {
-            doubled.get_or_insert_with(|| format!("{} is listed twice for key {}.", pair[0].node, key.key));
+            duplicate_entry.get_or_insert_with(|| format!("{} is listed twice for key {}.", pair[0].node, key.key));
         }
         let equal = is_equal(key, state, options);
         if !equal {
             differing.push(key);
         }
-        if let Some((kind, sentences)) = impossible(key) {
+        if let Some((kind, sentences)) = impossible_value(key) {
             wrong.push((kind, sentences, Vec::new()));
-        } else if let (true, true, Some(history)) = (equal, everyone, key.history.filter(|key| key.duplicate.is_none()))
+        } else if let (true, true, Some(history)) =
+            (equal, all_reachable, key.history.filter(|key| key.duplicate.is_none()))
         {
             let held = key.entries.first().and_then(|entry| entry.value);
             let survival = survival(history, &[held], options.real_time_writes);
             if let Some(lost) = survival.lost.first() {
-                let mut sentences = lost.tell_held(&key.holders());
+                let mut sentences = lost.explain_stored(&key.holders());
                 sentences.push(format!("The replicas of {} therefore converged on an overwritten value.", key.key));
                 wrong.push((lost.kind, sentences, lost.operations.clone()));
             }
@@ -81,12 +83,12 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         operations.into_iter().for_each(|operation| verdict.involve(operation));
         return verdict;
     }
-    if !everyone {
+    if !all_reachable {
         let nodes = listed(&state.unreachable);
         return verdict.unknown(Reason::NotObserved, format!("The final state of {nodes} could not be read."));
     }
-    if let Some(sentence) = doubled {
-        return verdict.unknown(Reason::Malformed, format!("The recorded final state is invalid: {sentence}"));
+    if let Some(message) = duplicate_entry {
+        return verdict.unknown(Reason::Malformed, format!("The recorded final state is invalid: {message}"));
     }
     let differ = differing.iter().take(NAMED_MAX).map(|key| format!("Key {}: {}.", key.key, describe(key, state)));
     let more = differing.len().saturating_sub(NAMED_MAX) as u64;
@@ -111,9 +113,9 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         Some(after) if !differing.is_empty() => {
             verdict.violations = violations;
             verdict.found("equal-no-longer", violations);
-            let sentence =
+            let message =
                 format!("The replicas converged after {}, but they differ in the final state.", format_seconds(after));
-            verdict.explanation.push(sentence);
+            verdict.explanation.push(message);
             verdict.explanation.extend(differ.chain(more));
             verdict.judgement = Judgement::Violated;
             verdict
@@ -123,15 +125,15 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         }
         Some(after) => {
             let keys = counted(stored, "key");
-            // What replaces what in a set or counter is for other models.
+            // Other models check for lost updates in sets and counters.
             let collections = state.entries.iter().any(|entry| entry.content.is_some());
             let end = if collections { "" } else { ", and none holds an overwritten value" };
-            let sentence = format!(
+            let message = format!(
                 "All {} replicas of {keys} converged {} after the workload stopped{end}.",
                 state.replication,
                 format_seconds(after)
             );
-            verdict.because(Judgement::Holds, sentence)
+            verdict.because(Judgement::Holds, message)
         }
     }
 }
@@ -153,8 +155,9 @@ fn describe(key: &FinalKey<'_>, state: &FinalState) -> String {
     format!("{holders}; the key has {} instead of {}", counted(key.entries.len() as u64, "replica"), state.replication)
 }
 
-/// Why a stored value cannot be there, and the kind of violation.
-fn impossible(key: &FinalKey<'_>) -> Option<(&'static str, Vec<String>)> {
+/// Finds a stored value that no successful write can explain. Returns the kind of violation and its
+/// explanation.
+fn impossible_value(key: &FinalKey<'_>) -> Option<(&'static str, Vec<String>)> {
     key.entries.iter().filter(|entry| entry.content.is_none()).find_map(|entry| {
         let held = entry.value?;
         let claim = format!("Key {}: {} holds {held} in the final state.", key.key, entry.node);

@@ -1,8 +1,10 @@
-//! The dot logs of bitmap version vectors are pruned by what the other replicas are known to have, not only by their limit
-//! (Gonçalves et al., *DottedDB*, 2017): when the load has ended and all replicas are equal, next to nothing is logged.
+//! Checks that the dot logs of bitmap version vectors are pruned as other replicas catch up, and
+//! not only when they are full (Gonçalves et al., *DottedDB*, 2017). After the workload stops and
+//! the replicas converge, the logs must be almost empty.
 //!
-//! A log breaks it that is longer than its limit, or that still holds more than one in [`KEPT_SHARE`] of the dots that its
-//! process saw: made itself or received. Dots of a process that ended count for nothing. No dots: unknown.
+//! A log is a violation if it exceeds its limit, or if it still holds more than one in
+//! [`RETAINED_DIVISOR`] of the dots that its process created or received. Dots of earlier processes
+//! are not counted. If there are no dots, the verdict is unknown.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, TimeOrder};
@@ -11,7 +13,7 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `dot-log-bounded` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "dot-log-bounded",
     meaning: "Dot logs (used by dotted causal containers) are pruned: at the end of the run, each log is within \
@@ -22,12 +24,11 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// One dot in so many may be left.
-const KEPT_SHARE: u64 = 10;
-/// So many may be left of however few.
-const KEPT_LEAST: u64 = 20;
+/// A log may retain one in this many dots.
+const RETAINED_DIVISOR: u64 = 10;
+/// The number of dots that a log may always retain.
+const ALWAYS_ALLOWED: u64 = 20;
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let nodes = case.final_state.iter().flat_map(|state| &state.nodes);
@@ -39,7 +40,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         dropped += log.dropped;
         let problem = if log.dots > log.limit {
             format!("which exceeds the limit of {}", log.limit)
-        } else if log.dots > (log.seen / KEPT_SHARE).max(KEPT_LEAST) {
+        } else if log.dots > (log.seen / RETAINED_DIVISOR).max(ALWAYS_ALLOWED) {
             format!("out of {} that it saw since it last started, so the log was not pruned", log.seen)
         } else {
             continue;
@@ -60,7 +61,6 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         return verdict.unknown(Reason::TooLittle, "No node reported any dots, so there is nothing to check.");
     }
     let at_limit = if dropped > 0 { format!("; {dropped} were dropped because a log was full") } else { String::new() };
-    let sentence =
-        format!("The nodes saw {seen} dots, and their dot logs hold {left} at the end of the run{at_limit}.");
-    verdict.because(Judgement::Holds, sentence)
+    let message = format!("The nodes saw {seen} dots, and their dot logs hold {left} at the end of the run{at_limit}.");
+    verdict.because(Judgement::Holds, message)
 }

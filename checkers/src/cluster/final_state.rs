@@ -1,8 +1,9 @@
-//! What is stored under each key at the end, and which acknowledged changes are certainly missing from it.
+//! Groups the final state by key, and finds acknowledged changes that are definitely lost.
 //!
-//! An acknowledged write or delete may be superseded by a change that is concurrent with it or later. It is lost when
-//! everything that is still held is certainly older: settled (acknowledged or read) before the lost one even began. That
-//! uses the order of writes in real time; without that assumption only an absent key that was never deleted is certain.
+//! A concurrent or later change may supersede an acknowledged write or delete. The change is lost
+//! if every stored value is definitely older, which means that it was acknowledged or read before
+//! the lost change began. This assumes that writes are ordered by real time. Without that
+//! assumption, a loss is definite only if a key is absent and was never deleted.
 
 use std::collections::BTreeMap;
 
@@ -11,20 +12,20 @@ use crate::history::by_key::{KeyHistory, Origin};
 use crate::history::event::{Function, OpIndex};
 use crate::util::text::{self, format_seconds, format_value, listed};
 
-/// Letters of a set or counter that an explanation shows.
+/// The number of characters of a set or counter that an explanation shows.
 const CONTENT_SHOWN: usize = 60;
 
-/// A key with all that is known about it.
+/// A key with its operations and its final entries.
 #[derive(Debug)]
 pub(crate) struct FinalKey<'c> {
     pub(crate) key: &'c str,
-    /// `None`: the history does not know the key.
+    /// The operations on the key, or `None` if no client used it.
     pub(crate) history: Option<&'c KeyHistory<'c>>,
-    /// By node.
+    /// The final entries, sorted by node.
     pub(crate) entries: Vec<&'c FinalEntry>,
 }
 
-/// Every key of the history or of the final state, in order.
+/// Returns every key of the history or the final state, in sorted order.
 pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [KeyHistory<'c>]) -> Vec<FinalKey<'c>> {
     let mut keys: BTreeMap<&str, FinalKey<'c>> = BTreeMap::new();
     for history in histories {
@@ -40,7 +41,7 @@ pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [KeyHistory<'c>]) ->
 }
 
 impl FinalKey<'_> {
-    /// `n1 and n2 hold 7, n3 holds null`; for a key without entries `no node holds it`.
+    /// Describes which nodes hold which value, such as `n1 and n2 hold 7, n3 holds a tombstone`.
     pub(crate) fn holders(&self) -> String {
         let mut by_value: BTreeMap<(Option<u64>, Option<&str>), Vec<&str>> = BTreeMap::new();
         for entry in &self.entries {
@@ -50,61 +51,63 @@ impl FinalKey<'_> {
             return "no node holds the key".to_owned();
         }
         let groups = by_value.iter().rev().map(|((held, content), nodes)| {
-            let what = match (held, content) {
+            let value_text = match (held, content) {
                 (_, Some(content)) => shortened(content),
                 (Some(held), None) => held.to_string(),
                 (None, None) => "a tombstone".to_owned(),
             };
-            format!("{} {} {what}", listed(nodes), if nodes.len() == 1 { "holds" } else { "hold" })
+            format!("{} {} {value_text}", listed(nodes), if nodes.len() == 1 { "holds" } else { "hold" })
         });
         groups.collect::<Vec<_>>().join(", ")
     }
 }
 
-/// The end of a content, where what differs was added last.
+/// Quotes the end of the content, where the most recent additions are.
 fn shortened(content: &str) -> String {
-    let letters = content.chars().count();
-    match letters.checked_sub(CONTENT_SHOWN) {
+    let length = content.chars().count();
+    match length.checked_sub(CONTENT_SHOWN) {
         None | Some(0) => format!("`{content}`"),
-        Some(left_out) => format!("`..{}`", content.chars().skip(left_out).collect::<String>()),
+        Some(omitted) => format!("`..{}`", content.chars().skip(omitted).collect::<String>()),
     }
 }
 
-/// An acknowledged change that is certainly missing.
+/// An acknowledged change that is definitely lost.
 #[derive(Clone, Debug)]
 pub(crate) struct Lost {
     claim: String,
-    /// The kind of violation that it is.
+    /// The kind of violation.
     pub(crate) kind: &'static str,
-    /// What it is called when it is not there any more.
-    gone: &'static str,
-    /// Why it is certain, in sentences.
+    /// A clause that describes the loss, such as "the write was lost".
+    loss: &'static str,
+    /// Sentences that explain why the loss is definite.
     proof: Vec<String>,
     pub(crate) operations: Vec<OpIndex>,
 }
 
 impl Lost {
-    /// The story, where `held` says what is stored instead, such as `n1 and n2 hold 7`.
-    pub(crate) fn tell_held(&self, held: &str) -> Vec<String> {
-        [vec![format!("{}, but {}: {held}.", self.claim, self.gone)], self.proof.clone()].concat()
+    /// Explains the loss. `held` describes the stored values, such as `n1 and n2 hold 7`.
+    pub(crate) fn explain_stored(&self, held: &str) -> Vec<String> {
+        [vec![format!("{}, but {}: {held}.", self.claim, self.loss)], self.proof.clone()].concat()
     }
 
-    /// The story, where `read` says what a read returned, such as `process 3 read 5`.
-    pub(crate) fn tell_read(&self, read: &str) -> Vec<String> {
+    /// Explains the loss. `read` describes a read's result, such as `process 3 read 5`.
+    pub(crate) fn explain_read(&self, read: &str) -> Vec<String> {
         [vec![format!("{}, but {read}.", self.claim)], self.proof.clone()].concat()
     }
 }
 
-/// What became of the acknowledged changes of a key that no other acknowledged change certainly replaced.
+/// The fate of a key's latest acknowledged changes: those that no other acknowledged change
+/// definitely replaced.
 #[derive(Debug, Default)]
 pub(crate) struct Survival {
-    /// Certainly missing, newest first.
+    /// The changes that are definitely lost, newest first.
     pub(crate) lost: Vec<Lost>,
-    /// Not held, and held instead is a concurrent one: what last-write-wins may do.
+    /// The number of changes that a concurrent change replaced, as last-write-wins allows.
     pub(crate) superseded: u64,
 }
 
-/// Looks for acknowledged changes that are missing from `held`: the different values (`None`: nothing) that are there.
+/// Finds acknowledged changes that are missing from `held`, the distinct stored values. `None` in
+/// `held` means that the key is absent.
 pub(crate) fn survival(key: &KeyHistory<'_>, held: &[Option<u64>], real_time_writes: bool) -> Survival {
     let settled_writes = key.settled_writes();
     let writes = key.writes.iter().zip(&settled_writes).map(|(write, (settled, _))| (*write, *settled));
@@ -126,34 +129,34 @@ pub(crate) fn survival(key: &KeyHistory<'_>, held: &[Option<u64>], real_time_wri
         let is_delete = operation.f == Function::Delete;
         let is_older = |held: &Option<u64>| match held {
             Some(held) => real_time_writes && origin_of(*held).is_some_and(|(settled, _)| settled < operation.invoked),
-            // A delete explains it, the one at hand included.
+            // A delete can explain an absent key, including the delete that is being checked.
             None => last_delete_end.is_none_or(|end| real_time_writes && end < operation.invoked),
         };
         if held.is_empty() || !held.iter().all(is_older) {
-            let its_own = if is_delete { None } else { operation.value };
-            survival.superseded += u64::from(!held.contains(&its_own));
+            let own_value = if is_delete { None } else { operation.value };
+            survival.superseded += u64::from(!held.contains(&own_value));
             continue;
         }
         let when = format_seconds(operation.acknowledged().unwrap_or_default());
         let (process, index) = (operation.process, operation.index);
-        let what = format_value(operation.value);
-        let did = if is_delete { "deleted the key".to_owned() } else { format!("wrote {what}") };
-        let claim = format!("Key {}: {process} {did}, acknowledged at {when} ({index})", key.key);
-        let (kind, gone) = if is_delete {
+        let value_text = format_value(operation.value);
+        let action = if is_delete { "deleted the key".to_owned() } else { format!("wrote {value_text}") };
+        let claim = format!("Key {}: {process} {action}, acknowledged at {when} ({index})", key.key);
+        let (kind, loss) = if is_delete {
             ("resurrection", "a deleted value reappeared")
         } else {
             ("lost-write", "the write was lost")
         };
-        let it = if is_delete { "the delete".to_owned() } else { format!("the write of {what}") };
+        let change_name = if is_delete { "the delete".to_owned() } else { format!("the write of {value_text}") };
         let mut operations = vec![index];
         let mut reasons = Vec::new();
         for held in held.iter().rev() {
             match held.and_then(|held| origin_of(held).map(|(settled, by)| (held, settled, key.operation(by)))) {
                 Some((held, settled, by)) => {
                     operations.push(by.index);
-                    let did = if by.f == Function::Read { "had read" } else { "had written" };
+                    let action = if by.f == Function::Read { "had read" } else { "had written" };
                     let settled = format_seconds(settled);
-                    reasons.push(format!("{held} is older: {} {did} it by {settled} ({})", by.process, by.index));
+                    reasons.push(format!("{held} is older: {} {action} it by {settled} ({})", by.process, by.index));
                 }
                 None => reasons.extend(
                     last_delete_end
@@ -164,12 +167,12 @@ pub(crate) fn survival(key: &KeyHistory<'_>, held: &[Option<u64>], real_time_wri
         let mut proof = Vec::new();
         if !reasons.is_empty() {
             let reasons = text::capitalized(&listed(&reasons));
-            proof.push(format!("{reasons}, before {it} began at {}.", format_seconds(operation.invoked)));
+            proof.push(format!("{reasons}, before {change_name} began at {}.", format_seconds(operation.invoked)));
         }
         if held.contains(&None) && last_delete_end.is_none() {
             proof.push("The key was never deleted.".to_owned());
         }
-        survival.lost.push(Lost { kind, claim, gone, proof, operations });
+        survival.lost.push(Lost { kind, claim, loss, proof, operations });
     }
     survival
 }

@@ -1,10 +1,12 @@
-//! What broadcasts cost stays within the bounds that a campaign states ([`crate::GossipBounds`]): a broadcast tree brings
-//! hardly anything twice (Leitão et al., *Epidemic broadcast trees*, 2007), a rumor is lost interest in (Demers et al.,
-//! *Epidemic algorithms*, 1987), walks end, and no table keeps growing.
+//! Checks that broadcast overhead stays within a campaign's limits ([`crate::GossipBounds`]). A
+//! broadcast tree should deliver few duplicates (Leitão et al., *Epidemic broadcast trees*, 2007),
+//! rumors should die out (Demers et al., *Epidemic algorithms*, 1987), random walks should end, and
+//! no table should grow without bound.
 //!
-//! From what every node counted until the end. Each bound is in percent of the broadcasts that the nodes delivered, all nodes
-//! together; counts of processes that ended are gone with them, on both sides. A node whose tables contradict each other breaks
-//! it without any bound. Too few deliveries, or no bound and nothing that could contradict itself: unknown.
+//! The input is each node's final counters. Each limit is a percentage of the deliveries of all
+//! nodes together. A restart resets both a node's costs and its deliveries. Inconsistent tables are
+//! a violation even if no limit is set. Otherwise the verdict is unknown if there are too few
+//! deliveries or no limits.
 
 use crate::checker::case::{Case, Gossip};
 use crate::checker::{Checker, Domain, TimeOrder};
@@ -13,7 +15,7 @@ use crate::verdict::options::{CheckOptions, GossipBounds};
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `gossip-cost` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "gossip-cost",
     meaning: "Broadcast overhead stays within the campaign's `at_most` limits on duplicates, grafts, control \
@@ -25,10 +27,10 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// A bound is in whole percents: of fewer deliveries one percent is not even one.
-const DELIVERED_LEAST: u64 = 100;
+/// The minimum number of deliveries. With fewer, a limit of 1% would be less than one event.
+const DELIVERED_MIN: u64 = 100;
 
-/// What is bounded: its name in evidence, words for it, what a node counted of it, and the bound.
+/// A limited cost: its evidence name, its description, and accessors for its counter and its limit.
 type Cost = (&'static str, &'static str, fn(&Gossip) -> u64, fn(&GossipBounds) -> Option<u32>);
 
 const COSTS: [Cost; 6] = [
@@ -45,39 +47,38 @@ const COSTS: [Cost; 6] = [
     ("left", "leftover table entries", |g| g.left, |b| b.left_percent),
 ];
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let nodes = || case.final_state.iter().flat_map(|state| &state.nodes);
-    let told: Vec<(&str, &Gossip)> =
+    let counters: Vec<(&str, &Gossip)> =
         nodes().filter_map(|node| Some((node.node.as_str(), node.gossip.as_ref()?))).collect();
-    let sum = |of: fn(&Gossip) -> u64| told.iter().map(|(_, gossip)| of(gossip)).sum::<u64>();
+    let sum = |counter: fn(&Gossip) -> u64| counters.iter().map(|(_, gossip)| counter(gossip)).sum::<u64>();
     let delivered = sum(|gossip| gossip.delivered);
-    verdict.count("nodes", told.len() as u64);
+    verdict.count("nodes", counters.len() as u64);
     verdict.count("delivered", delivered);
-    for (node, _) in told.iter().filter(|(_, gossip)| gossip.flawed) {
+    for (node, _) in counters.iter().filter(|(_, gossip)| gossip.flawed) {
         verdict.violations += 1;
         verdict.found("flawed-tables", 1);
         verdict
             .explanation
             .push(format!("{node} has inconsistent gossip state: its broadcast peers do not match its neighbors."));
     }
-    let mut kept = Vec::new();
-    for (name, words, of, bound) in COSTS {
-        let count = sum(of);
+    let mut within_limits = Vec::new();
+    for (name, description, counter, bound) in COSTS {
+        let count = sum(counter);
         verdict.count(name, count);
         let Some(percent) = bound(&options.gossip) else { continue };
-        if delivered < DELIVERED_LEAST {
+        if delivered < DELIVERED_MIN {
             continue;
         }
         let share = count as f64 * 100.0 / delivered as f64;
-        let sentence = format!("{count} {words}, {share:.1} per 100 deliveries");
+        let sentence = format!("{count} {description}, {share:.1} per 100 deliveries");
         if share > f64::from(percent) {
             verdict.violations += 1;
             verdict.found(&format!("too-many-{name}"), 1);
             verdict.explanation.push(format!("The nodes reported {sentence}; the campaign's limit is {percent}."));
         } else {
-            kept.push(format!("{sentence} (limit {percent})"));
+            within_limits.push(format!("{sentence} (limit {percent})"));
         }
     }
     if verdict.violations > 0 {
@@ -85,18 +86,18 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         return verdict;
     }
     let silent: Vec<&str> = nodes().filter(|node| node.gossip.is_none()).map(|node| node.node.as_str()).collect();
-    if told.is_empty() || !silent.is_empty() {
-        let who = if silent.is_empty() { "any node".to_owned() } else { text::listed(&silent) };
-        return verdict.unknown(Reason::NotObserved, format!("No gossip counters were collected from {who}."));
+    if counters.is_empty() || !silent.is_empty() {
+        let missing = if silent.is_empty() { "any node".to_owned() } else { text::listed(&silent) };
+        return verdict.unknown(Reason::NotObserved, format!("No gossip counters were collected from {missing}."));
     }
-    if delivered < DELIVERED_LEAST {
+    if delivered < DELIVERED_MIN {
         let reason = format!(
-            "Percentage limits need at least {DELIVERED_LEAST} deliveries, but the nodes reported only \
+            "Percentage limits need at least {DELIVERED_MIN} deliveries, but the nodes reported only \
              {delivered}."
         );
         return verdict.unknown(Reason::TooLittle, reason);
     }
-    if kept.is_empty() {
+    if within_limits.is_empty() {
         return verdict.unknown(
             Reason::NotApplicable,
             "The campaign sets no limit on gossip cost. Add `at_most` to its workload.",
@@ -104,7 +105,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     }
     verdict.because(
         Judgement::Holds,
-        format!("The cost of {delivered} deliveries is within the limits: {}.", kept.join("; ")),
+        format!("The cost of {delivered} deliveries is within the limits: {}.", within_limits.join("; ")),
     )
 }
 
@@ -113,7 +114,7 @@ mod tests {
     use super::*;
     use crate::checker::case::{FinalNode, FinalState};
 
-    fn judged(nodes: Vec<Option<Gossip>>, bounds: GossipBounds) -> Verdict {
+    fn check_nodes(nodes: Vec<Option<Gossip>>, bounds: GossipBounds) -> Verdict {
         let nodes = nodes.into_iter().zip(1..);
         let nodes = nodes.map(|(gossip, n)| FinalNode { node: format!("n{n}"), gossip, ..FinalNode::default() });
         let state = FinalState { nodes: nodes.collect(), ..FinalState::default() };
@@ -126,19 +127,19 @@ mod tests {
     }
 
     #[test]
-    fn a_share_is_of_all_nodes_together_and_its_bound_is_allowed() {
+    fn limits_are_inclusive_and_apply_to_the_sum_over_nodes() {
         let bounds = GossipBounds { duplicates_percent: Some(10), ..GossipBounds::default() };
         let one = |duplicates| Some(Gossip { duplicates, ..delivered(500) });
-        let holds = judged(vec![one(100), one(0)], bounds);
+        let holds = check_nodes(vec![one(100), one(0)], bounds);
         assert_eq!(holds.judgement, Judgement::Holds, "{holds:?}");
         assert!(holds.explanation[0].contains("10.0 per 100"), "{holds:?}");
-        let broken = judged(vec![one(100), one(1)], bounds);
+        let broken = check_nodes(vec![one(100), one(1)], bounds);
         assert_eq!((broken.judgement, broken.violations), (Judgement::Violated, 1), "{broken:?}");
         assert!(broken.explanation[0].contains("101 duplicate payloads"), "{broken:?}");
     }
 
     #[test]
-    fn each_bound_is_about_its_own_count() {
+    fn each_limit_applies_to_its_own_counter() {
         let all = |percent| GossipBounds {
             duplicates_percent: percent,
             grafts_percent: percent,
@@ -148,7 +149,7 @@ mod tests {
             left_percent: percent,
         };
         type Change = fn(&mut Gossip);
-        let much: [(&str, Change); 6] = [
+        let excesses: [(&str, Change); 6] = [
             ("too-many-duplicates", |g| g.duplicates = 100),
             ("too-many-grafts", |g| g.grafts = 100),
             ("too-many-control", |g| g.control = 100),
@@ -156,25 +157,25 @@ mod tests {
             ("too-many-incarnations", |g| g.incarnations = 100),
             ("too-many-left", |g| g.left = 100),
         ];
-        for (kind, change) in much {
+        for (kind, change) in excesses {
             let mut gossip = delivered(1_000);
             change(&mut gossip);
-            let verdict = judged(vec![Some(gossip)], all(Some(9)));
+            let verdict = check_nodes(vec![Some(gossip)], all(Some(9)));
             let kinds: Vec<&str> = verdict.kinds.iter().map(|kind| kind.kind.as_str()).collect();
             assert_eq!(kinds, [kind]);
-            assert_eq!(judged(vec![Some(gossip)], all(Some(10))).judgement, Judgement::Holds);
-            assert_eq!(judged(vec![Some(gossip)], all(None)).judgement, Judgement::Unknown);
+            assert_eq!(check_nodes(vec![Some(gossip)], all(Some(10))).judgement, Judgement::Holds);
+            assert_eq!(check_nodes(vec![Some(gossip)], all(None)).judgement, Judgement::Unknown);
         }
     }
 
     #[test]
-    fn without_evidence_it_is_unknown_and_a_contradiction_needs_no_bound() {
+    fn missing_counters_are_unknown_and_inconsistent_tables_are_a_violation() {
         let bounds = GossipBounds { left_percent: Some(1), ..GossipBounds::default() };
         for nodes in [vec![], vec![None], vec![Some(delivered(1_000)), None], vec![Some(delivered(10))]] {
-            let verdict = judged(nodes, bounds);
+            let verdict = check_nodes(nodes, bounds);
             assert_eq!(verdict.judgement, Judgement::Unknown, "{verdict:?}");
         }
-        let flawed = judged(vec![Some(Gossip { flawed: true, ..delivered(1) })], GossipBounds::default());
+        let flawed = check_nodes(vec![Some(Gossip { flawed: true, ..delivered(1) })], GossipBounds::default());
         assert_eq!(flawed.judgement, Judgement::Violated);
         assert!(flawed.explanation[0].starts_with("n1 "), "{flawed:?}");
     }

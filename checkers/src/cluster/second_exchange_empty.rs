@@ -1,8 +1,10 @@
-//! Anti-entropy repairs what it finds: of two comparisons of all replicas in a row, without load, the second finds nothing
-//! (Demers et al., *Epidemic algorithms for replicated database maintenance*, 1987; DeCandia et al., *Dynamo*, 2007).
+//! Checks that anti-entropy repairs the differences that it finds (Demers et al., *Epidemic
+//! algorithms for replicated database maintenance*, 1987; DeCandia et al., *Dynamo*, 2007).
 //!
-//! Every node compares everything with every neighbour, twice. Differences in the second comparison, or keys that it moved,
-//! break it: a tree that does not show what is stored, or a repair that repairs nothing. Neighbours left out: unknown.
+//! After the workload stops, every node compares all its data with every neighbor twice. Any
+//! difference or key transfer in the second exchange is a violation: either a Merkle tree does not
+//! match the stored data, or a repair had no effect. If a neighbor was skipped, the verdict is
+//! unknown.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, TimeOrder};
@@ -11,7 +13,7 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `second-exchange-empty` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "second-exchange-empty",
     meaning: "Anti-entropy repairs every difference: when all replicas are compared twice in a row after the \
@@ -22,21 +24,20 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let nodes = case.final_state.iter().flat_map(|state| &state.nodes);
-    let (mut asked, mut peers, mut ranges, mut silent) = (0_u64, 0_u64, 0_u64, Vec::new());
+    let (mut node_count, mut peers, mut ranges, mut incomplete) = (0_u64, 0_u64, 0_u64, Vec::new());
     for node in nodes {
-        asked += 1;
+        node_count += 1;
         let Some(second) = &node.second_exchange else {
-            silent.push(node.node.as_str());
+            incomplete.push(node.node.as_str());
             continue;
         };
         peers += second.peers;
         ranges += second.ranges_compared;
         if second.left_out > 0 {
-            silent.push(node.node.as_str());
+            incomplete.push(node.node.as_str());
         }
         if second.ranges_differing > 0 || second.keys_moved > 0 {
             verdict.violations += 1;
@@ -48,7 +49,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
             ));
         }
     }
-    verdict.count("nodes", asked);
+    verdict.count("nodes", node_count);
     verdict.count("peers_compared", peers);
     verdict.count("ranges_compared", ranges);
     if verdict.violations > 0 {
@@ -56,19 +57,19 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
-    if asked == 0 || ranges == 0 {
+    if node_count == 0 || ranges == 0 {
         return verdict
             .unknown(Reason::NotObserved, "No anti-entropy exchange was recorded after the workload stopped.");
     }
-    if !silent.is_empty() {
+    if !incomplete.is_empty() {
         let reason =
-            format!("The second anti-entropy exchange was incomplete or not recorded for {}.", listed(&silent));
+            format!("The second anti-entropy exchange was incomplete or not recorded for {}.", listed(&incomplete));
         return verdict.unknown(Reason::NotObserved, reason);
     }
-    let (nodes, ranges) = (counted(asked, "node"), counted(ranges, "range"));
-    let sentence = format!(
+    let (nodes, ranges) = (counted(node_count, "node"), counted(ranges, "range"));
+    let message = format!(
         "In the second anti-entropy exchange, {nodes} compared {ranges} with their neighbors and found no \
          differences."
     );
-    verdict.because(Judgement::Holds, sentence)
+    verdict.because(Judgement::Holds, message)
 }

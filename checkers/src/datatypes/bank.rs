@@ -1,10 +1,13 @@
-//! Money moves and stays (Jepsen's `tests.bank`): transfers between accounts, and reads of all of them at once.
+//! Checks that transfers between accounts preserve the total (Jepsen's `tests.bank`).
 //!
-//! Every `ok` read says what each account holds, in one of the forms of [`balances`]. It may name no other accounts than the
-//! bank has, no balance may be missing, the total never changes, and balances are not negative unless that is allowed. The
-//! total is an option ([`crate::DataOptions`]); without the option it is the total of the first read, and the verdict says so.
-//! The accounts are those of the first read and those that transfers name, because some databases store no row for an empty
-//! account. The verdict is unknown if there is nothing to compare, or if a balance is not an integer.
+//! Every successful read returns all balances, in one of the forms that [`balances`] accepts. It
+//! must not contain an unknown account or a missing balance, its total must not change, and no
+//! balance may be negative unless the options allow it. The total comes from
+//! [`crate::DataOptions`], or else from the first read, which the verdict lists as an assumption.
+//!
+//! The known accounts are those of the first read and those that transfers name, because some
+//! databases store no row for an empty account. The verdict is unknown if there is nothing to
+//! compare, or if a balance is not an integer.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,12 +26,12 @@ use crate::verdict::options::{CheckOptions, DataOptions};
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `bank` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "bank",
     meaning: "Transfers never change the total of all balances, and no balance is negative.",
     source: "Kingsbury, Jepsen: tests.bank",
-    domain: Domain::Data(is_about),
+    domain: Domain::Data(applies),
     order: TimeOrder::Known { in_sessions: None },
     check,
 };
@@ -39,9 +42,9 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary { conflicts, ..Vocabulary:
 const SIGNATURES: &[Signature] = &[
     Signature::any(names_accounts),
     // The model explains itself why it cannot use a read as balances.
-    Signature { matches: |it| is_read(it.f()), argument: Shape::Nothing, result: Shape::Any },
+    Signature { matches: |op| is_read(op.f()), argument: Shape::Nothing, result: Shape::Any },
     Signature {
-        matches: |it| it.f() == "transfer",
+        matches: |op| op.f() == "transfer",
         argument: Shape::Any,
         result: Shape::Custom("an acknowledgment or a description of the transfer", |value, it| {
             is_acknowledgement(value, it) || (value.get("amount").is_some() && parties(value).is_some())
@@ -56,7 +59,8 @@ fn names_accounts(operation: &RecordedOperation<'_>) -> bool {
         && operation.argument().items().is_some_and(|accounts| accounts.iter().any(|account| !account.is_nil()))
 }
 
-/// Finds reads that list other accounts than the first such read of their bank. Their totals are not comparable.
+/// Finds reads that list other accounts than the first such read of their bank. Their totals are
+/// not comparable.
 fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
     if !operations.iter().any(names_accounts) {
         return Vec::new();
@@ -83,30 +87,30 @@ fn parties(transfer: &Datum) -> Option<[&Datum; 2]> {
     }
 }
 
-/// Returns the name of an account as text, because JSON writes the number 3 as "3" when it is the key of a map.
+/// Returns the name of an account as text, because JSON writes the number 3 as "3" when it is the
+/// key of a map.
 fn account_name(account: &Datum) -> String {
     account.as_name().map_or_else(|| account.to_string(), str::to_owned)
 }
 
-/// Whether money is transferred, or reads return balances that nobody writes.
-fn is_about(seen: &Workload<'_>) -> bool {
-    let balances = || results(seen.recording);
-    let is_read_only = seen.has_any(is_read) && !seen.has_any(is_write);
-    seen.has("transfer") || (is_read_only && balances().next().is_some() && balances().all(are_named_balances))
+/// Whether clients make transfers, or only read maps of balances.
+fn applies(workload: &Workload<'_>) -> bool {
+    let balances = || results(workload.recording);
+    let is_read_only = workload.has_any(is_read) && !workload.has_any(is_write);
+    workload.has("transfer") || (is_read_only && balances().next().is_some() && balances().all(are_named_balances))
 }
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, &options.data))
 }
 
 const KINDS: [&str; 4] = ["unexpected-account", "missing-balance", "wrong-total", "negative-balance"];
 
-/// Accounts and what each holds, sorted by account.
+/// Accounts and their balances, sorted by account.
 type Balances<'r> = Cow<'r, [(Datum, Datum)]>;
 
-/// What a read returned, as accounts and balances: `{0 10, 1 10}`, a vector whose positions are the accounts (`[10 10]`), pairs
-/// (`[[0 10] [1 10]]`), or rows (`[{:id 0, :balance 10} ..]`). `None`: something else.
+/// Parses a read's result as balances. It accepts a map (`{0 10, 1 10}`), a vector indexed by
+/// account (`[10 10]`), pairs (`[[0 10] [1 10]]`) and rows (`[{:id 0, :balance 10} ..]`).
 fn balances(value: &Datum) -> Option<Balances<'_>> {
     if let Some(entries) = value.entries() {
         return Some(Cow::Borrowed(entries));
@@ -124,7 +128,7 @@ fn balances(value: &Datum) -> Option<Balances<'_>> {
     Some(Cow::Owned(all))
 }
 
-/// `[account balance]`, or a map that names both.
+/// Parses `[account balance]`, or a map with both fields.
 fn row(item: &Datum) -> Option<(Datum, Datum)> {
     if let Some([account, balance]) = item.as_list() {
         return Some((account.clone(), balance.clone()));
@@ -133,7 +137,7 @@ fn row(item: &Datum) -> Option<(Datum, Datum)> {
     Some((any(&["account", "id", "name", "acct"])?, any(&["balance", "amount", "value"])?))
 }
 
-/// A whole number, however it is written.
+/// Parses an integer in any numeric notation.
 fn number(balance: &Datum) -> Option<i128> {
     match balance {
         Datum::Int(number) => Some(i128::from(*number)),
@@ -143,7 +147,7 @@ fn number(balance: &Datum) -> Option<i128> {
     }
 }
 
-/// Whether it is a map of accounts to balances.
+/// Whether the value is a map from accounts to balances.
 pub(crate) fn are_named_balances(value: &Datum) -> bool {
     let is_balance = |(_, balance): &(Datum, Datum)| balance.is_nil() || number(balance).is_some();
     value.entries().is_some_and(|entries| !entries.is_empty() && entries.iter().all(is_balance))
@@ -187,7 +191,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
     // If a transfer does not name its accounts, it may have opened any account.
     let names_all = transfers().all(|it| parties(it.argument()).or_else(|| parties(it.value())).is_some());
     let mut counts = [0_u64; 4];
-    let mut told: Option<(usize, String)> = None;
+    let mut first_violation: Option<(usize, String)> = None;
     for (read, entries) in &reads {
         let is_known = |(account, balance): &&(Datum, Datum)| {
             accounts.binary_search_by(|(known, _)| known.cmp(account)).is_ok()
@@ -195,7 +199,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
                 || named.contains(&account_name(account))
                 || (number(balance) == Some(0) && !named.is_empty())
         };
-        let strange: Vec<&Datum> =
+        let unexpected: Vec<&Datum> =
             entries.iter().filter(|entry| !is_known(entry)).map(|(account, _)| account).collect();
         let missing: Vec<&Datum> =
             entries.iter().filter(|(_, balance)| balance.is_nil()).map(|(account, _)| account).collect();
@@ -203,14 +207,14 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
             entries.iter().filter(|(_, balance)| number(balance).is_some_and(|balance| balance < 0)).collect();
         let sum: i128 = total_of(entries);
         let who = || capitalized(&per_key::operation_label(read));
-        // As in Jepsen, the first of these that applies.
-        let found = if !strange.is_empty() {
+        // As in Jepsen, report only the first problem that applies.
+        let found = if !unexpected.is_empty() {
             (
                 0,
                 format!(
                     "{} read account {}, which neither the first read nor any transfer names.",
                     who(),
-                    per_key::abbreviated_list(strange)
+                    per_key::abbreviated_list(unexpected)
                 ),
             )
         } else if !missing.is_empty() {
@@ -223,9 +227,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
             continue;
         };
         counts[found.0] += 1;
-        if told.is_none() {
+        if first_violation.is_none() {
             verdict.involve(read.index());
-            told = Some(found);
+            first_violation = Some(found);
         }
     }
     let count = |f: &str, outcome| {
@@ -237,7 +241,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
     verdict.count("transfers", count("transfer", Outcome::Ok));
     verdict.count("transfers_indeterminate", count("transfer", Outcome::Info));
     verdict.violations = counts.iter().sum();
-    if let Some((kind, told)) = told {
+    if let Some((kind, first_violation)) = first_violation {
         verdict.found(KINDS[kind], counts[kind]);
         for (kind, count) in KINDS.iter().zip(counts) {
             if count > 0 && !verdict.kinds.iter().any(|known| known.kind == *kind) {
@@ -250,7 +254,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options
                 .explanation
                 .push(format!("{} read a total of {total}.", capitalized(&per_key::operation_label(first))));
         }
-        return verdict.because(Judgement::Violated, told);
+        return verdict.because(Judgement::Violated, first_violation);
     }
     if reads.len() < 2 && options.bank_total.is_none() {
         return verdict.unknown(

@@ -1,6 +1,6 @@
-//! Who asks for an echo gets back what it said (the workload `echo` of Maelstrom).
+//! Checks that every echo returns its argument (Maelstrom's `echo` workload).
 //!
-//! Unknown: no operation `echo` was acknowledged.
+//! The verdict is unknown if no `echo` was acknowledged.
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, TimeOrder, per_key};
@@ -10,17 +10,16 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `echo` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "echo",
     meaning: "Every echo response contains the same value as its request.",
     source: "Kingsbury, Maelstrom, 2020: workload echo",
-    domain: Domain::Data(|seen| seen.has("echo")),
+    domain: Domain::Data(|workload| workload.has("echo")),
     order: TimeOrder::Any,
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, check_one)
 }

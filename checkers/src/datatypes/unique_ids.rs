@@ -1,6 +1,7 @@
-//! No id is given out twice (Jepsen's `checker/unique-ids`).
+//! Checks that no ID is generated twice (Jepsen's `checker/unique-ids`).
 //!
-//! Operations `generate` return ids; two that are ok never return the same. Unknown: fewer than two were ok.
+//! No two successful `generate` operations may return the same ID. The verdict is unknown if fewer
+//! than two succeeded.
 
 use std::collections::BTreeMap;
 
@@ -15,21 +16,20 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `unique-ids` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "unique-ids",
     meaning: "No ID is generated twice.",
     source: "Kingsbury, Jepsen: checker/unique-ids",
-    domain: Domain::Data(|seen| seen.has("generate")),
+    domain: Domain::Data(|workload| workload.has("generate")),
     order: TimeOrder::Any,
     check,
 };
 
 /// The operations that the model understands.
 pub(crate) static OPERATIONS: Vocabulary =
-    Vocabulary::of(&[Signature { matches: |it| it.f() == "generate", argument: Shape::Nothing, result: Shape::Value }]);
+    Vocabulary::of(&[Signature { matches: |op| op.f() == "generate", argument: Shape::Nothing, result: Shape::Value }]);
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, check_one)
 }

@@ -1,7 +1,8 @@
-//! A small text format for cases: histories, phases, faults and final states. For tests and for trying out a model by hand.
+//! A small text format for histories, phases, faults and final states. It is meant for tests and
+//! for trying out a model.
 //!
 //! ```text
-//! # process, function (w, r, d), key = value, [begin..end] in milliseconds, outcome (ok unless said), coordinator
+//! # process, function (w, r, d), key = value, [begin..end] in milliseconds, outcome (default ok), coordinator
 //! p0 w x=1    [0..10]
 //! p1 r x=null [5..8]  ok @n2
 //! p2 w x=2    [12..]  info
@@ -16,16 +17,16 @@
 //! unreachable n3
 //! ```
 //!
-//! A recording for models of other data types is written as EDN maps or log lines, in the order of the recording:
+//! A recording for other data types is written as EDN maps or Jepsen log lines, in real-time order:
 //!
 //! ```text
 //! {:process 0, :time 5, :type :invoke, :f :add, :value 1}
 //! 0 :ok :add 1
 //! ```
 //!
-//! Transactions have lines of their own ([`crate::history::transactions::notation`]).
+//! Transactions have their own notation ([`crate::history::transactions::notation`]).
 //!
-//! The lines of one process stand in the order of its operations; lines of different processes may stand in any.
+//! The lines of one process must be in order. Lines of different processes may be mixed freely.
 
 use super::import::options::ImportOptions;
 use super::import::read_recording;
@@ -36,17 +37,17 @@ use crate::history::transactions::notation;
 
 const MILLISECOND: u64 = 1_000_000;
 
-/// Reads a case.
+/// Parses a case.
 ///
 /// # Errors
-/// The first line that is not understood, with its number and what was expected, or what is wrong with the history.
+/// Returns a message for the first line that cannot be parsed, or if the history is invalid.
 pub fn case(text: &str) -> Result<Case, String> {
     let mut case = Case::default();
     let mut operations = String::new();
     let (mut recorded, mut format) = (String::new(), None);
     let mut transactions = String::new();
     for (at, line) in text.lines().enumerate() {
-        // Every line keeps its number.
+        // Preserve line numbers for error messages.
         recorded.push('\n');
         if let Some(of_line) = recorded_as(line) {
             if *format.get_or_insert(of_line) != of_line {
@@ -85,13 +86,13 @@ pub fn case(text: &str) -> Result<Case, String> {
             }
         };
         surroundings.map_err(|problem| format!("line {}: {problem}", at + 1))?;
-        // Every line keeps its number.
+        // Preserve line numbers for error messages.
         operations.push('\n');
         transactions.push('\n');
     }
     case.history = history(&operations)?;
     if format.is_some() {
-        // Without the newline before the first line, and with one after the last.
+        // Move the leading newline to the end.
         let recorded = format!("{}\n", recorded.get(1..).unwrap_or_default());
         let options = ImportOptions { format, keyed: None };
         case.recording = Some(read_recording(recorded.as_bytes(), &options).map_err(|error| error.to_string())?);
@@ -102,7 +103,7 @@ pub fn case(text: &str) -> Result<Case, String> {
     Ok(case)
 }
 
-/// The format of a line that belongs to a recording.
+/// Returns the format of a line if it belongs to a recording.
 fn recorded_as(line: &str) -> Option<Format> {
     let mut words = line.split_ascii_whitespace();
     let first = words.next()?;
@@ -144,7 +145,7 @@ fn number(text: &str) -> Result<u64, String> {
     text.parse().map_err(|_| format!("`{text}` is not a number"))
 }
 
-/// `[0..10]` or `[5..]`, milliseconds; as nanoseconds.
+/// Parses `[0..10]` or `[5..]` in milliseconds, and returns nanoseconds.
 fn between(text: &str) -> Result<(u64, Option<u64>), String> {
     let inner = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
     let (from, to) = inner.and_then(|inner| inner.split_once("..")).ok_or("expected times such as [0..10] or [5..]")?;
@@ -152,10 +153,10 @@ fn between(text: &str) -> Result<(u64, Option<u64>), String> {
     Ok((number(from)? * MILLISECOND, to))
 }
 
-/// Reads a history.
+/// Parses a history.
 ///
 /// # Errors
-/// The first line that is not understood, with its number and what was expected, or what is wrong with the history.
+/// Returns a message for the first line that cannot be parsed, or if the history is invalid.
 pub fn history(text: &str) -> Result<History, String> {
     let mut events: Vec<((u64, usize), Event)> = Vec::new();
     for (at, line) in text.lines().enumerate() {

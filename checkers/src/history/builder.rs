@@ -1,7 +1,8 @@
-//! Events to operations, one event at a time, with every invariant of a history checked.
+//! Pairs events into operations one event at a time, and checks the invariants of a history.
 //!
-//! An operation that is still open at the end is indeterminate. Times may be out of order between processes (each client
-//! takes its own time stamp before it reaches the recorder), never within one.
+//! An operation that is still in flight at the end is indeterminate. Timestamps increase within a
+//! process. They may be out of order between processes, because each client takes its timestamp
+//! before the event reaches the recorder.
 
 use std::collections::BTreeMap;
 
@@ -13,21 +14,21 @@ use super::event::{Event, EventType, Function, History, OpIndex, Operation, Outc
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("event {index}: {problem}")]
 pub struct HistoryError {
-    /// Index of the event, as it was given.
+    /// The index that the event carries.
     pub index: u64,
-    /// What is wrong, and what was expected, as a sentence without its end.
+    /// The problem and what was expected, as a sentence without a final period.
     pub problem: String,
-    /// Whether it is not the next event.
+    /// Whether the event's index is out of sequence.
     pub(crate) is_misplaced: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum ProcessState {
-    /// Position of its open operation.
+    /// The process has an operation in flight at this position.
     Busy(usize),
-    /// Time of its last completion.
+    /// The process completed its last operation at this time.
     Idle(u64),
-    /// Index of the operation that it was retired after.
+    /// The process was retired after this indeterminate operation.
     Retired(OpIndex),
 }
 
@@ -41,7 +42,7 @@ pub struct HistoryBuilder {
 }
 
 impl HistoryBuilder {
-    /// An empty one with room for so many operations.
+    /// Creates an empty builder with capacity for the given number of operations.
     pub fn with_capacity(operations: usize) -> HistoryBuilder {
         HistoryBuilder { operations: Vec::with_capacity(operations), ..HistoryBuilder::default() }
     }
@@ -49,7 +50,7 @@ impl HistoryBuilder {
     /// Adds the next event.
     ///
     /// # Errors
-    /// The event breaks an invariant; the builder is as it was before.
+    /// Returns an error if the event violates an invariant. The builder is then unchanged.
     pub fn push(&mut self, event: Event) -> Result<(), HistoryError> {
         let index = event.index;
         let is_misplaced = index != self.events;
@@ -69,7 +70,8 @@ impl HistoryBuilder {
         }
     }
 
-    /// Ends the history. Operations that are still open become [`Outcome::Info`], and a note says how many.
+    /// Returns the history. Operations still in flight become [`Outcome::Info`], and a note counts
+    /// them.
     pub fn finish(self) -> History {
         let open = self.processes.values().filter(|state| matches!(state, ProcessState::Busy(_))).count();
         let mut notes = Vec::new();
@@ -114,7 +116,7 @@ impl HistoryBuilder {
                 return Err(format!("a delete is invoked with the value {value}: expected null"));
             }
             (Function::Write | Function::Add, value) => value,
-            // What a reader expects is not what it read.
+            // The value in a read's invocation is not a result, so ignore it.
             (Function::Read | Function::Delete | Function::Remove | Function::Scan, _) => None,
         };
         self.processes.insert(process, ProcessState::Busy(self.operations.len()));
@@ -174,7 +176,7 @@ impl HistoryBuilder {
             Function::Delete if event.value.is_some() => {
                 return Err("a delete completes with a value: expected null".to_owned());
             }
-            // A read that is not ok read nothing, whatever its event says.
+            // Only a successful read has a result, even if another event carries a value.
             Function::Read if event.kind == EventType::Ok => {
                 operation.value = event.value;
                 self.has_collections |= event.items.is_some();
@@ -202,8 +204,9 @@ impl HistoryBuilder {
 }
 
 impl HistoryError {
-    /// Whether the event may be right, and only its place is wrong: the file was put together from parts, or sorted. Then
-    /// [`crate::formats::import::read_recording`] may bring it into order.
+    /// Whether the event may be valid but is in the wrong position, as in a file that was
+    /// concatenated or sorted. [`crate::formats::import::read_recording`] may be able to reorder
+    /// such a file.
     pub fn is_out_of_order(&self) -> bool {
         self.is_misplaced
     }

@@ -1,7 +1,7 @@
-//! A history taken apart by key, and what is certain about each version.
+//! Splits a history by key, and matches values to the writes that produced them.
 //!
-//! Positions are `u32` indices into [`History::operations`]. Only effects that may have happened are kept: writes and
-//! deletes that are ok or info, and reads that are ok.
+//! Positions are `u32` indices into [`History::operations`]. Failed deletes and unsuccessful reads
+//! are dropped. Failed writes are stored separately.
 
 use std::collections::BTreeMap;
 
@@ -12,47 +12,47 @@ use super::event::{Function, History, Operation, Outcome};
 pub(crate) struct KeyHistory<'h> {
     pub(crate) key: &'h str,
     pub(crate) operations: &'h [Operation],
-    /// Writes that are ok or info, by value.
+    /// Successful and indeterminate writes, sorted by value.
     pub(crate) writes: Vec<u32>,
-    /// Writes that certainly did not happen, by value.
+    /// Writes that definitely failed, sorted by value.
     pub(crate) failed_writes: Vec<u32>,
-    /// Deletes that are ok or info, by invocation.
+    /// Successful and indeterminate deletes, sorted by invocation time.
     pub(crate) deletes: Vec<u32>,
-    /// Reads that are ok, in the order of the history.
+    /// Successful reads, in history order.
     pub(crate) reads: Vec<u32>,
-    /// Two writes of one value: reads-from is not known.
+    /// Two writes of the same value, if any. They make the reads-from relation ambiguous.
     pub(crate) duplicate: Option<(u32, u32)>,
 }
 
-/// What a value that was read or found stored says about its write.
+/// The source of a value that was read or found in storage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// Position in [`KeyHistory::writes`] of the write that it came from.
+    /// The value comes from the write at this position in [`KeyHistory::writes`].
     Written(u32),
-    /// The only write of it, an operation, began after it was seen.
+    /// The only write of the value is this operation, which began after the value was observed.
     LaterWrite(u32),
-    /// The only write of it, an operation, certainly did not happen.
+    /// The only write of the value is this operation, which definitely failed.
     FailedWrite(u32),
-    /// Nobody wrote it.
+    /// No client wrote the value.
     Unwritten,
 }
 
-/// Takes a history apart, keys in order.
+/// Splits a history by key. The result is sorted by key.
 ///
 /// # Panics
-/// The history has 2^32 operations or more.
+/// Panics if the history has 2^32 operations or more.
 pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
     let operations = history.operations.as_slice();
     assert!(u32::try_from(operations.len()).is_ok(), "a history of 2^32 operations or more is not supported");
     let mut keys: Vec<KeyHistory<'_>> = Vec::new();
     let mut places: BTreeMap<&str, usize> = BTreeMap::new();
-    // Where keys of the same sum were found last: of few keys nearly every one is known without a search.
+    // A small cache indexed by key hash. With few keys, it avoids nearly every map lookup.
     let mut recent = [usize::MAX; 256];
-    let of_registers = operations.iter().enumerate().filter(|(_, operation)| operation.f.is_of_register());
-    for (position, operation) in of_registers {
+    let register_operations = operations.iter().enumerate().filter(|(_, operation)| operation.f.is_of_register());
+    for (position, operation) in register_operations {
         let name = operation.key.as_str();
-        let sum = name.bytes().fold(0_u8, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte));
-        let place = &mut recent[usize::from(sum)];
+        let hash = name.bytes().fold(0_u8, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte));
+        let place = &mut recent[usize::from(hash)];
         if keys.get(*place).is_none_or(|key| key.key != name) {
             *place = *places.entry(name).or_insert(keys.len());
             if *place == keys.len() {
@@ -99,7 +99,7 @@ impl<'h> KeyHistory<'h> {
         &self.operations[position as usize]
     }
 
-    /// Where a value comes from that was seen at `seen` (nanoseconds) at the latest.
+    /// Returns the source of a value that was observed no later than `seen` (in nanoseconds).
     pub(crate) fn origin(&self, value: u64, seen: u64) -> Origin {
         let find = |writes: &[u32]| writes.binary_search_by_key(&Some(value), |write| self.operation(*write).value);
         match find(&self.writes) {
@@ -112,8 +112,8 @@ impl<'h> KeyHistory<'h> {
         }
     }
 
-    /// Where the value comes from that this operation, which is ok, returned or wrote. A session is sequential, so it can't
-    /// have read what it wrote later, which times that touch do not show.
+    /// Returns the source of the value that a successful operation read or wrote. A session is
+    /// sequential, so it cannot read its own later write, even if the timestamps are equal.
     pub(crate) fn origin_for(&self, operation: &Operation, value: u64) -> Origin {
         let done = operation.completed.expect("operations that are ok are complete");
         match self.origin(value, done) {
@@ -126,7 +126,7 @@ impl<'h> KeyHistory<'h> {
         }
     }
 
-    /// A sentence for a key whose values are not unique.
+    /// Returns an explanation if the key's written values are not unique.
     pub(crate) fn duplicate_message(&self) -> Option<String> {
         let (first, second) = self.duplicate?;
         let (first, second) = (self.operation(first), self.operation(second));
@@ -140,8 +140,9 @@ impl<'h> KeyHistory<'h> {
         ))
     }
 
-    /// For each write (as in [`KeyHistory::writes`]): when it had certainly taken effect (nanoseconds, `u64::MAX` when that
-    /// is not known) and the operation that shows it, its acknowledgement or a read of its value.
+    /// For each entry of [`KeyHistory::writes`], returns the time by which the write definitely
+    /// took effect and the operation that proves it: the write itself or a read of its value. The
+    /// time is in nanoseconds, or `u64::MAX` if it is unknown.
     pub(crate) fn settled_writes(&self) -> Vec<(u64, u32)> {
         let acknowledged = |write: &u32| (self.operation(*write).acknowledged().unwrap_or(u64::MAX), *write);
         let mut settled: Vec<(u64, u32)> = self.writes.iter().map(acknowledged).collect();

@@ -1,8 +1,12 @@
-//! What clients saw. Events are what is recorded; operations are pairs of them.
+//! The events that clients record, and the operations that pairs of events form.
 //!
-//! The types follow Jepsen's histories. Invariants of a [`History`], checked while it is built: a process is sequential,
-//! every completion has its invocation, an operation ends no earlier than it began, and a process is never used again
-//! after an indeterminate operation. Values are `u64`; other values are left out.
+//! The types follow Jepsen's histories. Values are limited to `u64`. These invariants of a
+//! [`History`] are checked while it is built:
+//!
+//! - Each process is sequential.
+//! - Every completion has an invocation.
+//! - No operation ends before it begins.
+//! - A process is never used again after an indeterminate operation.
 
 use std::fmt;
 
@@ -11,12 +15,13 @@ use serde::{Deserialize, Serialize};
 use super::builder::{HistoryBuilder, HistoryError};
 use super::event_json;
 
-/// What to say of an event that is not the next one.
+/// Returns the error message for an event whose index is out of sequence.
 pub(crate) fn out_of_order(expected: u64) -> String {
     format!("its index should be {expected}: an event is missing, duplicated or out of order")
 }
 
-/// One sequential client. Retired after an indeterminate operation, as in Jepsen: the client goes on under a new number.
+/// Identifies a sequential client. As in Jepsen, the number is retired after an indeterminate
+/// operation, and the client continues under a new number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct ProcessId(pub u64);
@@ -42,18 +47,19 @@ impl fmt::Display for OpIndex {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum EventType {
-    /// Written before anything is sent.
+    /// The operation starts. This is recorded before any request is sent.
     Invoke,
-    /// It happened.
+    /// The operation took effect.
     Ok,
-    /// It certainly did not happen, and never will.
+    /// The operation definitely did not take effect, and never will.
     Fail,
-    /// It may have happened at any time from its invocation on, or may never.
+    /// The operation is indeterminate: it may take effect at any time after its invocation, or
+    /// never.
     Info,
 }
 
 impl EventType {
-    /// As it is written in a history.
+    /// Returns the name used in history files.
     pub fn as_str(self) -> &'static str {
         match self {
             EventType::Invoke => "invoke",
@@ -64,7 +70,7 @@ impl EventType {
     }
 }
 
-/// What an operation does.
+/// The kind of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Function {
@@ -76,14 +82,14 @@ pub enum Function {
     Delete,
     /// Add an element to a set, or a number to a counter.
     Add,
-    /// Remove the elements of a set that were seen.
+    /// Remove previously observed elements from a set.
     Remove,
-    /// Read a range of registers: all whose names begin with the key, in order, up to a limit.
+    /// Read the registers whose names begin with the key, in order, up to a limit.
     Scan,
 }
 
 impl Function {
-    /// As it is written in a history.
+    /// Returns the name used in history files.
     pub fn as_str(self) -> &'static str {
         match self {
             Function::Read => "read",
@@ -95,35 +101,35 @@ impl Function {
         }
     }
 
-    /// The function of that name.
+    /// Returns the function with the given name.
     pub(crate) fn named(name: &str) -> Option<Function> {
         [Function::Read, Function::Write, Function::Delete, Function::Add, Function::Remove, Function::Scan]
             .into_iter()
             .find(|function| function.as_str() == name)
     }
 
-    /// Whether it is about one register.
+    /// Whether the function operates on a single register.
     pub fn is_of_register(self) -> bool {
         matches!(self, Function::Read | Function::Write | Function::Delete)
     }
 
-    /// Whether it changes nothing.
+    /// Whether the function is read-only.
     pub fn is_read(self) -> bool {
         matches!(self, Function::Read | Function::Scan)
     }
 }
 
-/// A value that one number can't say.
+/// A value that consists of several items.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Items {
-    /// Elements: what a read of a set returned, or what is removed from it.
+    /// The elements that a read of a set returned, or that a remove deletes.
     Numbers(Vec<u64>),
     /// Registers with their values, in the order in which a scan returned them.
     Rows(Vec<(String, u64)>),
 }
 
-/// A line of `history.jsonl`, in the order of the fields here.
+/// A line of `history.jsonl`. The fields appear in the file in this order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "event_json::EventLine", into = "event_json::EventLine")]
 pub struct Event {
@@ -131,22 +137,27 @@ pub struct Event {
     pub index: u64,
     /// Nanoseconds since the start of the run, one clock for all clients.
     pub time: u64,
-    /// Type.
+    /// Whether the event starts the operation, or how it completes it.
     pub kind: EventType,
-    /// Process.
+    /// The client process.
     pub process: ProcessId,
-    /// Function.
+    /// The kind of operation.
     pub f: Function,
-    /// Register.
+    /// The key that the operation acts on.
     pub key: String,
-    /// Invocation of a write: what is written. Completion of a read: what was read, `null` for an absent register.
-    /// Of an add the element or the amount, of a read counter its value; invocation of a scan: most rows that it may return.
+    /// The value, whose meaning depends on the function:
+    ///
+    /// - write: the value to write
+    /// - read (completion): the register or counter value, or `null` for an absent register
+    /// - add: the element or the amount
+    /// - scan (invocation): the maximum number of rows
     pub value: Option<u64>,
-    /// In place of the value, where that is a list: the elements of a set that was read, or that are removed; the rows of a scan.
+    /// Replaces `value` if the value is a list: set elements that were read or removed, or the rows
+    /// of a scan.
     pub items: Option<Items>,
-    /// The coordinator that was asked, such as `n3`.
+    /// The node that coordinated the request, such as `n3`.
     pub node: Option<String>,
-    /// Why it failed or is unknown.
+    /// The reason why the operation failed or is indeterminate.
     pub error: Option<String>,
 }
 
@@ -154,11 +165,11 @@ pub struct Event {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Outcome {
-    /// It happened.
+    /// The operation took effect.
     Ok,
-    /// It certainly did not happen.
+    /// The operation definitely did not take effect.
     Fail,
-    /// Unknown; also when the history ends before its completion.
+    /// The operation is indeterminate. This includes operations in flight when the history ends.
     Info,
 }
 
@@ -167,41 +178,42 @@ pub enum Outcome {
 pub struct Operation {
     /// Index of the invocation.
     pub index: OpIndex,
-    /// Process.
+    /// The client process.
     pub process: ProcessId,
-    /// Function.
+    /// The kind of operation.
     pub f: Function,
-    /// Register.
+    /// The key that the operation acts on.
     pub key: String,
-    /// Written value, or value read by a completed read; `None`: absent (or not known, for a read that is not ok).
+    /// The value written or read. `None` means that the register is absent, or that the read did
+    /// not succeed.
     pub value: Option<u64>,
-    /// Nanoseconds.
+    /// The invocation time, in nanoseconds.
     pub invoked: u64,
-    /// Nanoseconds; `None` for [`Outcome::Info`].
+    /// The completion time in nanoseconds, or `None` for [`Outcome::Info`].
     pub completed: Option<u64>,
-    /// How it ended.
+    /// The outcome.
     pub outcome: Outcome,
-    /// The coordinator.
+    /// The node that coordinated the request.
     pub node: Option<String>,
-    /// Why it failed or is unknown.
+    /// The reason why the operation failed or is indeterminate.
     pub error: Option<String>,
 }
 
 impl Operation {
-    /// When it was acknowledged, for an operation that is ok.
+    /// Returns the completion time if the operation succeeded.
     pub fn acknowledged(&self) -> Option<u64> {
         if self.outcome == Outcome::Ok { self.completed } else { None }
     }
 }
 
-/// All operations of a run, by invocation.
+/// All operations of a run, in invocation order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
-    /// By index.
+    /// The operations, sorted by index.
     pub operations: Vec<Operation>,
-    /// Its keys are sets or counters, not registers.
+    /// Whether the keys are sets or counters instead of registers.
     pub has_collections: bool,
-    /// What a reader of the verdict should know about the recording, in sentences: that it was cut off, for example.
+    /// Remarks about the recording to show with the verdict, for example that it was truncated.
     pub notes: Vec<String>,
 }
 
@@ -209,7 +221,7 @@ impl History {
     /// Pairs events, in the order of the recording.
     ///
     /// # Errors
-    /// The first event that breaks an invariant of histories, with its index and what was expected.
+    /// Returns an error for the first event that violates an invariant of histories.
     pub fn from_events(events: Vec<Event>) -> Result<History, HistoryError> {
         let mut builder = HistoryBuilder::default();
         for event in events {

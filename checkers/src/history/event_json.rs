@@ -1,4 +1,4 @@
-//! How an [`Event`] stands in JSON: its value is a number, `null`, or a list.
+//! The JSON representation of an [`Event`], whose value is a number, `null` or a list.
 
 use std::fmt;
 

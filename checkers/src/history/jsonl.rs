@@ -1,8 +1,9 @@
-//! `history.jsonl`: one event a line, written as it happens, readable after a crash.
+//! Reads and writes `history.jsonl`. The file has one event per line and is written during the run,
+//! so it is readable after a crash.
 //!
-//! Lines that look exactly as [`Event::write_json_line`] writes them take a path of their own, several times faster than
-//! a general parser; every other line, and every mistake, goes to serde_json, so both accept the same and errors have a
-//! column. Left out: other formats (they only need to produce [`Event`]s).
+//! Lines that match the output of [`Event::write_json_line`] take a fast path that is several times
+//! faster than a general parser. All other lines, including invalid ones, go to serde_json, so the
+//! accepted syntax is the same and errors have a column.
 //!
 //! The fast path is not a general JSON parser: it matches only the exact bytes that the writer
 //! produces. The rows `json-parsers/own format` of `benches/import.rs` compare it with serde_json.
@@ -14,7 +15,8 @@ use thiserror::Error;
 use super::builder::{HistoryBuilder, HistoryError};
 use super::event::{Event, EventType, Function, History, ProcessId};
 
-/// Longest line that is read, in bytes: a file that is no history must not fill the memory.
+/// The maximum line length in bytes. It prevents a file that is not a history from exhausting
+/// memory.
 pub(crate) const LINE_BYTES_MAX: usize = 1 << 20;
 
 /// Why a history cannot be read.
@@ -23,33 +25,34 @@ pub enum ReadError {
     /// The file cannot be read.
     #[error("line {line}: {source}")]
     Io {
-        /// From 1.
+        /// The line number, starting at 1.
         line: u64,
-        /// What the system says.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// A line is no event.
+    /// A line is not a valid event.
     #[error("line {line}, column {column}: {problem}")]
     Malformed {
-        /// From 1.
+        /// The line number, starting at 1.
         line: u64,
-        /// From 1, in bytes.
+        /// The column in bytes, starting at 1.
         column: usize,
-        /// What is wrong and what was expected.
+        /// The problem and what was expected.
         problem: String,
     },
-    /// An event is none of a history.
+    /// An event violates an invariant of histories.
     #[error("line {line}: {source}")]
     History {
-        /// From 1.
+        /// The line number, starting at 1.
         line: u64,
-        /// What is wrong.
+        /// The violated invariant.
         source: HistoryError,
     },
 }
 
 impl Event {
-    /// Appends this event as a line of `history.jsonl`, with its newline. The same text as serde_json's, faster.
+    /// Appends this event as a line of `history.jsonl`, including the newline. The output is
+    /// identical to serde_json's, but faster to produce.
     pub fn write_json_line(&self, line: &mut Vec<u8>) {
         line.extend_from_slice(b"{\"index\":");
         write_number(line, self.index);
@@ -81,17 +84,17 @@ impl Event {
     }
 }
 
-/// Reads a history. A last line without a newline that is no event is the mark of a run that ended in the middle: it is
-/// left out, and [`History::notes`] says so. Empty lines are skipped.
+/// Reads a history and skips empty lines. An invalid last line without a newline indicates an
+/// interrupted run. It is skipped and reported in [`History::notes`].
 ///
 /// # Errors
-/// The first line that is no event or does not fit the ones before, with what was expected.
+/// Returns an error for the first line that is not an event or conflicts with earlier events.
 pub fn read_jsonl(mut reader: impl BufRead) -> Result<History, ReadError> {
-    history_of(&mut reader)
+    read_history(&mut reader)
 }
 
-/// Not generic, so that the parser is compiled once.
-fn history_of(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
+/// Implements [`read_jsonl`] without generics, so that the parser is compiled only once.
+fn read_history(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
     let mut builder = HistoryBuilder::default();
     let mut buffer = Vec::with_capacity(256);
     let mut line = 0;
@@ -112,7 +115,7 @@ fn history_of(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
         if text.trim_ascii_start().is_empty() {
             continue;
         }
-        let event = match parse_own(text) {
+        let event = match parse_fast(text) {
             Some(event) => event,
             None => match serde_json::from_slice(text) {
                 Ok(event) => event,
@@ -133,11 +136,11 @@ fn history_of(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
 }
 
 pub(crate) fn malformed(line: u64, error: &serde_json::Error) -> ReadError {
-    // serde_json says `... at line 1 column 8`, where its line is always the only one it saw.
+    // serde_json sees one line at a time, so remove its misleading `at line 1 column 8`.
     let text = error.to_string();
-    let what = text.rfind(" at line ").map_or(text.as_str(), |end| &text[..end]);
+    let message = text.rfind(" at line ").map_or(text.as_str(), |end| &text[..end]);
     let problem = format!(
-        "{what}; expected an event such as {{\"index\":0,\"time\":12,\"type\":\"invoke\",\"process\":3,\"f\":\"write\",\
+        "{message}; expected an event such as {{\"index\":0,\"time\":12,\"type\":\"invoke\",\"process\":3,\"f\":\"write\",\
          \"key\":\"k1\",\"value\":7}}"
     );
     ReadError::Malformed { line, column: error.column(), problem }
@@ -157,12 +160,12 @@ fn write_string(line: &mut Vec<u8>, text: &str) {
     }
 }
 
-/// Whether JSON writes this byte of a string as it is.
+/// Whether this byte needs no escaping in a JSON string.
 fn is_plain(byte: u8) -> bool {
     byte >= 0x20 && byte != b'"' && byte != b'\\'
 }
 
-/// An event whose texts are where they were read.
+/// An event that borrows its strings from the input.
 #[derive(Debug)]
 pub(crate) struct Line<'a> {
     pub(crate) index: u64,
@@ -176,8 +179,8 @@ pub(crate) struct Line<'a> {
     error: Option<&'a str>,
 }
 
-/// A line exactly as this program writes it; `None` for anything else, right or wrong.
-fn parse_own(line: &[u8]) -> Option<Event> {
+/// Parses a line on the fast path. Returns `None` for any other line, whether valid or not.
+fn parse_fast(line: &[u8]) -> Option<Event> {
     let (line, rest) = parse_line(line)?;
     let Line { index, time, kind, process, f, key, value, node, error } = line;
     let (node, error) = (node.map(str::to_owned), error.map(str::to_owned));
@@ -185,9 +188,10 @@ fn parse_own(line: &[u8]) -> Option<Event> {
     rest.is_empty().then(|| Event { index, time, kind, process, f, key: key.to_owned(), value, items, node, error })
 }
 
-/// A line exactly as this program writes it at the beginning of a text, without its newline, and the rest of the text.
+/// Parses an event at the start of `text` on the fast path. Returns it with the remaining text,
+/// which includes the newline.
 pub(crate) fn parse_line(text: &[u8]) -> Option<(Line<'_>, &[u8])> {
-    let mut rest = Rest(text);
+    let mut rest = Cursor(text);
     rest.literal(b"{\"index\":")?;
     let index = rest.number()?;
     rest.literal(b",\"time\":")?;
@@ -217,9 +221,10 @@ pub(crate) fn parse_line(text: &[u8]) -> Option<(Line<'_>, &[u8])> {
     Some((Line { index, time, kind, process, f, key, value, node, error }, rest.0))
 }
 
-struct Rest<'a>(&'a [u8]);
+/// The input that the fast path has not consumed yet.
+struct Cursor<'a>(&'a [u8]);
 
-impl<'a> Rest<'a> {
+impl<'a> Cursor<'a> {
     fn literal(&mut self, literal: &[u8]) -> Option<()> {
         self.0 = self.0.strip_prefix(literal)?;
         Some(())
@@ -228,7 +233,7 @@ impl<'a> Rest<'a> {
     fn number(&mut self) -> Option<u64> {
         let end = self.0.iter().position(|byte| !byte.is_ascii_digit()).unwrap_or(self.0.len());
         let (digits, rest) = self.0.split_at(end);
-        // JSON knows no leading zero; what is malformed is for the other parser to say.
+        // JSON forbids leading zeros. Let serde_json report the error.
         if digits.is_empty() || (digits[0] == b'0' && digits.len() > 1) {
             return None;
         }
@@ -252,7 +257,7 @@ impl<'a> Rest<'a> {
 }
 
 impl ReadError {
-    /// As [`HistoryError::is_out_of_order`].
+    /// See [`HistoryError::is_out_of_order`].
     pub fn is_out_of_order(&self) -> bool {
         matches!(self, ReadError::History { source, .. } if source.is_out_of_order())
     }
@@ -310,7 +315,8 @@ mod tests {
             })
     }
 
-    /// A number, nothing or a list; the empty list reads back as one of numbers.
+    /// Generates a number, no value or a list. Rows are never empty, because an empty list parses
+    /// as a list of numbers.
     fn value() -> impl Strategy<Value = (Option<u64>, Option<Items>)> {
         let numbers = proptest::collection::vec(any::<u64>(), 0..4);
         let rows = proptest::collection::vec((".{0,3}", any::<u64>()), 1..4);
@@ -325,34 +331,34 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 2_000, failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
-        fn a_line_is_what_serde_writes_and_reads_back(event in event()) {
+        fn written_lines_match_serde_and_round_trip(event in event()) {
             let mut line = Vec::new();
             event.write_json_line(&mut line);
             let mut expected = serde_json::to_vec(&event).unwrap();
             expected.push(b'\n');
             prop_assert_eq!(std::str::from_utf8(&line).unwrap(), std::str::from_utf8(&expected).unwrap());
             prop_assert_eq!(serde_json::from_slice::<Event>(&line).unwrap(), event.clone());
-            if let Some(own) = parse_own(line.trim_ascii()) {
-                prop_assert_eq!(own, event);
+            if let Some(parsed) = parse_fast(line.trim_ascii()) {
+                prop_assert_eq!(parsed, event);
             }
         }
 
         #[test]
-        fn the_fast_way_accepts_nothing_that_serde_refuses(event in event(), at in any::<prop::sample::Index>(), byte in any::<u8>()) {
+        fn fast_path_accepts_nothing_that_serde_rejects(event in event(), at in any::<prop::sample::Index>(), byte in any::<u8>()) {
             let mut line = Vec::new();
             event.write_json_line(&mut line);
             line.pop();
             let at = at.index(line.len());
             line[at] = byte;
-            if let Some(own) = parse_own(&line) {
-                prop_assert_eq!(own, serde_json::from_slice::<Event>(&line).unwrap());
+            if let Some(parsed) = parse_fast(&line) {
+                prop_assert_eq!(parsed, serde_json::from_slice::<Event>(&line).unwrap());
             }
         }
     }
 
     #[test]
-    fn plain_lines_take_the_fast_way() {
+    fn plain_lines_take_the_fast_path() {
         let line = br#"{"index":0,"time":12,"type":"invoke","process":3,"f":"write","key":"k1","value":7,"node":"n3"}"#;
-        assert!(parse_own(line).is_some());
+        assert!(parse_fast(line).is_some());
     }
 }

@@ -14,25 +14,27 @@ pub(crate) fn is_nil_read(record: &Record) -> bool {
         && register_function(&record.f) == Some(Function::Read)
 }
 
-/// What the tool whose format it is takes an ok read of nil for: Knossos' own files have neither times nor indices, and no key
-/// beside the value.
+/// Returns the meaning of a successful nil read in the tool that wrote the recording. Knossos files
+/// are recognized by having no times, no indices and no separate keys.
 pub(crate) fn default_for_recording(recording: &Recording) -> NilReads {
-    let is_of_knossos =
+    let format_default =
         |format| default_for_format(format, recording.reading.numbered, recording.client_records().all(is_bare));
-    recording.reading.nil_reads.unwrap_or_else(|| recording.format.map_or(NilReads::Absent, is_of_knossos))
+    recording.reading.nil_reads.unwrap_or_else(|| recording.format.map_or(NilReads::Absent, format_default))
 }
 
-/// The same by what is known of the file: whether it has indices, and whether its records are bare.
+/// Like [`default_for_recording`], given whether the file has indices and whether all its records
+/// satisfy [`is_bare`].
 pub(crate) fn default_for_format(format: Format, indexed: bool, is_bare: bool) -> NilReads {
     if format == Format::Edn && !indexed && is_bare { NilReads::Unknown } else { NilReads::Absent }
 }
 
-/// Whether a record has no time, and a function that Knossos' registers know.
+/// Whether a record could come from a Knossos register test: it has no time and is not a `get`.
 pub(crate) fn is_bare(record: &Record) -> bool {
     record.time.is_none() && &*record.f != "get"
 }
 
-/// The recording with what its reads of nil returned taken as not known.
+/// Returns a copy of the recording in which nil reads are marked as failed, so that they constrain
+/// nothing.
 pub(crate) fn as_unknown(recording: &Recording) -> Recording {
     let mut recording = recording.clone();
     recording.records.iter_mut().filter(|record| is_nil_read(record)).for_each(|record| record.kind = EventType::Fail);

@@ -1,4 +1,4 @@
-//! Faults as bands behind operations, each with its name in a row above them.
+//! Renders faults as shaded bands behind the operations, with their names in rows above.
 
 use hearsay_support::svg::{LETTER, px, shortened};
 use maud::{Markup, html};
@@ -7,19 +7,19 @@ use crate::checker::case::FaultWindow;
 
 const BAND: &str = "#b58a1a";
 const ROW: f64 = 16.0;
-/// Rows of names; further faults are bands without one.
+/// The maximum number of label rows. Further faults get a band without a label.
 const ROWS_MAX: usize = 12;
 const NAME_LETTERS_MAX: usize = 60;
 
 /// Faults on a time axis.
 pub(super) struct Bands {
-    /// Name, from, to, and the row of the name.
+    /// Each band's label, left edge, right edge and label row.
     bands: Vec<(String, f64, f64, usize)>,
     rows: usize,
 }
 
 impl Bands {
-    /// `x_of`: where a time lies, nanoseconds to pixels.
+    /// Lays out the faults. `x_of` converts nanoseconds to pixels.
     pub(super) fn new<'f>(faults: impl Iterator<Item = &'f FaultWindow>, x_of: impl Fn(u64) -> f64) -> Bands {
         let mut ends: Vec<f64> = Vec::new();
         let band = |fault: &FaultWindow| {
@@ -39,23 +39,23 @@ impl Bands {
         Bands { bands, rows }
     }
 
-    /// Pixels that the names take.
+    /// Returns the height of the label rows, in pixels.
     pub(super) fn height(&self) -> f64 {
         ROW * self.rows as f64
     }
 
-    /// The furthest that a name reaches to the right.
+    /// Returns the rightmost extent of any label.
     pub(super) fn right(&self) -> f64 {
         self.bands.iter().map(|(name, from, ..)| from + name.chars().count() as f64 * LETTER).fold(0.0, f64::max)
     }
 
-    /// Names from `top` on, bands from below them down to `bottom`.
+    /// Renders the labels starting at `top`, and the bands from below them down to `bottom`.
     pub(super) fn draw(&self, top: f64, bottom: f64) -> Markup {
-        let behind = top + self.height();
+        let bands_top = top + self.height();
         html! {
             @for (name, from, to, row) in &self.bands {
                 @let y = top + ROW * *row as f64;
-                rect x=(px(*from)) y=(behind) width=(px(to - from)) height=(bottom - behind) fill=(BAND) fill-opacity="0.12" {}
+                rect x=(px(*from)) y=(bands_top) width=(px(to - from)) height=(bottom - bands_top) fill=(BAND) fill-opacity="0.12" {}
                 @if *row < ROWS_MAX {
                     rect x=(px(*from)) y=(y + ROW - 4.0) width=(px(to - from)) height="2" fill=(BAND) {}
                     text x=(px(*from)) y=(y + ROW - 6.0) font-size="11" { (name) }

@@ -1,7 +1,7 @@
-//! Operations as bars, a lane for each process.
+//! Renders operations as bars, with one swimlane per process.
 //!
-//! Times are in order, and not to scale: every beginning and end takes a step of its own, so that what overlaps can be seen
-//! however short it is, and a step is as wide as the words need.
+//! The time axis preserves order but is not to scale. Every start and end gets its own step, so
+//! even a short overlap is visible, and steps widen to fit the labels.
 
 use std::collections::BTreeMap;
 
@@ -17,34 +17,35 @@ use crate::util::text;
 
 const GUTTER: f64 = 130.0;
 const LANE: f64 = 50.0;
-/// Width of what is drawn if it is little, and of a step, which is less the more there are.
+/// The target width of the diagram, in pixels.
 const WIDTH: f64 = 900.0;
+/// The minimum and maximum width of a step. Steps shrink as their number grows.
 const STEP: (f64, f64) = (16.0, 60.0);
-/// Widths of letters.
+/// The character widths of the two label fonts.
 const SMALL: f64 = LETTER * 12.0 / 13.0;
 const SMALLEST: f64 = LETTER * 10.0 / 13.0;
 const NAME_LETTERS_MAX: usize = 16;
-/// Of what is beside a bar.
+/// The maximum length of a bar's label.
 const LETTERS_MAX: usize = 32;
-/// Of a text that is cut, what its tool tip has.
+/// The maximum length of the tooltip for a truncated label.
 const TIP_LETTERS_MAX: usize = 600;
 
-/// What is marked among the operations.
+/// The operations to highlight.
 pub(super) struct Marks {
-    /// The counterexample.
+    /// The operations of the counterexample.
     pub(super) named: Vec<OpIndex>,
-    /// Places in an order that explains them.
+    /// The rank of each operation in a witness order.
     pub(super) order: BTreeMap<OpIndex, usize>,
 }
 
 struct Bar {
     span: Span,
     lane: usize,
-    /// Above it.
+    /// The label above the bar.
     text: String,
-    /// Below it: its number, and how it ended.
+    /// The label below the bar: the operation's index and outcome.
     note: String,
-    /// All of the text and the error, where there was no room.
+    /// The full text and error, if a label was truncated.
     tip: Option<String>,
 }
 
@@ -69,10 +70,11 @@ impl Bar {
     }
 }
 
-/// A beginning (`false`) or an end (`true`). Beginnings come first where times touch: then operations overlap.
+/// A start (`false`) or an end (`true`). At equal times starts sort first, so the operations
+/// overlap.
 type Event = (u64, bool);
 
-/// Where events lie, from left to right.
+/// The horizontal position of each event, from left to right.
 struct Axis {
     events: Vec<(Event, Option<u64>, f64)>,
     step: f64,
@@ -109,21 +111,20 @@ impl Axis {
         self.events[self.events.partition_point(|(other, ..)| *other < event)].2
     }
 
-    /// Where something happened between two events.
+    /// Returns the position for a time that falls between two events.
     fn x_between(&self, time: u64) -> f64 {
         let next = self.events.partition_point(|(_, other, _)| other.is_none_or(|other| other < time));
         let x = |at: usize| self.events.get(at).map_or(self.right, |(.., x)| *x);
         if next == 0 { GUTTER } else { f64::midpoint(x(next - 1), x(next)) }
     }
 
-    /// Times with their places, as many as there is room for.
+    /// Returns as many time labels as fit, with their positions.
     fn ticks(&self) -> Vec<(f64, String)> {
         let mut ticks: Vec<(f64, String)> = Vec::new();
         for (_, time, x) in &self.events {
             let Some(label) = time.map(text::format_seconds) else { continue };
-            let has_room =
-                |(last, text): &(f64, String)| *x > last + SMALL * (text.len() as f64 + 1.0) && *text != label;
-            if ticks.last().is_none_or(has_room) {
+            let fits = |(last, text): &(f64, String)| *x > last + SMALL * (text.len() as f64 + 1.0) && *text != label;
+            if ticks.last().is_none_or(fits) {
                 ticks.push((*x, label));
             }
         }
@@ -131,23 +132,29 @@ impl Axis {
     }
 }
 
-/// The operations at the places `shown`. `checker`: whose verdict they explain.
-pub(super) fn lanes(case: &Case, checker: &str, told: &DrawnOperations<'_>, shown: &[usize], marks: &Marks) -> Panel {
+/// Renders the operations at the indices `shown`, to explain the verdict of `checker`.
+pub(super) fn lanes(
+    case: &Case,
+    checker: &str,
+    operations: &DrawnOperations<'_>,
+    shown: &[usize],
+    marks: &Marks,
+) -> Panel {
     let mut processes: Vec<ProcessId> = Vec::new();
     let bar = |at: &usize| {
-        let span = told.spans[*at];
+        let span = operations.spans[*at];
         let lane = processes.iter().position(|process| *process == span.process).unwrap_or_else(|| {
             processes.push(span.process);
             processes.len() - 1
         });
-        Bar::new(span, lane, told.words(*at))
+        Bar::new(span, lane, operations.label(*at))
     };
     let bars: Vec<Bar> = shown.iter().map(bar).collect();
     let axis = Axis::of(&bars);
     let times = || axis.events.iter().filter_map(|(_, time, _)| *time);
     let (first, last) = (times().min().unwrap_or(u64::MAX), times().max().unwrap_or(0));
-    let in_force = case.faults.iter().filter(|fault| fault.from <= last && fault.to >= first);
-    let bands = Bands::new(in_force, |time| axis.x_between(time));
+    let active = case.faults.iter().filter(|fault| fault.from <= last && fault.to >= first);
+    let bands = Bands::new(active, |time| axis.x_between(time));
     let top = bands.height() + 20.0;
     let bottom = top + LANE * processes.len() as f64;
     let mut names = Relabeler::new(case, checker);
@@ -167,14 +174,14 @@ pub(super) fn lanes(case: &Case, checker: &str, told: &DrawnOperations<'_>, show
         @for (at, (bar, point)) in bars.iter().zip(points).enumerate() {
             @let y = top + LANE * bar.lane as f64 + 30.0;
             @let x = axis.x_of((bar.span.began.order, false));
-            // What a process does next begins behind it, in the same moment too.
+            // End the bar where the process's next operation begins, even if their times are equal.
             @let next = bars[at + 1..].iter().find(|next| next.lane == bar.lane && bar.span.ended.is_some());
             @let next = next.map_or(axis.right, |next| axis.x_of((next.span.began.order, false)));
             @let to = bar.span.ended.map_or(axis.right, |ended| axis.x_of((ended.order, true))).min(next);
             @let is_named = marks.named.contains(&bar.span.index);
-            @let is_sure = bar.span.outcome == Outcome::Ok;
+            @let is_ok = bar.span.outcome == Outcome::Ok;
             rect x=(px(x)) y=(y - 6.0) width=(px(to - x)) height="12" rx="3" fill=(if is_named { "#fde0dc" } else { "#e3e9ec" })
-                stroke=(if is_named { WRONG } else { SOFT }) stroke-dasharray=[(!is_sure).then_some("5 3")] {}
+                stroke=(if is_named { WRONG } else { SOFT }) stroke-dasharray=[(!is_ok).then_some("5 3")] {}
             text x=(px(x)) y=(y - 10.0) font-size="12" fill=(INK) {
                 (bar.text)
                 @if let Some(tip) = &bar.tip { title { (tip) } }
@@ -189,7 +196,8 @@ pub(super) fn lanes(case: &Case, checker: &str, told: &DrawnOperations<'_>, show
     Panel { width: axis.right.max(bands.right()) + MARGIN, height: bottom + 14.0, body }
 }
 
-/// Where each operation can have taken effect, and its place in the order: as far right as what was before it, and within its bar.
+/// Returns each operation's linearization point and rank. A point lies within its bar and, where
+/// possible, right of the previous point.
 fn points(bars: &[Bar], axis: &Axis, marks: &Marks) -> Vec<Option<(f64, usize)>> {
     let mut points = vec![None; bars.len()];
     let mut ordered: Vec<(usize, usize)> =

@@ -1,4 +1,4 @@
-//! The lattice of models as a picture: stronger ones above weaker ones.
+//! Renders the lattice of models, with stronger models above weaker ones.
 
 use hearsay_support::svg::{INK, LETTER, MARGIN, Panel, SOFT, WRONG, heading, picture};
 use maud::html;
@@ -6,8 +6,8 @@ use maud::html;
 use crate::selection::lattice::Lattice;
 use crate::verdict::Judgement;
 
-/// Centre of each model's box.
-const PLACES: &[(&str, f64, f64)] = &[
+/// The center of each model's box.
+const POSITIONS: &[(&str, f64, f64)] = &[
     ("linearizable", 560.0, 28.0),
     ("two-atomic", 80.0, 128.0),
     ("regular", 205.0, 128.0),
@@ -39,8 +39,8 @@ const PLACES: &[(&str, f64, f64)] = &[
     ("read-uncommitted", 600.0, 668.0),
 ];
 
-/// Fill and line.
-fn colours(judgement: Judgement) -> (&'static str, &'static str) {
+/// Returns the fill and stroke colors.
+fn colors(judgement: Judgement) -> (&'static str, &'static str) {
     match judgement {
         Judgement::Holds => ("#dff3e3", "#2e7d32"),
         Judgement::Violated => ("#fde0dc", WRONG),
@@ -49,13 +49,14 @@ fn colours(judgement: Judgement) -> (&'static str, &'static str) {
 }
 
 impl Lattice {
-    /// The lattice as a picture: stronger models above weaker ones, green for those that hold, red for those that are broken.
+    /// Renders the lattice as SVG. Stronger models are above weaker ones. Models that hold are
+    /// green, and violated models are red.
     pub fn to_svg(&self) -> String {
-        let place = |model: &str| PLACES.iter().find(|(name, ..)| *name == model).expect("every model has a place");
+        let place = |model: &str| POSITIONS.iter().find(|(name, ..)| *name == model).expect("every model has a place");
         let lowest = self.standings.iter().map(|standing| place(standing.model).2).fold(0.0, f64::max);
         let is_of_registers = self.standings.iter().any(|standing| standing.model == "linearizable");
-        let of = if is_of_registers { "Register consistency models" } else { "Transaction isolation levels" };
-        let marked = [self.strongest(), self.weakest_broken()].concat();
+        let family = if is_of_registers { "Register consistency models" } else { "Transaction isolation levels" };
+        let highlighted = [self.strongest(), self.weakest_broken()].concat();
         let body = html! {
             @for (stronger, weaker) in self.implications() {
                 @let ((_, x1, y1), (_, x2, y2)) = (place(stronger), place(weaker));
@@ -63,14 +64,14 @@ impl Lattice {
             }
             @for standing in &self.standings {
                 @let (_, x, y) = place(standing.model);
-                @let (fill, line) = colours(standing.judgement);
+                @let (fill, line) = colors(standing.judgement);
                 @let width = standing.model.len() as f64 * LETTER + 22.0;
                 rect x=(x - width / 2.0) y=(y - 18.0) width=(width) height="36" rx="7" fill=(fill) stroke=(line)
-                    stroke-width=(if marked.contains(&standing.model) { 3 } else { 1 }) {}
+                    stroke-width=(if highlighted.contains(&standing.model) { 3 } else { 1 }) {}
                 text x=(x) y=(y + 5.0) text-anchor="middle" fill=(INK) { (standing.model) }
             }
             @for (at, judgement) in [Judgement::Holds, Judgement::Violated, Judgement::Unknown].into_iter().enumerate() {
-                @let (x, (fill, line)) = (MARGIN + 100.0 * at as f64, colours(judgement));
+                @let (x, (fill, line)) = (MARGIN + 100.0 * at as f64, colors(judgement));
                 rect x=(x) y=(lowest + 46.0) width="16" height="16" rx="4" fill=(fill) stroke=(line) {}
                 text x=(x + 22.0) y=(lowest + 59.0) { (judgement) }
             }
@@ -79,7 +80,7 @@ impl Lattice {
                  one."
             }
         };
-        let title = format!("{of}: verdicts for this history");
+        let title = format!("{family}: verdicts for this history");
         picture("Which models hold", &[heading(&title, &[]), Panel { width: 1_120.0, height: lowest + 80.0, body }])
     }
 }

@@ -1,4 +1,4 @@
-//! The operations of a case as a timeline takes them, whatever they are: where each lies in time, and its words when it is drawn.
+//! A uniform view of any case's operations for timelines: each has an interval and a label.
 
 use std::collections::BTreeMap;
 
@@ -10,54 +10,54 @@ use crate::selection::relabel::time_origin;
 use crate::transactions::checker::transactions;
 use crate::util::text;
 
-/// An operation's place in time.
+/// The interval and outcome of an operation.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Span {
     pub(super) index: OpIndex,
     pub(super) process: ProcessId,
     pub(super) outcome: Outcome,
     pub(super) began: Moment,
-    /// `None`: it may have taken effect at any time since.
+    /// The end, or `None` if the operation is indeterminate.
     pub(super) ended: Option<Moment>,
 }
 
-/// A beginning or an end.
+/// The start or end of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Moment {
-    /// What was before what: nanoseconds, or a position in the recording.
+    /// The sort key: nanoseconds, or a position in the recording.
     pub(super) order: u64,
-    /// Nanoseconds since the start; `None`: nobody wrote it down.
+    /// The nanoseconds since the start of the history, if the time was recorded.
     pub(super) time: Option<u64>,
 }
 
-/// All operations of a case, in the order of their beginnings.
+/// All operations of a case, in invocation order.
 pub(super) struct DrawnOperations<'c> {
     pub(super) spans: Vec<Span>,
-    words: Box<dyn Fn(usize) -> OperationText + 'c>,
+    label: Box<dyn Fn(usize) -> OperationText + 'c>,
 }
 
-/// What is written beside an operation.
+/// The label of an operation.
 pub(super) struct OperationText {
     pub(super) text: String,
-    /// Why it failed or is unknown.
+    /// The reason why the operation failed or is indeterminate.
     pub(super) error: Option<String>,
 }
 
 impl<'c> DrawnOperations<'c> {
-    /// `None`: there are no operations, or they do not fit together.
+    /// Returns `None` if the case has no operations or its records cannot be paired.
     pub(super) fn of(case: &'c Case) -> Option<DrawnOperations<'c>> {
-        let told = match &case.recording {
+        let drawn = match &case.recording {
             Some(recording) => DrawnOperations::recorded(case, recording.operations().ok()?.all),
             None => match transactions(case) {
                 Ok(history) => DrawnOperations::transactions(history.into_owned()),
                 Err(_) => DrawnOperations::registers(case)?,
             },
         };
-        Some(told).filter(|told| !told.spans.is_empty())
+        Some(drawn).filter(|drawn| !drawn.spans.is_empty())
     }
 
-    pub(super) fn words(&self, at: usize) -> OperationText {
-        (self.words)(at)
+    pub(super) fn label(&self, at: usize) -> OperationText {
+        (self.label)(at)
     }
 
     fn recorded(case: &'c Case, operations: Vec<RecordedOperation<'c>>) -> DrawnOperations<'c> {
@@ -75,9 +75,11 @@ impl<'c> DrawnOperations<'c> {
         };
         let spans = operations.iter().map(span).collect();
         let history = transactions(case).ok();
-        let ids: BTreeMap<OpIndex, TransactionId> =
-            history.iter().flat_map(|history| history.iter().map(|(id, of)| (of.index, id))).collect();
-        let words = move |at: usize| {
+        let ids: BTreeMap<OpIndex, TransactionId> = history
+            .iter()
+            .flat_map(|history| history.iter().map(|(id, transaction)| (transaction.index, id)))
+            .collect();
+        let label = move |at: usize| {
             let operation = &operations[at];
             let text = match (&history, ids.get(&operation.index())) {
                 (Some(history), Some(id)) => transaction_text(history, *id),
@@ -86,12 +88,12 @@ impl<'c> DrawnOperations<'c> {
             let error = operation.completion.and_then(|record| record.error.as_ref()).map(|error| error.to_string());
             OperationText { text, error }
         };
-        DrawnOperations { spans, words: Box::new(words) }
+        DrawnOperations { spans, label: Box::new(label) }
     }
 
     fn transactions(history: TransactionHistory) -> DrawnOperations<'c> {
         let span = |(id, transaction): (TransactionId, &Transaction)| {
-            // Where sessions alone have an order, each transaction has a moment of its own.
+            // Without a real-time order, give each transaction its own instant.
             let is_timed = history.is_timed();
             let moment = |order| Moment { order: if is_timed { order } else { u64::from(id.0) }, time: None };
             Span {
@@ -104,12 +106,14 @@ impl<'c> DrawnOperations<'c> {
         };
         let spans = history.iter().map(span).collect();
         let text = move |at| transaction_text(&history, TransactionId(at as u32));
-        DrawnOperations { spans, words: Box::new(move |at| OperationText { text: text(at), error: None }) }
+        DrawnOperations { spans, label: Box::new(move |at| OperationText { text: text(at), error: None }) }
     }
 
     fn registers(case: &'c Case) -> Option<DrawnOperations<'c>> {
-        let history =
-            case.named_history().ok().filter(|_| case.registers.as_ref().is_none_or(|it| it.values.is_none()))?;
+        let history = case
+            .named_history()
+            .ok()
+            .filter(|_| case.registers.as_ref().is_none_or(|registers| registers.values.is_none()))?;
         let start = time_origin(case, &history);
         let moment = |time: u64| Moment { order: time, time: Some(time.saturating_sub(start)) };
         let span = |operation: &Operation| Span {
@@ -120,11 +124,11 @@ impl<'c> DrawnOperations<'c> {
             ended: operation.completed.map(moment),
         };
         let spans = history.operations.iter().map(span).collect();
-        let words = move |at: usize| {
+        let label = move |at: usize| {
             let operation = &history.operations[at];
             OperationText { text: register_text(operation), error: operation.error.clone() }
         };
-        Some(DrawnOperations { spans, words: Box::new(words) })
+        Some(DrawnOperations { spans, label: Box::new(label) })
     }
 }
 
@@ -135,12 +139,12 @@ fn transaction_text(history: &TransactionHistory, id: TransactionId) -> String {
 
 fn recorded_text(operation: &RecordedOperation<'_>) -> String {
     let (f, value) = (operation.f(), operation.value());
-    // What a read was to return nobody knows before it did.
+    // A read that did not succeed has no result to show.
     let value = (operation.is_ok() || !value.is_nil()).then(|| value.to_string());
-    let joint = if matches!(f, "read" | "write") { " = " } else { " " };
+    let separator = if matches!(f, "read" | "write") { " = " } else { " " };
     let key = operation.key().map(|key| format!(" {key}")).unwrap_or_default();
     match value {
-        Some(value) => format!("{f}{key}{joint}{value}"),
+        Some(value) => format!("{f}{key}{separator}{value}"),
         None => format!("{f}{key}"),
     }
 }

@@ -1,7 +1,8 @@
-//! What was judged as pictures (SVG): operations on a timeline under the faults of their time, and which models hold.
+//! Renders verdicts as SVG timelines of operations and the faults that were active.
 //!
-//! A violation shows the operations that its verdict names and their neighbours, one of isolation levels its cycle, too. A history that
-//! is fine shows an order that explains its operations, where the models find one. Every picture has a bound, and says what it left out.
+//! A violation shows the operations of its counterexample and their neighbors. A violated isolation
+//! level also shows its cycle. A valid history shows a witness order if a model finds one. Every
+//! diagram has a size limit and reports what it omits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,43 +21,43 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::witness::Linearization;
 use crate::verdict::{Judgement, Verdict};
 
-/// Operations on a timeline; half as many of those that a verdict names have their neighbours there, too.
+/// The limit on operations in a timeline. Neighbors are added only while there are fewer.
 const SHOWN_MAX: usize = 60;
-/// Operations that are drawn of a history that is fine, beside those that verdicts name.
+/// The number of operations shown from a valid history, in addition to those that verdicts name.
 const FIRST_MAX: usize = 40;
-/// How far a neighbour is looked for, in operations of all processes.
-const NEIGHBOUR_MAX: usize = 100_000;
+/// The maximum distance at which a neighbor is searched for, in operations of all processes.
+const NEIGHBOR_DISTANCE_MAX: usize = 100_000;
 
-/// What was found as a picture: the first violation that can be drawn, else the history, with an order of its operations if one of
-/// the models that hold has one. `None`: there are no operations.
+/// Renders the first violation that has a diagram. Otherwise renders the history, with a witness
+/// order if a model that holds has one. Returns `None` if there are no operations.
 pub fn verdicts_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Option<String> {
     let mut violated = verdicts.iter().filter(|verdict| verdict.judgement == Judgement::Violated);
     violated.find_map(|verdict| violation_svg(case, verdict, options)).or_else(|| history_svg(case, verdicts, options))
 }
 
-/// A violation as a picture: of a level of transactions the cycle that breaks it, above the timeline of other models
-/// ([`timeline_svg`]). `None` if there is nothing to draw.
+/// Renders a violation as a timeline ([`timeline_svg`]). For an isolation level, the cycle is drawn
+/// above the timeline. Returns `None` if there is nothing to draw.
 pub fn violation_svg(case: &Case, verdict: &Verdict, options: &CheckOptions) -> Option<String> {
     let Some(level) = Level::ALL.into_iter().find(|level| level.name() == verdict.checker) else {
         return timeline_svg(case, verdict);
     };
     let (anomaly, cycle) = broken_panel(case, level, options)?;
     let mut panels = vec![heading(&title(verdict), &[anomaly]), cycle];
-    panels.extend(DrawnOperations::of(case).and_then(|told| timeline(case, &told, verdict)).into_iter().flatten());
+    panels.extend(DrawnOperations::of(case).and_then(|drawn| timeline(case, &drawn, verdict)).into_iter().flatten());
     Some(picture(&title(verdict), &panels))
 }
 
-/// The operations that a verdict names, each with the one before and after it of its process, on a timeline. The named ones
-/// are marked. `None` if the verdict names none.
+/// Renders a timeline that highlights the operations that a verdict names, each with the previous
+/// and next operation of its process. Returns `None` if the verdict names none.
 pub fn timeline_svg(case: &Case, verdict: &Verdict) -> Option<String> {
-    let told = DrawnOperations::of(case)?;
-    let mut panels = timeline(case, &told, verdict)?;
+    let drawn = DrawnOperations::of(case)?;
+    let mut panels = timeline(case, &drawn, verdict)?;
     let mut sentences = verdict.explanation.clone();
-    let named = named_places(&told, &verdict.operations).len();
+    let named = named_indices(&drawn, &verdict.operations).len();
     if named > SHOWN_MAX {
         sentences.push(format!("The verdict involves {named} operations; the first {SHOWN_MAX} are shown."));
     }
-    sentences.extend(untimed(&told));
+    sentences.extend(untimed(&drawn));
     panels.insert(0, heading(&title(verdict), &sentences));
     Some(picture(&title(verdict), &panels))
 }
@@ -65,56 +66,56 @@ fn title(verdict: &Verdict) -> String {
     format!("{}: {}", verdict.checker, verdict.judgement)
 }
 
-fn timeline(case: &Case, told: &DrawnOperations<'_>, verdict: &Verdict) -> Option<Vec<Panel>> {
-    let mut shown: BTreeSet<usize> = named_places(told, &verdict.operations).into_iter().take(SHOWN_MAX).collect();
+fn timeline(case: &Case, drawn: &DrawnOperations<'_>, verdict: &Verdict) -> Option<Vec<Panel>> {
+    let mut shown: BTreeSet<usize> = named_indices(drawn, &verdict.operations).into_iter().take(SHOWN_MAX).collect();
     for at in shown.clone() {
-        let of_process = |other: &usize| told.spans[*other].process == told.spans[at].process;
-        let before = (0..at).rev().take(NEIGHBOUR_MAX).find(of_process);
-        let after = (at + 1..told.spans.len()).take(NEIGHBOUR_MAX).find(of_process);
+        let same_process = |other: &usize| drawn.spans[*other].process == drawn.spans[at].process;
+        let before = (0..at).rev().take(NEIGHBOR_DISTANCE_MAX).find(same_process);
+        let after = (at + 1..drawn.spans.len()).take(NEIGHBOR_DISTANCE_MAX).find(same_process);
         if shown.len() < SHOWN_MAX {
             shown.extend(before.into_iter().chain(after));
         }
     }
     let marks = Marks { named: verdict.operations.clone(), order: BTreeMap::new() };
-    (!shown.is_empty()).then(|| panels(case, &verdict.checker, told, &Vec::from_iter(shown), &marks))
+    (!shown.is_empty()).then(|| panels(case, &verdict.checker, drawn, &Vec::from_iter(shown), &marks))
 }
 
-fn named_places(told: &DrawnOperations<'_>, named: &[OpIndex]) -> Vec<usize> {
+fn named_indices(drawn: &DrawnOperations<'_>, named: &[OpIndex]) -> Vec<usize> {
     let named: BTreeSet<OpIndex> = named.iter().copied().collect();
-    (0..told.spans.len()).filter(|at| named.contains(&told.spans[*at].index)).collect()
+    (0..drawn.spans.len()).filter(|at| named.contains(&drawn.spans[*at].index)).collect()
 }
 
-/// What a picture without a time axis says.
-fn untimed(told: &DrawnOperations<'_>) -> Option<String> {
-    let is_timed = told.spans.iter().any(|span| span.began.time.is_some());
+/// Returns the caption for a history without timestamps.
+fn untimed(drawn: &DrawnOperations<'_>) -> Option<String> {
+    let is_timed = drawn.spans.iter().any(|span| span.began.time.is_some());
     (!is_timed)
         .then(|| "The history has no timestamps, so the horizontal axis shows only the order of events.".to_owned())
 }
 
-/// The operations shown, below all of the history if that is long, or faults are known.
-fn panels(case: &Case, checker: &str, told: &DrawnOperations<'_>, shown: &[usize], marks: &Marks) -> Vec<Panel> {
+/// Renders the swimlanes, below an overview if the history is long or has faults.
+fn panels(case: &Case, checker: &str, drawn: &DrawnOperations<'_>, shown: &[usize], marks: &Marks) -> Vec<Panel> {
     let is_named = |span: &Span| marks.named.contains(&span.index);
-    let is_large = told.spans.len() > SHOWN_MAX || !case.faults.is_empty();
-    let above = if is_large { overview(told, &case.faults, shown, is_named) } else { None };
-    above.into_iter().chain([lanes(case, checker, told, shown, marks)]).collect()
+    let is_large = drawn.spans.len() > SHOWN_MAX || !case.faults.is_empty();
+    let above = if is_large { overview(drawn, &case.faults, shown, is_named) } else { None };
+    above.into_iter().chain([lanes(case, checker, drawn, shown, marks)]).collect()
 }
 
-/// The beginning of a history on a timeline, what its verdicts name, and an order that explains it.
+/// Renders the beginning of a history, the operations that its verdicts name, and a witness order.
 fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Option<String> {
-    let told = DrawnOperations::of(case)?;
+    let drawn = DrawnOperations::of(case)?;
     let with = |judgement| verdicts.iter().filter(move |verdict| verdict.judgement == judgement);
     let explained = with(Judgement::Holds).find_map(|verdict| {
         let orders = linearizations(case, &verdict.checker, options);
         (!orders.is_empty()).then_some((verdict, orders))
     });
     let orders = explained.as_ref().map_or(&[][..], |(_, orders)| orders);
-    // Of a long history one key, so that nothing is missing that explains what is there.
-    let of_key = orders.iter().max_by_key(|key| key.order.len()).filter(|_| told.spans.len() > FIRST_MAX);
+    // Limit a long history to one key, so that the shown operations explain each other.
+    let of_key = orders.iter().max_by_key(|key| key.order.len()).filter(|_| drawn.spans.len() > FIRST_MAX);
     let of_key = of_key.map(|key| (&key.key, BTreeSet::from_iter(&key.order)));
-    let is_wanted = |at: &usize| of_key.as_ref().is_none_or(|(_, key)| key.contains(&told.spans[*at].index));
+    let is_wanted = |at: &usize| of_key.as_ref().is_none_or(|(_, key)| key.contains(&drawn.spans[*at].index));
     let named: Vec<OpIndex> = verdicts.iter().flat_map(|verdict| verdict.operations.iter().copied()).collect();
-    let mut shown: BTreeSet<usize> = named_places(&told, &named).into_iter().take(SHOWN_MAX - FIRST_MAX).collect();
-    shown.extend((0..told.spans.len()).filter(is_wanted).take(FIRST_MAX));
+    let mut shown: BTreeSet<usize> = named_indices(&drawn, &named).into_iter().take(SHOWN_MAX - FIRST_MAX).collect();
+    shown.extend((0..drawn.spans.len()).filter(is_wanted).take(FIRST_MAX));
     let shown: Vec<usize> = shown.into_iter().collect();
 
     let first =
@@ -130,29 +131,29 @@ fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Opt
         let sentence = "The green numbers show an order in which every result follows from the preceding operations";
         sentences.push(format!("{sentence}, as {} requires.", verdict.checker));
     }
-    if shown.len() < told.spans.len() {
+    if shown.len() < drawn.spans.len() {
         let of_key = of_key
             .and_then(|(key, _)| key.as_ref())
             .map_or_else(String::new, |key| format!(", starting with the first on key {key}"));
-        sentences.push(format!("The diagram shows {} of {} operations{of_key}.", shown.len(), told.spans.len()));
+        sentences.push(format!("The diagram shows {} of {} operations{of_key}.", shown.len(), drawn.spans.len()));
     }
-    sentences.extend(untimed(&told));
+    sentences.extend(untimed(&drawn));
     let title = match verdicts {
         [only] => title(only),
-        _ => format!("{} operations: {} models hold", told.spans.len(), with(Judgement::Holds).count()),
+        _ => format!("{} operations: {} models hold", drawn.spans.len(), with(Judgement::Holds).count()),
     };
-    let marks = Marks { named, order: order(&told, &shown, orders) };
+    let marks = Marks { named, order: order(&drawn, &shown, orders) };
     let mut all = vec![heading(&title, &sentences)];
-    all.extend(panels(case, first.map_or("", |first| &first.checker), &told, &shown, &marks));
+    all.extend(panels(case, first.map_or("", |first| &first.checker), &drawn, &shown, &marks));
     Some(picture(&title, &all))
 }
 
-/// The places of the operations shown in one order of all keys.
-fn order(told: &DrawnOperations<'_>, shown: &[usize], orders: &[Linearization]) -> BTreeMap<OpIndex, usize> {
-    let began: BTreeMap<OpIndex, u64> = told.spans.iter().map(|span| (span.index, span.began.order)).collect();
-    let is_shown: BTreeSet<OpIndex> = shown.iter().map(|at| told.spans[*at].index).collect();
-    // Each operation can take effect when all that come before it on its key have begun. By that moment the orders of all keys become
-    // one, which keeps real time if they do.
+/// Merges the per-key orders, and returns the rank of each shown operation.
+fn order(drawn: &DrawnOperations<'_>, shown: &[usize], orders: &[Linearization]) -> BTreeMap<OpIndex, usize> {
+    let began: BTreeMap<OpIndex, u64> = drawn.spans.iter().map(|span| (span.index, span.began.order)).collect();
+    let is_shown: BTreeSet<OpIndex> = shown.iter().map(|at| drawn.spans[*at].index).collect();
+    // An operation can take effect once it and all its predecessors on its key have begun. Sorting
+    // by that time merges the orders, and preserves real time if each of them does.
     let mut moments: Vec<(u64, usize, usize, OpIndex)> = Vec::new();
     for (key, of_key) in orders.iter().enumerate() {
         let mut moment = 0;

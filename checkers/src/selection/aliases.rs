@@ -1,8 +1,9 @@
 //! The model names of Elle, elle-cli and Knossos.
 //!
-//! A name that means the same as one of our models is an alias for it. Elle also names isolation levels that have no checker
-//! here. Each of them lies between two levels that do: it holds if the stronger level holds, it is violated if the weaker
-//! level is violated, and otherwise the verdict is unknown.
+//! A name that means the same as one of our models is an alias for it. Elle also names isolation
+//! levels that have no checker here. Each of them lies between two levels that do: it holds if the
+//! stronger level holds, it is violated if the weaker level is violated, and otherwise the verdict
+//! is unknown.
 
 use super::registry::{self, checkers};
 use super::uncertain_order;
@@ -100,16 +101,16 @@ const fn checker<const AT: usize>() -> Checker {
 }
 
 fn check(level: &Bounded, case: &Case, options: &CheckOptions) -> Verdict {
-    let judge = |neighbor: Level| {
+    let check_level = |neighbor: Level| {
         let checker = registry::find(neighbor.name()).expect("every level has a checker");
         Verdict { checker: level.name.to_owned(), ..uncertain_order::check_model(checker, case, options) }
     };
     let (name, weaker_name, stronger_name) = (level.name, level.weaker.name(), level.stronger.name());
-    let stronger = judge(level.stronger);
+    let stronger = check_level(level.stronger);
     if stronger.judgement == Judgement::Holds {
         return stronger.because(Judgement::Holds, format!("{stronger_name} holds and implies {name}."));
     }
-    let weaker = judge(level.weaker);
+    let weaker = check_level(level.weaker);
     if weaker.judgement == Judgement::Violated {
         return weaker.because(Judgement::Violated, format!("This violates {weaker_name}, which {name} implies."));
     }
@@ -127,14 +128,15 @@ fn check(level: &Bounded, case: &Case, options: &CheckOptions) -> Verdict {
     Verdict::new(name).unknown(Reason::Undecided, sentence)
 }
 
-/// Whether `name` spells `known`, in any case and with or without the colon of a keyword.
+/// Whether `name` equals `known`, ignoring case and a keyword's leading colon.
 fn spells(name: &str, known: &str) -> bool {
     name.strip_prefix(':').unwrap_or(name).eq_ignore_ascii_case(known)
 }
 
 /// Returns the checker for a name that is not in the registry.
 pub(crate) fn find(name: &str) -> Option<&'static Checker> {
-    let is_named = |level: &Bounded| spells(name, level.name) || level.adya_name.is_some_and(|it| spells(name, it));
+    let is_named =
+        |level: &Bounded| spells(name, level.name) || level.adya_name.is_some_and(|adya_name| spells(name, adya_name));
     if let Some(at) = BOUNDED.iter().position(is_named) {
         return Some(&BOUNDED_CHECKERS[at]);
     }
@@ -164,7 +166,8 @@ pub(crate) fn note(name: &str) -> Option<String> {
     })
 }
 
-/// Returns every additional name that [`crate::find`] accepts, each with a description of what is checked.
+/// Returns every additional name that [`crate::find`] accepts, each with a description of what is
+/// checked.
 ///
 /// ```
 /// let aliases = hearsay_checkers::model_aliases();

@@ -1,8 +1,9 @@
 //! Selects the models for a recording.
 //!
-//! Each model recognizes its workload by characteristic functions and values ([`Domain`]). A recording that no other model
-//! recognizes is a candidate for the register models. A candidate is selected only if every client operation fits its
-//! vocabulary ([`crate::checker::vocabulary`]) or can be skipped ([`crate::selection::unrecognized`]).
+//! Each model recognizes its workload by characteristic functions and values ([`Domain`]). A
+//! recording that no other model recognizes is a candidate for the register models. A candidate is
+//! selected only if every client operation fits its vocabulary ([`crate::checker::vocabulary`]) or
+//! can be skipped ([`crate::selection::unrecognized`]).
 
 use std::borrow::Cow;
 
@@ -21,31 +22,33 @@ use crate::registers::atomicity::{linearizable, staleness};
 use crate::transactions::level::Level;
 use crate::verdict::options::CheckOptions;
 
-/// Whether it is a model of registers that a history of another system can be judged by.
+/// Whether the name is a register model that can check an imported history.
 pub(crate) fn is_of_registers(model: &str) -> bool {
     find_register_model(model).is_some() && model != staleness::CHECKER.name
 }
 
-/// Names of the models that a case is about: those of registers where it has a history of them, else those of its recording.
+/// Returns the names of the models that apply to a case, based on its history if it has one and on
+/// its recording otherwise.
 pub fn models_of(case: &Case) -> Vec<&'static str> {
     models_for(case, &CheckOptions::default())
 }
 
 /// Like [`models_of`], but disregards the functions in [`CheckOptions::ignored_functions`].
 pub fn models_for(case: &Case, options: &CheckOptions) -> Vec<&'static str> {
-    let names = |is_it: fn(&Domain) -> bool| {
-        checkers().iter().filter(|checker| is_it(&checker.domain)).map(|checker| checker.name).collect()
+    let names = |includes: fn(&Domain) -> bool| {
+        checkers().iter().filter(|checker| includes(&checker.domain)).map(|checker| checker.name).collect()
     };
     match &case.recording {
         None if case.transactions.is_some() && case.history.operations.is_empty() => {
-            names(|about| matches!(about, Domain::Transactions))
+            names(|domain| matches!(domain, Domain::Transactions))
         }
         Some(recording) if case.history.operations.is_empty() => select(recording, &options.ignored_functions),
-        _ => names(|about| matches!(about, Domain::Run | Domain::Registers(_))),
+        _ => names(|domain| matches!(domain, Domain::Run | Domain::Registers(_))),
     }
 }
 
-/// Returns the names of the models that recognize the workload and understand every client operation.
+/// Returns the names of the models that recognize the workload and understand every client
+/// operation.
 pub fn applicable(recording: &Recording) -> Vec<&'static str> {
     select(recording, &[])
 }
@@ -53,7 +56,7 @@ pub fn applicable(recording: &Recording) -> Vec<&'static str> {
 fn select(recording: &Recording, ignored: &[String]) -> Vec<&'static str> {
     // If the records cannot be paired, every candidate reports that error as its verdict.
     let operations = recording.operations().unwrap_or_default().all;
-    let mut names = of_all(&essential(recording, &operations, ignored));
+    let mut names = candidates(&essential(recording, &operations, ignored));
     // Consecutive candidates usually share a vocabulary.
     let mut previous: Option<(&Vocabulary, bool)> = None;
     names.retain(|name| {
@@ -82,8 +85,9 @@ fn essential<'r>(
     Cow::Owned(vocabulary::without_operations(recording, incidental))
 }
 
-/// Explains why no model fits a recording: returns the model that understands most of it, and the first operation that this
-/// model does not understand. Returns `None` if a model fits, or if no single operation is to blame.
+/// Explains why no model fits a recording: returns the model that understands most of it, and the
+/// first operation that this model does not understand. Returns `None` if a model fits, or if no
+/// single operation is to blame.
 ///
 /// ```
 /// use hearsay_checkers::{closest_model, dsl};
@@ -97,7 +101,7 @@ pub fn closest_model(recording: &Recording) -> Option<Misfit> {
         return None;
     }
     let operations = recording.operations().ok()?.all;
-    let recognized = of_all(&essential(recording, &operations, &[]));
+    let recognized = candidates(&essential(recording, &operations, &[]));
     // These represent all register models, all isolation levels and all locks.
     let representatives =
         [linearizable::CHECKER.name, Level::StrictSerializable.name(), "mutex"].into_iter().filter_map(find);
@@ -113,27 +117,30 @@ pub fn closest_model(recording: &Recording) -> Option<Misfit> {
     ranked.min_by_key(|(distance, _)| *distance).map(|(_, misfit)| misfit)
 }
 
-/// Whether a model knows all functions of a recording, others' too, as its own.
+/// Whether a [`Domain::Exclusive`] model applies to the recording.
 pub(crate) fn is_claimed(recording: &Recording) -> bool {
     Workload::of(recording).claimed().is_some()
 }
 
-fn of_all(recording: &Recording) -> Vec<&'static str> {
-    let seen = Workload::of(recording);
-    let claimed = seen.claimed();
-    let may_be_asked = |checker: &&Checker| match (claimed, checker.domain) {
-        (Some((claims, beside)), _) => checker.name == claims || beside.contains(&checker.name),
+/// Returns the models that recognize the workload, before their vocabularies are compared with it.
+fn candidates(recording: &Recording) -> Vec<&'static str> {
+    let workload = Workload::of(recording);
+    let claimed = workload.claimed();
+    let is_eligible = |checker: &&Checker| match (claimed, checker.domain) {
+        (Some((exclusive, compatible_models)), _) => {
+            checker.name == exclusive || compatible_models.contains(&checker.name)
+        }
         (None, Domain::Exclusive { .. }) => false,
         (None, _) => true,
     };
-    let asked = checkers().iter().filter(may_be_asked).filter(|checker| seen.is_about(checker));
-    let names: Vec<&str> = asked.map(|checker| checker.name).collect();
+    let recognized = checkers().iter().filter(is_eligible).filter(|checker| workload.is_about(checker));
+    let names: Vec<&str> = recognized.map(|checker| checker.name).collect();
     let is_of_register =
         |f: &str| register_function(f).is_some() || is_read(f) || matches!(f, "append" | "cas" | "compare-and-set");
-    if !names.is_empty() || !seen.has_only(is_of_register) {
+    if !names.is_empty() || !workload.has_only(is_of_register) {
         return names;
     }
-    let is_plain = seen.has_only(|f| matches!(f, "read" | "final-read" | "write" | "delete"))
+    let is_plain = workload.has_only(|f| matches!(f, "read" | "final-read" | "write" | "delete"))
         && !has_repeated_operation(recording, "write");
     let unasked = REGISTER_MODELS.iter().filter(|model| model.unasked).map(|model| model.name);
     unasked.filter(|name| is_plain || *name == linearizable::CHECKER.name).collect()
@@ -148,11 +155,12 @@ impl<'r> Workload<'r> {
         }
     }
 
-    /// The model that claims the recording, and those that may be asked beside it.
+    /// Returns the exclusive model that applies to the recording, and the models compatible with
+    /// it.
     fn claimed(&self) -> Option<(&'static str, &'static [&'static str])> {
         checkers().iter().find_map(|checker| match checker.domain {
-            Domain::Exclusive { applies: is_about, compatible: beside } if is_about(self) => {
-                Some((checker.name, beside))
+            Domain::Exclusive { applies: is_about, compatible: compatible_models } if is_about(self) => {
+                Some((checker.name, compatible_models))
             }
             _ => None,
         })

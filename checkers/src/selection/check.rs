@@ -8,19 +8,19 @@ use crate::checker::case::Case;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// Judges a case by the named checkers, in that order.
+/// Checks a case against the named models, and returns their verdicts in the same order.
 ///
 /// # Errors
-/// A name that no checker has; then nothing was judged.
+/// Returns an error if a name is unknown. No model is checked in that case.
 pub fn judge<S: AsRef<str>>(case: &Case, names: &[S], options: &CheckOptions) -> Result<Vec<Verdict>, UnknownChecker> {
     let checkers = names.iter().map(|name| {
         let name = name.as_ref();
         find(name).ok_or_else(|| UnknownChecker { name: name.to_owned() })
     });
     let checkers = checkers.collect::<Result<Vec<_>, _>>()?;
-    let taken = PreparedCase::of(case);
+    let prepared = PreparedCase::of(case);
     let check = |(checker, name): (&Checker, &S)| {
-        let mut verdict = taken.check(checker, options);
+        let mut verdict = prepared.check(checker, options);
         verdict.assumptions.extend(aliases::note(name.as_ref()));
         verdict
     };

@@ -1,11 +1,12 @@
-//! Which models of registers, or levels of isolation of transactions, a history satisfies, and which it breaks: the strongest
-//! and the weakest of them.
+//! Finds the strongest models that a history satisfies and the weakest that it violates, among the
+//! register models or the isolation levels.
 //!
-//! Every model is checked with the caller's options, so its verdict is the same as when it is checked alone. A model that is
-//! weaker than one that holds also holds, and a model that is stronger than a violated one is also violated (Viotti and Vukolic
-//! 2016; Bouajjani et al. 2017; [`Level::implies`]). Some options suspend an implication; see [`is_conditional`].
-//! Session guarantees here ask for one order of versions per key, as last-write-wins gives; PRAM, causal consistency and
-//! causal memory do not, so these do not imply those.
+//! Every model is checked with the caller's options, so its verdict is the same as when it is
+//! checked alone. A model that is weaker than one that holds also holds, and a model that is
+//! stronger than a violated one is also violated (Viotti and Vukolic 2016; Bouajjani et al. 2017;
+//! [`Level::implies`]). Some options suspend an implication; see [`is_conditional`]. The session
+//! guarantees here require a single version order per key, as last-write-wins provides. PRAM,
+//! causal consistency and causal memory do not, so they do not imply the session guarantees.
 
 use super::preparation::PreparedCase;
 use super::registry::find;
@@ -16,7 +17,7 @@ use crate::util::text::listed;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::{Judgement, Verdict};
 
-/// Models of registers by strength, and what each implies directly.
+/// The register models, strongest first, each with the models that it directly implies.
 const MODELS: &[(&str, &[&str])] = &[
     (
         "linearizable",
@@ -37,29 +38,29 @@ const MODELS: &[(&str, &[&str])] = &[
     ("read-your-writes", &[]),
 ];
 
-/// Where a history stands with a model.
+/// The result for one model in a [`Lattice`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Standing {
     /// Name of the model's checker.
     pub model: &'static str,
-    /// Whether it holds.
+    /// The result, whether checked directly or inferred.
     pub judgement: Judgement,
-    /// The model that this follows from, if it was not found out by itself.
+    /// The model from which the result was inferred, if it was.
     pub follows_from: Option<&'static str>,
-    /// What the checker said, if it was asked.
+    /// The checker's own verdict, if it ran.
     pub verdict: Option<Verdict>,
 }
 
-/// Where a history stands with every model.
+/// The results of a history for every model.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Lattice {
-    /// Stronger models before weaker ones.
+    /// The results, with stronger models before weaker ones.
     pub standings: Vec<Standing>,
-    /// What each of them implies directly.
+    /// The models that each entry of `standings` directly implies.
     implied: Vec<Vec<&'static str>>,
 }
 
-/// Every model of what a case is about, stronger ones first, and what each implies directly.
+/// Returns the models for a case, strongest first, each with the models that it directly implies.
 fn models_of(case: &Case) -> Vec<(&'static str, Vec<&'static str>)> {
     if !has_transactions(case) {
         return MODELS.iter().map(|(model, weaker)| (*model, weaker.to_vec())).collect();
@@ -68,7 +69,7 @@ fn models_of(case: &Case) -> Vec<(&'static str, Vec<&'static str>)> {
     Level::ALL.into_iter().rev().map(|level| (level.name(), weaker(level))).collect()
 }
 
-/// Judges a case by every model of registers, or by every isolation level if it is of transactions.
+/// Checks a case against every register model, or every isolation level if it has transactions.
 ///
 /// ```
 /// use hearsay_checkers::{CheckOptions, dsl, strongest};
@@ -82,17 +83,18 @@ pub fn strongest(case: &Case, options: &CheckOptions) -> Lattice {
     strongest_by(case, || options.clone())
 }
 
-/// As [`strongest`]; `options` is asked before each model, so that each can have a deadline of its own.
+/// Like [`strongest`], but calls `options` before each model so that each can have its own
+/// deadline.
 pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice {
-    let taken = PreparedCase::of(case);
-    let ask = |model: &'static str| {
+    let prepared = PreparedCase::of(case);
+    let check_one = |model: &'static str| {
         let mut options = options();
         options.real_time_writes |= model == "linearizable";
-        let verdict = taken.check(find(model).expect("every model has a checker"), &options);
+        let verdict = prepared.check(find(model).expect("every model has a checker"), &options);
         Standing { model, judgement: verdict.judgement, follows_from: None, verdict: Some(verdict) }
     };
     let (models, implied): (Vec<_>, Vec<_>) = models_of(case).into_iter().unzip();
-    let top = ask(models[0]);
+    let top = check_one(models[0]);
     let common = options();
     let all_follow =
         top.judgement == Judgement::Holds && models[1..].iter().all(|model| !is_conditional(models[0], model, &common));
@@ -101,19 +103,20 @@ pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice 
         standings.push(if all_follow {
             Standing { model, judgement: Judgement::Holds, follows_from: Some(models[0]), verdict: None }
         } else {
-            ask(model)
+            check_one(model)
         });
     }
     let mut lattice = Lattice { standings, implied };
     lattice.suspend_implications(&common);
-    lattice.follow();
+    lattice.propagate();
     lattice
 }
 
 /// Whether, with these options, `weaker` can be violated although `stronger` holds.
 ///
-/// With [`CheckOptions::real_time_writes`], the session guarantees assume that writes take effect in real-time order, which
-/// sequential and causal consistency do not. An allowed anomaly can have a different name at a weaker isolation level.
+/// With [`CheckOptions::real_time_writes`], the session guarantees assume that writes take effect
+/// in real-time order, which sequential and causal consistency do not. An allowed anomaly can have
+/// a different name at a weaker isolation level.
 fn is_conditional(stronger: &str, weaker: &str, options: &CheckOptions) -> bool {
     if Level::find(stronger).is_some() {
         return !options.transactions.allow.is_empty();
@@ -138,11 +141,12 @@ impl Lattice {
         }
     }
 
-    /// Draws conclusions from what was found: broken upward first, which nothing outweighs, then what holds downward.
-    fn follow(&mut self) {
+    /// Propagates violations to stronger models, where they override any result. Then propagates
+    /// `holds` to weaker models whose result is unknown.
+    fn propagate(&mut self) {
         for at in (0..self.standings.len()).rev() {
-            let broken = self.implied[at].iter().copied().find(|weaker| self.of(weaker) == Judgement::Violated);
-            if let Some(weaker) = broken
+            let violated = self.implied[at].iter().copied().find(|weaker| self.of(weaker) == Judgement::Violated);
+            if let Some(weaker) = violated
                 && self.standings[at].judgement != Judgement::Violated
             {
                 self.conclude(at, Judgement::Violated, weaker);
@@ -171,7 +175,8 @@ impl Lattice {
         standing.expect("every model is judged").judgement
     }
 
-    /// One verdict for each model, in the order of [`Lattice::standings`]; those that follow from another say from which.
+    /// Returns one verdict per model, in the order of [`Lattice::standings`]. An inferred verdict
+    /// names its source.
     pub fn verdicts(&self) -> Vec<Verdict> {
         let of = |model: &str| self.standings.iter().find(|standing| standing.model == model);
         let verdict = |standing: &Standing| {
@@ -183,9 +188,10 @@ impl Lattice {
             };
             let (mut operations, mut kinds, mut violations) = (Vec::new(), Vec::new(), 0);
             if standing.judgement == Judgement::Violated
-                && let Some(broken) = of(from).and_then(|from| from.verdict.as_ref())
+                && let Some(violated) = of(from).and_then(|from| from.verdict.as_ref())
             {
-                (operations, kinds, violations) = (broken.operations.clone(), broken.kinds.clone(), broken.violations);
+                (operations, kinds, violations) =
+                    (violated.operations.clone(), violated.kinds.clone(), violated.violations);
             }
             let concluded = Verdict { explanation: Vec::new(), operations, kinds, violations, ..own };
             concluded.because(standing.judgement, why)
@@ -193,7 +199,8 @@ impl Lattice {
         self.standings.iter().map(verdict).collect()
     }
 
-    /// How many models that are broken imply this one, in any number of steps.
+    /// Returns the number of models that transitively imply this one. If it is violated, so are
+    /// they.
     pub fn broken_above(&self, model: &str) -> usize {
         let mut above = vec![model];
         let mut next = 0;
@@ -208,7 +215,7 @@ impl Lattice {
         above.len() - 1
     }
 
-    /// Models that hold and that no stronger one that holds implies.
+    /// Returns the models that hold and are not implied by a stronger model that holds.
     pub fn strongest(&self) -> Vec<&'static str> {
         let implied = |model: &str| {
             self.implications().any(|(stronger, weaker)| weaker == model && self.of(stronger) == Judgement::Holds)
@@ -216,7 +223,7 @@ impl Lattice {
         self.with(Judgement::Holds).filter(|model| !implied(model)).collect()
     }
 
-    /// Models that are broken and that imply no weaker one that is broken.
+    /// Returns the violated models that imply no weaker violated model.
     pub fn weakest_broken(&self) -> Vec<&'static str> {
         let follows = |model: &str| {
             self.implications().any(|(stronger, weaker)| stronger == model && self.of(weaker) == Judgement::Violated)
@@ -224,7 +231,7 @@ impl Lattice {
         self.with(Judgement::Violated).filter(|model| !follows(model)).collect()
     }
 
-    /// The clearest violation: of the weakest models that are broken the one that the fewest operations explain.
+    /// Returns the model with the smallest counterexample among the weakest violated models.
     pub fn clearest_broken(&self) -> Option<&'static str> {
         let verdicts = self.verdicts();
         let size = |model: &&str| {
@@ -238,13 +245,14 @@ impl Lattice {
         self.standings.iter().filter(move |standing| standing.judgement == judgement).map(|standing| standing.model)
     }
 
-    /// Which models each implies directly, in the order of [`Lattice::standings`].
+    /// Returns the direct implications as (stronger, weaker) pairs, in the order of
+    /// [`Lattice::standings`].
     pub(crate) fn implications(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let both = self.standings.iter().zip(&self.implied);
         both.flat_map(|(standing, weaker)| weaker.iter().map(|weaker| (standing.model, *weaker)))
     }
 
-    /// A table, stronger models first, and two sentences.
+    /// Formats the results as a table, strongest model first, followed by a summary.
     pub fn to_text(&self) -> String {
         let width = self.standings.iter().map(|standing| standing.model.len()).max().unwrap_or(0);
         let mut text = format!("  {:<width$}  verdict   reason\n", "model");

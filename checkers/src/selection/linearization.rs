@@ -1,15 +1,17 @@
-//! The order found: of a linearizable history an order of the operations of each key that explains all of them, of another
-//! one a long part that has an order, and the operations that do not fit it (Porcupine's partial linearizations).
+//! Finds witness orders. For a linearizable history, this is an order of all operations on each
+//! key. Otherwise it is an order of most operations, with a list of those that do not fit
+//! (Porcupine's partial linearizations).
 //!
-//! *Long*, not the longest: the history is gone through by time, a call that can't have ended as it did is left out, and the
-//! search goes on without it. Then a few of the changes before the first such call are left out in its place, and what
-//! leaves out the fewest is kept. So one lost write does not cost all reads after it.
+//! A partial order is long but not necessarily the longest. The search proceeds in time order and
+//! omits each call whose result is impossible. It then tries omitting a few of the changes before
+//! the first such call instead, and keeps the order that omits the fewest calls. This way, one lost
+//! write does not exclude all later reads.
 //!
-//! Registers whose values are unique are ordered by version, which is O(n log n) (`versions`); all else comes from the
-//! search that judges ([`crate::search`]), and ends with its budget. Every order is gone through once more with the model
-//! before it is returned.
+//! Registers with unique values are ordered by version in O(n log n). Other objects use the
+//! linearizability search ([`crate::search`]) and its budget. Each of these orders is replayed
+//! against the model before it is returned.
 //!
-//! Transactions have one order for all keys (`transactions::serial`).
+//! Transactions have a single order for all keys (`transactions::serial_order`).
 
 use hearsay_support::parallel;
 
@@ -32,9 +34,11 @@ use crate::verdict::options::CheckOptions;
 
 pub use crate::verdict::witness::{Linearization, Orders};
 
-/// The orders that a checker finds. Key by key for `linearizable`, and for the models that are written as
-/// [`crate::search::model::Model`]; one for all transactions for `serializable`, `strong-session-serializable` and
-/// `strict-serializable`. Where the budget ended there is none, and neither is there for other checkers.
+/// Returns the witness orders that a checker finds.
+///
+/// `linearizable` and implementations of [`crate::search::model::Model`] return one order per key.
+/// `serializable`, `strong-session-serializable` and `strict-serializable` return one order of all
+/// transactions. Other checkers, and searches that exhaust their budget, return none.
 pub fn linearizations(case: &Case, checker: &str, options: &CheckOptions) -> Vec<Linearization> {
     let mut found = if checker == linearizable::CHECKER.name {
         registers(case, options)
@@ -51,22 +55,22 @@ pub fn linearizations(case: &Case, checker: &str, options: &CheckOptions) -> Vec
     found
 }
 
-/// The order of transactions, or those that have none.
+/// Returns a serial order of the transactions, or the transactions that prevent one.
 fn transactions(case: &Case, level: Level, options: &CheckOptions) -> Option<Linearization> {
     if !serial_order::is_serial(level) {
         return None;
     }
-    let taken = PreparedCase::of(case);
-    let verdict = taken.check(find(level.name())?, options);
+    let prepared = PreparedCase::of(case);
+    let verdict = prepared.check(find(level.name())?, options);
     let (order, left_out) = match verdict.judgement {
-        Judgement::Holds => (serial_order::order(taken.case(), level, options)?, Vec::new()),
+        Judgement::Holds => (serial_order::order(prepared.case(), level, options)?, Vec::new()),
         Judgement::Violated if !verdict.operations.is_empty() => (Vec::new(), verdict.operations),
         _ => return None,
     };
     Some(Linearization { key: None, order, left_out })
 }
 
-/// The orders of registers and texts.
+/// Returns the order for each register or append-only string.
 fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
     let objects = match &case.recording {
         Some(recording) if case.history.operations.is_empty() && case.registers.is_none() => {
@@ -91,7 +95,7 @@ fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
             Calls::Text { calls, .. } => text(calls, budget)?,
             Calls::Register { calls, values, touching, .. } => {
                 let apart = touching.as_ref().map(|touching| touching.calls_apart(calls));
-                // A register that nobody saw empty may have begun as 0.
+                // If no read returned nil, the register may have started at 0.
                 let zero = values.iter().position(|value| *value == Datum::Int(0)).filter(|_| !any_nil);
                 register(apart.as_ref().unwrap_or(calls), zero.map(|zero| zero as u32), budget)?
             }
@@ -122,7 +126,8 @@ fn register(calls: &[Called<RegisterCall>], zero: Option<u32>, budget: &Budget) 
     Some(order)
 }
 
-/// An order of all calls, else a long one; `None`: the budget ended.
+/// Returns an order of all calls, or else a long partial one. Returns `None` if the budget runs
+/// out.
 fn any_order<M: SequentialModel>(
     model: &M,
     initial: &M::State,
@@ -132,8 +137,8 @@ fn any_order<M: SequentialModel>(
 where
     M::Call: Clone,
 {
-    let guide = SearchHints { records_order: true, ..SearchHints::default() };
-    let found = explore(model, std::slice::from_ref(initial), calls, Limits { budget }, guide);
+    let hints = SearchHints { records_order: true, ..SearchHints::default() };
+    let found = explore(model, std::slice::from_ref(initial), calls, Limits { budget }, hints);
     match found.ended {
         Ended::Linearizable => Some(Order { order: found.order, left_out: Vec::new() }),
         Ended::Impossible(_) => longest(model, initial, calls, budget),

@@ -1,13 +1,14 @@
-//! What an ok read of nil says, where a register is read.
+//! Applies the chosen meaning of a successful register read that returned nil.
 //!
-//! Knossos takes it as a read whose result is not known: its models let it pass whatever the register holds. Porcupine's logs,
-//! Jepsen's stored histories and systems with a value for "absent" mean that nothing was there. By default a history is taken
-//! as the tool whose format it has takes it ([`default_for_recording`]).
+//! Knossos treats such a read as having an unknown result, which matches any register value. In
+//! Porcupine's logs, Jepsen's stored histories and systems with an "absent" value, it means that
+//! the key was absent. The default follows the tool whose format the history has
+//! ([`default_for_recording`]).
 //!
-//! A read that returned what is not known restricts nothing, and neither does one that failed. So the first is turned into the
-//! second, and then every model of registers judges exactly what is left. Fewer restrictions never break a model: where the
-//! stricter reading holds, or the looser one is violated, the other need not be asked, and nothing was decided by the choice.
-//! Where it was, the verdict says so.
+//! A read with an unknown result constrains nothing, just like a failed read, so it is converted to
+//! one. Removing constraints never causes a violation. The other interpretation therefore needs
+//! checking only if the stricter one is violated or the looser one is not. If the choice changes
+//! the verdict, the verdict lists it as an assumption.
 
 use super::uncertain_order;
 use crate::checker::Checker;
@@ -18,31 +19,31 @@ use crate::history::recording::interpretation::NilReads;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::{Judgement, Verdict};
 
-/// Judges a recording of registers, its reads of nil taken as the options or its format say.
+/// Checks a register recording, and interprets nil reads according to the options or the format.
 pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
     let check = |case: &Case| uncertain_order::check_model(checker, case, options);
     let Some(recording) = case.recording.as_ref().filter(|recording| recording.records.iter().any(is_nil_read)) else {
         return check(case);
     };
     let looser = || check(&Case { recording: Some(as_unknown(recording)), ..Case::default() });
-    let taken = options.nil_reads.unwrap_or_else(|| default_for_recording(recording));
-    let mut verdict = if taken == NilReads::Unknown { looser() } else { check(case) };
+    let meaning = options.nil_reads.unwrap_or_else(|| default_for_recording(recording));
+    let mut verdict = if meaning == NilReads::Unknown { looser() } else { check(case) };
     let is_violated = verdict.judgement == Judgement::Violated;
-    // That a budget ended says nothing about the choice.
-    let is_not_broken = |verdict: &Verdict| verdict.judgement == Judgement::Holds || has_nothing_to_judge(verdict);
-    let decides = match taken {
-        NilReads::Absent => is_violated && is_not_broken(&looser()),
+    // An exhausted budget does not show that the choice matters.
+    let is_satisfied = |verdict: &Verdict| verdict.judgement == Judgement::Holds || has_nothing_to_judge(verdict);
+    let decides = match meaning {
+        NilReads::Absent => is_violated && is_satisfied(&looser()),
         NilReads::Unknown => !is_violated && check(case).judgement == Judgement::Violated,
     };
     if decides {
-        verdict.assumptions.push(assumption(taken).to_owned());
+        verdict.assumptions.push(assumption(meaning).to_owned());
     }
     verdict
 }
 
-/// What is said where the choice decides.
-pub(crate) fn assumption(taken: NilReads) -> &'static str {
-    match taken {
+/// Returns the assumption to list when the choice changes the verdict.
+pub(crate) fn assumption(meaning: NilReads) -> &'static str {
+    match meaning {
         NilReads::Absent => {
             "A read of nil means that the key had no value. Pass `--nil-reads unknown` to treat its result as unknown."
         }

@@ -1,10 +1,12 @@
 //! Prepares an imported recording for a model, and adjusts the verdict afterwards.
 //!
-//! The model sees only the operations that fit its vocabulary ([`crate::checker::vocabulary`]); [`crate::selection::unrecognized`] accounts for the others.
-//! Register models also get reads of nil in the intended meaning ([`crate::selection::nil_reads`]).
+//! The model sees only the operations that fit its vocabulary ([`crate::checker::vocabulary`]);
+//! [`crate::selection::unrecognized`] accounts for the others. Register models also get reads of
+//! nil in the intended meaning ([`crate::selection::nil_reads`]).
 //!
-//! The history of a run is passed on unchanged. Its campaign chose the workload and the models together, so an unexpected
-//! result is a fault of the system under test and not a sign of another workload.
+//! The history of a run is passed on unchanged. Its campaign chose the workload and the models
+//! together, so an unexpected result is a fault of the system under test and not a sign of another
+//! workload.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -31,7 +33,8 @@ pub(crate) struct PreparedCase<'c> {
     case: &'c Case,
     /// The recording, if the case has no other form of the history.
     recording: Option<&'c Recording>,
-    /// The preparation for the first model that was checked. Most callers check models that share a vocabulary.
+    /// The preparation for the first model that was checked. Most callers check models that share a
+    /// vocabulary.
     first: OnceCell<Prepared<'c>>,
 }
 
@@ -61,14 +64,15 @@ impl<'c> Prepared<'c> {
     }
 }
 
-/// A verdict on a history in which no read could have been stale. What was read could still have been something that nobody had
-/// written, so where something was read, that one order explains it is worth a `holds` to whoever has no more than that.
-fn explained(mut verdict: Verdict, recording: &Recording) -> Verdict {
-    let saw = |record: &&Record| {
-        let asks = is_read(&record.f) || matches!(&*record.f, "cas" | "compare-and-set");
-        record.kind == EventType::Ok && asks && !record.value.is_nil()
+/// Upgrades a vacuous linearizability verdict to `holds` if some operation observed a value. No
+/// read could have been stale, but one could have returned a value that was never written, so
+/// finding an order is still evidence.
+fn upgrade_vacuous(mut verdict: Verdict, recording: &Recording) -> Verdict {
+    let observed = |record: &&Record| {
+        let observes = is_read(&record.f) || matches!(&*record.f, "cas" | "compare-and-set");
+        record.kind == EventType::Ok && observes && !record.value.is_nil()
     };
-    let seen = recording.client_records().filter(saw).count() as u64;
+    let seen = recording.client_records().filter(observed).count() as u64;
     if seen > 0 && !recording.no_real_time && has_nothing_to_judge(&verdict) {
         let seen = counted(seen, "operation");
         let sentence =
@@ -89,8 +93,8 @@ pub(crate) fn as_registers<'r>(recording: &'r Recording, options: &CheckOptions)
 
 impl<'c> PreparedCase<'c> {
     pub(crate) fn of(case: &'c Case) -> PreparedCase<'c> {
-        let is_foreign = case.history.operations.is_empty() && case.registers.is_none();
-        PreparedCase { case, recording: case.recording.as_ref().filter(|_| is_foreign), first: OnceCell::new() }
+        let is_imported = case.history.operations.is_empty() && case.registers.is_none();
+        PreparedCase { case, recording: case.recording.as_ref().filter(|_| is_imported), first: OnceCell::new() }
     }
 
     /// Returns the case as the first model that was checked saw it.
@@ -118,7 +122,7 @@ impl<'c> PreparedCase<'c> {
         let Some(recording) = case.recording.as_ref().filter(|_| self.recording.is_some()) else { return verdict };
         let is_linearizable = checker.name == linearizable::CHECKER.name;
         if is_linearizable {
-            verdict = explained(verdict, recording);
+            verdict = upgrade_vacuous(verdict, recording);
         }
         if applicable::is_of_registers(checker.name) && begins_as_zero(recording) {
             if !is_linearizable && verdict.judgement == Judgement::Violated {
@@ -130,8 +134,9 @@ impl<'c> PreparedCase<'c> {
     }
 }
 
-/// If registers start at 0 and a client also writes 0, the weaker models attribute a read of 0 to that write, although it may
-/// have returned the initial value. `linearizable` considers both, and it implies every weaker model.
+/// If registers start at 0 and a client also writes 0, the weaker models attribute a read of 0 to
+/// that write, although it may have returned the initial value. `linearizable` considers both, and
+/// it implies every weaker model.
 fn unless_initial_zero_explains(violated: Verdict, case: &Case, options: &CheckOptions) -> Verdict {
     let writes_zero = |record: &Record| is_write(&record.f) && record.value == Datum::Int(0);
     if !case.recording.as_ref().is_some_and(|recording| recording.client_records().any(writes_zero)) {

@@ -1,22 +1,22 @@
-//! The models of registers by name, as callers see them: made of what each says of itself in its file.
+//! The public list of register models, derived at compile time from the registry.
 
 use super::registry::{CHECKERS, find};
 use crate::checker::{Checker, Domain, RegisterProperties};
 
-/// A model of registers.
+/// The name and properties of a register model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RegisterModel {
     /// Name of its checker.
     pub name: &'static str,
-    /// Whether each key is judged by itself.
+    /// Whether each key is checked independently.
     pub by_key: bool,
     /// Whether one pass over a history can decide it.
     pub one_pass: bool,
-    /// Whether a history of another system is judged by it unasked.
+    /// Whether imported histories are checked against this model by default.
     pub unasked: bool,
 }
 
-/// All models of registers, sessions first.
+/// All register models, starting with the session guarantees.
 pub const REGISTER_MODELS: &[RegisterModel] = &models::<{ count() }>();
 
 const fn count() -> usize {
@@ -32,9 +32,9 @@ const fn models<const COUNT: usize>() -> [RegisterModel; COUNT] {
     let mut models = [RegisterModel { name: "", by_key: false, one_pass: false, unasked: false }; COUNT];
     let (mut at, mut next) = (0, 0);
     while at < CHECKERS.len() {
-        if let Checker { name, domain: Domain::Registers(of), .. } = CHECKERS[at] {
-            let one_pass = of.one_pass.is_some();
-            models[next] = RegisterModel { name, by_key: of.by_key, one_pass, unasked: of.is_default };
+        if let Checker { name, domain: Domain::Registers(properties), .. } = CHECKERS[at] {
+            let one_pass = properties.one_pass.is_some();
+            models[next] = RegisterModel { name, by_key: properties.by_key, one_pass, unasked: properties.is_default };
             next += 1;
         }
         at += 1;
@@ -42,7 +42,7 @@ const fn models<const COUNT: usize>() -> [RegisterModel; COUNT] {
     models
 }
 
-/// What is known of the model of that name, if it is one of registers.
+/// Returns the properties of the named model, if it is a register model.
 pub(crate) fn find_register_model(name: &str) -> Option<&'static RegisterProperties> {
     find(name).and_then(Checker::register_properties)
 }

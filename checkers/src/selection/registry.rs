@@ -1,7 +1,9 @@
-//! Every checker, a line each. `list`, campaigns and `check --model` read this.
+//! The list of all checkers, which `list`, campaigns and `check --model` use.
 //!
-//! A further checker is a file in the folder `models` with its constant [`Checker`] and its cases in `tests/golden`, and its line
-//! here. A model of a data type also needs a vocabulary in `fit::vocabulary`. Of several that a history is about, those further up are asked first.
+//! To add a checker, declare a [`Checker`] constant in its own file, add its cases to
+//! `tests/golden`, and add one line here. A model of a data type also needs an entry in
+//! `selection::vocabularies`. If several models apply to a history, they are checked in the order
+//! of this list.
 
 use thiserror::Error;
 
@@ -96,7 +98,7 @@ pub(crate) const CHECKERS: &[Checker] = &[
 ];
 
 /// All checkers.
-// Inlined, the checkers would be compiled again in each crate that calls it.
+// Inlining would compile the checkers again in each calling crate.
 #[inline(never)]
 pub fn checkers() -> &'static [Checker] {
     CHECKERS
@@ -107,15 +109,15 @@ pub fn find(name: &str) -> Option<&'static Checker> {
     checkers().iter().find(|checker| checker.name == name).or_else(|| aliases::find(name))
 }
 
-/// A name that no checker has.
+/// The error for a model name that does not exist.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("unknown model `{name}`\nhelp: {instead}", instead = instead_of(name))]
+#[error("unknown model `{name}`\nhelp: {help}", help = suggestion(name))]
 pub struct UnknownChecker {
     /// The name.
     pub name: String,
 }
 
-fn instead_of(name: &str) -> String {
+fn suggestion(name: &str) -> String {
     let names = || checkers().iter().map(|checker| checker.name);
     match suggest::nearest(name, names().chain(aliases::names())) {
         Some(meant) => format!("did you mean `{meant}`?"),

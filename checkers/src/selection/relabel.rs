@@ -1,9 +1,10 @@
-//! The last word on sentences: names in place of numbers that only the checkers know, and times that a reader can find.
+//! Rewrites explanations so that they use the process names and times of the input file.
 //!
-//! Models know a client by a number. Those whose process has a name or none, and those that went on after an indeterminate
-//! operation, have numbers from [`SYNTHETIC_PROCESS_BASE`] on, which no explanation may show. Models of registers that were given positions
-//! for times tell one position as a thousandth of a second: here that becomes the time of the record, or its line where the
-//! history has no times. Unix times are told from the first one on.
+//! Models identify clients by number. Named processes, anonymous operations and processes that
+//! continued after an indeterminate operation get numbers from [`SYNTHETIC_PROCESS_BASE`] up, which
+//! must not appear in an explanation. Register models that run on positions print each position as
+//! one millisecond. This module replaces it with the record's time, or with its line if the history
+//! has no times. Unix times are shown relative to the first one.
 
 use super::register_models::find_register_model;
 use crate::checker::case::Case;
@@ -14,29 +15,29 @@ use crate::history::registers::{Clock, SESSION_PROCESS_BASE, TEXT_VALUE_DIGITS};
 use crate::util::text::{self, UNIX_TIME_MIN};
 use crate::verdict::Verdict;
 
-/// What the times in sentences are.
+/// The meaning of the times that a model printed.
 #[derive(Clone, Copy, Debug)]
 enum Times {
     Nanoseconds,
     /// Positions in the recording.
     Positions,
-    /// Nothing: the operation that is named next has one.
+    /// The times are meaningless. Use the time of the next operation that the sentence names.
     Nothing,
-    /// Those of a history whose ends are later than they were.
-    Later,
+    /// The times come from a history whose completions were delayed by a clock error.
+    Widened,
 }
 
-/// Where names and times come from.
+/// Rewrites the process names and times in the explanations of one case.
 pub(crate) struct Relabeler<'c> {
     case: &'c Case,
-    /// The history of this program as it was recorded.
+    /// The original history, before its times were widened or removed.
     history: &'c History,
     operations: Option<Vec<RecordedOperation<'c>>>,
     times: Times,
     start: u64,
 }
 
-/// Unix times count from their first second here; others from where they do.
+/// Returns the time to show as zero: the first second if the times are Unix times, otherwise 0.
 pub(crate) fn time_origin(case: &Case, history: &History) -> u64 {
     let first = case.recording.iter().flat_map(|recording| &recording.records).find_map(|record| record.time);
     if first.is_some_and(|first| first < UNIX_TIME_MIN) {
@@ -50,7 +51,7 @@ pub(crate) fn time_origin(case: &Case, history: &History) -> u64 {
 }
 
 impl<'c> Relabeler<'c> {
-    /// For the verdicts of a checker on this case.
+    /// Creates a relabeler for the verdicts of `checker` on this case.
     pub(crate) fn new(case: &'c Case, checker: &str) -> Relabeler<'c> {
         let recorded = case.recording.is_some() && case.history.operations.is_empty();
         let positions = case.registers.as_ref().map_or(recorded, |registers| registers.clock == Clock::Positions);
@@ -59,18 +60,19 @@ impl<'c> Relabeler<'c> {
         Relabeler { case, history: &case.history, operations: None, times, start: 0 }
     }
 
-    /// The case was made of this history, whose operations have other ends, and perhaps a process each.
+    /// Declares that the case was derived from `history` by delaying completions, and possibly by
+    /// giving each operation its own process.
     pub(crate) fn with_widened_times(self, history: &'c History) -> Relabeler<'c> {
-        let times = if history.operations.is_empty() { self.times } else { Times::Later };
+        let times = if history.operations.is_empty() { self.times } else { Times::Widened };
         Relabeler { history, times, ..self }
     }
 
-    /// The case has no times any more; the history that it was made of has.
+    /// Declares that the case was derived from `history` by removing its times.
     pub(crate) fn with_removed_times(self, history: &'c History) -> Relabeler<'c> {
         Relabeler { history, times: Times::Nothing, ..self }
     }
 
-    /// Tells a verdict anew.
+    /// Rewrites the explanation of a verdict.
     pub(crate) fn verdict(mut self, verdict: &mut Verdict) {
         let is_time = |letters: &[u8]| letters[0].is_ascii_digit() && letters[1..] == *b" s";
         let is_coded = |sentence: &String| sentence.contains("rocess ") || sentence.as_bytes().windows(3).any(is_time);
@@ -97,7 +99,7 @@ impl<'c> Relabeler<'c> {
         })
     }
 
-    /// What a reader calls the client of that number.
+    /// Returns the display name of a client.
     fn name(&mut self, mut process: ProcessId) -> String {
         if let Some(session) = process.0.checked_sub(SESSION_PROCESS_BASE)
             && let Ok(registers) = self.case.registers()
@@ -108,33 +110,33 @@ impl<'c> Relabeler<'c> {
         let Some(code) = process.0.checked_sub(SYNTHETIC_PROCESS_BASE) else { return process.to_string() };
         if !self.history.operations.is_empty() {
             let operation = usize::try_from(code).ok().and_then(|code| self.history.operations.get(code));
-            let is_coded = matches!(self.times, Times::Later);
+            let is_coded = matches!(self.times, Times::Widened);
             return operation.filter(|_| is_coded).map_or(process, |operation| operation.process).to_string();
         }
         let found = self.operations().iter().find(|operation| operation.client() == process);
         found.map_or_else(|| process.to_string(), |operation| operation.process().to_string())
     }
 
-    /// A sentence with the names of clients.
+    /// Replaces the synthetic process numbers in a sentence with display names.
     pub(crate) fn names(&mut self, sentence: &str) -> String {
-        let mut told = String::new();
+        let mut rewritten = String::new();
         let mut rest = sentence;
         while let Some(at) = rest.find("rocess ").filter(|at| *at > 0) {
             let digits = &rest[at + 7..];
-            let end = digits.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(digits.len());
+            let end = digits.find(|character: char| !character.is_ascii_digit()).unwrap_or(digits.len());
             match digits[..end].parse() {
                 Ok(number) if number >= SYNTHETIC_PROCESS_BASE && rest[..at].ends_with(['p', 'P']) => {
                     let name = self.name(ProcessId(number));
-                    told.push_str(&rest[..at - 1]);
-                    // A name stays as it is written, at the beginning of a sentence too.
+                    rewritten.push_str(&rest[..at - 1]);
+                    // A name keeps its case, even at the start of a sentence.
                     let is_first = rest[..at].ends_with('P') && (name == "a client" || name.starts_with("process "));
-                    told.push_str(&if is_first { text::capitalized(&name) } else { name });
+                    rewritten.push_str(&if is_first { text::capitalized(&name) } else { name });
                 }
-                _ => told.push_str(&rest[..at + 7 + end]),
+                _ => rewritten.push_str(&rest[..at + 7 + end]),
             }
             rest = &digits[end..];
         }
-        told + rest
+        rewritten + rest
     }
 
     fn times(&mut self, sentence: &str, named: &[OpIndex]) -> String {
@@ -142,52 +144,53 @@ impl<'c> Relabeler<'c> {
             return sentence.to_owned();
         }
         let words: Vec<&str> = sentence.split(' ').collect();
-        let mut told = String::with_capacity(sentence.len());
+        let mut rewritten = String::with_capacity(sentence.len());
         let mut at = 0;
         while at < words.len() {
-            // `12.301 s`, perhaps with the end of a clause.
+            // Match `12.301 s`, optionally followed by punctuation.
             let end = words.get(at + 1).and_then(|unit| unit.strip_prefix('s'));
-            let end = end.filter(|end| end.chars().all(|letter| matches!(letter, ',' | '.' | ';' | ':' | ')')));
+            let end = end.filter(|end| end.chars().all(|character| matches!(character, ',' | '.' | ';' | ':' | ')')));
             let time = end.and_then(|_| milliseconds(words[at]));
             let time = time.and_then(|milliseconds| self.time(milliseconds, &words[at + 2..], named));
             if at > 0 {
-                told.push(' ');
+                rewritten.push(' ');
             }
             match (time, end) {
                 (Some(time), Some(end)) => {
-                    told.push_str(&time);
-                    told.push_str(end);
+                    rewritten.push_str(&time);
+                    rewritten.push_str(end);
                     at += 2;
                 }
                 _ => {
-                    told.push_str(words[at]);
+                    rewritten.push_str(words[at]);
                     at += 1;
                 }
             }
         }
-        told
+        rewritten
     }
 
-    /// A time as a reader finds it; `None`: as it is. `rest`: the words after it.
+    /// Returns the replacement for a time, or `None` to keep it. `rest` has the words that follow
+    /// it.
     fn time(&mut self, milliseconds: u64, rest: &[&str], named: &[OpIndex]) -> Option<String> {
         let start = self.start;
         let since = |time: u64| text::format_seconds(time.saturating_sub(start));
         match self.times {
             Times::Nanoseconds => (start > 0).then(|| since(milliseconds * 1_000_000)),
             Times::Positions => Some(self.position(milliseconds)),
-            Times::Later => {
-                let is_it = |time: u64| time / 1_000_000 == milliseconds;
+            Times::Widened => {
+                let is_match = |time: u64| time / 1_000_000 == milliseconds;
                 let later = self.case.history.operations.iter().zip(&self.history.operations);
                 let mut later = later.filter(|(_, operation)| named.contains(&operation.index));
-                let ended = later.find(|(later, _)| later.completed.is_some_and(is_it) && !is_it(later.invoked));
+                let ended = later.find(|(later, _)| later.completed.is_some_and(is_match) && !is_match(later.invoked));
                 Some(since(ended.and_then(|(_, operation)| operation.completed).unwrap_or(milliseconds * 1_000_000)))
             }
             Times::Nothing => {
                 let at = rest.iter().position(|word| *word == "(op")?;
-                let index = rest.get(at + 1)?.trim_end_matches(|letter: char| !letter.is_ascii_digit());
+                let index = rest.get(at + 1)?.trim_end_matches(|character: char| !character.is_ascii_digit());
                 let index = OpIndex(index.parse().ok()?);
-                let of_history = |operation: &&Operation| operation.index == index;
-                if let Some(operation) = self.history.operations.iter().find(of_history) {
+                let has_index = |operation: &&Operation| operation.index == index;
+                if let Some(operation) = self.history.operations.iter().find(has_index) {
                     return Some(since(operation.completed.unwrap_or(operation.invoked)));
                 }
                 let operation = self.operations().iter().find(|operation| operation.index() == index)?;
@@ -196,20 +199,20 @@ impl<'c> Relabeler<'c> {
         }
     }
 
-    /// When something began or ended at that position.
+    /// Describes the start or end of an operation at this position.
     fn position(&mut self, position: u64) -> String {
         let start = self.start;
-        let is_it = |at: u32| u64::from(at) == position;
-        let is_there =
-            |operation: &&RecordedOperation<'_>| is_it(operation.began) || operation.ended.is_some_and(is_it);
-        match self.operations().iter().find(is_there) {
-            Some(operation) => place(operation, is_it(operation.began), start),
+        let is_match = |at: u32| u64::from(at) == position;
+        let is_at_position =
+            |operation: &&RecordedOperation<'_>| is_match(operation.began) || operation.ended.is_some_and(is_match);
+        match self.operations().iter().find(is_at_position) {
+            Some(operation) => place(operation, is_match(operation.began), start),
             None => format!("record {}", position + 1),
         }
     }
 }
 
-/// The time of the beginning or the end of an operation, or its line where there is none.
+/// Formats the start or end time of an operation, or its line if it has no time.
 fn place(operation: &RecordedOperation<'_>, begins: bool, start: u64) -> String {
     let (time, record) = match operation.completion {
         Some(completion) if !begins => (operation.ended_at().or(completion.time), completion),
@@ -222,7 +225,7 @@ fn place(operation: &RecordedOperation<'_>, begins: bool, start: u64) -> String 
     }
 }
 
-/// The thousandths of `12.301`.
+/// Parses seconds such as `12.301` into milliseconds.
 fn milliseconds(text: &str) -> Option<u64> {
     let (seconds, decimals) = text.split_once('.').filter(|(_, decimals)| decimals.len() == 3)?;
     seconds.parse::<u64>().ok()?.checked_mul(1_000)?.checked_add(decimals.parse().ok()?)

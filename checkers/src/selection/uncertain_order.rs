@@ -1,16 +1,18 @@
-//! Judging where the order in real time, or who did what, is not known to the last.
+//! Checks a history whose real-time order or sessions are not fully known.
 //!
-//! Clocks differ by up to [`CheckOptions::clock_error`], records have equal times, or it is not sure which completion belongs
-//! to an operation without a process. A verdict must not depend on what is not known, so a history is judged under bounds
-//! ([`Bound`]):
+//! Clocks may differ by up to [`CheckOptions::clock_error`], records may have equal times, and a
+//! completion without a process may match several invocations. A verdict must not depend on these
+//! unknowns, so the history is checked under bounds ([`Bound`]):
 //!
-//! 1. Under the tight one there is at least the order that there was. What holds there holds.
-//! 2. Under the loose one there is at most the order that there was, and no sessions. What is violated there is violated. So is
-//!    what breaks a model there that knows sessions without times.
-//! 3. Without any order between processes sessions remain. What breaks a model of sessions there breaks that model, and those
-//!    that imply it.
+//! 1. The tight bound has at least the true order. If the model holds under it, it holds.
+//! 2. The loose bound has at most the true order, and no sessions. A violation under it is
+//!    definite. So is a violation with delayed completions, for a model that derives sessions from
+//!    processes instead of times.
+//! 3. Without any order between processes, only sessions remain. A violation of a session model is
+//!    then definite, and also violates every model that implies it.
 //!
-//! What is neither is `unknown`, with the reason. Models of sessions are not judged where operations have no process.
+//! Otherwise the verdict is `unknown`. A session model never holds if some operation has no
+//! process.
 
 use super::registry::find;
 use super::relabel::Relabeler;
@@ -37,13 +39,14 @@ fn without_real_time(checker: &Checker) -> Option<&'static Checker> {
     }
 }
 
-/// Whether a model of sessions orders versions: it knows of no history without times, but of one whose times all touch.
+/// Whether this is a session model that orders versions. Such a model requires times, so an untimed
+/// history is given to it with all times equal.
 fn is_by_version(checker: &Checker) -> bool {
-    let has_promise = checker.register_properties().is_some_and(|model| model.guarantee.is_some());
-    checker.order == TimeOrder::Sessions && has_promise
+    let has_guarantee = checker.register_properties().is_some_and(|model| model.guarantee.is_some());
+    checker.order == TimeOrder::Sessions && has_guarantee
 }
 
-/// Judges a case by one model.
+/// Checks a case against one model.
 pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
     let recording = case.recording.as_ref();
     let is_recorded = case.history.operations.is_empty() && case.registers.is_none() && case.transactions.is_none();
@@ -54,11 +57,11 @@ pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions
     }
     if recording.is_some_and(|recording| is_recorded && recording.no_real_time) {
         if is_by_version(checker) {
-            return judge_sessions(checker, case, options);
+            return check_sessions(checker, case, options);
         }
         if checker.order == TimeOrder::Needed {
-            let why = "The history has no real-time order between processes, which this model requires.";
-            return Verdict::new(checker.name).unknown(Reason::Order, why);
+            let message = "The history has no real-time order between processes, which this model requires.";
+            return Verdict::new(checker.name).unknown(Reason::Order, message);
         }
     }
     let has_order = checker.order != TimeOrder::Any;
@@ -71,9 +74,9 @@ pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions
     }
     let Some(recording) = recording.filter(|recording| !recording.no_real_time) else { return verdict };
     let unnamed = Some(recording).filter(|recording| !recording.has_sessions());
-    let unsure =
+    let ambiguous =
         unnamed.and_then(|recording| recording.operations().ok()).and_then(|operations| operations.ambiguous_line);
-    let why = match unsure {
+    let message = match ambiguous {
         Some(line) => format!(
             "Line {line} could be the completion of any of several operations that began at different times, and \
              the verdict depends on which one it completes. Give each operation a `process`."
@@ -85,17 +88,17 @@ pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions
         }
         None => return verdict,
     };
-    surely(checker, case, options, verdict, why)
+    confirm_violation(checker, case, options, verdict, message)
 }
 
-/// What the checker says, in the words of the reader.
+/// Runs the checker and relabels its explanation.
 fn check(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
     let mut verdict = (checker.check)(case, options);
     Relabeler::new(case, checker.name).verdict(&mut verdict);
     verdict
 }
 
-/// The verdict of a model of sessions where some operation has none; `None`: each has.
+/// Returns the verdict of a session model if some operation has no process, and `None` otherwise.
 fn without_sessions(checker: &Checker, case: &Case, recording: &Recording, options: &CheckOptions) -> Option<Verdict> {
     if recording.has_sessions() {
         return None;
@@ -104,25 +107,25 @@ fn without_sessions(checker: &Checker, case: &Case, recording: &Recording, optio
     let operations = || recording.client_records().filter(|record| record.kind != EventType::Info);
     let first = operations().find(|record| is_unnamed(&record.process))?;
     if operations().all(|record| is_unnamed(&record.process)) {
-        let why = "This model cannot be checked: no operation has a `process`, so the operations cannot be \
+        let message = "This model cannot be checked: no operation has a `process`, so the operations cannot be \
             grouped into sessions.";
-        return Some(Verdict::new(checker.name).unknown(Reason::NoSessions, why));
+        return Some(Verdict::new(checker.name).unknown(Reason::NoSessions, message));
     }
-    // What the others broke is broken.
-    let verdict = judge_sessions(checker, case, options);
+    // A violation among the operations that do have a process is still definite.
+    let verdict = check_sessions(checker, case, options);
     if verdict.judgement == Judgement::Violated {
         return Some(verdict);
     }
-    let why = format!(
+    let message = format!(
         "This model cannot be checked: some operations have no `process` (the first is on line {}), so they \
          cannot be assigned to a session.",
         first.line
     );
-    Some(Verdict::new(checker.name).unknown(Reason::NoSessions, why))
+    Some(Verdict::new(checker.name).unknown(Reason::NoSessions, message))
 }
 
-/// A model of sessions, with no order between processes.
-fn judge_sessions(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
+/// Checks a session model without any order between processes.
+fn check_sessions(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
     let untimed = untimed(case, checker);
     let options = CheckOptions { real_time_writes: false, ..options.clone() };
     let mut verdict = (checker.check)(&untimed, &options);
@@ -133,8 +136,8 @@ fn judge_sessions(checker: &Checker, case: &Case, options: &CheckOptions) -> Ver
 fn with_clock_error(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
     let error = format_duration(options.clock_error);
     let is_untimed = |recording: &Recording| !recording.no_real_time && !recording.has_times();
-    let of_records = case.history.operations.is_empty() && case.registers.is_none() && case.transactions.is_none();
-    if of_records && case.recording.as_ref().is_some_and(is_untimed) {
+    let is_recorded = case.history.operations.is_empty() && case.registers.is_none() && case.transactions.is_none();
+    if is_recorded && case.recording.as_ref().is_some_and(is_untimed) {
         let recording = case.recording.clone().map(|recording| Recording { no_real_time: true, ..recording });
         let untimed = Case { recording, ..case.clone() };
         let mut verdict = check_model(checker, &untimed, &CheckOptions { clock_error: 0, ..options.clone() });
@@ -143,20 +146,27 @@ fn with_clock_error(checker: &Checker, case: &Case, options: &CheckOptions) -> V
         }
         return verdict;
     }
-    let tight = judge_bounded(checker, case, Bound::Tight, options);
+    let tight = check_bounded(checker, case, Bound::Tight, options);
     let verdict = if tight.judgement == Judgement::Violated {
-        surely(checker, case, options, tight, clock_dependent_message(&error))
+        confirm_violation(checker, case, options, tight, clock_dependent_message(&error))
     } else {
         tight
     };
     note_clock_error(verdict, options)
 }
 
-/// The verdict on what was violated under the tight bound: violated only if it is whatever the order was.
-fn surely(checker: &Checker, case: &Case, options: &CheckOptions, tight: Verdict, why: String) -> Verdict {
-    // Transactions that are no recording have no other bounds than what their sessions say.
+/// Rechecks a violation that was found under the tight bound. It stands only if it occurs under
+/// every possible order.
+fn confirm_violation(
+    checker: &Checker,
+    case: &Case,
+    options: &CheckOptions,
+    tight: Verdict,
+    message: String,
+) -> Verdict {
+    // Transactions that are not in a recording have no looser bound than their sessions.
     if case.transactions.is_none() {
-        let loose = judge_bounded(checker, case, Bound::Loose, options);
+        let loose = check_bounded(checker, case, Bound::Loose, options);
         if loose.judgement == Judgement::Violated {
             return loose;
         }
@@ -167,45 +177,45 @@ fn surely(checker: &Checker, case: &Case, options: &CheckOptions, tight: Verdict
     if let Some(weaker) = without_real_time(checker)
         && case.recording.as_ref().is_none_or(Recording::has_sessions)
     {
-        let mut verdict = judge_sessions(weaker, case, options);
+        let mut verdict = check_sessions(weaker, case, options);
         if verdict.judgement == Judgement::Violated {
             checker.name.clone_into(&mut verdict.checker);
             return verdict;
         }
     }
-    undecided_order(checker.name, tight, why)
+    undecided_order(checker.name, tight, message)
 }
 
-/// The verdict on late ends, of a model that takes the order of a session from its process and not from times; `None`: it does
-/// not.
+/// Checks under [`Bound::Late`]. Returns `None` unless the model derives session order from
+/// processes instead of times.
 fn late(checker: &Checker, case: &Case, options: &CheckOptions) -> Option<Verdict> {
     if !case.recording.as_ref().is_none_or(Recording::has_sessions) {
         return None;
     }
     if matches!(checker.domain, Domain::Transactions) {
-        return Some(judge_bounded(checker, case, Bound::Late, options));
+        return Some(check_bounded(checker, case, Bound::Late, options));
     }
-    let promise = checker.register_properties()?.guarantee?;
+    let guarantee = checker.register_properties()?.guarantee?;
     let bounded = with_bound(case, Bound::Late, options.clock_error);
-    let mut verdict = check_guarantee(checker.name, promise, &bounded, options);
+    let mut verdict = check_guarantee(checker.name, guarantee, &bounded, options);
     Relabeler::new(&bounded, checker.name).with_widened_times(&case.history).verdict(&mut verdict);
     Some(verdict)
 }
 
-/// The same with no order between processes.
+/// Returns a copy of the case without any order between processes.
 fn untimed(case: &Case, checker: &Checker) -> Case {
-    let is_touching = is_by_version(checker);
-    let registers = (is_touching || case.registers.is_some() || !case.history.operations.is_empty())
+    let use_equal_times = is_by_version(checker);
+    let registers = (use_equal_times || case.registers.is_some() || !case.history.operations.is_empty())
         .then(|| case.registers().ok())
         .flatten();
     let registers = registers.map(|registers| {
         let mut registers = registers.into_owned();
-        if is_touching {
+        if use_equal_times {
             for op in &mut registers.ops {
                 (op.invoked, op.completed) = (0, if op.completed == OPEN { OPEN } else { 0 });
             }
         }
-        Registers { clock: if is_touching { Clock::Nanoseconds } else { Clock::Nothing }, ..registers }
+        Registers { clock: if use_equal_times { Clock::Nanoseconds } else { Clock::Nothing }, ..registers }
     });
     Case {
         registers,
@@ -215,7 +225,7 @@ fn untimed(case: &Case, checker: &Checker) -> Case {
     }
 }
 
-fn judge_bounded(checker: &Checker, case: &Case, bound: Bound, options: &CheckOptions) -> Verdict {
+fn check_bounded(checker: &Checker, case: &Case, bound: Bound, options: &CheckOptions) -> Verdict {
     let bounded = with_bound(case, bound, options.clock_error);
     let mut verdict = (checker.check)(&bounded, options);
     Relabeler::new(&bounded, checker.name).with_widened_times(&case.history).verdict(&mut verdict);

@@ -1,10 +1,13 @@
-//! Decides what a verdict is worth when some operations did not fit the model ([`crate::checker::vocabulary`]).
+//! Decides what a verdict is worth when some operations did not fit the model
+//! ([`crate::checker::vocabulary`]).
 //!
-//! An operation of an unknown function is *skipped* if it cannot matter: it failed, its name says that it neither changes
-//! nor reads data, or the user says so ([`crate::CheckOptions::ignored_functions`]).
+//! An operation of an unknown function is *skipped* if it cannot matter: it failed, its name says
+//! that it neither changes nor reads data, or the user says so
+//! ([`crate::CheckOptions::ignored_functions`]).
 //!
-//! Any other operation that does not fit could be a write, or a read that reveals an anomaly. The model therefore never
-//! holds. A violation among the remaining operations stands only if no such operation can explain it.
+//! Any other operation that does not fit could be a write, or a read that reveals an anomaly. The
+//! model therefore never holds. A violation among the remaining operations stands only if no such
+//! operation can explain it.
 
 use super::registry::checkers;
 use super::vocabularies;
@@ -30,7 +33,8 @@ pub(crate) fn is_skipped(unfit: &Mismatch<'_>, ignored: &[String]) -> bool {
         && (operation.outcome == Outcome::Fail || is_ignorable(operation) || is_ignored(operation, ignored))
 }
 
-/// Whether the operation says nothing about the kind of workload, so that model selection can disregard it.
+/// Whether the operation says nothing about the kind of workload, so that model selection can
+/// disregard it.
 pub(crate) fn is_incidental(operation: &RecordedOperation<'_>, ignored: &[String]) -> bool {
     let is_common = || matches!(operation.f(), "read" | "write" | "cas" | "txn");
     is_ignorable(operation)
@@ -100,7 +104,8 @@ fn may_explain(
 ) -> bool {
     let involved: Vec<&RecordedOperation<'_>> =
         operations.iter().filter(|operation| verdict.operations.contains(&operation.index())).collect();
-    // An unexpected value, or a function of another model, suggests a different workload, in which the violation may be legal.
+    // An unexpected value, or a function of another model, suggests a different workload, in which
+    // the violation may be legal.
     let is_other_workload = |unfit: &&Mismatch<'_>| match unfit.problem {
         Problem::Function => is_known(&unfit.operation),
         _ => !matches!(checker.domain, Domain::Transactions),

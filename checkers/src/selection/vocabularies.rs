@@ -1,7 +1,7 @@
 //! The vocabulary of each model.
 //!
-//! A model that constrains the shapes of values declares its vocabulary in its own file. The models listed here validate
-//! their values themselves, so they only need the names of their functions.
+//! A model that constrains the shapes of values declares its vocabulary in its own file. The models
+//! listed here validate their values themselves, so they only need the names of their functions.
 
 use crate::checker::read_results::is_read;
 use crate::checker::shape::Shape;
@@ -17,7 +17,8 @@ use crate::history::registers::from_recording::register_function;
 use crate::registers::atomicity::linearizable;
 use crate::transactions::from_recording;
 
-/// Returns the vocabulary of a model. Models of a run, such as `availability`, accept every operation and have none.
+/// Returns the vocabulary of a model. Models of a run, such as `availability`, accept every
+/// operation and have none.
 pub(crate) fn of(checker: &Checker) -> Option<&'static Vocabulary> {
     Some(match (checker.domain, checker.name) {
         (Domain::Run, _) => return None,
@@ -44,7 +45,8 @@ pub(crate) fn of(checker: &Checker) -> Option<&'static Vocabulary> {
         (_, "priority-queue") => &PRIORITY_QUEUE,
         (_, "stack") => &STACK,
         (_, "log") => &LOG,
-        // A model that declares nothing understands nothing, so it can never give a verdict on unknown data.
+        // A model that declares nothing understands nothing, so it can never give a verdict on
+        // unknown data.
         _ => &NOTHING,
     })
 }
@@ -55,83 +57,83 @@ static NOTHING: Vocabulary = Vocabulary::of(&[]);
 static COMMENTS: Vocabulary = Vocabulary {
     conflicts: set::conflicts,
     ..Vocabulary::of(&[
-        Signature { matches: |it| matches!(it.f(), "write" | "add" | "append" | "insert"), ..set::ADD },
-        Signature { matches: |it| matches!(it.f(), "read" | "get"), result: Shape::Any, ..set::READ },
-        Signature::any(|it| matches!(it.f(), "remove" | "delete" | "clear" | "pop" | "truncate" | "cas" | "update")),
+        Signature { matches: |op| matches!(op.f(), "write" | "add" | "append" | "insert"), ..set::ADD },
+        Signature { matches: |op| matches!(op.f(), "read" | "get"), result: Shape::Any, ..set::READ },
+        Signature::any(|op| matches!(op.f(), "remove" | "delete" | "clear" | "pop" | "truncate" | "cas" | "update")),
     ])
 };
 
 static EVENTUAL: Vocabulary = Vocabulary {
     depends_on_end: true,
     ..Vocabulary::of(&[
-        Signature { matches: |it| matches!(it.f(), "add" | "broadcast"), ..set::ADD },
+        Signature { matches: |op| matches!(op.f(), "add" | "broadcast"), ..set::ADD },
         Signature { result: Shape::Any, ..set::READ },
     ])
 };
 
-static ECHO: Vocabulary = Vocabulary::of(&[Signature::any(|it| it.f() == "echo")]);
+static ECHO: Vocabulary = Vocabulary::of(&[Signature::any(|op| op.f() == "echo")]);
 
 static SCANS: Vocabulary =
-    Vocabulary::of(&[Signature::any(|it| matches!(it.f(), "scan" | "write" | "delete") || is_read(it.f()))]);
+    Vocabulary::of(&[Signature::any(|op| matches!(op.f(), "scan" | "write" | "delete") || is_read(op.f()))]);
 
 static GOSSIP: Vocabulary = Vocabulary {
     depends_on_end: true,
-    ..Vocabulary::of(&[Signature::any(|it| {
-        matches!(it.f(), "publish" | "broadcast" | "add" | "deliver" | "read" | "view" | "crash" | "kill")
+    ..Vocabulary::of(&[Signature::any(|op| {
+        matches!(op.f(), "publish" | "broadcast" | "add" | "deliver" | "read" | "view" | "crash" | "kill")
     })])
 };
 
-static WATCH: Vocabulary = Vocabulary::of(&[Signature::any(|it| {
-    matches!(it.f(), "watch" | "final-watch") || register_function(it.f()).is_some()
+static WATCH: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
+    matches!(op.f(), "watch" | "final-watch") || register_function(op.f()).is_some()
 })]);
 
 /// The model makes no assumption about what advances the revision, so every kind of write fits.
-static REVISIONS: Vocabulary = Vocabulary::of(&[Signature::any(|it| {
-    matches!(it.f(), "revision" | "cas" | "txn") || register_function(it.f()).is_some()
+static REVISIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
+    matches!(op.f(), "revision" | "cas" | "txn") || register_function(op.f()).is_some()
 })]);
 
-static LEADERS: Vocabulary = Vocabulary::of(&[Signature::any(|it| {
+static LEADERS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
     let names = "elect elected election inspect observe status read stepdown resign becomemaster becomeprimary";
-    is_one_of(it, names) || letters(it).contains("leader")
+    is_one_of(op, names) || normalized_name(op).contains("leader")
 })]);
 
 /// A run of the lock workload ends with a `read` of each lock.
-static LOCKS: Vocabulary = Vocabulary::of(&[Signature::any(|it| {
+static LOCKS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
     let acquires = "lock trylock tryacquire acquirelock lockacquire acquirepermit acquirepermits getlock obtain \
                     campaign becomeleader takeleadership";
     let releases = "unlock releaselock lockrelease releasepermit releasepermits tryrelease resign stepdown abdicate \
                     giveupleadership";
     let others = "acquire release renew extend refresh keepalive heartbeat init create read";
-    matches!(it.f(), "acquire" | "release") || [acquires, releases, others].iter().any(|names| is_one_of(it, names))
+    matches!(op.f(), "acquire" | "release") || [acquires, releases, others].iter().any(|names| is_one_of(op, names))
 })]);
 
-static PRIORITY_QUEUE: Vocabulary = Vocabulary::of(&[Signature::any(|it| {
-    if matches!(it.f(), "insert" | "add" | "push" | "enqueue" | "offer" | "pop" | "dequeue" | "poll" | "peek") {
+static PRIORITY_QUEUE: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
+    if matches!(op.f(), "insert" | "add" | "push" | "enqueue" | "offer" | "pop" | "dequeue" | "poll" | "peek") {
         return true;
     }
-    let name = letters(it);
+    let name = normalized_name(op);
     let verb = name.strip_suffix("min").or_else(|| name.strip_suffix("max"));
     let verbs = ["delete", "extract", "remove", "pop", "poll", "dequeue", "take", "peek", "find", "get", ""];
     verb.is_some_and(|verb| verbs.contains(&verb))
 })]);
 
-static STACK: Vocabulary = Vocabulary::of(&[Signature::any(|it| matches!(it.f(), "push" | "pop" | "peek" | "top"))]);
+static STACK: Vocabulary = Vocabulary::of(&[Signature::any(|op| matches!(op.f(), "push" | "pop" | "peek" | "top"))]);
 
 static LOG: Vocabulary = Vocabulary {
     depends_on_end: true,
-    ..Vocabulary::of(&[Signature::any(|it| {
-        matches!(it.f(), "send" | "append" | "produce" | "poll" | "consume" | "fetch" | "read" | "txn")
-            || matches!(it.f(), "assign" | "subscribe" | "crash" | "debug-topic-partitions")
+    ..Vocabulary::of(&[Signature::any(|op| {
+        matches!(op.f(), "send" | "append" | "produce" | "poll" | "consume" | "fetch" | "read" | "txn")
+            || matches!(op.f(), "assign" | "subscribe" | "crash" | "debug-topic-partitions")
     })])
 };
 
 /// The function name in lower case without separators, so that `tryLock` and `try-lock` are equal.
-fn letters(operation: &RecordedOperation<'_>) -> String {
+fn normalized_name(operation: &RecordedOperation<'_>) -> String {
     operation.f().chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
 }
 
 fn is_one_of(operation: &RecordedOperation<'_>, names: &str) -> bool {
-    let name = letters(operation);
+    let name = normalized_name(operation);
     names.split_ascii_whitespace().any(|known| known == name)
 }
 
@@ -142,7 +144,7 @@ mod tests {
     #[test]
     fn every_model_declares_its_functions() {
         for checker in registry::checkers() {
-            assert!(super::of(checker).is_none_or(|it| !it.signatures.is_empty()), "{}", checker.name);
+            assert!(super::of(checker).is_none_or(|op| !op.signatures.is_empty()), "{}", checker.name);
         }
     }
 }

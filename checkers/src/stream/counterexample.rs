@@ -1,7 +1,9 @@
-//! A contradiction told although its key does not fit into memory: the operations on the values that do not fit together.
+//! Builds a counterexample for a key that does not fit in memory, from the operations on the
+//! conflicting values.
 //!
-//! Of each value the write and four reads are enough: that which ended first, that which began last, and, since the times may
-//! touch, the first and last in the file. What contradicts itself there does so in the whole history.
+//! For each value, the write and four reads suffice: the read that ended first, the read that began
+//! last and, because times may be equal, the first and last read in the file. A violation among
+//! these operations is also a violation of the complete history.
 
 use std::collections::BTreeMap;
 
@@ -16,18 +18,18 @@ use crate::util::hash::Interner;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::{Judgement, Verdict};
 
-/// Writes of one value that are kept.
+/// The maximum number of writes to retain per value.
 const WRITES_MAX: usize = 4;
 
 /// The operations of interest on one value.
 #[derive(Default)]
-struct OfValue {
+struct ValueOperations {
     writes: Vec<RegisterOp>,
-    /// First, last, first to end, last to begin.
+    /// The first read, the last read, the first to end and the last to begin.
     reads: [Option<RegisterOp>; 4],
 }
 
-impl OfValue {
+impl ValueOperations {
     fn add(&mut self, op: RegisterOp) {
         if op.f != Function::Read {
             if self.writes.len() < WRITES_MAX {
@@ -37,16 +39,16 @@ impl OfValue {
         }
         let better: [fn(&RegisterOp, &RegisterOp) -> bool; 4] =
             [|_, _| false, |_, _| true, |new, old| new.completed < old.completed, |new, old| new.invoked > old.invoked];
-        for (kept, better) in self.reads.iter_mut().zip(better) {
-            if kept.as_ref().is_none_or(|old| better(&op, old)) {
-                *kept = Some(op);
+        for (best, better) in self.reads.iter_mut().zip(better) {
+            if best.as_ref().is_none_or(|old| better(&op, old)) {
+                *best = Some(op);
             }
         }
     }
 }
 
-/// Judges what is suspected; `None`: it is no contradiction by itself.
-pub(crate) fn tell<E: Events>(
+/// Checks the operations on the suspected values. Returns `None` if they alone are not a violation.
+pub(crate) fn build<E: Events>(
     events: &mut E,
     key: &str,
     values: &[Option<u64>],
@@ -55,7 +57,8 @@ pub(crate) fn tell<E: Events>(
 ) -> Result<Option<Verdict>, E::Error> {
     let mut processes = events.processes();
     let mut names = Interner::default();
-    let mut found: BTreeMap<Option<u64>, OfValue> = values.iter().map(|value| (*value, OfValue::default())).collect();
+    let mut found: BTreeMap<Option<u64>, ValueOperations> =
+        values.iter().map(|value| (*value, ValueOperations::default())).collect();
     let op = |begun: PendingOperation, event: &RegisterEvent<'_>, session, value: Option<u64>, ended| {
         let (outcome, completed) = ended;
         RegisterOp {
@@ -83,15 +86,15 @@ pub(crate) fn tell<E: Events>(
             EventType::Info | EventType::Invoke => (Outcome::Info, OPEN),
         };
         let value = if begun.f == Function::Read { event.value } else { begun.value };
-        let counts = event.key == key && (begun.f != Function::Read || ended.0 == Outcome::Ok);
-        if counts && let Some(of_value) = found.get_mut(&value) {
-            of_value.add(op(begun, event, session, value, ended));
+        let is_relevant = event.key == key && (begun.f != Function::Read || ended.0 == Outcome::Ok);
+        if is_relevant && let Some(operations) = found.get_mut(&value) {
+            operations.add(op(begun, event, session, value, ended));
         }
         Ok(())
     })?;
     let mut ops: Vec<RegisterOp> =
         found.into_values().flat_map(|of| of.writes.into_iter().chain(of.reads.into_iter().flatten())).collect();
-    // Foreign indexes mean nothing; the positions that are times there do.
+    // Imported indices may be arbitrary, so sort by position, which imported events use as time.
     let place = |op: &RegisterOp| match events.clock() {
         Clock::Nanoseconds => op.index.0,
         Clock::Positions | Clock::Nothing => op.invoked,

@@ -1,12 +1,13 @@
-//! Histories of other systems as streams of events of registers, as [`Registers::from_recording`] would make them of the
-//! whole file: times are positions in the recording.
+//! Streams an imported history as register events. The events match what
+//! [`Registers::from_recording`] would produce, and times are positions in the recording.
 //!
-//! What only the whole file says is found out first ([`survey`]): whether values are pairs of a key and a value, whether they
-//! are all whole numbers, whether registers begin as 0, and whether they are registers at all. Nothing grows with the
-//! operations but the texts of values that are not whole numbers, which have a bound.
+//! [`survey`] first determines the properties that depend on the complete file: whether values are
+//! key-value pairs, whether they are all integers, whether registers start at 0, and whether the
+//! operations are on registers at all. Only the texts of non-integer values grow with the history,
+//! and they have a limit.
 //!
-//! Left out, for those who hold all of it: records that are not in order, or without the number of a process, and completions without an invocation, which begin at
-//! a moment that has gone by.
+//! Records that are out of order, records without a process number and completions without an
+//! invocation cannot be streamed. They require the complete history in memory.
 //!
 //! [`Registers::from_recording`]: crate::registers::Registers::from_recording
 
@@ -29,48 +30,48 @@ use crate::history::registers::events::{Events, RegisterEvent};
 use crate::history::registers::from_recording::register_function;
 use crate::util::hash::Interner;
 
-/// Records at the beginning by which models are chosen.
+/// The number of initial records from which models are selected.
 const SAMPLE_MAX: usize = 10_000;
-/// Bytes of a text of a value beside its letters.
+/// The overhead of an interned value in bytes, in addition to its text.
 const TEXT_BYTES: u64 = 40;
-/// Key of registers that have none.
+/// The key of a register that has none.
 const NO_KEY: &str = "register";
 
-/// Why no stream of events can be made of a file, as a sentence; or the file is wrong.
+/// The reason why a file cannot be streamed: it needs to be in memory, or it is invalid.
 #[derive(Debug)]
 pub(crate) enum NoStream {
     Unfit(String),
-    Wrong(JudgeFileError),
+    Invalid(JudgeFileError),
 }
 
 impl From<JudgeFileError> for NoStream {
     fn from(error: JudgeFileError) -> NoStream {
-        NoStream::Wrong(error)
+        NoStream::Invalid(error)
     }
 }
 
-/// What a file is as a whole.
+/// The properties of a file that require reading all of it.
 #[derive(Debug)]
 pub(crate) struct Survey {
-    /// Its first records, keys taken apart.
+    /// The first records, with key-value pairs split.
     pub(crate) sample: Recording,
     pub(crate) records: u64,
     pub(crate) notes: Vec<String>,
     pub(crate) keyed: bool,
-    /// Values are whole numbers from 0.
+    /// Whether all values are non-negative integers.
     plain: bool,
-    /// Where registers begin as 0: of each key, from which position on 0 may have been written.
+    /// If registers start at 0, the earliest position at which 0 may have been written to each key.
     pub(crate) zeros: Option<BTreeMap<Box<str>, u64>>,
-    /// What ok reads of nil say; `None`: there are none.
+    /// The meaning of successful nil reads, or `None` if there are none.
     pub(crate) nil_reads: Option<NilReads>,
-    /// Some read returned 0, and where 0 may have been written.
+    /// Whether some read returned 0.
     zero: bool,
     written_zeros: BTreeMap<Box<str>, u64>,
-    /// Why its operations are no stream of registers.
+    /// The reason why the file cannot be streamed as registers, if there is one.
     pub(crate) unfit: Option<String>,
 }
 
-/// Goes through a file to find out what it is.
+/// Reads a file to determine its [`Survey`].
 pub(crate) fn survey<R: Read>(
     mut open: impl FnMut() -> io::Result<R>,
     settings: &Settings,
@@ -80,12 +81,12 @@ pub(crate) fn survey<R: Read>(
         let mut reader = open().map_err(JudgeFileError::Open)?;
         settings.stream(&mut reader, sink).map_err(JudgeFileError::Import)
     };
-    let mut pairs = KeyedDetector::default();
+    let mut detector = KeyedDetector::default();
     let keyed = match settings.options.keyed {
         Some(keyed) => keyed,
         None => {
-            read(&mut |record, is_in_order| is_in_order && (!record.process.is_client() || pairs.see(&record)))?;
-            pairs.are_keyed()
+            read(&mut |record, is_in_order| is_in_order && (!record.process.is_client() || detector.see(&record)))?;
+            detector.are_keyed()
         }
     };
     let mut sample = Recording::default();
@@ -95,7 +96,7 @@ pub(crate) fn survey<R: Read>(
     let mut zeros: BTreeMap<Box<str>, u64> = BTreeMap::new();
     let mut unfit = None;
     let is_plain = |value: &Datum| value.is_nil() || value.as_int().is_some_and(|value| value >= 0);
-    let (mut order, mut apart) = (OrderTracker::default(), ClientGrouping::default());
+    let (mut order, mut grouping) = (OrderTracker::default(), ClientGrouping::default());
     let (mut has_integers, mut has_floats, mut is_complete) = (false, false, true);
     let mut sample_bytes = 0;
     let (streamed, facts) = read(&mut |mut record, is_in_order| {
@@ -106,7 +107,7 @@ pub(crate) fn survey<R: Read>(
         has_floats |= matches!(record.value, Datum::Float(_));
         if record.process.is_client() {
             order.see(&record);
-            apart.see(&record.process);
+            grouping.see(&record.process);
         }
         let is_sampling = sample.records.len() < SAMPLE_MAX && sample_bytes < settings.memory_bytes_max / 4;
         if is_sampling {
@@ -167,11 +168,11 @@ pub(crate) fn survey<R: Read>(
     let survey = Survey {
         sample,
         records,
-        notes: [apart.note().filter(|_| !order.is_timed() && streamed.numbered.is_empty())]
+        notes: [grouping.note().filter(|_| !order.is_timed() && streamed.numbered.is_empty())]
             .into_iter()
             .flatten()
             .chain(split_notes(pairing.split, pairing.others))
-            .chain(pairs.doubt().filter(|_| !keyed))
+            .chain(detector.doubt().filter(|_| !keyed))
             .collect(),
         keyed,
         plain,
@@ -185,7 +186,7 @@ pub(crate) fn survey<R: Read>(
 }
 
 impl Survey {
-    /// The same with reads of nil taken so.
+    /// Sets the meaning of nil reads, which also determines whether registers start at 0.
     pub(crate) fn with_nil_reads(mut self, nil_reads: Option<NilReads>) -> Survey {
         self.nil_reads = nil_reads;
         let begins_as_zero = self.zero && nil_reads != Some(NilReads::Absent);
@@ -194,7 +195,7 @@ impl Survey {
     }
 }
 
-/// Remembers that 0 may have been written.
+/// Records the position of a write of 0 that may have taken effect.
 fn note_zero(zeros: &mut BTreeMap<Box<str>, u64>, open: &Open) {
     if open.f == Function::Write && open.argument == Datum::Int(0) {
         let first = zeros.entry(open.key.as_str().into()).or_insert(u64::MAX);
@@ -202,40 +203,41 @@ fn note_zero(zeros: &mut BTreeMap<Box<str>, u64>, open: &Open) {
     }
 }
 
-/// An operation under way.
+/// An operation in flight.
 #[derive(Debug)]
 struct Open {
     f: Function,
     name: Text,
     key: String,
-    /// Its invocation has a key.
+    /// Whether the invocation has a key.
     keyed: bool,
     argument: Datum,
     began: u64,
     line: u32,
 }
 
-/// A process: what it is doing, and whether its last operation was indeterminate.
+/// A client's operation in flight, and whether its last operation was indeterminate.
 #[derive(Debug, Default)]
 struct Client {
     open: Option<Open>,
     retired: bool,
 }
 
-/// What a record is to its process.
+/// The effect of a record on its process.
 enum Step<'p> {
     Begins(&'p Open),
     Ends(Open),
 }
 
-/// Records to operations, as [`Recording::operations`] pairs them.
+/// Pairs records into operations incrementally, as [`Recording::operations`] does in memory.
 #[derive(Debug)]
 struct Pairing {
     keyed: bool,
     processes: BTreeMap<u64, Client>,
     position: u64,
     reused: u64,
-    /// Pairs of key and value taken apart, and completions that are no pair.
+    /// The number of key-value pairs that were split. `others` counts completions that were not
+    /// pairs.
     split: u64,
     others: u64,
 }
@@ -245,7 +247,7 @@ impl Pairing {
         Pairing { keyed, processes: BTreeMap::new(), position: 0, reused: 0, split: 0, others: 0 }
     }
 
-    /// Takes key and value apart, where they are a pair.
+    /// Splits the record's value if the history is keyed.
     fn split(&mut self, record: &mut Record) {
         if self.keyed && record.process.is_client() && record.key.is_none() {
             match record.split_key() {
@@ -255,8 +257,8 @@ impl Pairing {
         }
     }
 
-    /// Takes the next record; `None`: it is of no client. An error is why the whole recording is needed, or is no history of
-    /// registers.
+    /// Pairs the next record. Returns `None` if it is not a client's. An error explains why the
+    /// history cannot be streamed as registers.
     fn next(&mut self, record: &Record) -> Result<Option<Step<'_>>, String> {
         let position = self.position;
         self.position += 1;
@@ -316,7 +318,7 @@ pub(crate) struct ImportedEvents<F> {
     open: F,
     settings: Settings,
     pub(crate) survey: Survey,
-    /// Texts of values that are not whole numbers, the same for each time that it is read; and how many bytes they may take.
+    /// The interned non-integer values, whose numbers stay the same across passes.
     texts: Interner,
     text_bytes: u64,
     text_bytes_max: u64,
@@ -328,8 +330,8 @@ impl<R: Read, F: FnMut() -> io::Result<R>> ImportedEvents<F> {
     }
 }
 
-/// The number of a value; `None`: it is nil.
-fn number(value: &Datum, plain: bool, texts: &mut Interner, left: &mut u64) -> Result<Option<u64>, String> {
+/// Returns the number for a value, or `None` for nil. `bytes_left` limits the interned text.
+fn number(value: &Datum, plain: bool, texts: &mut Interner, bytes_left: &mut u64) -> Result<Option<u64>, String> {
     match value {
         Datum::Nil => Ok(None),
         value if plain => match value.as_int().map(u64::try_from) {
@@ -338,11 +340,11 @@ fn number(value: &Datum, plain: bool, texts: &mut Interner, left: &mut u64) -> R
         },
         value => {
             let text = value.to_string();
-            let known = texts.texts().len();
+            let interned = texts.texts().len();
             let number = texts.number(&text);
-            if texts.texts().len() > known {
-                *left = left.checked_sub(text.len() as u64 + TEXT_BYTES).ok_or_else(|| {
-                    format!("The values are not integers, and {known} different values do not fit into memory.")
+            if texts.texts().len() > interned {
+                *bytes_left = bytes_left.checked_sub(text.len() as u64 + TEXT_BYTES).ok_or_else(|| {
+                    format!("The values are not integers, and {interned} different values do not fit into memory.")
                 })?;
             }
             Ok(Some(u64::from(number)))
@@ -360,14 +362,14 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for ImportedEvents<F> {
         let ImportedEvents { open, settings, survey, texts, text_bytes, text_bytes_max } = self;
         let mut pairing = Pairing::new(survey.keyed);
         let mut unfit = None;
-        let mut left = *text_bytes_max - *text_bytes;
+        let mut bytes_left = *text_bytes_max - *text_bytes;
         let mut take = |record: &mut Record| -> Result<(), String> {
             pairing.split(record);
             if survey.nil_reads == Some(NilReads::Unknown) && nil_reads::is_nil_read(record) {
                 record.kind = EventType::Fail;
             }
             let time = pairing.position;
-            let mut number = |value: &Datum| number(value, survey.plain, texts, &mut left);
+            let mut number = |value: &Datum| number(value, survey.plain, texts, &mut bytes_left);
             let (index, kind, process) = (record.index, record.kind, &record.process);
             let process = ProcessId(if let Process::Client(number) = process { *number } else { 0 });
             match pairing.next(record)? {
@@ -398,7 +400,7 @@ impl<R: Read, F: FnMut() -> io::Result<R>> Events for ImportedEvents<F> {
             unfit = take(&mut record).err();
             unfit.is_none()
         });
-        *text_bytes = *text_bytes_max - left;
+        *text_bytes = *text_bytes_max - bytes_left;
         match unfit {
             Some(reason) => Err(NoStream::Unfit(reason)),
             None => {

@@ -1,21 +1,23 @@
-//! Verdicts on parts of the keys, put together.
+//! Merges the verdicts for disjoint groups of keys.
 
 use crate::util::text::counted;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// One verdict over all parts, for a model that judges each key by itself: the explanation is that of the first part with
-/// the worst judgement. A part that could not have been stale takes nothing from what the others show.
-pub(crate) fn together(parts: Vec<Verdict>) -> Verdict {
+/// Merges the verdicts of a per-key model. The explanation comes from the first part with the worst
+/// result. A part in which no read could have been stale does not weaken the others.
+pub(crate) fn merge_verdicts(parts: Vec<Verdict>) -> Verdict {
     let count = parts.len() as u64;
-    let says_nothing = |part: &Verdict| part.reason() == Some(Reason::NothingToJudge);
-    let of = |judgement| {
+    let is_vacuous = |part: &Verdict| part.reason() == Some(Reason::NothingToJudge);
+    let first_with = |judgement| {
         parts
             .iter()
-            .position(|part| part.judgement == judgement && (judgement != Judgement::Unknown || !says_nothing(part)))
+            .position(|part| part.judgement == judgement && (judgement != Judgement::Unknown || !is_vacuous(part)))
     };
-    let worst =
-        of(Judgement::Violated).or_else(|| of(Judgement::Unknown)).or_else(|| of(Judgement::Holds)).unwrap_or(0);
+    let worst = first_with(Judgement::Violated)
+        .or_else(|| first_with(Judgement::Unknown))
+        .or_else(|| first_with(Judgement::Holds))
+        .unwrap_or(0);
     let mut verdict = parts[worst].clone();
     for (_, part) in parts.into_iter().enumerate().filter(|(at, _)| *at != worst) {
         verdict.add_evidence(part.evidence);

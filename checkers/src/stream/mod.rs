@@ -1,13 +1,15 @@
-//! Histories larger than memory: judged as they are read, and read again where that is not enough.
+//! Checks histories that are larger than memory, by reading them in one or more passes.
 //!
-//! A first pass (`pass`) shows whether every register is linearizable, in memory that depends on the operations in flight
-//! and not on the length of the history. If each is, every model of registers holds. If not, a model that judges each key by
-//! itself is judged on so many keys at a time as fit the memory allowed; one that looks at all keys at once needs all of the
-//! history in memory, and is unknown, with the memory it would take, where that is not allowed. Of a history that is not
-//! linearizable the contradiction itself is told even if one key alone does not fit (`suspects`).
+//! The first pass (`single_pass`) determines whether every register is linearizable. Its memory
+//! depends on the operations in flight, not on the length of the history. If every register is
+//! linearizable, every register model holds. Otherwise, a per-key model is checked on as many keys
+//! at a time as fit in the memory limit. A model that spans keys needs the complete history, and is
+//! unknown if that does not fit. A violation of linearizability gets a counterexample even if its
+//! key alone does not fit (`counterexample`).
 //!
-//! That goes for `history.jsonl` ([`judge_jsonl`]) and for registers in any format of records ([`judge_records`]). Whatever
-//! else a file of another system holds, transactions among it, is `unknown` here: its models need all of it at once.
+//! This works for `history.jsonl` ([`judge_jsonl`]) and for register histories in any record format
+//! ([`judge_records`]). Other imported histories, including transactions, are `unknown` here
+//! because their models need the complete history.
 //!
 //! ```
 //! use hearsay_checkers::{CheckOptions, Judgement, stream::judge_jsonl};
@@ -55,85 +57,87 @@ use crate::verdict::{Judgement, Verdict};
 use imported::{ImportedEvents, NoStream, survey};
 use single_pass::{Fit, Pace, Passed, pass};
 
-/// Bytes that judging takes for an operation that is held in memory, with what the widest model of one key at a time builds
-/// beside it. Measured: `cargo bench -p hearsay-checkers --bench processor`.
+/// The bytes needed to check one operation in memory, including the data structures of the most
+/// demanding per-key model. Measured with `cargo bench -p hearsay-checkers --bench cpu_time`.
 pub const OPERATION_BYTES: u64 = 700;
 
-/// What the judging of a file came to.
+/// The result of checking a file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JudgedFile {
-    /// By the models asked for, in their order.
+    /// One verdict per requested model, in the requested order.
     pub verdicts: Vec<Verdict>,
-    /// What a reader of the verdicts should know about the recording, in sentences.
+    /// Remarks about the recording to show with the verdicts.
     pub notes: Vec<String>,
-    /// Operations there are.
+    /// The number of operations.
     pub operations: u64,
-    /// Times that the file was read.
+    /// The number of times that the file was read.
     pub passes: u64,
-    /// Most versions of one key that the first pass had to remember at once, 48 bytes each.
+    /// The peak number of versions of one key that the first pass stored, at 48 bytes each.
     pub versions_max: usize,
 }
 
-/// Why a file could not be judged.
+/// The reason why a file could not be checked.
 #[derive(Debug, Error)]
 pub enum JudgeFileError {
-    /// A model that there is not.
+    /// A requested model does not exist.
     #[error(transparent)]
     Unknown(#[from] UnknownChecker),
-    /// It can't be opened.
+    /// The file cannot be opened.
     #[error("cannot read the file: {0}")]
     Open(io::Error),
-    /// It is no history.
+    /// The file is not a valid `history.jsonl`.
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// It is no history of another system.
+    /// The file cannot be imported.
     #[error(transparent)]
     Import(ImportError),
 }
 
-/// Whether the model judges each key by itself.
+/// Whether the model checks each key independently.
 fn is_by_key(model: &str) -> bool {
     find_register_model(model).is_some_and(|model| model.by_key)
 }
 
-/// Whether [`judge_jsonl`] knows how to judge by a model; others need what only a whole [`crate::History`] holds.
+/// Whether [`judge_jsonl`] supports a model. Other models need a complete [`crate::History`].
 pub fn can_judge(model: &str) -> bool {
     find_register_model(model).is_some()
 }
 
-/// Judges a `history.jsonl` by models of registers, in as little memory as each allows; `open` gives the file from its
-/// beginning, once for each time that it is read. [`crate::Budget::memory_bytes_max`] bounds what is held of it.
+/// Checks a `history.jsonl` against register models, in as little memory as each allows. `open` is
+/// called once per pass and must return the file from its start.
+/// [`crate::Budget::memory_bytes_max`] limits the memory.
 ///
 /// # Errors
-/// A model that there is not, or a file that is no history: the first line that is wrong, with what was expected.
+/// Returns an error if a model is unknown, or if the file cannot be read or has an invalid line.
 pub fn judge_jsonl<R: BufRead, S: AsRef<str>>(
     mut open: impl FnMut() -> io::Result<R>,
     models: &[S],
     options: &CheckOptions,
 ) -> Result<JudgedFile, JudgeFileError> {
-    judge_own(&mut || Ok(Box::new(open()?)), &names(models), options)
+    check_jsonl(&mut || Ok(Box::new(open()?)), &names(models), options)
 }
 
-/// Opens a file. What takes one is not generic: it is compiled once, and optimised as this crate is, not as its caller is.
+/// A function that opens a file. It is a trait object so that its users are compiled once, with
+/// this crate's optimization level instead of the caller's.
 type Open<'a, R> = &'a mut dyn FnMut() -> io::Result<Box<R>>;
 
 fn names(models: &[impl AsRef<str>]) -> Vec<String> {
     models.iter().map(|model| model.as_ref().to_owned()).collect()
 }
 
-fn judge_own(
+fn check_jsonl(
     open: Open<'_, dyn BufRead + '_>,
     models: &[String],
     options: &CheckOptions,
 ) -> Result<JudgedFile, JudgeFileError> {
-    are_known(models)?;
-    judge_events(&mut Own(open), models, options)
+    validate_models(models)?;
+    check_events(&mut JsonlFile(open), models, options)
 }
 
-/// A `history.jsonl` that can be opened.
-struct Own<F>(F);
+/// A `history.jsonl` that can be reopened for each pass.
+struct JsonlFile<F>(F);
 
-impl<R: BufRead, F: FnMut() -> io::Result<R>> Events for Own<F> {
+impl<R: BufRead, F: FnMut() -> io::Result<R>> Events for JsonlFile<F> {
     type Error = JudgeFileError;
 
     fn read(
@@ -144,33 +148,35 @@ impl<R: BufRead, F: FnMut() -> io::Result<R>> Events for Own<F> {
     }
 }
 
-/// A file of another system.
+/// A history file from another system.
 #[derive(Clone, Copy, Debug)]
 pub struct ForeignFile<F> {
-    /// Gives it from its beginning, once for each time that it is read.
+    /// Returns the file from its start. It is called once per pass.
     pub open: F,
-    /// How to read it.
+    /// The import options.
     pub import: ImportOptions,
-    /// Its size.
+    /// The size of the file in bytes.
     pub bytes: u64,
 }
 
-/// What judging a file of another system came to.
+/// The result of checking a history file from another system.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JudgedForeign {
     /// The format.
     pub format: Format,
-    /// Records there are; 0 where that was not found out.
+    /// The number of records, or 0 if the file was not read to its end.
     pub records: u64,
-    /// Nothing was judged: its models need all of it in memory.
+    /// Whether the check was skipped because it needs the complete history in memory.
     pub needs_whole: bool,
-    /// The judgement.
+    /// The verdicts and statistics.
     pub judged: JudgedFile,
 }
 
-/// Bytes that each byte of a file of another system takes when it is judged in memory as a whole, roughly. From the most that
-/// `hearsay check` held of files of 40 MB (EDN 5, of transactions 11; JSON 6; log 8; Plume 7), with room for what violations
-/// take; for AWDIT's own format and DBCop's it is a guess.
+/// Estimates the memory needed to check an imported file without streaming.
+///
+/// The factors are based on the peak memory of `hearsay check` on 40 MB files (EDN 5, EDN
+/// transactions 11, JSON 6, log 8, Plume 7), plus a margin for violations. The factors for AWDIT
+/// and DBCop are guesses.
 pub fn whole_bytes(file_bytes: u64, format: Format) -> u64 {
     file_bytes.saturating_mul(match format {
         Format::Json | Format::Edn => 12,
@@ -180,19 +186,20 @@ pub fn whole_bytes(file_bytes: u64, format: Format) -> u64 {
     })
 }
 
-/// The format of a file of another system, by its first bytes; the one named, if one is.
+/// Returns `format` if it is given, and otherwise detects the format from the file's first bytes.
 ///
 /// # Errors
-/// It can't be read, or no format fits.
+/// Returns an error if the file cannot be read or matches no format.
 pub fn format_of(mut reader: impl Read, format: Option<Format>) -> Result<Format, ImportError> {
     import::format_of(&mut reader, &ImportOptions { format, keyed: None }.into())
 }
 
-/// Judges a file of another system without holding it in memory, by the models that its beginning is about unless some are
-/// named. As [`crate::formats::import`] reads it: verdicts are those of the whole file in memory, or `unknown` with what that takes.
+/// Checks an imported file without holding it in memory. If `models` is empty, they are selected
+/// from the first records. Each verdict is either the one that an in-memory check would give, or
+/// `unknown` with the memory that such a check needs.
 ///
 /// # Errors
-/// As [`judge_jsonl`].
+/// See [`judge_jsonl`].
 pub fn judge_records<R: Read, S: AsRef<str>>(
     file: ForeignFile<impl FnMut() -> io::Result<R>>,
     models: &[S],
@@ -202,10 +209,11 @@ pub fn judge_records<R: Read, S: AsRef<str>>(
     check_stream(&mut || Ok(Box::new(open()?)), bytes, &import.into(), &names(models), options)
 }
 
-/// As [`judge_records`], with a field mapping and a time unit. `open` returns the file from its start, and `bytes` is its size.
+/// Like [`judge_records`], with a field mapping and a time unit. `open` returns the file from its
+/// start, and `bytes` is its size.
 ///
 /// # Errors
-/// As [`judge_jsonl`].
+/// See [`judge_jsonl`].
 pub fn check_stream<'r>(
     mut open: &mut dyn FnMut() -> io::Result<Box<dyn Read + 'r>>,
     bytes: u64,
@@ -213,7 +221,7 @@ pub fn check_stream<'r>(
     models: &[String],
     options: &CheckOptions,
 ) -> Result<JudgedForeign, JudgeFileError> {
-    are_known(models)?;
+    validate_models(models)?;
     let memory_max = options.budget.memory_bytes_max;
     let format =
         import::format_of(&mut open().map_err(JudgeFileError::Open)?, settings).map_err(JudgeFileError::Import)?;
@@ -237,8 +245,8 @@ pub fn check_stream<'r>(
     if matches!(format, Format::Plume | Format::Awdit | Format::Dbcop) {
         let why = "Transaction models need the complete history in memory.";
         let case = Case { transactions: Some(TransactionHistory::default()), ..Case::default() };
-        let of_transactions = || models_of(&case).into_iter().map(str::to_owned).collect();
-        let models = if models.is_empty() { of_transactions() } else { models.to_vec() };
+        let transaction_models = || models_of(&case).into_iter().map(str::to_owned).collect();
+        let models = if models.is_empty() { transaction_models() } else { models.to_vec() };
         return Ok(unknown(models, why, 0, Vec::new()));
     }
     let survey = survey(&mut open, settings, options.nil_reads)?;
@@ -260,13 +268,13 @@ pub fn check_stream<'r>(
     let is_zero_first = survey.zeros.is_some();
     let is_zero_written = survey.zeros.as_ref().is_some_and(|zeros| !zeros.is_empty());
     let mut file = ImportedEvents::new(open, settings.clone(), survey, memory_max / 4);
-    let mut judged = match judge_events(&mut file, &models, options) {
+    let mut judged = match check_events(&mut file, &models, options) {
         Ok(judged) => judged,
         Err(NoStream::Unfit(why)) => return Ok(unknown(models, &why, records, notes)),
-        Err(NoStream::Wrong(error)) => return Err(error),
+        Err(NoStream::Invalid(error)) => return Err(error),
     };
-    if let Some(taken) = file.survey.nil_reads {
-        judged.passes += nil_reads_decide(&mut judged.verdicts, taken, file, options)?;
+    if let Some(meaning) = file.survey.nil_reads {
+        judged.passes += note_nil_read_dependence(&mut judged.verdicts, meaning, file, options)?;
     }
     judged.notes.splice(0..0, notes);
     judged.passes += 1;
@@ -287,72 +295,73 @@ pub fn check_stream<'r>(
     Ok(JudgedForeign { format, records, needs_whole: false, judged })
 }
 
-/// Says with a verdict that what reads of nil are taken for decides it, by judging with the other choice where that may differ.
-/// Returns how often the file was read for that.
-fn nil_reads_decide<R: Read>(
+/// Rechecks with the other meaning of nil reads, and adds an assumption to each verdict that
+/// depends on the choice. Returns the number of additional passes.
+fn note_nil_read_dependence<R: Read>(
     verdicts: &mut [Verdict],
-    taken: NilReads,
+    meaning: NilReads,
     mut file: ImportedEvents<impl FnMut() -> io::Result<R>>,
     options: &CheckOptions,
 ) -> Result<u64, JudgeFileError> {
-    let other = if taken == NilReads::Absent { NilReads::Unknown } else { NilReads::Absent };
-    // Fewer restrictions never break a model.
-    let may_differ = |verdict: &&mut Verdict| (verdict.judgement == Judgement::Violated) == (taken == NilReads::Absent);
+    let other = if meaning == NilReads::Absent { NilReads::Unknown } else { NilReads::Absent };
+    // Removing constraints never causes a violation.
+    let may_differ =
+        |verdict: &&mut Verdict| (verdict.judgement == Judgement::Violated) == (meaning == NilReads::Absent);
     let mut verdicts: Vec<&mut Verdict> = verdicts.iter_mut().filter(may_differ).collect();
     if verdicts.is_empty() {
         return Ok(0);
     }
     file.survey = file.survey.with_nil_reads(Some(other));
     let models: Vec<String> = verdicts.iter().map(|verdict| verdict.checker.clone()).collect();
-    let others = match judge_events(&mut file, &models, options) {
+    let others = match check_events(&mut file, &models, options) {
         Ok(others) => others,
         Err(NoStream::Unfit(_)) => return Ok(0),
-        Err(NoStream::Wrong(error)) => return Err(error),
+        Err(NoStream::Invalid(error)) => return Err(error),
     };
     for (verdict, other) in verdicts.iter_mut().zip(&others.verdicts) {
-        let (looser, stricter) = if taken == NilReads::Absent { (other, &**verdict) } else { (&**verdict, other) };
+        let (looser, stricter) = if meaning == NilReads::Absent { (other, &**verdict) } else { (&**verdict, other) };
         let holds = looser.judgement == Judgement::Holds || has_nothing_to_judge(looser);
         if holds && stricter.judgement == Judgement::Violated {
-            verdict.assumptions.push(nil_reads::assumption(taken).to_owned());
+            verdict.assumptions.push(nil_reads::assumption(meaning).to_owned());
         }
     }
     Ok(others.passes)
 }
 
-fn are_known<S: AsRef<str>>(models: &[S]) -> Result<(), UnknownChecker> {
+fn validate_models<S: AsRef<str>>(models: &[S]) -> Result<(), UnknownChecker> {
     match models.iter().map(AsRef::as_ref).find(|model| find(model).is_none()) {
         Some(model) => Err(UnknownChecker { name: model.to_owned() }),
         None => Ok(()),
     }
 }
 
-fn judge_events<E: Events, S: AsRef<str>>(
+fn check_events<E: Events, S: AsRef<str>>(
     events: &mut E,
     models: &[S],
     options: &CheckOptions,
 ) -> Result<JudgedFile, E::Error> {
     let names = || models.iter().map(AsRef::as_ref);
     let by_session = |model: &str| {
-        let is_timed = |model: &RegisterProperties| model.guarantee.is_some_and(|promise| promise.real_time);
+        let is_timed = |model: &RegisterProperties| model.guarantee.is_some_and(|guarantee| guarantee.real_time);
         find_register_model(model).is_some_and(|model| model.one_pass.is_some() && !is_timed(model))
     };
     let with_sessions = names().any(by_session);
     let memory_max = options.budget.memory_bytes_max;
     let passed = pass(events, with_sessions, Pace { bytes_max: memory_max, ..Pace::default() })?;
     let mut passes = 1;
-    // What fits clocks that are equal fits clocks that differ.
-    let shown = |model| shown(model, &passed, options).map(|verdict| clock_error::note_clock_error(verdict, options));
-    let mut verdicts: Vec<Option<Verdict>> = names().map(shown).collect();
-    let left = |verdicts: &[Option<Verdict>], wanted: &dyn Fn(&str) -> bool| -> Vec<usize> {
+    // A history that is valid with equal clocks is also valid with a clock error.
+    let proven = |model| proven(model, &passed, options).map(|verdict| clock_error::note_clock_error(verdict, options));
+    let mut verdicts: Vec<Option<Verdict>> = names().map(proven).collect();
+    let undecided = |verdicts: &[Option<Verdict>], wanted: &dyn Fn(&str) -> bool| -> Vec<usize> {
         let at = |at: &usize| verdicts[*at].is_none() && wanted(models[*at].as_ref());
         (0..models.len()).filter(at).collect()
     };
     let operations = passed.operations.iter().sum::<u64>();
-    let fits_whole = operations * OPERATION_BYTES <= memory_max;
+    let fits_in_memory = operations * OPERATION_BYTES <= memory_max;
     let is_local = is_by_key;
     let mut verdicts_by_part: Vec<Vec<Verdict>> = models.iter().map(|_| Vec::new()).collect();
-    let groups = if fits_whole { Some(vec![0; passed.keys.len()]) } else { groups(&passed, memory_max) };
-    let wanted = if fits_whole { left(&verdicts, &can_judge) } else { left(&verdicts, &is_local) };
+    let groups = if fits_in_memory { Some(vec![0; passed.keys.len()]) } else { groups(&passed, memory_max) };
+    let wanted = if fits_in_memory { undecided(&verdicts, &can_judge) } else { undecided(&verdicts, &is_local) };
     if let Some(groups) = groups.filter(|_| !wanted.is_empty()) {
         for group in 0..groups.iter().max().map_or(1, |last| last + 1) {
             let in_group = |key: usize| groups[key] == group;
@@ -371,37 +380,37 @@ fn judge_events<E: Events, S: AsRef<str>>(
             }
         }
         for at in wanted {
-            verdicts[at] = Some(merge::together(std::mem::take(&mut verdicts_by_part[at])));
+            verdicts[at] = Some(merge::merge_verdicts(std::mem::take(&mut verdicts_by_part[at])));
         }
     }
-    for at in left(&verdicts, &|_| true) {
+    for at in undecided(&verdicts, &|_| true) {
         let model = models[at].as_ref();
-        let told = match &passed.fit {
+        let explained = match &passed.fit {
             Fit::Misfit { key, values } if model == "linearizable" => {
                 passes += 1;
                 let name = &passed.keys[*key as usize];
-                counterexample::tell(events, name, values, &passed, options)?
+                counterexample::build(events, name, values, &passed, options)?
             }
             _ => None,
         };
-        verdicts[at] = Some(told.unwrap_or_else(|| too_large(model, &passed, memory_max)));
+        verdicts[at] = Some(explained.unwrap_or_else(|| too_large(model, &passed, memory_max)));
     }
     let verdicts = verdicts.into_iter().map(|verdict| verdict.expect("each was judged")).collect();
     Ok(JudgedFile { verdicts, notes: passed.notes, operations, passes, versions_max: passed.versions_max })
 }
 
-/// The verdict `holds`, if the one pass shows it and there is evidence.
-fn shown(model: &str, passed: &Passed, options: &CheckOptions) -> Option<Verdict> {
+/// Returns the verdict `holds` if the single pass proves it and found evidence.
+fn proven(model: &str, passed: &Passed, options: &CheckOptions) -> Option<Verdict> {
     if passed.fit != Fit::Linearizable || (model == "linearizable" && !options.real_time_writes) {
         return None;
     }
-    let of_registers = find_register_model(model)?;
-    let count = of_registers.one_pass?(&passed.evidence);
+    let properties = find_register_model(model)?;
+    let count = properties.one_pass?(&passed.evidence);
     if count == 0 {
         return None;
     }
     let keys = passed.keys.len() as u64;
-    let Some(promise) = of_registers.guarantee else {
+    let Some(guarantee) = properties.guarantee else {
         let counts = Counts {
             keys,
             sessions: u64::from(passed.sessions),
@@ -415,23 +424,24 @@ fn shown(model: &str, passed: &Passed, options: &CheckOptions) -> Option<Verdict
     let real_time_writes = options.real_time_writes && model != "sequential";
     let verdict = crate::registers::versions::check::initial_verdict(
         model,
-        promise,
+        guarantee,
         &CheckOptions { real_time_writes, ..options.clone() },
     );
     let counts = fast_path::Counts { keys, reads: passed.reads, changes: passed.changes, possibly_stale: count };
     Some(fast_path::holding_verdict(verdict, &counts))
 }
 
-/// A group for each key so that every group fits the memory; `None`: one key alone does not.
+/// Assigns each key to a group so that every group fits in memory. Returns `None` if a single key
+/// does not fit.
 fn groups(passed: &Passed, memory_max: u64) -> Option<Vec<usize>> {
-    let room = memory_max / OPERATION_BYTES;
+    let capacity = memory_max / OPERATION_BYTES;
     let (mut group, mut used) = (0, 0);
     let mut groups = Vec::with_capacity(passed.operations.len());
     for operations in &passed.operations {
-        if *operations > room {
+        if *operations > capacity {
             return None;
         }
-        if used + operations > room {
+        if used + operations > capacity {
             (group, used) = (group + 1, 0);
         }
         used += operations;
@@ -440,7 +450,7 @@ fn groups(passed: &Passed, memory_max: u64) -> Option<Vec<usize>> {
     Some(groups)
 }
 
-/// `unknown`, with what it would take.
+/// Returns an `unknown` verdict that states how much memory the check needs.
 fn too_large(model: &str, passed: &Passed, memory_max: u64) -> Verdict {
     let mut verdict = Verdict::new(model);
     let is_local = is_by_key(model);
@@ -458,12 +468,12 @@ fn too_large(model: &str, passed: &Passed, memory_max: u64) -> Verdict {
         }
         Fit::Unknown(why) => format!("{why} So one pass over the history cannot decide this model."),
     };
-    let what = if is_local { "the largest key" } else { "the complete history" };
+    let scope = if is_local { "the largest key" } else { "the complete history" };
     verdict.explanation.push(why);
     verdict.unknown(
         Reason::Memory,
         format!(
-            "Checking {what} needs {} for {}, but the limit is {}. Raise --memory.",
+            "Checking {scope} needs {} for {}, but the limit is {}. Raise --memory.",
             size(needed * OPERATION_BYTES),
             counted(needed, "operation"),
             size(memory_max)
@@ -471,7 +481,7 @@ fn too_large(model: &str, passed: &Passed, memory_max: u64) -> Verdict {
     )
 }
 
-/// `120 kB`, `31 MB`.
+/// Formats a size such as `120 kB` or `31 MB`.
 fn size(bytes: u64) -> String {
     if bytes < 10_000_000 { format!("{} kB", bytes / 1_000) } else { format!("{} MB", bytes / 1_000_000) }
 }

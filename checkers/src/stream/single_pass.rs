@@ -1,7 +1,9 @@
-//! One pass over a history: what it holds, and whether every register in it is linearizable.
+//! Reads a history once to count its operations and to determine whether every register is
+//! linearizable.
 //!
-//! Memory: the names of keys, one state per process, the versions that are not closed ([`crate::stream::versions`]), and, where
-//! sessions are asked for, a word for each pair of a session and a key that it used. Nothing grows with the operations.
+//! The pass stores the key names, one state per process and the versions that are not closed
+//! ([`crate::stream::versions`]). If session evidence is requested, it also stores flags for each
+//! pair of a session and a key. None of these grows with the number of operations.
 
 use super::versions::{Horizon, Misfit, Versions};
 use crate::checker::guarantee::Evidence;
@@ -9,18 +11,20 @@ use crate::history::event::{EventType, Function};
 use crate::history::registers::events::{Events, PendingOperation, Processes, RegisterEvent};
 use crate::util::hash::{Interner, Table, hash_pair};
 
-/// How often the pass looks back, and how much it may remember.
+/// The tuning parameters and memory limit of a pass.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pace {
-    /// Events by which a recording may be out of the order of its times; beyond, versions can't be closed.
+    /// The number of events by which a recording may deviate from time order. Beyond that, versions
+    /// cannot be closed safely.
     pub(crate) late_events: u64,
-    /// Versions of a key below which none is cleared away.
+    /// The number of versions that a key must have before any are pruned.
     pub(crate) versions_min: usize,
-    /// Bytes that keys, versions and sessions may take.
+    /// The maximum bytes for keys, versions and sessions.
     pub(crate) bytes_max: u64,
 }
 
-/// Bytes of a key beside its versions, of a version, and of a session's use of a key, each with its place in a table.
+/// The bytes for a key (without its versions), a version and a session-key pair, including their
+/// table entries.
 const KEY_BYTES: u64 = 300;
 const VERSION_BYTES: u64 = 64;
 const PAIR_BYTES: u64 = 24;
@@ -31,64 +35,68 @@ impl Default for Pace {
     }
 }
 
-/// Times are doubled.
+/// The largest supported time. Times are doubled internally and must not overflow.
 const TIME_MAX: u64 = u64::MAX >> 3;
-/// No time yet.
+/// The time of something that has not happened yet.
 const NEVER: u64 = u64::MAX;
 
-/// What the pass found out about all registers.
+/// The conclusion of the pass about all registers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Fit {
-    /// Each is linearizable, even if times that touch are an order.
+    /// Every register is linearizable, even if an end and a start at the same time count as
+    /// ordered.
     Linearizable,
-    /// These values of a key do not fit together, or may not; `None` is the initial version.
+    /// These values of a key may conflict. `None` is the initial version.
     Misfit {
         /// Number of the key.
         key: u32,
         /// One or two values.
         values: Vec<Option<u64>>,
     },
-    /// It can't be known in one pass: why, as a sentence.
+    /// One pass cannot decide, for the given reason.
     Unknown(String),
 }
 
-/// What one pass says of a history.
+/// The result of a pass.
 #[derive(Debug)]
 pub(crate) struct Passed {
     pub(crate) fit: Fit,
     pub(crate) keys: Vec<Box<str>>,
-    /// Operations by number of the key, failed ones included.
+    /// The number of operations on each key, including failed ones.
     pub(crate) operations: Vec<u64>,
     pub(crate) sessions: u32,
-    /// Reads that are ok, and writes and deletes that may have happened.
+    /// The number of successful reads.
     pub(crate) reads: u64,
+    /// The number of writes and deletes that may have taken effect.
     pub(crate) changes: u64,
     pub(crate) evidence: Evidence,
-    /// Most versions that were remembered at once.
+    /// The peak number of versions stored for one key.
     pub(crate) versions_max: usize,
     pub(crate) notes: Vec<String>,
 }
 
-/// What is known of a key beside its versions.
+/// The per-key times from which evidence is counted.
 #[derive(Clone, Copy, Debug)]
 struct Key {
-    /// When the first write was acknowledged.
+    /// The time at which the first write was acknowledged.
     acknowledged: u64,
-    /// When somebody first had seen or made, or only seen, a version that replaced an acknowledged one.
+    /// The time at which a client first read or wrote a version that replaced an acknowledged one.
     shown: u64,
+    /// The time at which a client first read such a version.
     shown_by_read: u64,
 }
 
-/// What a session did with a key.
+/// Flags for a session's use of a key: it read or wrote a version that replaced an acknowledged
+/// one, it read or wrote any version, and it read any version.
 const READ_NEWER: u8 = 1;
 const WROTE_NEWER: u8 = 2;
 const KNOWS: u8 = 4;
 const KNOWS_BY_READING: u8 = 8;
 
-/// What each session did with each key that it used, and where that is.
+/// The flags for each pair of a session and a key, with a hash index.
 #[derive(Debug, Default)]
 struct Pairs {
-    did: Vec<(u32, u32, u8)>,
+    flags: Vec<(u32, u32, u8)>,
     table: Table,
 }
 
@@ -97,25 +105,25 @@ struct Pass {
     fit: Fit,
     keys: Vec<(Key, Versions)>,
     operations: Vec<u64>,
-    /// What sessions did with keys; `None`: nobody asks.
+    /// The session flags, or `None` if no model needs them.
     sessions: Option<Pairs>,
     horizon: Horizon,
     events: u64,
-    /// Latest time so far, and as it was at the end of the block of events before.
+    /// The latest time so far. `latest_before` is its value at the end of the previous block.
     latest: u64,
     latest_before: u64,
     reads: u64,
     changes: u64,
     evidence: Evidence,
     versions_max: usize,
-    /// Versions of all keys that are remembered.
+    /// The number of stored versions over all keys.
     versions: u64,
 }
 
-/// Goes through a history once.
+/// Reads a history once.
 ///
 /// # Errors
-/// As [`Events::read`].
+/// See [`Events::read`].
 pub(crate) fn pass<E: Events>(events: &mut E, with_sessions: bool, pace: Pace) -> Result<Passed, E::Error> {
     let mut processes = events.processes();
     let mut names = Interner::default();
@@ -161,7 +169,7 @@ pub(crate) fn pass<E: Events>(events: &mut E, with_sessions: bool, pace: Pace) -
     }
     pass.horizon = Horizon { events: TIME_MAX, reads: TIME_MAX };
     for key in 0..pass.keys.len() as u32 {
-        pass.clear_away(key);
+        pass.prune(key);
     }
     Ok(Passed {
         fit: pass.fit,
@@ -189,7 +197,7 @@ impl Pass {
         }
     }
 
-    /// Time goes by.
+    /// Advances the clock, and moves the horizon after each block of events.
     fn time(&mut self, event: &RegisterEvent<'_>, processes: &Processes) {
         if event.time < self.horizon.events {
             let late = self.pace.late_events;
@@ -204,13 +212,13 @@ impl Pass {
             let events = self.latest_before;
             self.horizon = Horizon { events, reads: reads.unwrap_or(events).min(events) };
             self.latest_before = self.latest;
-            self.look_at_memory();
+            self.enforce_memory_limit();
         }
     }
 
-    /// Gives up, and forgets what was remembered, when that is more than is allowed.
-    fn look_at_memory(&mut self) {
-        let pairs = self.sessions.as_ref().map_or(0, |pairs| pairs.did.len()) as u64;
+    /// Gives up and frees the stored state if it exceeds the memory limit.
+    fn enforce_memory_limit(&mut self) {
+        let pairs = self.sessions.as_ref().map_or(0, |pairs| pairs.flags.len()) as u64;
         let bytes = self.keys.len() as u64 * KEY_BYTES + self.versions * VERSION_BYTES + pairs * PAIR_BYTES;
         if self.fit == Fit::Linearizable && bytes > self.pace.bytes_max {
             let (keys, versions) = (self.keys.len(), self.versions);
@@ -222,14 +230,14 @@ impl Pass {
         }
     }
 
-    fn clear_away(&mut self, key: u32) {
+    fn prune(&mut self, key: u32) {
         if self.fit != Fit::Linearizable {
             return;
         }
         let versions = &mut self.keys[key as usize].1;
         let before = versions.len();
         self.versions_max = self.versions_max.max(before);
-        let cleared = versions.clear_away(self.horizon);
+        let cleared = versions.prune(self.horizon);
         self.versions -= (before - versions.len().min(before)) as u64;
         if let Err(misfit) = cleared {
             self.misfit(key, misfit);
@@ -253,7 +261,7 @@ impl Pass {
                 if let Err(misfit) = began {
                     self.misfit(begun.key, misfit);
                 } else if are_many {
-                    self.clear_away(begun.key);
+                    self.prune(begun.key);
                 }
             }
             _ => {}
@@ -296,7 +304,8 @@ impl Pass {
         }
     }
 
-    /// Whether the read could have been stale, by what each model promises; and what it shows.
+    /// Counts the read as evidence for each guarantee that it could have violated, and records what
+    /// it observed.
     fn count_read(&mut self, session: u32, begun: &PendingOperation, event: &RegisterEvent<'_>, written: Option<u64>) {
         let key = &mut self.keys[begun.key as usize].0;
         self.evidence.in_time += u64::from(begun.invoked > key.shown);
@@ -306,35 +315,35 @@ impl Pass {
             key.shown = key.shown.min(event.time);
             key.shown_by_read = key.shown_by_read.min(event.time);
         }
-        let teaches = if event.value.is_some() { KNOWS | KNOWS_BY_READING } else { 0 };
-        let did = self.remember(session, begun.key, teaches | if newer { READ_NEWER } else { 0 });
+        let learned = if event.value.is_some() { KNOWS | KNOWS_BY_READING } else { 0 };
+        let flags = self.remember(session, begun.key, learned | if newer { READ_NEWER } else { 0 });
         let evidence = &mut self.evidence;
-        for (bits, count) in [
+        for (mask, count) in [
             (READ_NEWER, &mut evidence.read_before),
             (WROTE_NEWER, &mut evidence.wrote_before),
             (READ_NEWER | WROTE_NEWER, &mut evidence.did_before),
             (KNOWS, &mut evidence.knew),
             (KNOWS_BY_READING, &mut evidence.knew_by_reading),
         ] {
-            *count += u64::from(did & bits != 0);
+            *count += u64::from(flags & mask != 0);
         }
     }
 
-    /// What the session did with the key before, and from now on.
-    fn remember(&mut self, session: u32, key: u32, bits: u8) -> u8 {
-        let Some(Pairs { did: pairs, table }) = &mut self.sessions else { return 0 };
+    /// Adds flags for a session and key. Returns the previous flags.
+    fn remember(&mut self, session: u32, key: u32, mask: u8) -> u8 {
+        let Some(Pairs { flags: pairs, table }) = &mut self.sessions else { return 0 };
         let hash = |(session, key): (u32, u32)| hash_pair(u64::from(session), u64::from(key));
         let place = |at: u32| (pairs[at as usize].0, pairs[at as usize].1);
         let new = pairs.len() as u32;
         let at =
             table.find_or_insert(hash((session, key)), new, |at| place(at) == (session, key), |at| hash(place(at)));
         if at == new {
-            pairs.push((session, key, bits));
+            pairs.push((session, key, mask));
             return 0;
         }
-        let known = pairs[at as usize].2;
-        pairs[at as usize].2 |= bits;
-        known
+        let previous = pairs[at as usize].2;
+        pairs[at as usize].2 |= mask;
+        previous
     }
 }
 
@@ -349,10 +358,11 @@ mod tests {
     use crate::registers::reads_from::{Graph, UNKNOWN};
     use crate::registers::zones::zones_by_key;
 
-    /// A step of one of three clients: what it begins or how it ends, and what a read returns.
+    /// A step of one of three clients: the client, a choice of function or outcome, the age of the
+    /// value that a read returns, and whether time advances.
     type Step = (usize, u8, u8, bool);
 
-    /// A history of one or two keys whose reads return something written lately, the initial version, or anything.
+    /// Builds a history of one or two keys whose reads return a recent, initial or arbitrary value.
     fn history(steps: &[Step]) -> Vec<Event> {
         let mut open: [Option<(Function, &str, Option<u64>)>; 3] = [None; 3];
         let mut processes = [0, 1, 2];
@@ -416,7 +426,7 @@ mod tests {
     }
 
     fn steps(max: usize) -> impl Strategy<Value = Vec<Step>> {
-        // Returning the latest is most common, so that long histories hold at times.
+        // Reads usually return the latest value, so that some long histories are linearizable.
         let back = prop_oneof![20 => Just(0_u8), 4 => 1..3_u8, 1 => 0..10_u8];
         proptest::collection::vec((0..3_usize, 0..16_u8, back, any::<bool>()), 0..max)
     }
@@ -425,7 +435,7 @@ mod tests {
         let registers = registers_from_jsonl(text).expect("a history");
         let graph = Graph::new(&registers);
         let zones = || zones_by_key(&registers, &graph.nodes, &graph.impossible);
-        // A read that ends when its write begins is left to the models.
+        // The pass leaves a read that ends exactly when its write begins to the full models.
         let touches = |node: u32| {
             let (read, version) = (graph.op(node), graph.nodes[node as usize].version);
             read.is_read() && version < UNKNOWN && graph.op(version).invoked >= read.completed
@@ -434,7 +444,7 @@ mod tests {
         graph.impossible.is_empty() && !touches && zones().iter().all(|zones| zones.is_strictly_atomic())
     }
 
-    /// Clients in turn change and read one register that works; each operation takes effect at its end.
+    /// Builds a linearizable history in which clients take turns writing and reading one register.
     fn atomic(operations: u64) -> Vec<Event> {
         let mut events: Vec<Event> = Vec::new();
         let mut value = None;
@@ -458,14 +468,14 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: crate::soak::cases(20_000), failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
-        fn one_pass_decides_as_all_operations_together_do(steps in steps(60), late in 1..4_u64, least in 1..4_usize) {
+        fn single_pass_agrees_with_the_in_memory_check(steps in steps(60), late in 1..4_u64, least in 1..4_usize) {
             let text = text(history(&steps));
             let passed = pass(&mut Lines(text.as_slice()), true, Pace { late_events: late, versions_min: least, ..Pace::default() }).unwrap();
             prop_assert_eq!(passed.fit == Fit::Linearizable, is_linearizable(&text), "{:?}\n{}", passed.fit, String::from_utf8_lossy(&text));
         }
 
         #[test]
-        fn events_out_of_order_are_waited_for_or_refused(steps in steps(60), swaps in proptest::collection::vec(0..60_usize, 0..8)) {
+        fn reordered_events_give_the_same_result_or_unknown(steps in steps(60), swaps in proptest::collection::vec(0..60_usize, 0..8)) {
             let mut events = history(&steps);
             for at in swaps {
                 if at + 1 < events.len() && events[at].process != events[at + 1].process {
@@ -483,19 +493,19 @@ mod tests {
 
     #[test]
     fn memory_does_not_grow_with_the_history() {
-        let most = |operations| {
+        let peak = |operations| {
             let passed = pass(&mut Lines(text(atomic(operations)).as_slice()), true, Pace::default()).unwrap();
             assert_eq!(passed.fit, Fit::Linearizable);
             passed.versions_max
         };
-        let (short, long) = (most(10_000), most(100_000));
+        let (short, long) = (peak(10_000), peak(100_000));
         assert!(long <= short && long < 3_000, "{short} versions at once, then {long}");
     }
 
     #[test]
     fn an_event_that_is_too_late_is_refused() {
         let mut events = atomic(100);
-        // Its process has been idle since an earlier time than that.
+        // The process has been idle since before this time, so the history stays valid.
         events[100].time = events[93].time;
         let fit = |late_events| {
             pass(
@@ -513,7 +523,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_forgotten_is_still_found_when_it_is_read_again() {
+    fn read_of_a_pruned_version_is_detected() {
         let mut events = atomic(20_000);
         let read = events.len() - 1;
         assert_eq!((events[read].f, events[read].kind), (Function::Read, EventType::Ok));

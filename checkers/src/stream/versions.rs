@@ -1,29 +1,34 @@
-//! The versions of one register while a history goes by: those that a later operation may still change, and no others.
+//! Tracks the versions of one register during a pass, and retains only those that later operations
+//! can still affect.
 //!
-//! Of each version two moments matter ([`crate::registers::zones`]): when an operation on it ended first, and when one began last.
-//! Version a comes before b when a ended first before b began last; a register is linearizable if and only if no two come
-//! before each other and every read is of a version that had begun to be written. A version is *closed* when another one
-//! ended before everything that is still to come begins, and began after this one had ended: whoever reads it later breaks
-//! the model, so nothing has to be remembered for it but that its value is not known any more. What is compared with closed
-//! versions later could only be something that is closed by then too, or that comes after the two closed versions which
-//! began last; these are kept.
+//! Each version has two relevant times ([`crate::registers::zones`]): the first end and the last
+//! start of an operation on it. Version a precedes b if a's first end is before b's last start. A
+//! register is linearizable if and only if no two versions precede each other and no read returns a
+//! version before its write begins.
 //!
-//! Times that touch count as an order here: moments are doubled, and beginnings one later than ends of the same time. What
-//! fits that fits every model; what does not has to be looked at with all operations at hand.
+//! A version is *closed* once another version that began after it ended has itself ended before all
+//! future operations. Any later read of a closed version is a violation, so the version can be
+//! forgotten. A later conflict with a closed version also involves one of the two closed versions
+//! that began last, so those two are retained.
 //!
-//! Memory: a version of 48 bytes and a slot for each that is under way, not read yet though it may be, or not yet closed.
+//! An end and a start at the same time count as ordered: times are doubled, and starts are one
+//! greater. A history that passes this check satisfies every model. One that fails must be checked
+//! again with all its operations.
+//!
+//! Each version that is in flight, may still be read or is not yet closed takes 48 bytes and a
+//! table slot.
 
 use crate::util::hash::{Table, hash_pair};
 
-/// No first end yet.
+/// The time of something that has not happened yet.
 const NEVER: u64 = u64::MAX;
 
-/// A moment at which something begins, comparable with ends.
+/// Encodes a start time so that it sorts after an end at the same time.
 pub(crate) fn beginning(time: u64) -> u64 {
     time * 2 + 1
 }
 
-/// A moment at which something ends.
+/// Encodes an end time.
 pub(crate) fn end(time: u64) -> u64 {
     time * 2
 }
@@ -31,35 +36,36 @@ pub(crate) fn end(time: u64) -> u64 {
 #[derive(Clone, Copy, Debug)]
 struct Version {
     value: u64,
-    /// When its write began, nanoseconds; [`NEVER`]: no write of it was seen yet.
+    /// The start of the write in nanoseconds, or [`NEVER`] if no write has been seen.
     written: u64,
-    /// First end of an operation on it.
+    /// The earliest end of an operation on this version.
     first_end: u64,
-    /// Last beginning of an operation on it.
+    /// The latest start of an operation on this version.
     last_begin: u64,
-    /// Its write is under way.
+    /// Whether the write is in flight.
     open: bool,
-    /// Its write certainly did not happen.
+    /// Whether the write definitely failed.
     failed: bool,
 }
 
 impl Version {
-    /// A read returned it, or its write is certain.
-    fn counts(&self) -> bool {
+    /// Whether the version definitely exists: it was read, or its write was acknowledged.
+    fn exists(&self) -> bool {
         self.first_end != NEVER
     }
 }
 
-/// What does not fit, as values; `None`: the initial version. One value: a read of it is impossible, or it was written twice.
+/// The values that conflict, where `None` is the initial version. A single value had an impossible
+/// read or was written twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Misfit(pub(crate) Vec<Option<u64>>);
 
-/// Moments between which a history is.
+/// Lower bounds on the times in the rest of the history, in nanoseconds.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Horizon {
-    /// All that is still to come has this time or a later one, nanoseconds.
+    /// No future event is earlier than this.
     pub(crate) events: u64,
-    /// Reads that end from now on began then or later, nanoseconds.
+    /// No read that completes in the future began earlier than this.
     pub(crate) reads: u64,
 }
 
@@ -68,9 +74,9 @@ pub(crate) struct Horizon {
 pub(crate) struct Versions {
     live: Vec<Version>,
     table: Table,
-    /// Of the closed versions the two that began last.
+    /// The two closed versions that began last.
     closed: Vec<Version>,
-    /// Last beginning of a read of the initial version; 0: there is none.
+    /// The latest start of a read of the initial version, or 0 if there is none.
     initial_read: u64,
     /// First end of any version.
     settled: u64,
@@ -79,7 +85,7 @@ pub(crate) struct Versions {
 }
 
 impl Versions {
-    /// None yet; below `limit_min` nothing is cleared away.
+    /// Creates an empty set that is not pruned until it has `limit_min` versions.
     pub(crate) fn new(limit_min: usize) -> Versions {
         Versions {
             live: Vec::new(),
@@ -92,12 +98,12 @@ impl Versions {
         }
     }
 
-    /// The version of a value, a new one if there is none.
+    /// Returns the version with this value, and creates it if necessary.
     fn version(&mut self, value: u64) -> &mut Version {
         let (live, new) = (&self.live, self.live.len() as u32);
-        let is_it = |at: u32| live[at as usize].value == value;
+        let has_value = |at: u32| live[at as usize].value == value;
         let hash_of = |at: u32| hash_pair(live[at as usize].value, 0);
-        let at = self.table.find_or_insert(hash_pair(value, 0), new, is_it, hash_of);
+        let at = self.table.find_or_insert(hash_pair(value, 0), new, has_value, hash_of);
         if at == new {
             let (written, first_end, last_begin) = (NEVER, NEVER, 0);
             self.live.push(Version { value, written, first_end, last_begin, open: false, failed: false });
@@ -105,7 +111,7 @@ impl Versions {
         &mut self.live[at as usize]
     }
 
-    /// A write begins.
+    /// Records the start of a write.
     pub(crate) fn begin_write(&mut self, value: u64, invoked: u64) -> Result<(), Misfit> {
         let version = self.version(value);
         if version.written != NEVER || version.first_end < beginning(invoked) {
@@ -117,7 +123,7 @@ impl Versions {
         Ok(())
     }
 
-    /// A write ends at that time, nanoseconds; `None`: nobody knows when, or whether.
+    /// Records the end of a write. `completed` is in nanoseconds, or `None` if it is indeterminate.
     pub(crate) fn end_write(&mut self, value: u64, completed: Option<u64>) {
         let version = self.version(value);
         version.open = false;
@@ -127,14 +133,14 @@ impl Versions {
         }
     }
 
-    /// A write ends that did not happen.
+    /// Records that a write failed.
     pub(crate) fn fail_write(&mut self, value: u64) -> Result<(), Misfit> {
         let version = self.version(value);
         (version.open, version.failed) = (false, true);
-        if version.counts() { Err(Misfit(vec![Some(value)])) } else { Ok(()) }
+        if version.exists() { Err(Misfit(vec![Some(value)])) } else { Ok(()) }
     }
 
-    /// A read ends. Returns when the write of what it returned began, nanoseconds, if that is known.
+    /// Records a successful read. Returns the start of the matching write in nanoseconds, if known.
     pub(crate) fn read(&mut self, value: Option<u64>, invoked: u64, completed: u64) -> Result<Option<u64>, Misfit> {
         let Some(value) = value else {
             self.initial_read = self.initial_read.max(beginning(invoked));
@@ -151,18 +157,18 @@ impl Versions {
         Ok(is_known.then_some(version.written))
     }
 
-    /// Whether there are so many versions that some should be closed.
+    /// Whether there are enough versions to prune.
     pub(crate) fn are_many(&self) -> bool {
         self.live.len() >= self.limit
     }
 
-    /// Versions that are remembered.
+    /// Returns the number of stored versions.
     pub(crate) fn len(&self) -> usize {
         self.live.len() + self.closed.len()
     }
 
-    /// Compares what there is, and forgets what is closed.
-    pub(crate) fn clear_away(&mut self, horizon: Horizon) -> Result<(), Misfit> {
+    /// Checks the stored versions for conflicts, and drops the closed ones.
+    pub(crate) fn prune(&mut self, horizon: Horizon) -> Result<(), Misfit> {
         let unwritten = |version: &&Version| version.written == NEVER && version.first_end < end(horizon.events);
         if let Some(version) = self.live.iter().find(unwritten) {
             return Err(Misfit(vec![Some(version.value)]));
@@ -171,15 +177,16 @@ impl Versions {
             let first = self.live.iter().chain(&self.closed).min_by_key(|version| version.first_end);
             return Err(Misfit([None].into_iter().chain(first.map(|first| Some(first.value))).collect()));
         }
-        let mut counting: Vec<Version> = self.live.iter().filter(|version| version.counts()).copied().collect();
-        counting.extend_from_slice(&self.closed);
-        if let Some((one, other)) = crossing(&mut counting) {
+        let mut existing: Vec<Version> = self.live.iter().filter(|version| version.exists()).copied().collect();
+        existing.extend_from_slice(&self.closed);
+        if let Some((one, other)) = crossing(&mut existing) {
             return Err(Misfit(vec![Some(one), Some(other)]));
         }
-        // What closes others: of the versions that ended before all that is to come, the two that began last.
+        // Among the versions that ended before all future reads, the two that began last determine
+        // which others are closed.
         let over = beginning(horizon.reads);
         let mut latest = self.closed.clone();
-        for version in counting.iter().filter(|version| version.first_end < over) {
+        for version in existing.iter().filter(|version| version.first_end < over) {
             keep_latest(&mut latest, *version);
         }
         let closed_before = |version: &Version| {
@@ -207,23 +214,23 @@ impl Versions {
     }
 }
 
-/// Keeps the two versions that began last, the last one first.
+/// Inserts a version and retains the two that began last, latest first.
 fn keep_latest(latest: &mut Vec<Version>, version: Version) {
-    if latest.iter().any(|known| known.value == version.value && known.first_end == version.first_end) {
+    if latest.iter().any(|stored| stored.value == version.value && stored.first_end == version.first_end) {
         return;
     }
-    let at = latest.iter().position(|known| known.last_begin < version.last_begin).unwrap_or(latest.len());
+    let at = latest.iter().position(|stored| stored.last_begin < version.last_begin).unwrap_or(latest.len());
     latest.insert(at, version);
     latest.truncate(2);
 }
 
-/// Two versions that come before each other, as values.
+/// Returns the values of two versions that precede each other, if there are any.
 fn crossing(versions: &mut [Version]) -> Option<(u64, u64)> {
     versions.sort_unstable_by_key(|version| version.first_end);
     let mut by_begin: Vec<(u64, u32)> =
         (0..versions.len() as u32).map(|at| (versions[at as usize].last_begin, at)).collect();
     by_begin.sort_unstable();
-    // Of the versions that came before: the one that began last, and the second.
+    // Among the preceding versions, the two that began last.
     let (mut latest, mut second): (Option<u32>, Option<u32>) = (None, None);
     let begin_of = |at: Option<u32>| at.map_or(0, |at| versions[at as usize].last_begin);
     let mut next = 0;
@@ -252,9 +259,10 @@ fn crossing(versions: &mut [Version]) -> Option<(u64, u64)> {
 mod tests {
     use super::{Horizon, Misfit, Versions};
 
-    /// Version 1 is written all the time and read early; 2 began last of what is closed; 3 closes it and fits both.
+    /// Version 1 stays in flight and is read early. Version 3 closes version 2 and conflicts with
+    /// neither.
     #[test]
-    fn what_is_closed_still_contradicts_what_is_open() {
+    fn closed_version_still_conflicts_with_an_open_one() {
         let mut versions = Versions::new(1);
         versions.begin_write(1, 0).unwrap();
         versions.begin_write(2, 10).unwrap();
@@ -263,10 +271,10 @@ mod tests {
         versions.read(Some(1), 40, 57).unwrap();
         versions.read(Some(2), 60, 62).unwrap();
         versions.end_write(3, Some(65));
-        versions.clear_away(Horizon { events: 70, reads: 70 }).unwrap();
+        versions.prune(Horizon { events: 70, reads: 70 }).unwrap();
         assert_eq!((versions.live.len(), versions.closed.len()), (2, 1));
         versions.read(Some(1), 80, 90).unwrap();
-        let Misfit(mut values) = versions.clear_away(Horizon { events: 100, reads: 100 }).unwrap_err();
+        let Misfit(mut values) = versions.prune(Horizon { events: 100, reads: 100 }).unwrap_err();
         values.sort_unstable();
         assert_eq!(values, [Some(1), Some(2)]);
     }

@@ -27,10 +27,10 @@ impl Table {
         matches: impl Fn(u32) -> bool,
         hash_of: impl Fn(u32) -> u64,
     ) -> u32 {
-        if let Some(known) = self.find(hash, matches) {
-            return known;
+        if let Some(index) = self.find(hash, matches) {
+            return index;
         }
-        let rehash = |known: &u32| spread(hash_of(*known));
+        let rehash = |index: &u32| spread(hash_of(*index));
         if self.0.capacity() == 0 {
             self.0 = HashTable::with_capacity(INITIAL_CAPACITY);
         }
@@ -40,7 +40,7 @@ impl Table {
 
     /// Returns the position that `matches` accepts.
     pub(crate) fn find(&self, hash: u64, matches: impl Fn(u32) -> bool) -> Option<u32> {
-        self.0.find(spread(hash), |known| matches(*known)).copied()
+        self.0.find(spread(hash), |index| matches(*index)).copied()
     }
 
     /// Removes all positions and keeps the capacity.
@@ -75,7 +75,7 @@ pub(crate) fn hash_pair(a: u64, b: u64) -> u64 {
     (a.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ b).wrapping_mul(0x9fb2_1c65_1e98_df25)
 }
 
-/// Texts by number, each kept once.
+/// Assigns consecutive numbers to distinct strings.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Interner {
     texts: Vec<Box<str>>,
@@ -84,17 +84,17 @@ pub(crate) struct Interner {
 }
 
 impl Interner {
-    /// The number of a text.
+    /// Returns the number of a string, and assigns one if it is new.
     pub(crate) fn number(&mut self, text: &str) -> u32 {
-        // The same key twice in a row is common: an invocation and its completion.
+        // An invocation and its completion often look up the same key twice in a row.
         if self.texts.get(self.last as usize).is_some_and(|last| **last == *text) {
             return self.last;
         }
         let texts = &self.texts;
         let new = texts.len() as u32;
-        let is_it = |known: u32| &*texts[known as usize] == text;
-        let hash_of = |known: u32| hash_bytes(texts[known as usize].as_bytes());
-        let number = self.table.find_or_insert(hash_bytes(text.as_bytes()), new, is_it, hash_of);
+        let matches = |index: u32| &*texts[index as usize] == text;
+        let hash_of = |index: u32| hash_bytes(texts[index as usize].as_bytes());
+        let number = self.table.find_or_insert(hash_bytes(text.as_bytes()), new, matches, hash_of);
         if number == new {
             self.texts.push(text.into());
         }
@@ -131,15 +131,15 @@ pub(crate) struct PairInterner {
 
 impl PairInterner {
     pub(crate) fn find(&self, first: u64, second: u64) -> Option<u32> {
-        self.table.find(hash_pair(first, second), |known| self.pairs[known as usize] == (first, second))
+        self.table.find(hash_pair(first, second), |index| self.pairs[index as usize] == (first, second))
     }
 
     /// Returns the number of a pair, and whether the pair is new.
     pub(crate) fn number(&mut self, first: u64, second: u64) -> (u32, bool) {
         let new = u32::try_from(self.pairs.len()).expect("the number of operations limits the number of pairs");
-        let pair = |known: u32| self.pairs[known as usize];
-        let hash_of = |known| hash_pair(pair(known).0, pair(known).1);
-        let matches = |known| pair(known) == (first, second);
+        let pair = |index: u32| self.pairs[index as usize];
+        let hash_of = |index| hash_pair(pair(index).0, pair(index).1);
+        let matches = |index| pair(index) == (first, second);
         let number = self.table.find_or_insert(hash_pair(first, second), new, matches, hash_of);
         if number == new {
             self.pairs.push((first, second));

@@ -1,34 +1,34 @@
-//! Whether partial knowledge about an order fits into one order, and the shortest contradiction when it does not.
+//! Finds a total order that satisfies a set of constraints, or a short cycle if there is none.
 //!
-//! The knowledge comes as *threshold families*. Every member of a family has an `enter` and an `exit`, and a member must
-//! come before every other member whose exit is above its enter: `a < b` if and only if `enter(a) < exit(b)`. All that is
-//! known about versions has this shape: a session that reads one and later another (positions in the session), a write
-//! that was over before another began, a read that was over before another began (times). A family of n members stands
-//! for up to n*n edges and is never expanded: topological sorting and breadth-first search both work on the sorted
-//! thresholds, so all here is O(m log m) in the memberships m.
+//! The constraints are *threshold families*. Each member of a family has an `enter` and an `exit`
+//! value, and `a` must precede `b` if and only if `enter(a) < exit(b)`. All constraints on versions
+//! have this form, whether the values are positions in a session or the times of reads and writes.
+//! A family of n members represents up to n*n edges, which are never expanded. Topological sorting
+//! and breadth-first search both work on the sorted thresholds, so they take O(m log m) time for m
+//! memberships.
 //!
-//! Pure graph theory: what nodes and families mean is the caller's.
+//! The caller defines what nodes and families mean.
 
-/// No other member comes after this one.
+/// An `enter` value with which a member precedes no other.
 pub(crate) const NEVER_ENTERS: u64 = u64::MAX;
-/// No other member comes before this one.
+/// An `exit` value with which a member follows no other.
 pub(crate) const NEVER_EXITS: u64 = 0;
 
-/// How many nodes of a found cycle are tried as the start of a shorter one. Shorter ones are looked for through each.
+/// The maximum number of nodes from which a shorter cycle is searched for.
 const STARTS_MAX: usize = 32;
 
 /// A node's place in a family.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Member {
-    /// The node; once per family.
+    /// The node. It may appear only once per family.
     pub(crate) node: u32,
-    /// It comes before members whose exit is above this.
+    /// The node precedes members whose `exit` is greater than this.
     pub(crate) enter: u64,
-    /// It comes after members whose enter is below this.
+    /// The node follows members whose `enter` is less than this.
     pub(crate) exit: u64,
 }
 
-/// `from` comes before `to`, as family number `family` says.
+/// The constraint that `from` precedes `to`, and the family that imposes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Edge {
     pub(crate) from: u32,
@@ -36,8 +36,9 @@ pub(crate) struct Edge {
     pub(crate) family: u32,
 }
 
-/// A cycle in the families, or `None` when there is an order of all nodes that fits them all. The cycle is the shortest
-/// through any of `hints` and of some nodes of one cycle; its edges are in order, the last leading back to the first.
+/// Returns a cycle, or `None` if some order satisfies all families. The cycle is the shortest
+/// through any of `hints` or a sample of the nodes on one cycle. Its edges are in order, and the
+/// last leads back to the first.
 pub(crate) fn find_cycle(nodes: usize, families: &[Vec<Member>], hints: &[u32]) -> Option<Vec<Edge>> {
     let mut order = Order::new(nodes, families);
     order.remove_all_free();
@@ -55,12 +56,12 @@ pub(crate) fn find_cycle(nodes: usize, families: &[Vec<Member>], hints: &[u32]) 
     Some(shortest)
 }
 
-/// An order of all nodes that fits the families, if there is one: of the nodes that may come next always the one whose
-/// `first` is lowest.
+/// Returns an order that satisfies all families, if there is one. Ties go to the node with the
+/// lowest value in `first`.
 pub(crate) fn some_order(nodes: usize, families: &[Vec<Member>], first: &[u64]) -> Option<Vec<u32>> {
     let mut order = Order::new(nodes, families);
     let mut waiting: std::collections::BTreeSet<(u64, u32)> = (0..nodes as u32)
-        .filter(|node| order.held_by[*node as usize] == 0)
+        .filter(|node| order.blockers[*node as usize] == 0)
         .map(|node| (first[node as usize], node))
         .collect();
     let mut free = Vec::new();
@@ -102,11 +103,12 @@ struct Thresholds<'f> {
     freed: usize,
 }
 
+/// The state of a topological sort.
 struct Order<'f> {
     families: Vec<Thresholds<'f>>,
     memberships: Vec<Vec<Membership>>,
-    /// Families that hold a node back.
-    held_by: Vec<u32>,
+    /// For each node, the number of families in which it still has a predecessor.
+    blockers: Vec<u32>,
     removed: Vec<bool>,
 }
 
@@ -119,7 +121,7 @@ impl<'f> Order<'f> {
                 memberships[member.node as usize].push(membership);
             }
         }
-        let held_by = memberships.iter().map(|of_node| of_node.len() as u32).collect();
+        let blockers = memberships.iter().map(|of_node| of_node.len() as u32).collect();
         let families = families
             .iter()
             .map(|members| {
@@ -131,13 +133,13 @@ impl<'f> Order<'f> {
                 Thresholds { members, by_enter, by_exit, free, first: 0, second: 1, freed: 0 }
             })
             .collect();
-        Order { families, memberships, held_by, removed: vec![false; nodes] }
+        Order { families, memberships, blockers, removed: vec![false; nodes] }
     }
 
-    /// Removes nodes that nothing remaining comes before, until none is left or the rest holds itself back.
+    /// Removes nodes without predecessors until none are left or every remaining node has one.
     fn remove_all_free(&mut self) {
         let mut free: Vec<u32> =
-            (0..self.held_by.len() as u32).filter(|node| self.held_by[*node as usize] == 0).collect();
+            (0..self.blockers.len() as u32).filter(|node| self.blockers[*node as usize] == 0).collect();
         for family in 0..self.families.len() {
             self.free_members(family, &mut free);
         }
@@ -167,8 +169,8 @@ impl<'f> Order<'f> {
         let mut release = |position: u32| {
             if !std::mem::replace(&mut free[position as usize], true) {
                 let node = members[position as usize].node;
-                self.held_by[node as usize] -= 1;
-                if self.held_by[node as usize] == 0 {
+                self.blockers[node as usize] -= 1;
+                if self.blockers[node as usize] == 0 {
                     free_nodes.push(node);
                 }
             }
@@ -179,14 +181,14 @@ impl<'f> Order<'f> {
             release(by_exit[*freed]);
             *freed += 1;
         }
-        // A member does not hold itself back: for the one with the lowest enter the second lowest counts.
+        // A member does not precede itself, so compare the lowest member with the second lowest.
         let enter_second = by_enter.get(*second).map_or(u64::MAX, |position| members[*position as usize].enter);
         if members[lowest as usize].exit <= enter_second {
             release(lowest);
         }
     }
 
-    /// Any cycle among the nodes that could not be removed, found by walking from before to before.
+    /// Finds a cycle among the remaining nodes by following predecessors.
     fn any_cycle(&self) -> Option<Vec<Edge>> {
         let start = self.removed.iter().position(|removed| !removed)? as u32;
         let mut step_of = vec![u32::MAX; self.removed.len()];
@@ -199,14 +201,14 @@ impl<'f> Order<'f> {
                 return Some(cycle);
             }
             step_of[node as usize] = path.len() as u32;
-            let edge = self.held_back_by(node);
+            let edge = self.predecessor_edge(node);
             node = edge.from;
             path.push(edge);
         }
     }
 
-    /// A remaining node that comes before this remaining one.
-    fn held_back_by(&self, node: u32) -> Edge {
+    /// Returns an edge from a remaining predecessor of this remaining node.
+    fn predecessor_edge(&self, node: u32) -> Edge {
         for membership in &self.memberships[node as usize] {
             let family = &self.families[membership.family as usize];
             let first = family.by_enter[family.first];
@@ -273,8 +275,8 @@ mod tests {
 
     use super::*;
 
-    /// Expands every edge and looks for the shortest cycle the plain way.
-    fn shortest_plainly(nodes: usize, families: &[Vec<Member>]) -> Option<usize> {
+    /// Computes the length of the shortest cycle by brute force.
+    fn shortest_by_brute_force(nodes: usize, families: &[Vec<Member>]) -> Option<usize> {
         let mut edges = vec![vec![false; nodes]; nodes];
         for members in families {
             for a in members {
@@ -318,7 +320,7 @@ mod tests {
         fn finds_a_cycle_exactly_when_there_is_one_and_a_shortest(families in families(6)) {
             let all: Vec<u32> = (0..6).collect();
             let found = find_cycle(6, &families, &all);
-            prop_assert_eq!(found.as_ref().map(Vec::len), shortest_plainly(6, &families));
+            prop_assert_eq!(found.as_ref().map(Vec::len), shortest_by_brute_force(6, &families));
             for (at, edge) in found.iter().flatten().enumerate() {
                 let cycle = found.as_ref().unwrap();
                 prop_assert_eq!(edge.to, cycle[(at + 1) % cycle.len()].from);

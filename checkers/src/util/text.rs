@@ -1,23 +1,23 @@
-//! Words for times and values in explanations.
+//! Formats times, values and lists for explanations.
 
-/// `12.301 s`.
+/// Formats a time such as `12.301 s`.
 pub(crate) fn format_seconds(nanoseconds: u64) -> String {
     format!("{}.{:03} s", nanoseconds / 1_000_000_000, nanoseconds / 1_000_000 % 1_000)
 }
 
-/// `7`, or `null`.
+/// Formats a value as a number or `null`.
 pub(crate) fn format_value(value: Option<u64>) -> String {
     value.map_or_else(|| "null".to_owned(), |value| value.to_string())
 }
 
-/// `1 read`, `2 reads`.
+/// Formats a count with its noun: `1 read`, `2 reads`.
 pub(crate) fn counted(count: u64, noun: &str) -> String {
     if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
-/// `n1`, `n1 and n2`, `n1, n2 and n3`.
-pub(crate) fn listed<S: AsRef<str>>(words: &[S]) -> String {
-    match words {
+/// Joins items as `n1`, `n1 and n2` or `n1, n2 and n3`.
+pub(crate) fn listed<S: AsRef<str>>(items: &[S]) -> String {
+    match items {
         [] => "none".to_owned(),
         [only] => only.as_ref().to_owned(),
         [first @ .., last] => {
@@ -27,11 +27,11 @@ pub(crate) fn listed<S: AsRef<str>>(words: &[S]) -> String {
     }
 }
 
-/// The text with its first letter as a capital.
+/// Returns the text with its first letter in upper case.
 pub(crate) fn capitalized(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
-/// Times from here on are no times since a start: three years.
+/// Times of at least this many nanoseconds (about three years) are treated as Unix times.
 pub(crate) const UNIX_TIME_MIN: u64 = 100_000_000_000_000_000;

@@ -1,8 +1,8 @@
-//! Anomalies that a database has on purpose, taken out of the levels by their names.
+//! Exempts named anomalies from the isolation levels, for databases that allow them by design.
 //!
-//! A name is one that verdicts print (`internal`, `G-single-realtime`), in any letter case. A name without `-process` or
-//! `-realtime` is the whole family: who allows read skew allows it too where the order of a session is a part of it. Names are
-//! known or refused: a misspelt one would allow nothing, and nobody would see why.
+//! The names are those that verdicts print (`internal`, `G-single-realtime`), in any letter case. A
+//! name without `-process` or `-realtime` covers its entire family. An unknown name is an error,
+//! because a misspelling would otherwise silently allow nothing.
 
 use std::collections::BTreeSet;
 
@@ -12,24 +12,24 @@ use thiserror::Error;
 use super::anomaly::{Anomaly, Scope};
 use crate::util::suggest;
 
-/// A set of anomalies that no level forbids. As data it is a list of names.
+/// A set of anomalies that no level forbids. It is serialized as a list of names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Vec<String>", into = "Vec<String>")]
 pub struct Allowed(BTreeSet<Anomaly>);
 
-/// A name that no anomaly has.
+/// The error for an anomaly name that does not exist.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("unknown anomaly `{name}`\nhelp: {instead}", instead = instead_of(name))]
+#[error("unknown anomaly `{name}`\nhelp: {help}", help = suggestion(name))]
 pub struct UnknownAnomaly {
     /// The name.
     pub name: String,
 }
 
 impl Allowed {
-    /// The anomalies of these names.
+    /// Parses a list of anomaly names.
     ///
     /// # Errors
-    /// The first name that no anomaly has.
+    /// Returns an error for the first unknown name.
     ///
     /// ```
     /// use hearsay_checkers::transactions::{Allowed, Anomaly, Scope};
@@ -82,18 +82,18 @@ pub fn anomaly_names() -> Vec<String> {
     Anomaly::all().iter().map(Anomaly::to_string).collect()
 }
 
-/// Names of families; each may be followed by a scope where it has one.
-fn known() -> String {
+/// Lists the family names for an error message.
+fn family_list() -> String {
     let families = Anomaly::all().into_iter().filter(|anomaly| anomaly.scope() == Scope::Plain);
     let families: Vec<String> = families.map(|anomaly| anomaly.to_string()).collect();
     format!("{}; most also accept the suffix -process or -realtime", families.join(", "))
 }
 
-fn instead_of(name: &str) -> String {
+fn suggestion(name: &str) -> String {
     let names = anomaly_names();
     match suggest::nearest(name.trim(), names.iter().map(String::as_str)) {
-        Some(meant) => format!("did you mean `{meant}`? The anomalies are {}", known()),
-        None => format!("the anomalies are {}", known()),
+        Some(meant) => format!("did you mean `{meant}`? The anomalies are {}", family_list()),
+        None => format!("the anomalies are {}", family_list()),
     }
 }
 
@@ -106,10 +106,10 @@ mod tests {
     #[test]
     fn every_name_that_is_printed_is_known_and_a_family_covers_its_scopes() {
         let names = anomaly_names();
-        let mut once = names.clone();
-        once.sort();
-        once.dedup();
-        assert_eq!(once.len(), names.len());
+        let mut unique = names.clone();
+        unique.sort();
+        unique.dedup();
+        assert_eq!(unique.len(), names.len());
         for name in &names {
             let allowed = Allowed::parse([name.to_uppercase()]).unwrap();
             assert_eq!(Vec::from(allowed), [name.as_str()]);

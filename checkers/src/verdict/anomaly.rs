@@ -2,40 +2,40 @@
 
 use std::fmt;
 
-/// What a level promises about order beyond the dependencies of data.
+/// The ordering that an isolation level guarantees in addition to data dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Scope {
-    /// Nothing.
+    /// No additional ordering.
     Plain,
-    /// Transactions of a session follow each other.
+    /// The transactions of a session take effect in session order.
     Session,
-    /// A transaction follows all that had completed when it was invoked.
+    /// A transaction follows every transaction that completed before it was invoked.
     RealTime,
 }
 
 impl Scope {
-    /// All of them.
+    /// All scopes.
     pub const ALL: [Scope; 3] = [Scope::Plain, Scope::Session, Scope::RealTime];
 }
 
-/// What can go wrong.
+/// A kind of isolation anomaly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Anomaly {
-    /// A read returned what nobody wrote.
+    /// A read returned a value that was never written.
     GarbageRead,
-    /// A transaction read what it wrote itself only afterwards.
+    /// A transaction read a value that it wrote later.
     FutureRead,
     /// A list contains an element twice.
     DuplicateElements,
-    /// Two reads of a list of which none is a prefix of the other.
+    /// Two reads of a list where neither is a prefix of the other.
     IncompatibleOrder,
-    /// The order of the versions of one key, as it follows from what is assumed about keys, contradicts itself.
+    /// The version order of a key, as inferred from the assumptions about keys, has a cycle.
     CyclicVersions,
-    /// A transaction read what an aborted one wrote.
+    /// A transaction read a value from an aborted transaction.
     G1a,
-    /// A transaction read what its writer itself overwrote.
+    /// A transaction read an intermediate value that its writer later overwrote.
     G1b,
-    /// A committed transaction wrote on top of what an aborted one wrote.
+    /// A committed transaction built on a write of an aborted transaction.
     DirtyUpdate,
     /// A transaction did not see its own writes.
     Internal,
@@ -43,9 +43,10 @@ pub enum Anomaly {
     UnrepeatableRead,
     /// Two transactions read the same version and both wrote the key.
     LostUpdate,
-    /// A transaction reads a version although it has seen (by read committed's rule) a later one, within itself.
+    /// A transaction read a version after it had already observed a later one, by the rule of read
+    /// committed.
     NonMonotonicRead(Scope),
-    /// A transaction saw only a part of what another one wrote.
+    /// A transaction saw only some of another transaction's writes.
     FracturedRead(Scope),
     /// A transaction reads a version older than one that it causally follows.
     CausalityViolation,
@@ -55,13 +56,13 @@ pub enum Anomaly {
     G1c(Scope),
     /// A cycle with exactly one rw edge: read skew.
     GSingle(Scope),
-    /// A cycle with several rw edges, none next to another: what snapshot isolation forbids.
+    /// A cycle with several rw edges, no two of them adjacent. Snapshot isolation forbids this.
     GNonadjacent(Scope),
     /// A cycle with rw edges next to each other: write skew.
     G2Item(Scope),
-    /// No order of the transactions explains all reads; found by trying all of them.
+    /// An exhaustive search found no order of the transactions that explains all reads.
     NoOrder(Scope),
-    /// Commit numbers of the history contradict what was read, or the order of a session or of real time.
+    /// The commit numbers contradict the reads, the session order or the real-time order.
     VersionOrder(Scope),
 }
 
@@ -77,9 +78,9 @@ impl fmt::Display for Anomaly {
 }
 
 impl Anomaly {
-    /// All of them.
+    /// Returns every anomaly in every scope.
     pub fn all() -> Vec<Anomaly> {
-        let of_data = [
+        let unscoped = [
             Anomaly::GarbageRead,
             Anomaly::FutureRead,
             Anomaly::DuplicateElements,
@@ -93,7 +94,7 @@ impl Anomaly {
             Anomaly::LostUpdate,
             Anomaly::CausalityViolation,
         ];
-        let of_order: [fn(Scope) -> Anomaly; 9] = [
+        let scoped: [fn(Scope) -> Anomaly; 9] = [
             Anomaly::NonMonotonicRead,
             Anomaly::FracturedRead,
             Anomaly::G0,
@@ -104,25 +105,25 @@ impl Anomaly {
             Anomaly::NoOrder,
             Anomaly::VersionOrder,
         ];
-        of_data.into_iter().chain(of_order.into_iter().flat_map(|anomaly| Scope::ALL.map(anomaly))).collect()
+        unscoped.into_iter().chain(scoped.into_iter().flat_map(|anomaly| Scope::ALL.map(anomaly))).collect()
     }
 
-    /// Its name without the scope.
+    /// Returns the name without the scope suffix.
     pub fn family(self) -> &'static str {
         self.parts().0
     }
 
-    /// The order beyond the dependencies of data that it needs.
+    /// Returns the ordering, beyond data dependencies, that the anomaly relies on.
     pub fn scope(self) -> Scope {
         self.parts().1
     }
 
-    /// Whether the other one is the same, or the same with more of an order in it.
+    /// Whether `other` is in the same family and has at least this anomaly's scope.
     pub(crate) fn is_kind_of(self, other: Anomaly) -> bool {
         self.family() == other.family() && self.scope() <= other.scope()
     }
 
-    /// The same, if it needs this order too.
+    /// Returns this anomaly with its scope raised to at least `scope`.
     pub(crate) fn within(self, scope: Scope) -> Anomaly {
         let scope = scope.max(self.scope());
         match self {
@@ -163,7 +164,7 @@ impl Anomaly {
         }
     }
 
-    /// What it is, in a few words.
+    /// Returns a short description.
     pub fn meaning(self) -> &'static str {
         match self {
             Anomaly::GarbageRead => "a read of a value that was never written",

@@ -4,27 +4,28 @@ use serde::{Deserialize, Serialize};
 
 use super::reason::{Inconclusive, Reason};
 
-/// Limits of a model's work, for each verdict.
+/// Limits on the work that a model may do for one verdict.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Budget {
-    /// Steps, each of some nanoseconds.
+    /// The maximum number of steps. A step takes a few nanoseconds.
     pub steps_max: u64,
-    /// Bytes for what is remembered beside the history.
+    /// The maximum memory in bytes, in addition to the history itself.
     pub memory_bytes_max: u64,
-    /// Asked every now and then whether to end: a caller with a clock puts its deadline here. Checkers have no clock.
+    /// A callback that is polled to end the check early. Checkers have no clock, so the caller
+    /// implements any deadline here.
     #[serde(skip)]
     pub stop: Option<Stop>,
 }
 
-/// Says whether the time is over.
+/// A shared callback that returns true when a check should stop.
 pub type Stop = std::sync::Arc<StopFn>;
 
-/// What a [`Stop`] calls.
+/// The function inside a [`Stop`].
 pub struct StopFn(Box<dyn Fn() -> bool + Send + Sync>);
 
 impl StopFn {
-    /// A stop that asks this.
+    /// Creates a [`Stop`] from a function.
     pub fn new(is_over: impl Fn() -> bool + Send + Sync + 'static) -> Stop {
         std::sync::Arc::new(StopFn(Box::new(is_over)))
     }
@@ -37,7 +38,7 @@ impl std::fmt::Debug for StopFn {
 }
 
 impl Budget {
-    /// Whether the caller wants an end.
+    /// Whether the caller has asked the check to stop.
     pub fn is_over(&self) -> bool {
         self.stop.as_ref().is_some_and(|stop| (stop.0)())
     }
@@ -56,7 +57,8 @@ impl Default for Budget {
     }
 }
 
-/// Returns the advice for a search that ran out of steps. `limit` is the name of the option that sets the number of steps.
+/// Returns the advice for a search that ran out of steps. `limit` is the name of the option that
+/// sets the number of steps.
 pub(crate) fn steps_help(limit: &str) -> String {
     format!(
         "Raise `{limit}` with `--options` (`--budget` only limits the time), or set a shorter `key_life` in the campaign \
@@ -64,7 +66,7 @@ pub(crate) fn steps_help(limit: &str) -> String {
     )
 }
 
-/// The end of a search that the caller wanted no more of.
+/// Returns the result for a search that the caller stopped.
 pub(crate) fn time_limit_reached() -> Inconclusive {
     Inconclusive::new(
         Reason::Time,
@@ -72,7 +74,7 @@ pub(crate) fn time_limit_reached() -> Inconclusive {
     )
 }
 
-/// The end of a search that may take no more steps.
+/// Returns the result for a search that ran out of steps.
 pub(crate) fn step_limit_reached(budget: &Budget) -> Inconclusive {
     let help = steps_help("budget.steps_max");
     Inconclusive::new(Reason::Steps, format!("The search reached its limit of {} steps. {help}", budget.steps_max))

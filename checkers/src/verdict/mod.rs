@@ -16,18 +16,18 @@ use crate::history::event::OpIndex;
 use options::CheckOptions;
 use reason::{Inconclusive, Reason};
 
-/// Ends of the names of evidence that is the greatest of something: of several parts it is the greatest, and not the sum.
-const GREATEST: [&str; 2] = ["_ms", "_max"];
+/// The suffixes of evidence names that are merged by taking the maximum instead of the sum.
+const MAXIMUM_SUFFIXES: [&str; 2] = ["_ms", "_max"];
 
-/// Three-valued: what is not known is never green.
+/// The three-valued result of a check. Missing evidence never counts as a pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Judgement {
-    /// The model holds for this history, and there was enough evidence to say so.
+    /// The model holds for this history, and there was enough evidence to show it.
     Holds,
-    /// The model is broken; the explanation names the operations.
+    /// The model is violated. The explanation names the operations involved.
     Violated,
-    /// Too little evidence, or a budget ended; the explanation says which.
+    /// There was too little evidence, or a budget ran out. The explanation gives the reason.
     Unknown,
 }
 
@@ -41,7 +41,7 @@ impl fmt::Display for Judgement {
     }
 }
 
-/// How often a kind of violation was found.
+/// The number of violations of one kind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KindCount {
     /// A stable name, such as `stale-read` or `lost-write`.
@@ -50,36 +50,37 @@ pub struct KindCount {
     pub count: u64,
 }
 
-/// A judgement with its reasons.
+/// The result of a check, with its explanation and evidence.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Verdict {
     /// Name of the checker, such as `monotonic-reads`.
     pub checker: String,
-    /// The judgement.
+    /// Whether the model holds, is violated or is undecided.
     pub judgement: Judgement,
-    /// Of a violation: something good did not happen in time, rather than something bad happened. It may need more time
-    /// and says nothing against what was stored or read.
+    /// Whether a violation is of liveness instead of safety. The system may just need more time,
+    /// and nothing that was stored or read is known to be wrong.
     #[serde(default)]
     pub liveness: bool,
-    /// Sentences. For a violation the minimal counterexample, contradiction last; otherwise what was judged, or why not.
+    /// The explanation, as sentences. For a violation, this is a minimal counterexample that ends
+    /// with the contradiction. Otherwise it states what was checked, or why nothing was.
     pub explanation: Vec<String>,
     /// Operations of the counterexample.
     pub operations: Vec<OpIndex>,
-    /// Violations found in all (the explanation is of the clearest one).
+    /// The total number of violations. The explanation covers only the clearest one.
     pub violations: u64,
-    /// How strong the evidence is: counts by name (operations judged, reads that could have been stale, ...). Of an unknown
-    /// verdict also its [`Verdict::reason`].
+    /// Named counts that show the strength of the evidence, such as the number of reads that could
+    /// have been stale. An unknown verdict also stores its [`Verdict::reason`] here.
     pub evidence: BTreeMap<String, f64>,
-    /// What kinds of violations were found, that of the explained one first. Two runs that break a model in the same way have
-    /// a kind in common, whatever keys and values are involved.
+    /// The kinds of violations, starting with the explained one. Two runs that violate a model in
+    /// the same way share a kind, regardless of the keys and values involved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kinds: Vec<KindCount>,
-    /// What was assumed, such as real-time order between sessions.
+    /// The assumptions that the verdict relies on, such as real-time order between sessions.
     pub assumptions: Vec<String>,
 }
 
 impl Verdict {
-    /// A verdict without evidence yet: unknown, with no reason.
+    /// Creates an unknown verdict without evidence or a reason.
     pub(crate) fn new(checker: &str) -> Verdict {
         Verdict {
             checker: checker.to_owned(),
@@ -94,25 +95,25 @@ impl Verdict {
         }
     }
 
-    /// Sets a count of the evidence.
+    /// Records a count as evidence.
     pub(crate) fn count(&mut self, name: impl Into<String>, number: u64) {
         self.measure(name, number as f64);
     }
 
-    /// Sets a measurement of the evidence.
+    /// Records a measurement as evidence.
     pub(crate) fn measure(&mut self, name: impl Into<String>, number: f64) {
         self.evidence.insert(name.into(), number);
     }
 
-    /// Counts violations of a kind; the first one counted is to be that of the explanation.
+    /// Counts violations of a kind. The explained kind must be counted first.
     pub(crate) fn found(&mut self, kind: &str, count: u64) {
-        match self.kinds.iter_mut().find(|known| known.kind == kind) {
-            Some(known) => known.count += count,
+        match self.kinds.iter_mut().find(|entry| entry.kind == kind) {
+            Some(entry) => entry.count += count,
             None => self.kinds.push(KindCount { kind: kind.to_owned(), count }),
         }
     }
 
-    /// Says what is assumed, once.
+    /// Adds an assumption unless it is already listed.
     pub(crate) fn assume(&mut self, assumption: impl Into<String>) {
         let assumption = assumption.into();
         if !self.assumptions.contains(&assumption) {
@@ -120,7 +121,8 @@ impl Verdict {
         }
     }
 
-    /// Says that all clients have one clock, unless their clocks may differ: then [`crate::selection::uncertain_order`] says by how much.
+    /// Adds the assumption that all clients share a clock. With a clock error,
+    /// [`crate::selection::uncertain_order`] adds a different assumption instead.
     pub(crate) fn assume_one_clock(&mut self, options: &CheckOptions) {
         if options.clock_error == 0 {
             self.assume("All client timestamps come from the same clock.");
@@ -134,7 +136,8 @@ impl Verdict {
         }
     }
 
-    /// Why it is unknown. `None`: it is not, or a release stored it that did not say.
+    /// Returns the reason for an unknown verdict. Returns `None` for other verdicts, and for
+    /// verdicts stored by releases that recorded no reason.
     ///
     /// ```
     /// use hearsay_checkers::{CheckOptions, Reason, dsl, judge};
@@ -148,7 +151,7 @@ impl Verdict {
         Reason::ALL.into_iter().find(|reason| is_unknown && self.evidence.contains_key(reason.name()))
     }
 
-    /// Ends as `judgement`, which is known, for what the sentence says.
+    /// Completes the verdict with a definite result and an explanation.
     pub(crate) fn because(mut self, judgement: Judgement, sentence: impl Into<String>) -> Verdict {
         self.judgement = judgement;
         forget_reason(&mut self.evidence);
@@ -156,7 +159,7 @@ impl Verdict {
         self
     }
 
-    /// Ends as unknown: why, and the sentence that tells it.
+    /// Completes the verdict as unknown, with a reason and an explanation.
     pub(crate) fn unknown(mut self, reason: Reason, sentence: impl Into<String>) -> Verdict {
         self.judgement = Judgement::Unknown;
         forget_reason(&mut self.evidence);
@@ -165,23 +168,24 @@ impl Verdict {
         self
     }
 
-    /// Ends as unknown.
+    /// Completes the verdict as unknown.
     pub(crate) fn inconclusive(self, why: Inconclusive) -> Verdict {
         self.unknown(why.reason, why.message)
     }
 
-    /// Adds the evidence of another part of the history, without the reason that its verdict may have.
-    pub(crate) fn add_evidence(&mut self, mut of_part: BTreeMap<String, f64>) {
-        forget_reason(&mut of_part);
-        for (name, number) in of_part {
-            let is_greatest = GREATEST.iter().any(|end| name.ends_with(end));
+    /// Adds the evidence of another part of the history, without the reason that its verdict may
+    /// have.
+    pub(crate) fn add_evidence(&mut self, mut part: BTreeMap<String, f64>) {
+        forget_reason(&mut part);
+        for (name, number) in part {
+            let is_maximum = MAXIMUM_SUFFIXES.iter().any(|end| name.ends_with(end));
             let sum = self.evidence.entry(name).or_default();
-            *sum = if is_greatest { sum.max(number) } else { *sum + number };
+            *sum = if is_maximum { sum.max(number) } else { *sum + number };
         }
     }
 }
 
-/// Takes the reason of an unknown verdict from its evidence.
+/// Removes the reason of an unknown verdict from its evidence.
 pub(crate) fn forget_reason(evidence: &mut BTreeMap<String, f64>) {
     evidence.retain(|name, _| Reason::find(name).is_none());
 }

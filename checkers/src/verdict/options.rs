@@ -1,4 +1,4 @@
-//! What a caller may choose about the judging.
+//! The options that control a check.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,44 +7,50 @@ use super::budget::Budget;
 use super::witness::Orders;
 use crate::history::recording::interpretation::NilReads;
 
-/// Assumptions that can be switched, and bounds. The defaults fit a cluster whose nodes share one clock.
+/// The assumptions and limits of a check. The defaults suit a cluster whose nodes share one clock.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct CheckOptions {
-    /// Whether a write (or delete) that was finished, or seen by a read, before another one began is older than it. True
-    /// for last-write-wins while the clocks of the nodes agree; with skewed clocks the later write may lose.
+    /// Whether a write or delete that completed, or was read, before another began is the older of
+    /// the two. This holds for last-write-wins if node clocks agree. With skewed clocks, the later
+    /// write may lose.
     pub real_time_writes: bool,
-    /// Whether a write or delete replaces only what its client has seen, and leaves other values beside it: then nothing follows from
-    /// which of two writes came later, but what nobody can have seen is there.
+    /// Whether a write or delete replaces only the values that its client has seen, and keeps
+    /// others as siblings. If so, real-time order between writes implies nothing, but a value that
+    /// no client can have seen must survive.
     pub siblings: bool,
-    /// Whether replicas may have removed tombstones by the time the final state was looked at: then a replica without an
-    /// entry equals one with a tombstone.
+    /// Whether replicas may have removed tombstones before the final state was read. If so, a
+    /// replica without an entry equals one with a tombstone.
     pub tombstones_collected: bool,
-    /// Nanoseconds after the end of a fault in which a read still counts as close to it, in the evidence.
+    /// The nanoseconds after a fault ends during which the evidence counts a read as near that
+    /// fault.
     pub fault_aftermath: u64,
-    /// What the availability checker expects.
+    /// The limits for the availability checker.
     pub availability: AvailabilityBounds,
-    /// What is expected of other data types than registers.
+    /// The options for data types other than registers.
     pub data: DataOptions,
-    /// What broadcasts may cost.
+    /// The limits on broadcast overhead.
     pub gossip: GossipBounds,
-    /// Longest staleness that is allowed, milliseconds; `None`: it is measured only.
+    /// The maximum allowed staleness in milliseconds. If `None`, staleness is only measured.
     pub staleness_ms_max: Option<f64>,
-    /// How much work a model may do whose work can explode; beyond it the verdict is `unknown`, with the reason.
+    /// The limits for expensive searches. If one is reached, the verdict is `unknown`.
     pub budget: Budget,
-    /// Threads that may judge keys side by side, where a model judges each key by itself. Verdicts are the same to the bit.
+    /// The number of threads that may check independent keys in parallel. It does not affect
+    /// verdicts.
     pub threads: u64,
-    /// How transactions are judged.
+    /// The options for transaction models.
     pub transactions: TransactionOptions,
-    /// What an ok read of nil says; `None`: what the tool whose format the history has takes it for.
+    /// The meaning of a successful nil read. If `None`, it follows from the history's format.
     pub nil_reads: Option<NilReads>,
-    /// Nanoseconds by which the clocks of two clients may differ: an operation was before another one of another process only if
-    /// it ended more than that before that one began. 0: all clients have one clock.
+    /// The nanoseconds by which client clocks may differ, or 0 if all clients share a clock. An
+    /// operation precedes one of another process only if it ended more than this before the other
+    /// began.
     #[serde(skip_serializing_if = "is_zero")]
     pub clock_error: u64,
-    /// Functions that the model does not know and that neither change nor read the data. Their operations are skipped.
+    /// Functions that the model does not know and that neither change nor read the data. Their
+    /// operations are skipped.
     pub ignored_functions: Vec<String>,
-    /// Where models that order operations put the orders that they find; [`crate::linearizations`] sets it.
+    /// The collector for witness orders. [`crate::linearizations`] sets it.
     #[serde(skip)]
     pub orders: Option<Orders>,
 }
@@ -75,17 +81,18 @@ impl Default for CheckOptions {
     }
 }
 
-/// Expected availability. Shares are of all operations begun, 0 to 1.
+/// The required availability. Success rates are fractions of all invoked operations, from 0 to 1.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AvailabilityBounds {
-    /// Least share of successes in every phase without faults (`warmup`, `healed`, `final-reads`).
+    /// The minimum success rate in each phase without faults (`warmup`, `healed`, `final-reads`).
     pub success_share_calm_min: f64,
-    /// Least share of successes in the phase with faults; `None`: not judged.
+    /// The minimum success rate in the fault phase, or `None` for no minimum.
     pub success_share_faults_min: Option<f64>,
-    /// Longest time without any success while operations are begun, milliseconds; `None`: not judged.
+    /// The maximum milliseconds without a success while clients invoke operations, or `None` for no
+    /// maximum.
     pub outage_ms_max: Option<u64>,
-    /// Fewest operations in a phase that is judged; below, nothing is said about it.
+    /// The minimum number of operations in a phase. A phase with fewer is not checked.
     pub operations_min: u64,
 }
 
@@ -100,24 +107,24 @@ impl Default for AvailabilityBounds {
     }
 }
 
-/// What is expected of banks, sets and views.
+/// The options for banks, sets, semaphores and membership views.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DataOptions {
-    /// Total of all balances of a bank; `None`: that of its first read.
+    /// The expected sum of a bank's balances. If `None`, the first read determines it.
     pub bank_total: Option<i64>,
     /// Whether balances may be negative.
     pub bank_negative_balances: bool,
-    /// Whether a set that is read all the time must be linearizable, so that a stale read breaks it.
+    /// Whether a continuously read set must be linearizable, so that a stale read is a violation.
     pub set_linearizable: bool,
-    /// Whether an element that nobody added breaks `set-full`; `None`: not in Jepsen's formats, whose checker looks only at what
-    /// was added, and in others.
+    /// Whether an element that was never added violates `set-full`. If `None`, it does except in
+    /// Jepsen's formats, because Jepsen's checker examines only added elements.
     pub set_full_unexpected: Option<bool>,
-    /// How many may hold a semaphore at once; `None`: the history has to say.
+    /// The number of permits of a semaphore. If `None`, the history must specify it.
     pub semaphore_permits: Option<u64>,
-    /// Most peers in an active view.
+    /// The maximum number of peers in an active view.
     pub view_active_max: u64,
-    /// Most peers in a passive view.
+    /// The maximum number of peers in a passive view.
     pub view_passive_max: u64,
 }
 
@@ -135,47 +142,49 @@ impl Default for DataOptions {
     }
 }
 
-/// What broadcasts may cost, in percent of the deliveries of all nodes; `None`: it is counted, not judged.
+/// Limits on broadcast overhead, as percentages of the deliveries of all nodes. A cost without a
+/// limit is only counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GossipBounds {
-    /// Payloads received that were known.
+    /// The limit on duplicate payloads received.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub duplicates_percent: Option<u32>,
-    /// Broadcasts asked for that the tree did not bring.
+    /// The limit on requests for broadcasts that the tree did not deliver.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grafts_percent: Option<u32>,
-    /// Messages without a payload.
+    /// The limit on messages without a payload.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub control_percent: Option<u32>,
-    /// Neighbours put out for others.
+    /// The limit on neighbors evicted to make space for other peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub evictions_percent: Option<u32>,
-    /// Incarnations that members raised because of what others said of them.
+    /// The limit on incarnation increases in response to other nodes' reports.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub incarnations_percent: Option<u32>,
-    /// Entries in tables at the end.
+    /// The limit on table entries left at the end of the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_percent: Option<u32>,
 }
 
 impl GossipBounds {
-    /// Whether nothing is bounded.
+    /// Whether no limit is set.
     pub fn is_none(&self) -> bool {
         *self == GossipBounds::default()
     }
 }
 
-/// What a caller may choose.
+/// The options for transaction models.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TransactionOptions {
-    /// Steps that the search for an order of the transactions may take, where one is needed (registers at consistent view
-    /// and above): about a million a second.
+    /// The maximum number of steps in the search for a transaction order, which registers need at
+    /// consistent view and above. The search takes about a million steps per second.
     pub search_steps_max: u64,
-    /// Anomalies that the database has on purpose: no level forbids them then.
+    /// The anomalies that the database allows by design. No level forbids them.
     pub allow: Allowed,
-    /// Whether commit numbers of the history ([`crate::history::recording::Record::version`]) are used and checked.
+    /// Whether commit numbers of the history ([`crate::history::recording::Record::version`]) are
+    /// used and checked.
     pub versions: bool,
 }
 

@@ -1,47 +1,48 @@
-//! Why a verdict is `unknown`, as data. What decides something by it asks for the [`Reason`], never for the words of an
-//! explanation: those are made for readers, and may change.
+//! The machine-readable reason for an `unknown` verdict.
 //!
-//! A verdict keeps its reason among the evidence, as a count of one under [`Reason::name`], so that stored verdicts have it,
-//! too. Those of older releases may have none.
+//! Code must branch on the [`Reason`], never on the explanation, whose wording may change. A
+//! verdict stores its reason in its evidence, as a count of 1 under [`Reason::name`], so stored
+//! verdicts include it. Verdicts from older releases may have none.
 
-/// Why a verdict is unknown.
+/// The reason why a verdict is unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Reason {
-    /// The history has nothing that could break the model.
+    /// The history contains nothing that could violate the model.
     NothingToJudge,
-    /// The history says nothing about real time, which is what the model is about.
+    /// The model requires a real-time order, and the history has none.
     NoRealTime,
-    /// Nothing says which operations belong to one session, which is what the model is about.
+    /// The model requires sessions, and the history does not assign operations to them.
     NoSessions,
-    /// The model knows other values than these. `linearizable` takes any, and implies it.
+    /// The model does not support these values. `linearizable` accepts any value and implies it.
     OtherValues,
-    /// What could break the model happened too seldom.
+    /// Too few operations could have violated the model.
     TooLittle,
-    /// The history is of something else than the model, or the options leave out what the model needs.
+    /// The history is of a different data type, or the options lack something that the model needs.
     NotApplicable,
-    /// What the model judges was not looked at, or not everywhere.
+    /// The state that the model checks was not observed, or not on every node.
     NotObserved,
-    /// The history contradicts itself, or says something that can't be read.
+    /// The history is inconsistent or cannot be parsed.
     Malformed,
-    /// It is not known which operation a result is of, or what an operation did, and the verdict depends on it.
+    /// The verdict depends on which operation produced a result, or on what an operation did, and
+    /// that is unknown.
     Ambiguous,
-    /// It is not known what was before what, and the verdict depends on it: clocks differ, or times are equal.
+    /// The verdict depends on an order that is unknown, because clocks differ or times are equal.
     Order,
-    /// The budget of steps ended.
+    /// The check reached its step limit.
     Steps,
-    /// The time for judging ended.
+    /// The check reached its time limit.
     Time,
-    /// The memory allowed was not enough.
+    /// The check reached its memory limit.
     Memory,
-    /// No violation was found, and the ways to show that there is none do not reach so far.
+    /// No violation was found, but the available methods cannot prove that there is none.
     Undecided,
-    /// A model of the caller's own gave up.
+    /// A user-defined model gave up.
     GaveUp,
 }
 
 impl Reason {
-    /// All of them.
+    /// All reasons.
     pub const ALL: [Reason; 15] = [
         Reason::NothingToJudge,
         Reason::NoRealTime,
@@ -60,7 +61,7 @@ impl Reason {
         Reason::GaveUp,
     ];
 
-    /// A stable name, that of its evidence.
+    /// Returns the stable name under which the reason is stored as evidence.
     pub fn name(self) -> &'static str {
         match self {
             Reason::NothingToJudge => "nothing_to_judge",
@@ -81,18 +82,19 @@ impl Reason {
         }
     }
 
-    /// The reason of that name.
+    /// Returns the reason with the given name.
     pub fn find(name: &str) -> Option<Reason> {
         Reason::ALL.into_iter().find(|reason| reason.name() == name)
     }
 
-    /// Whether a verdict takes nothing from what other models found: the history could not have broken this one.
+    /// Whether the history could not have violated the model, so that the verdict does not weaken
+    /// those of other models.
     pub(crate) fn is_vacuous(self) -> bool {
         matches!(self, Reason::NothingToJudge | Reason::NoRealTime | Reason::NoSessions | Reason::OtherValues)
     }
 }
 
-/// That something is not known: why, and the sentence that tells it.
+/// The reason for an unknown verdict, with its explanation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Inconclusive {
     pub(crate) reason: Reason,

@@ -11,19 +11,19 @@ use crate::history::event::OpIndex;
 pub struct Linearization {
     /// The key; `None` where the history has none, and for transactions.
     pub key: Option<String>,
-    /// The operations, each of which explains its result by those before it. What failed is not there, and neither is an
-    /// indeterminate operation that need not have happened. Empty for transactions that have no order.
+    /// The operations, ordered so that each result follows from the preceding operations. Failed
+    /// operations and unneeded indeterminate ones are omitted. Empty if transactions have no order.
     pub order: Vec<OpIndex>,
-    /// Completed operations that do not fit. Empty: the order explains everything. Of transactions those that contradict each
-    /// other: the ones that the verdict names.
+    /// The completed operations that do not fit in the order. For transactions, these are the
+    /// conflicting ones that the verdict names. Empty if the order explains everything.
     pub left_out: Vec<OpIndex>,
 }
 
-/// Where models put the orders that they find.
+/// A collector for the witness orders that models find.
 #[derive(Clone, Debug, Default)]
 pub struct Orders(Arc<Mutex<Vec<Linearization>>>);
 
-/// It says where results go, and nothing about what is judged.
+/// All collectors are equal, because they do not affect the verdict.
 impl PartialEq for Orders {
     fn eq(&self, _: &Orders) -> bool {
         true
@@ -31,7 +31,7 @@ impl PartialEq for Orders {
 }
 
 impl Orders {
-    /// All that were put in, in no order of the keys.
+    /// Removes and returns the collected orders. They are not sorted by key.
     pub fn take(&self) -> Vec<Linearization> {
         std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }

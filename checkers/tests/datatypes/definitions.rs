@@ -1,5 +1,5 @@
-//! The models of data types against their definitions, written down naively, on random small recordings; and what breaks
-//! when a recording that holds is changed.
+//! Compares the data type models with naive implementations of their definitions, on small random
+//! recordings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use proptest::prelude::*;
 
 use crate::soak;
 
-/// One operation on its way: function, argument, result, outcome.
+/// A planned operation: its function, argument, result and outcome.
 #[derive(Clone, Debug)]
 struct Planned {
     f: &'static str,
@@ -18,8 +18,8 @@ struct Planned {
     kind: Option<EventType>,
 }
 
-/// A recording in which the operations of a few processes overlap as `schedule` says: each number picks a process, whose
-/// open operation ends or whose next begins.
+/// Interleaves the operations of several processes. Each entry of `schedule` picks a process, which
+/// completes its operation in flight or starts its next one.
 fn recording(plans: Vec<Vec<Planned>>, schedule: &[prop::sample::Index]) -> Recording {
     let mut records = Vec::new();
     let mut next = vec![(0_usize, false); plans.len()];
@@ -74,7 +74,7 @@ fn verdict(recording: &Recording, model: &str, options: &CheckOptions) -> Verdic
     verdict
 }
 
-fn said(recording: &Recording, model: &str) -> Judgement {
+fn judgement_of(recording: &Recording, model: &str) -> Judgement {
     verdict(recording, model, &CheckOptions::default()).judgement
 }
 
@@ -120,7 +120,7 @@ fn naive_set(recording: &Recording) -> Judgement {
     judgement(lost || unexpected, of(&operations, "add").filter(before).count() == 0)
 }
 
-/// By the definition of each element's life, over all pairs of reads and elements.
+/// Classifies each element by examining every pair of a read and an element.
 fn naive_set_full(recording: &Recording, linearizable: bool) -> Judgement {
     let operations = all(recording);
     let reads: Vec<_> = of(&operations, "read").filter(|read| read.is_ok()).collect();
@@ -157,7 +157,7 @@ fn counter_operation() -> impl Strategy<Value = Planned> {
     ]
 }
 
-/// Bounds of each read from scratch.
+/// Recomputes the bounds of each read from scratch.
 fn naive_counter(recording: &Recording) -> Judgement {
     let operations = all(recording);
     let mut broken = false;
@@ -185,7 +185,7 @@ fn queue_operation() -> impl Strategy<Value = Planned> {
     ]
 }
 
-/// Elements that an operation took, and the position at which it had.
+/// Returns each dequeued element with the position at which its dequeue completed.
 fn taken(operations: &[RecordedOperation<'_>]) -> Vec<(u32, Datum)> {
     let mut taken = Vec::new();
     for operation in operations.iter().filter(|operation| operation.is_ok()) {
@@ -201,7 +201,7 @@ fn taken(operations: &[RecordedOperation<'_>]) -> Vec<(u32, Datum)> {
     taken
 }
 
-/// At no moment has more been taken than was begun to be put in.
+/// Checks that no element is ever dequeued more often than its enqueues have begun.
 fn naive_queue(recording: &Recording) -> Judgement {
     let operations = all(recording);
     let taken = taken(&operations);
@@ -264,7 +264,7 @@ fn fork_operation() -> impl Strategy<Value = Planned> {
     })
 }
 
-/// Every two reads of a group.
+/// Compares every pair of reads of a group.
 fn naive_long_fork(recording: &Recording) -> Judgement {
     let operations = all(recording);
     let mut reads: Vec<BTreeMap<i64, bool>> = Vec::new();
@@ -317,7 +317,7 @@ fn naive_bank(recording: &Recording) -> Judgement {
     judgement(reads.iter().any(broken), reads.len() < 2)
 }
 
-/// Deliveries and publishes of three nodes, and perhaps a crash.
+/// Generates publishes and deliveries on three nodes, and sometimes a crash.
 fn broadcasts() -> impl Strategy<Value = Recording> {
     let event = (0_usize..6, 0_i64..3, 1_u8..4).prop_map(|(what, message, node)| {
         let (f, kind) = match what {
@@ -341,7 +341,7 @@ fn broadcasts() -> impl Strategy<Value = Recording> {
     })
 }
 
-/// The four properties, one after the other, over all messages and nodes.
+/// Checks each of the four broadcast properties for every message and node.
 fn naive_broadcast(recording: &Recording) -> Judgement {
     let records = &recording.records;
     let publishes = |record: &&Record| record.f.as_ref() == "publish" && record.kind == EventType::Invoke;
@@ -381,7 +381,7 @@ fn naive_broadcast(recording: &Recording) -> Judgement {
     judgement(created || duplicated || missing, deliveries.is_empty() || nodes.len() < 2)
 }
 
-/// Samples of views of four nodes.
+/// Generates view samples from four nodes.
 fn views() -> impl Strategy<Value = Recording> {
     let peers = |most| proptest::collection::vec(0_usize..4, 0..most);
     let lonely = (0_usize..4, peers(4), peers(3), Just(false));
@@ -391,7 +391,7 @@ fn views() -> impl Strategy<Value = Recording> {
         let name = |node: usize| Datum::keyword(&format!("n{node}"));
         let mut records = Vec::new();
         for (at, (node, active, passive, ring)) in samples.into_iter().enumerate() {
-            // Mostly a ring, so that some hold.
+            // Usually use a ring, so that some cases hold.
             let active = if ring { vec![(node + 1) % 4, (node + 3) % 4] } else { active };
             let passive = if ring { vec![(node + 2) % 4] } else { passive };
             let list = |peers: Vec<usize>| Datum::List(peers.into_iter().map(name).collect());
@@ -407,7 +407,7 @@ fn views() -> impl Strategy<Value = Recording> {
     })
 }
 
-/// Reachability by repeated squaring of nothing: every pair by trying all paths.
+/// Checks the views, and computes reachability by brute force.
 fn naive_views(recording: &Recording) -> Judgement {
     let peers = |record: &Record, part: &str| -> Vec<String> {
         record.value.get(part).unwrap().items().unwrap().iter().map(|peer| peer.as_name().unwrap().to_owned()).collect()
@@ -441,60 +441,60 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: soak::cases(10_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn set_is_its_definition(recording in recordings(set_operation())) {
-        prop_assert_eq!(said(&recording, "set"), naive_set(&recording));
+    fn set_matches_its_definition(recording in recordings(set_operation())) {
+        prop_assert_eq!(judgement_of(&recording, "set"), naive_set(&recording));
     }
 
     #[test]
-    fn set_full_is_its_definition(recording in recordings(set_operation()), linearizable: bool) {
+    fn set_full_matches_its_definition(recording in recordings(set_operation()), linearizable: bool) {
         let mut options = CheckOptions::default();
         options.data.set_linearizable = linearizable;
-        let said = verdict(&recording, "set-full", &options).judgement;
-        prop_assert_eq!(said, naive_set_full(&recording, linearizable));
+        let judgement_of = verdict(&recording, "set-full", &options).judgement;
+        prop_assert_eq!(judgement_of, naive_set_full(&recording, linearizable));
     }
 
     #[test]
-    fn counter_is_its_definition(recording in recordings(counter_operation())) {
-        prop_assert_eq!(said(&recording, "counter"), naive_counter(&recording));
+    fn counter_matches_its_definition(recording in recordings(counter_operation())) {
+        prop_assert_eq!(judgement_of(&recording, "counter"), naive_counter(&recording));
     }
 
     #[test]
-    fn queue_is_its_definition(recording in recordings(queue_operation())) {
-        prop_assert_eq!(said(&recording, "queue"), naive_queue(&recording));
+    fn queue_matches_its_definition(recording in recordings(queue_operation())) {
+        prop_assert_eq!(judgement_of(&recording, "queue"), naive_queue(&recording));
     }
 
     #[test]
-    fn total_queue_is_its_definition(recording in recordings(queue_operation())) {
-        prop_assert_eq!(said(&recording, "total-queue"), naive_total_queue(&recording));
+    fn total_queue_matches_its_definition(recording in recordings(queue_operation())) {
+        prop_assert_eq!(judgement_of(&recording, "total-queue"), naive_total_queue(&recording));
     }
 
     #[test]
-    fn unique_ids_is_its_definition(recording in recordings(id_operation())) {
-        prop_assert_eq!(said(&recording, "unique-ids"), naive_unique_ids(&recording));
+    fn unique_ids_matches_its_definition(recording in recordings(id_operation())) {
+        prop_assert_eq!(judgement_of(&recording, "unique-ids"), naive_unique_ids(&recording));
     }
 
     #[test]
-    fn long_fork_is_its_definition(recording in recordings(fork_operation())) {
-        prop_assert_eq!(said(&recording, "long-fork"), naive_long_fork(&recording));
+    fn long_fork_matches_its_definition(recording in recordings(fork_operation())) {
+        prop_assert_eq!(judgement_of(&recording, "long-fork"), naive_long_fork(&recording));
     }
 
     #[test]
-    fn bank_is_its_definition(recording in recordings(bank_operation())) {
-        prop_assert_eq!(said(&recording, "bank"), naive_bank(&recording));
+    fn bank_matches_its_definition(recording in recordings(bank_operation())) {
+        prop_assert_eq!(judgement_of(&recording, "bank"), naive_bank(&recording));
     }
 
     #[test]
-    fn broadcast_is_its_definition(recording in broadcasts()) {
-        prop_assert_eq!(said(&recording, "broadcast"), naive_broadcast(&recording));
+    fn broadcast_matches_its_definition(recording in broadcasts()) {
+        prop_assert_eq!(judgement_of(&recording, "broadcast"), naive_broadcast(&recording));
     }
 
     #[test]
-    fn views_is_its_definition(recording in views()) {
-        prop_assert_eq!(said(&recording, "views"), naive_views(&recording));
+    fn views_matches_its_definition(recording in views()) {
+        prop_assert_eq!(judgement_of(&recording, "views"), naive_views(&recording));
     }
 }
 
-/// A recording of calls one after the other, each under a key: key, function, argument, result, how it ended.
+/// Builds a recording of sequential calls. Each is a key, function, argument, result and outcome.
 fn keyed(calls: &[(i64, &str, Datum, Datum, EventType)]) -> Recording {
     let mut records = Vec::new();
     for (number, (key, f, argument, result, kind)) in (0..).zip(calls) {
@@ -508,7 +508,7 @@ fn keyed(calls: &[(i64, &str, Datum, Datum, EventType)]) -> Recording {
 }
 
 #[test]
-fn a_key_with_nothing_to_judge_leaves_the_others_their_verdict() {
+fn idle_key_does_not_change_the_verdict() {
     use EventType::{Fail, Info, Ok};
     let add = |key, element, kind| (key, "add", Datum::Int(element), Datum::Int(element), kind);
     let remove = |key, element| (key, "remove", Datum::numbers([element]), Datum::numbers([element]), Ok);

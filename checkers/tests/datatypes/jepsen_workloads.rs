@@ -1,7 +1,9 @@
-//! Workloads of Jepsen's database tests. A valid history is never violated, and a broken one never holds.
+//! Workloads of Jepsen's database tests. A valid history is never violated, and a broken one never
+//! holds.
 //!
-//! A history is a list of operations that run one after another: `f argument -> result`. Without `->`, the operation
-//! succeeds and repeats its argument. The results `fail`, `fail VALUE` and `info` set the outcome.
+//! A history is a list of operations that run one after another: `f argument -> result`. Without
+//! `->`, the operation succeeds and repeats its argument. The results `fail`, `fail VALUE` and
+//! `info` set the outcome.
 
 use hearsay_checkers::Judgement::{self, Holds, Unknown, Violated};
 use hearsay_checkers::import::{ImportOptions, read_recording};

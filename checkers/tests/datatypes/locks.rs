@@ -1,5 +1,5 @@
-//! The models of locks and elections against their definitions, every order of small histories tried one by one; which histories they are
-//! for; and how long a large one takes.
+//! Compares the lock and election models with a brute-force search on small histories. Also tests
+//! model selection, and that large histories need no search.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +11,12 @@ use proptest::prelude::*;
 
 use crate::soak;
 
-/// A lock that works: who holds it, and how often.
+/// A correct lock, which tracks its holders and their hold counts.
 struct Lock {
     held: BTreeMap<u64, i64>,
     is_reentrant: bool,
     permits: i64,
-    /// Owners are named in a map, or by plain values, or not at all.
+    /// How owners are named: in a map, by plain values, or not at all.
     naming: u8,
 }
 
@@ -55,7 +55,7 @@ fn owner_of(operation: &RecordedOperation<'_>) -> String {
     if named.is_nil() { operation.process().to_string() } else { named.to_string() }
 }
 
-/// By the definition: what each owner holds after each operation.
+/// Searches for a valid order, tracking what each owner holds after each operation.
 fn fits(recording: &Recording, is_exclusive: bool, is_reentrant: bool, permits: i64) -> bool {
     let operations = recording.operations().unwrap().all;
     has_order(&operations, BTreeMap::new(), &|held: &BTreeMap<String, i64>, operation| {
@@ -73,7 +73,7 @@ fn fits(recording: &Recording, is_exclusive: bool, is_reentrant: bool, permits: 
     })
 }
 
-/// The same where anybody gives back what anybody acquired.
+/// Like `fits`, but any process may release any permit.
 fn fits_together(recording: &Recording, permits: i64) -> bool {
     has_order(&recording.operations().unwrap().all, 0, &|held: &i64, operation| {
         let after = if operation.f() == "acquire" { held + 1 } else { held - 1 };
@@ -89,8 +89,8 @@ fn changes() -> impl Strategy<Value = Vec<(usize, u8)>> {
     prop_oneof![Just(Vec::new()), proptest::collection::vec((0_usize..64, any::<u8>()), 1..4)]
 }
 
-/// Compares a verdict with the definition. Too little evidence is the only reason not to know, but for releases of a process that may be
-/// another one gone on.
+/// Compares a verdict with the definition. It may be unknown only for lack of evidence, or if a
+/// release may come from a client that continued under a new process.
 fn compare(recording: &Recording, model: &str, options: &CheckOptions, fits: bool) {
     let verdict = verdict(recording, model, options);
     let is_of_processes = verdict.explanation.iter().any(|reason| reason.contains("name the owner"));
@@ -109,7 +109,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: soak::cases(3_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn locks_are_judged_by_their_definition(
+    fn locks_match_their_definition(
         choices in choices(), changes in changes(), clients in 2_u64..4, naming in 0_u8..3, renumbers: bool, kind in 0_usize..3,
     ) {
         let (is_reentrant, permits) = (kind == 1, if kind == 2 { 2 } else { 1 });
@@ -120,7 +120,7 @@ proptest! {
         let options = CheckOptions { data, ..CheckOptions::default() };
         compare(&recording, "mutex", &options, fits(&recording, true, false, 1));
         compare(&recording, "reentrant-mutex", &options, fits(&recording, true, true, 1));
-        // Without names permits are nobody's.
+        // Without names, permits have no owner.
         let fits = if naming < 2 { fits(&recording, false, true, 2) } else { fits_together(&recording, 2) };
         compare(&recording, "semaphore", &options, fits);
     }
@@ -130,7 +130,7 @@ fn read(lines: &str) -> Recording {
     read_recording(lines.as_bytes(), &ImportOptions::default()).unwrap()
 }
 
-/// The models that a history is for by itself, and the verdict of the first.
+/// Returns the models that are selected for a history, and the result of the first.
 fn by_default(lines: &str) -> (Vec<&'static str>, Judgement) {
     let recording = read(lines);
     let models = applicable(&recording);
@@ -139,14 +139,14 @@ fn by_default(lines: &str) -> (Vec<&'static str>, Judgement) {
     (models, judgement)
 }
 
-/// An operation that is ok: process, function, argument, result.
+/// Formats a successful operation as log lines.
 fn ok(process: u64, f: &str, argument: &str, result: &str) -> String {
     let event = |kind: &str, value: &str| format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n");
     event("invoke", argument) + &event("ok", result)
 }
 
 #[test]
-fn each_history_gets_the_model_that_it_is_about() {
+fn each_history_selects_the_right_model() {
     let cases: [(&str, String, &str, Judgement); 28] = [
         ("two hold it", ok(0, "acquire", "nil", "nil") + &ok(1, "acquire", "nil", "nil"), "mutex", Judgement::Violated),
         (
@@ -352,7 +352,8 @@ fn each_history_gets_the_model_that_it_is_about() {
     }
 }
 
-/// Acquires and releases of ten clients in turn, every hundredth release indeterminate.
+/// Generates acquires and releases by ten clients in turn. Every hundredth release is
+/// indeterminate.
 fn many(operations: usize, names: bool) -> Recording {
     let mut text = String::new();
     for turn in 0..operations / 2 {
@@ -370,7 +371,7 @@ fn many(operations: usize, names: bool) -> Recording {
 
 #[test]
 fn a_hundred_thousand_operations_need_no_search() {
-    // One step is all that a search would have.
+    // Any search would exhaust this budget.
     let budget = hearsay_checkers::Budget { steps_max: 1, ..Default::default() };
     let options = CheckOptions { budget, ..CheckOptions::default() };
     for names in [false, true] {
@@ -379,7 +380,7 @@ fn a_hundred_thousand_operations_need_no_search() {
     }
 }
 
-/// What tokens promise, from the definition: grants can be put in an order that keeps real time and in which tokens rise.
+/// Whether the acquires have an order that respects real time and in which tokens increase.
 fn tokens_rise(recording: &Recording) -> bool {
     let operations = recording.operations().unwrap().all;
     let acquires: Vec<RecordedOperation<'_>> =
@@ -403,8 +404,8 @@ impl System for Tokens {
     }
 }
 
-/// Leaders of terms as several clients see them, some wrongly.
-fn testimonies() -> impl Strategy<Value = Vec<(u64, i64, Option<u8>)>> {
+/// Generates leader reports from several clients, some of them wrong.
+fn leader_reports() -> impl Strategy<Value = Vec<(u64, i64, Option<u8>)>> {
     proptest::collection::vec((0_u64..3, 1_i64..5, proptest::option::weighted(0.9, 0_u8..2)), 0..6)
 }
 
@@ -412,7 +413,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: soak::cases(2_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn tokens_are_judged_by_their_definition(choices in choices(), changes in changes()) {
+    fn fencing_tokens_match_their_definition(choices in choices(), changes in changes()) {
         let mut recording = run(Tokens(10), 3, &choices, true);
         spoil(&mut recording, &changes, &|number| Datum::Int(i64::from(number) % 8 + 11));
         let acquired = recording.operations().unwrap().all.iter().filter(|operation| operation.is_ok()).count();
@@ -421,7 +422,8 @@ proptest! {
             true if acquired < 2 => Judgement::Unknown,
             true => Judgement::Holds,
         };
-        // Nobody releases anything, so the same owner may get its token again: that is no order of rising tokens.
+        // There are no releases, so an owner may legally get its token again although tokens do not
+        // rise.
         let verdict = verdict(&recording, "fenced-lock", &CheckOptions::default());
         let entered_again = expected == Judgement::Violated && verdict.judgement != expected && {
             let all = recording.operations().unwrap().all;
@@ -432,16 +434,16 @@ proptest! {
     }
 
     #[test]
-    fn elections_are_judged_by_their_definition(told in testimonies()) {
+    fn elections_match_their_definition(reports in leader_reports()) {
         let mut text = String::new();
-        for (process, term, leader) in &told {
+        for (process, term, leader) in &reports {
             let leader = leader.map_or_else(|| "nil".to_owned(), |leader| format!("\"n{leader}\""));
             text += &ok(*process, "elect", "nil", &format!("{{:term {term}, :leader {leader}}}"));
         }
-        let leaders = |term: i64| (0..2).filter(|leader| told.iter().any(|it| (it.1, it.2) == (term, Some(*leader)))).count();
+        let leaders = |term: i64| (0..2).filter(|leader| reports.iter().any(|it| (it.1, it.2) == (term, Some(*leader)))).count();
         let expected = match (1..5).any(|term| leaders(term) > 1) {
             true => Judgement::Violated,
-            false if told.iter().filter(|it| it.2.is_some()).count() < 2 => Judgement::Unknown,
+            false if reports.iter().filter(|it| it.2.is_some()).count() < 2 => Judgement::Unknown,
             false => Judgement::Holds,
         };
         prop_assert_eq!(verdict(&read(&text), "leader-election", &CheckOptions::default()).judgement, expected, "{}", text);
@@ -449,7 +451,7 @@ proptest! {
 }
 
 #[test]
-fn owners_tokens_and_terms_may_stand_beside_the_value() {
+fn owners_tokens_and_terms_may_be_separate_fields() {
     let read = |text: &str| read_recording(text.as_bytes(), &ImportOptions::default()).unwrap();
     let judged = |text: &str| {
         let recording = read(text);
@@ -474,7 +476,7 @@ fn owners_tokens_and_terms_may_stand_beside_the_value() {
     };
     assert_eq!(judged(&(elected(0, "n1") + &elected(1, "n1"))), (vec!["leader-election"], Judgement::Holds));
     assert_eq!(judged(&(elected(0, "n1") + &elected(1, "n2"))), (vec!["leader-election"], Judgement::Violated));
-    // Elsewhere they mean nothing, and what was read stays as it is.
+    // For other functions these fields are ignored, and the value stays unchanged.
     let text = "{:process 0, :type :ok, :f :read, :value 1}\n{:process 0, :type :ok, :f :read, :term 3, :value nil}\n";
     assert!(read(text).records[1].value.is_nil());
 }

@@ -1,5 +1,5 @@
-//! Comments and logs with offsets against their definitions, written down naively, on random small histories; and the
-//! shapes in which people write such histories.
+//! Compares the `comments` and `log` models with naive implementations on small random histories,
+//! and tests the forms in which such histories are written.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use hearsay_checkers::record::{Datum, Process, Record, Recording};
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Verdict, applicable, judge};
 use proptest::prelude::*;
 
-fn judged(model: &str, recording: Recording) -> Verdict {
+fn verdict_of(model: &str, recording: Recording) -> Verdict {
     let case = Case { recording: Some(recording), ..Case::default() };
     judge(&case, &[model], &CheckOptions::default()).unwrap().remove(0)
 }
@@ -17,7 +17,7 @@ fn read(text: &str) -> Recording {
     read_recording(text.as_bytes(), &ImportOptions::default()).unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
-/// Numbers that decide what happens in a history; 0 when they end.
+/// A source of random choices that returns 0 once it is exhausted.
 struct Dice<'d>(std::slice::Iter<'d, u32>);
 
 impl Dice<'_> {
@@ -42,7 +42,7 @@ struct Comment {
     ended: u32,
 }
 
-/// Three clients write numbers, some of them twice, and read most of what is there.
+/// Generates three clients that write numbers, some of them twice, and read most of the elements.
 fn comments(dice: &[u32]) -> (Recording, Vec<Comment>) {
     let mut dice = Dice(dice.iter());
     let (mut records, mut all, mut there, mut next) = (Vec::new(), Vec::new(), Vec::new(), 0);
@@ -78,10 +78,10 @@ fn comments(dice: &[u32]) -> (Recording, Vec<Comment>) {
     (Recording { records, ..Recording::default() }, all)
 }
 
-/// Reads that show a later write without an earlier one, and reads that could have.
+/// Counts the reads that contain a later write without an earlier one, and those that could have.
 fn later_without_earlier(all: &[Comment]) -> (u64, u64) {
     let writes_of = |value: i64| all.iter().filter(move |comment| comment.wrote == Some(value));
-    // Whether one was acknowledged before the other can have been written.
+    // Whether the first element was acknowledged before the second could have been written.
     let before = |one: i64, other: i64| {
         writes_of(one).filter(|write| write.kind == EventType::Ok).any(|write| {
             let may_have: Vec<&Comment> = writes_of(other).filter(|write| write.kind != EventType::Fail).collect();
@@ -112,7 +112,7 @@ struct Moved {
 #[derive(Clone, Debug)]
 struct Operation {
     process: usize,
-    /// The keys that its process has from then on.
+    /// The keys that this operation assigns to its process.
     assigns: Option<Vec<i64>>,
     moved: Vec<Moved>,
     kind: EventType,
@@ -134,7 +134,7 @@ fn micro_operations(moved: &[Moved], returned: bool) -> Datum {
     Datum::List(moved.iter().map(one).collect())
 }
 
-/// Three clients of two logs, which keep the rules but for an accident now and then.
+/// Generates three clients of two logs that follow the rules except for occasional faults.
 fn log(dice: &[u32], accidents: u32) -> (Recording, Vec<Operation>) {
     let mut dice = Dice(dice.iter());
     let (mut records, mut all, mut next) = (Vec::new(), Vec::new(), 0);
@@ -179,7 +179,7 @@ fn log(dice: &[u32], accidents: u32) -> (Recording, Vec<Operation>) {
             operation.ended = add(&mut records, operation.kind, process, "assign", Datum::numbers(keys.clone()));
         } else {
             let before = cursors[process];
-            // Its own messages are not committed yet.
+            // The operation's own messages are not committed yet.
             let there = [logs[0].len(), logs[1].len()];
             let mut moved = Vec::new();
             for one in &operation.moved {
@@ -195,7 +195,7 @@ fn log(dice: &[u32], accidents: u32) -> (Recording, Vec<Operation>) {
                     *cursor += usize::from(dice.below(accidents) == 1);
                     let visible = if dice.below(accidents) == 1 { log.len() } else { there[one.key as usize] };
                     if let Some((offset, value)) = log[..visible].get(*cursor) {
-                        // What the next one will send, now and then.
+                        // Occasionally return a value that has not been sent yet.
                         let value = if dice.below(accidents) == 1 { next } else { *value };
                         moved.push(Moved { offset: Some(*offset), value, ..*one });
                         *cursor += usize::from(dice.below(accidents) != 1);
@@ -222,10 +222,10 @@ fn log(dice: &[u32], accidents: u32) -> (Recording, Vec<Operation>) {
     (Recording { records, ..Recording::default() }, all)
 }
 
-/// The rules, each as it is said, over a history that is small enough to look at all of it again and again.
+/// A direct, unoptimized implementation of each rule.
 struct Rules<'a> {
     all: &'a [Operation],
-    /// Per key: what stands at each offset.
+    /// The messages at each offset of each key.
     logs: BTreeMap<i64, BTreeMap<i64, BTreeSet<i64>>>,
 }
 
@@ -248,7 +248,7 @@ impl<'a> Rules<'a> {
         self.all.iter().any(|operation| kinds.contains(&operation.kind) && operation.moved.iter().any(is_it))
     }
 
-    /// How often these sent it and did not fail.
+    /// Counts the sends of a message among these operations that did not fail.
     fn sends(&self, message: (i64, i64), among: &[Operation]) -> usize {
         let moved = among.iter().filter(|operation| operation.kind != EventType::Fail).flat_map(|it| &it.moved);
         moved.filter(|moved| moved.is_send && (moved.key, moved.value) == message).count()
@@ -286,7 +286,7 @@ impl<'a> Rules<'a> {
         self.messages().into_iter().filter(|message| is_so(*message)).count() as u64
     }
 
-    /// Differences of the places of neighbours: within operations, and between those of a process.
+    /// Returns the place differences of consecutive messages, within operations and between them.
     fn deltas(&self, is_send: bool) -> (Vec<i64>, Vec<i64>) {
         let (mut within, mut between) = (Vec::new(), Vec::new());
         for (at, operation) in self.all.iter().enumerate() {
@@ -301,7 +301,8 @@ impl<'a> Rules<'a> {
                 let Some(first) = own.first().filter(|_| !is_send || operation.kind != EventType::Fail) else {
                     continue;
                 };
-                // Back to the last ok operation that moved the key, or to where the client lost its place.
+                // Search back to the last successful use of the key, or to where the client lost
+                // its position.
                 for before in self.all[..at].iter().rev().filter(|before| before.process == operation.process) {
                     let loses = match &before.assigns {
                         Some(keys) => before.kind != EventType::Fail && !keys.contains(&key),
@@ -318,8 +319,8 @@ impl<'a> Rules<'a> {
         (within, between)
     }
 
-    /// Whether "polled what that one sent" and "had ended before it began" form a circle.
-    fn has_circle(&self) -> bool {
+    /// Whether the sender-to-poller edges and the real-time edges form a cycle.
+    fn has_cycle(&self) -> bool {
         let senders = |moved: &Moved| -> Vec<usize> {
             let sent = Moved { is_send: true, ..*moved };
             let is_it = |other: &Moved| (other.is_send, other.key, other.value) == (true, sent.key, sent.value);
@@ -401,7 +402,7 @@ impl<'a> Rules<'a> {
 }
 
 #[test]
-fn the_random_histories_are_of_all_sorts() {
+fn random_histories_cover_every_kind() {
     let mut state = 1_u64;
     let mut dice = || {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -411,7 +412,7 @@ fn the_random_histories_are_of_all_sorts() {
     for round in 0..300 {
         let dice: Vec<u32> = (0..400).map(|_| dice()).collect();
         let verdicts =
-            [judged("comments", comments(&dice).0), judged("log", log(&dice, [4, 30, 1_000_000][round % 3]).0)];
+            [verdict_of("comments", comments(&dice).0), verdict_of("log", log(&dice, [4, 30, 1_000_000][round % 3]).0)];
         for verdict in verdicts {
             *seen.entry(format!("{} {}", verdict.checker, verdict.judgement)).or_default() += 1;
             for kind in verdict.kinds {
@@ -419,7 +420,7 @@ fn the_random_histories_are_of_all_sorts() {
             }
         }
     }
-    // Three judgements and one kind of comments, at least two judgements and thirteen kinds of logs.
+    // Expect three results and one kind for comments, and two results and thirteen kinds for logs.
     assert!(seen.len() >= 19, "{seen:?}");
 }
 
@@ -427,9 +428,9 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
 
     #[test]
-    fn comments_are_judged_as_their_definition_says(dice in proptest::collection::vec(any::<u32>(), 0..200)) {
+    fn comments_match_their_definition(dice in proptest::collection::vec(any::<u32>(), 0..200)) {
         let (recording, all) = comments(&dice);
-        let verdict = judged("comments", recording.clone());
+        let verdict = verdict_of("comments", recording.clone());
         let (breaking, asked) = later_without_earlier(&all);
         let expected = match (breaking, asked) {
             (1.., _) => Judgement::Violated,
@@ -440,25 +441,25 @@ proptest! {
     }
 
     #[test]
-    fn logs_are_judged_as_their_rules_say(
+    fn logs_match_their_rules(
         dice in proptest::collection::vec(any::<u32>(), 0..400),
         accidents in prop_oneof![Just(4_u32), Just(30), Just(1_000_000)],
     ) {
         let (recording, all) = log(&dice, accidents);
-        let verdict = judged("log", recording);
+        let verdict = verdict_of("log", recording);
         let rules = Rules::new(&all);
         let expected = rules.found();
         for (kind, count) in &expected {
             prop_assert_eq!(verdict.evidence[*kind], *count as f64, "{}\n{:#?}\n{:?}", kind, all, verdict);
         }
-        let circle = rules.has_circle();
+        let circle = rules.has_cycle();
         prop_assert_eq!(verdict.evidence["g1c"] > 0.0, circle, "{:#?}\n{:?}", all, verdict);
         let broken = circle || expected.iter().any(|(kind, count)| *count > 0 && !["unseen", "int_send_skip"].contains(kind));
         prop_assert_eq!(verdict.judgement == Judgement::Violated, broken, "{:#?}\n{:?}", all, verdict);
     }
 }
 
-/// Histories as people write them, the models that they are about, and the kinds of violations that the first one finds.
+/// Example histories, each with its selected models and the expected kinds of violations.
 const SHAPES: &[(&str, &[&str], &str)] = &[
     (
         // Jepsen's comments, and a single log of lines.
@@ -469,7 +470,7 @@ const SHAPES: &[(&str, &[&str], &str)] = &[
         "causal-reverse",
     ),
     (
-        // JSON has text for the keys of maps.
+        // JSON map keys are strings.
         r#"{"process":0,"type":"invoke","f":"send","value":[["send",5,10],["send",5,11]]}
 {"process":0,"type":"ok","f":"send","value":[["send",5,[0,10]],["send",5,[1,11]]]}
 {"process":1,"type":"invoke","f":"poll","value":[["poll"]]}
@@ -479,7 +480,7 @@ const SHAPES: &[(&str, &[&str], &str)] = &[
         "lost-write",
     ),
     (
-        // A key beside the value, offsets alone in the completions.
+        // The key is a separate field, and completions have only offsets.
         r#"{"process":0,"type":"invoke","f":"send","key":"k","value":"a"}
 {"process":0,"type":"ok","f":"send","key":"k","value":7}
 {"process":0,"type":"invoke","f":"send","key":"k","value":"b"}
@@ -491,7 +492,7 @@ const SHAPES: &[(&str, &[&str], &str)] = &[
         "duplicate int-poll-skip",
     ),
     (
-        // The key in the value, polls by key.
+        // The key is in the value, and polls return messages by key.
         "{:process 0 :type :invoke :f :send :value [:k 1]}\n{:process 0 :type :ok :f :send :value [:k [0 1]]}\n\
          {:process 0 :type :invoke :f :send :value [:k 2]}\n{:process 0 :type :ok :f :send :value [:k [1 2]]}\n\
          {:process 1 :type :invoke :f :poll :value nil}\n{:process 1 :type :ok :f :poll :value {:k [[0 1] [1 3]]}}\n",
@@ -499,7 +500,7 @@ const SHAPES: &[(&str, &[&str], &str)] = &[
         "inconsistent-offsets lost-write unexpected",
     ),
     (
-        // What a poll is asked for may be a timeout: it goes on where the last one ended.
+        // A poll's argument may be a timeout. The poll then resumes where the last one ended.
         "{:process 0 :type :invoke :f :send :value :a}\n{:process 0 :type :ok :f :send :value 0}\n\
          {:process 0 :type :invoke :f :send :value :b}\n{:process 0 :type :ok :f :send :value 1}\n\
          {:process 0 :type :invoke :f :send :value :c}\n{:process 0 :type :ok :f :send :value 2}\n\
@@ -509,7 +510,8 @@ const SHAPES: &[(&str, &[&str], &str)] = &[
         "lost-write poll-skip",
     ),
     (
-        // Offsets alone, and reads of all that is there, of which one value was appended twice.
+        // Appends return only offsets, reads return the entire log, and one value is appended
+        // twice.
         "{:process 0 :type :invoke :f :append :value :a}\n{:process 0 :type :ok :f :append :value 0}\n\
          {:process 0 :type :invoke :f :append :value :a}\n{:process 0 :type :ok :f :append :value 1}\n\
          {:process 1 :type :invoke :f :read :value nil}\n{:process 1 :type :ok :f :read :value [[0 :a] [1 :a]]}\n\
@@ -518,7 +520,7 @@ const SHAPES: &[(&str, &[&str], &str)] = &[
         "",
     ),
     (
-        // Reads of a log from an offset of their choice pass over nothing that they did not ask for.
+        // A read from a chosen offset does not skip the earlier messages.
         "{:process 0 :type :invoke :f :append :value :a}\n{:process 0 :type :ok :f :append :value [0 :a]}\n\
          {:process 0 :type :invoke :f :append :value :b}\n{:process 0 :type :ok :f :append :value [1 :b]}\n\
          {:process 1 :type :invoke :f :read :value 1}\n{:process 1 :type :ok :f :read :value [[1 :b]]}\n\
@@ -529,12 +531,12 @@ const SHAPES: &[(&str, &[&str], &str)] = &[
 ];
 
 #[test]
-fn logs_and_comments_are_known_by_their_shapes() {
+fn logs_and_comments_are_recognized_by_shape() {
     for (text, models, kinds) in SHAPES {
         let recording = read(text);
         assert_eq!(applicable(&recording), *models, "{text}");
-        // What is written one by one is a set as well.
-        let verdict = judged(models.last().unwrap(), recording);
+        // A history of single writes also selects the set models.
+        let verdict = verdict_of(models.last().unwrap(), recording);
         let found: Vec<&str> = verdict.kinds.iter().map(|kind| kind.kind.as_str()).collect();
         assert_eq!(found.join(" "), *kinds, "{text}\n{verdict:#?}");
         assert_ne!(verdict.judgement, Judgement::Unknown, "{text}\n{verdict:#?}");
@@ -542,7 +544,7 @@ fn logs_and_comments_are_known_by_their_shapes() {
 }
 
 #[test]
-fn what_is_no_log_is_left_to_others() {
+fn other_workloads_do_not_select_the_log_model() {
     let others = [
         "0 :invoke :write 1\n0 :ok :write 1\n0 :invoke :read nil\n0 :ok :read 1\n",
         "0 :invoke :write [1 2]\n0 :ok :write [1 2]\n0 :invoke :read nil\n0 :ok :read [1 2]\n0 :invoke :cas [1 2]\n",
@@ -565,25 +567,25 @@ fn what_is_no_log_is_left_to_others() {
 fn an_operation_that_is_not_understood_is_named_with_its_line() {
     let text = "0 :invoke :send [[:send :x 1]]\n0 :ok :send [[:send :x [0 1]]]\n\
                 1 :invoke :poll [[:poll]]\n1 :ok :poll [[:poll {:x [[:first 1]]}]]\n";
-    let verdict = judged("log", read(text));
+    let verdict = verdict_of("log", read(text));
     assert_eq!(verdict.judgement, Judgement::Unknown);
     let said = &verdict.explanation[0];
     assert!(said.contains("line 4") && said.contains("invalid offset :first"), "{said}");
 }
 
 #[test]
-fn a_hundred_thousand_writes_and_long_reads_are_no_matter() {
+fn comments_scale_to_a_hundred_thousand_writes() {
     let mut records = Vec::new();
     for value in 0..100_000_i64 {
         add(&mut records, EventType::Invoke, 0, "write", Datum::Int(value));
         add(&mut records, EventType::Ok, 0, "write", Datum::Int(value));
         if value % 100 == 99 {
-            // The newest of them, which lacks all that came before.
+            // The read returns only the newest element and lacks all earlier ones.
             add(&mut records, EventType::Invoke, 1, "read", Datum::Nil);
             add(&mut records, EventType::Ok, 1, "read", Datum::numbers((value - 2_000).max(0)..=value));
         }
     }
-    let verdict = judged("comments", Recording { records, ..Recording::default() });
+    let verdict = verdict_of("comments", Recording { records, ..Recording::default() });
     assert_eq!((verdict.judgement, verdict.violations), (Judgement::Violated, 980));
     assert_eq!(verdict.operations.len(), 3);
 }

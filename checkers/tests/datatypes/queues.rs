@@ -1,5 +1,5 @@
-//! The models of stacks and priority queues against their definitions, every order of small histories tried one by one; which histories
-//! they are for; and that a large one needs no search.
+//! Compares the stack and priority queue models with a brute-force search on small histories. Also
+//! tests model selection, and that large histories need no search.
 
 use crate::support::brute_force::{System, has_order, lines, run, spoil, verdict};
 use hearsay_checkers::import::{ImportOptions, read_recording};
@@ -9,11 +9,11 @@ use proptest::prelude::*;
 
 use crate::soak;
 
-/// A container that works.
+/// A correct stack or priority queue.
 struct Container {
     inside: Vec<i64>,
     is_stack: bool,
-    /// Whether elements come again, and whether clients look.
+    /// Whether elements repeat, and whether clients peek.
     repeats: bool,
     looks: bool,
     asked: std::cell::Cell<i64>,
@@ -35,7 +35,7 @@ impl System for Container {
             0..4 => {
                 let number = self.asked.get();
                 self.asked.set(number + 1);
-                // Neither in rising nor in falling order.
+                // Scramble the order of the elements.
                 let number = if self.repeats { number % 2 } else { number * 5 % 11 };
                 ("push", Datum::Int(number))
             }
@@ -58,7 +58,7 @@ impl System for Container {
     }
 }
 
-/// By the definition: an order in which each operation finds what comes next.
+/// Searches for an order in which each operation returns the container's next element.
 fn fits(recording: &Recording, is_stack: bool) -> bool {
     let operations = recording.operations().unwrap().all;
     has_order(&operations, Vec::new(), &|inside: &Vec<i64>, operation| {
@@ -80,7 +80,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: soak::cases(3_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn containers_are_judged_by_their_definition(
+    fn containers_match_their_definition(
         choices in proptest::collection::vec(any::<u8>(), 0..42),
         changes in prop_oneof![Just(Vec::new()), proptest::collection::vec((0_usize..64, any::<u8>()), 1..4)],
         clients in 2_u64..5, is_stack: bool, repeats in 0_u8..4, looks in 0_u8..4,
@@ -92,7 +92,7 @@ proptest! {
         spoil(&mut recording, &changes, &|number| Datum::Int(i64::from(number) % 11));
         let verdict = verdict(&recording, if is_stack { "stack" } else { "priority-queue" }, &CheckOptions::default());
         let came_out = recording.operations().unwrap().all.iter().any(|it| it.f() != "push" && it.is_ok());
-        // The search calls a history without evidence unknown.
+        // The search reports a history without evidence as unknown.
         let is_thin = verdict.explanation[0].starts_with("No operation could have returned anything else");
         let expected = match fits(&recording, is_stack) {
             false => Judgement::Violated,
@@ -112,7 +112,7 @@ fn ok(process: usize, f: &str, argument: &str, result: &str) -> String {
 }
 
 #[test]
-fn each_history_gets_the_model_that_it_is_about() {
+fn each_history_selects_the_right_model() {
     let cases = [
         (ok(0, "push", "1", "1") + &ok(0, "pop", "nil", "1"), "stack"),
         (ok(0, "push", "1", "1") + &ok(0, "pop", "nil", ":empty") + &ok(0, "peek", "nil", "1"), "stack"),
@@ -128,11 +128,11 @@ fn each_history_gets_the_model_that_it_is_about() {
     }
 }
 
-/// Clients put in and take out by turns, more in than out at first.
+/// Generates alternating insertions and removals, with more insertions at first.
 fn many(operations: usize, is_stack: bool) -> Recording {
     let (mut text, mut inside) = (String::new(), std::collections::BTreeMap::new());
     for turn in 0..operations {
-        // Scattered priorities that never come again.
+        // Generate scattered, unique priorities.
         let element = turn * 48_271 % 2_147_483_647;
         if turn < operations / 2 && turn % 3 < 2 || inside.is_empty() {
             inside.insert(if is_stack { turn } else { element }, element);
@@ -147,7 +147,7 @@ fn many(operations: usize, is_stack: bool) -> Recording {
 
 #[test]
 fn a_hundred_thousand_operations_need_no_search() {
-    // One step is all that a search would have.
+    // Any search would exhaust this budget.
     let options = CheckOptions { budget: Budget { steps_max: 1, ..Budget::default() }, ..CheckOptions::default() };
     for (is_stack, model, other) in [(true, "stack", "priority-queue"), (false, "priority-queue", "stack")] {
         let recording = many(100_000, is_stack);

@@ -1,4 +1,5 @@
-//! Logs as applications write them: each test has a valid and a broken history of one kind, or a log that must be refused.
+//! Logs as applications write them: each test has a valid and a broken history of one kind, or a
+//! log that must be refused.
 
 use std::io::Read;
 
@@ -49,11 +50,12 @@ fn assert_both(log: &str, fresh: &str, stale: &str) {
     assert_eq!(linearizable(read(&log.replace('?', stale))), Violated, "{log}");
 }
 
-/// Two writes and a later read, whose value is `?`. The columns are client, op, key, value, start and end.
+/// Two writes and a later read, whose value is `?`. The columns are client, op, key, value, start
+/// and end.
 const ROWS: &str = "0,write,x,1,10,20\n0,write,x,2,30,40\n1,read,x,?,50,60\n";
 const HEADER: &str = "client,op,key,value,start,end\n";
 
-/// The same table as JSON lines. An empty cell is an absent field.
+/// Converts a table to JSON lines. An empty cell is an absent field.
 fn json(table: &str) -> String {
     let mut lines = table.lines();
     let names: Vec<&str> = lines.next().unwrap().split(',').collect();

@@ -1,6 +1,6 @@
-//! One history in four forms gives one verdict: as this program's own file, read whole, and as JSON, EDN and log lines of
-//! another system, whose order of records is their order in time. Reads return what registers that work would, or something
-//! else now and then; some operations are indeterminate, some fail, some delete.
+//! Tests that a history gets the same verdicts as `history.jsonl` and as imported JSON, EDN and log
+//! lines. Reads usually return the current value. Some operations are indeterminate, fail or
+//! delete.
 
 use hearsay_checkers::export::{ExportFormat, write_recording};
 use hearsay_checkers::import::{Format, ImportOptions, read_recording};
@@ -13,15 +13,15 @@ use proptest::test_runner::{Config, TestRunner};
 
 use crate::soak;
 
-/// The models of registers.
+/// Returns the names of the register models.
 fn models() -> Vec<&'static str> {
     checkers().iter().map(|checker| checker.name).filter(|name| can_judge(name) && *name != "staleness").collect()
 }
 
-/// Client, key, what, how far back a read looks, how it ends.
+/// A step: the client, the key, the function, the age of a read's value, and the outcome.
 type Step = (usize, usize, u8, usize, u8);
 
-/// Each step begins what its client does next, or ends what it does. The time of an event is its index.
+/// Each step starts or completes an operation of its client. An event's time is its index.
 fn events(steps: &[Step], deletes: bool) -> Vec<Event> {
     let mut open: [Option<(Function, usize, Option<u64>)>; 3] = [None; 3];
     let mut processes = [0, 1, 2];
@@ -49,7 +49,7 @@ fn events(steps: &[Step], deletes: bool) -> Vec<Event> {
                 let value = match f {
                     Function::Read if kind != EventType::Ok => None,
                     Function::Read => {
-                        // Most reads are of the newest.
+                        // Most reads return the newest version.
                         let back = back.saturating_sub(5).min(versions[key].len() - 1);
                         versions[key][versions[key].len() - 1 - back]
                     }
@@ -109,12 +109,12 @@ fn verdicts_do_not_depend_on_the_form() {
                 ExportFormat::Edn => Format::Edn,
                 ExportFormat::Text => Format::Log,
             };
-            // The text has keys as pairs with values only.
+            // The text format can express keys only as key-value pairs.
             let keyed = (form == ExportFormat::Text).then_some(true);
             let read = read_recording(text.as_slice(), &ImportOptions { format: Some(format), keyed }).unwrap();
             let foreign = Case { recording: Some(read), ..Case::default() };
             let whole = judge(&foreign, &models, &CheckOptions::default()).unwrap();
-            // As it is read, with all the memory there is and with next to none.
+            // Stream the file with ample memory and with almost none.
             for memory_bytes_max in [2 << 30, little] {
                 let budget = Budget { memory_bytes_max, ..Budget::default() };
                 let options = CheckOptions { budget, ..CheckOptions::default() };
@@ -134,7 +134,7 @@ fn verdicts_do_not_depend_on_the_form() {
                 }
             }
             for (found, expected) in whole.iter().zip(&expected) {
-                // Counting what is evidence may differ where values are ordered in another way.
+                // The evidence may differ if values are ordered differently.
                 let both = [found.judgement, expected.judgement];
                 let is_same =
                     both[0] == both[1] || (!both.contains(&Judgement::Violated) && found.checker == "linearizable");

@@ -1,11 +1,11 @@
-//! Histories of other systems get the verdicts that their names say.
+//! Tests that the sample histories of other systems get the verdicts in their file names.
 
 use std::path::PathBuf;
 
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::{Case, CheckOptions, Judgement, applicable, judge};
 
-/// Files, each with the models it is about.
+/// Each file with the models that apply to it.
 const FILES: &[(&str, &[&str])] = &[
     ("good-counter.edn", &["counter"]),
     ("good-set.edn", &["set", "set-full"]),
@@ -24,10 +24,10 @@ const FILES: &[(&str, &[&str])] = &[
 ];
 
 #[test]
-fn foreign_histories_are_judged_as_labelled() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/foreign");
+fn imported_histories_get_their_expected_verdicts() {
+    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/foreign");
     for (name, models) in FILES {
-        let bytes = std::fs::read(folder.join(name)).unwrap();
+        let bytes = std::fs::read(directory.join(name)).unwrap();
         let recording = read_recording(bytes.as_slice(), &ImportOptions::default()).unwrap();
         let about = applicable(&recording);
         assert!(models.iter().all(|model| about.contains(model)), "{name}: {about:?}");
@@ -40,10 +40,10 @@ fn foreign_histories_are_judged_as_labelled() {
     }
 }
 
-/// Its adds are pairs and its read returns none: violated as written, and only for whoever says that the key of the read was
-/// lost does it hold.
+/// This file's adds are pairs, but its read returns no pair. It is violated as written, and holds
+/// only if the user declares it keyed.
 #[test]
-fn pairs_that_only_some_values_are_depend_on_what_the_reader_says() {
+fn partly_keyed_history_depends_on_the_keyed_option() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/foreign/bad-set-full.edn");
     let bytes = std::fs::read(path).unwrap();
     for (keyed, expected) in [(None, Judgement::Violated), (Some(true), Judgement::Holds)] {

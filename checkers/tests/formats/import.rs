@@ -1,4 +1,5 @@
-//! Files of other systems: every shape of the formats, every mistake with its place, and bytes that are no history at all.
+//! Tests the importer on every variant of each format, on errors and their positions, and on
+//! arbitrary bytes.
 
 use std::io::Read;
 use std::path::PathBuf;
@@ -14,7 +15,7 @@ fn read(text: &str) -> Recording {
     read_recording(text.as_bytes(), &ImportOptions::default()).unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
-/// Gives one byte at a time, so that every form goes on beyond what is known.
+/// A reader that returns one byte at a time, so that every form extends past the window.
 struct Trickle<'a>(&'a [u8]);
 
 impl Read for Trickle<'_> {
@@ -32,9 +33,9 @@ fn values(recording: &Recording) -> Vec<String> {
 
 #[test]
 fn all_samples_are_read() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/foreign");
+    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/foreign");
     let mut formats = Vec::new();
-    for entry in std::fs::read_dir(folder).unwrap() {
+    for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|extension| extension == "md") {
             continue;
@@ -219,21 +220,21 @@ fn transaction_formats_become_micro_operations() {
     assert_eq!(shown(&read(later)), ["ok 0 [[:w 0 1] [:r 1 nil]]", "fail 0 [[:w 0 2]]"]);
 }
 
-/// What is said of a file instead of what is expected, if it differs.
+/// Returns a description of the mismatch if importing `text` does not give the expected error.
 fn refused(text: &str, format: Option<Format>, expected: &str) -> Option<String> {
     let error = |bytes: &mut dyn Read, format| {
         let read = read_recording(bytes, &ImportOptions { format, keyed: None });
         read.map_or_else(|error| error.to_string(), |_| "nothing".to_owned())
     };
-    let whole = error(&mut text.as_bytes(), format);
+    let complete = error(&mut text.as_bytes(), format);
     let trickled = error(&mut Trickle(text.as_bytes()), format.or(Format::guess(text.as_bytes())));
-    let same = trickled == whole || format.or(Format::guess(text.as_bytes())).is_none();
-    (!whole.starts_with(expected) || !same)
-        .then(|| format!("\nexpected: {expected}\nsaid:     {whole}\nor:       {trickled}"))
+    let same = trickled == complete || format.or(Format::guess(text.as_bytes())).is_none();
+    (!complete.starts_with(expected) || !same)
+        .then(|| format!("\nexpected: {expected}\nsaid:     {complete}\nor:       {trickled}"))
 }
 
 #[test]
-fn mistakes_have_line_and_column() {
+fn errors_have_line_and_column() {
     let mut wrong = Vec::new();
     let mut check = |text: &str, format: Option<Format>, expected: &str| wrong.extend(refused(text, format, expected));
     let edn = Some(Format::Edn);
@@ -283,12 +284,12 @@ fn mistakes_have_line_and_column() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Wherever the file of a crashed run ends, what was whole is read.
+/// If a crash truncates a file at any point, its complete records are still read.
 #[test]
 fn files_cut_off_anywhere_are_read() {
     let log = "3\t:invoke\t:cas\t[2 3]\n3\t:ok\t:cas\t[2 3]\n";
     let json = "{\"type\":\"invoke\",\"value\":[1,{\"a\":\"\\u0041\"}]}\n{\"type\":\"ok\",\"value\":-1.5}\n";
-    for (whole, format) in [
+    for (complete, format) in [
         (MAPS.to_owned(), Format::Edn),
         (format!("[{MAPS}]"), Format::Edn),
         (json.to_owned(), Format::Json),
@@ -296,21 +297,21 @@ fn files_cut_off_anywhere_are_read() {
         ("w(1,2,3,4)\nw(1,3,3,5)\n".to_owned(), Format::Plume),
     ] {
         let options = ImportOptions { format: Some(format), keyed: None };
-        let all = read_recording(whole.as_bytes(), &options).unwrap();
-        for end in 0..whole.len() {
-            let cut = read_recording(&whole.as_bytes()[..end], &options)
-                .unwrap_or_else(|error| panic!("cut at {end}: {error}\n{whole}"));
+        let all = read_recording(complete.as_bytes(), &options).unwrap();
+        for end in 0..complete.len() {
+            let cut = read_recording(&complete.as_bytes()[..end], &options)
+                .unwrap_or_else(|error| panic!("cut at {end}: {error}\n{complete}"));
             assert!(cut.records.len() <= all.records.len());
             let missing = all.records.len() - cut.records.len();
-            assert!(missing < all.records.len() || end < whole.len());
-            let complete_lines = whole[..end].matches('\n').count();
-            assert!(cut.records.len() >= complete_lines.min(all.records.len()), "cut at {end} of {whole}");
+            assert!(missing < all.records.len() || end < complete.len());
+            let complete_lines = complete[..end].matches('\n').count();
+            assert!(cut.records.len() >= complete_lines.min(all.records.len()), "cut at {end} of {complete}");
             for (record, original) in cut.records.iter().zip(&all.records).take(complete_lines) {
                 assert_eq!(record, original);
             }
-            let last = whole[..end].rsplit('\n').next().unwrap();
+            let last = complete[..end].rsplit('\n').next().unwrap();
             let half = !last.trim_start_matches('[').is_empty() && !last.ends_with(['}', ']', ')']);
-            assert!(!half || !cut.notes.is_empty(), "cut at {end} of {whole}: {:?}", cut.notes);
+            assert!(!half || !cut.notes.is_empty(), "cut at {end} of {complete}: {:?}", cut.notes);
         }
     }
 }
@@ -326,9 +327,9 @@ fn keys_are_taken_from_pairs() {
         recording.notes,
         ["The values are [key value] pairs, so each key is checked separately. `--keyed no` turns this off."]
     );
-    let whole = read_recording(text.as_bytes(), &ImportOptions { format: None, keyed: Some(false) }).unwrap();
-    assert_eq!(values(&whole), ["[7 1]", "[7 1]", "[:k nil]", "[:k 3]"]);
-    // Compare-and-set has pairs too, but not everywhere; micro-operations are lists of lists.
+    let complete = read_recording(text.as_bytes(), &ImportOptions { format: None, keyed: Some(false) }).unwrap();
+    assert_eq!(values(&complete), ["[7 1]", "[7 1]", "[:k nil]", "[:k 3]"]);
+    // Neither compare-and-set pairs nor micro-operations make a history keyed.
     assert!(!read(MAPS).looks_keyed());
     assert!(!read("{:process 0 :type :invoke :f :txn :value [[:r 1 nil] nil]}").looks_keyed());
 }
@@ -396,7 +397,7 @@ fn exports_are_in_the_order_that_jepsen_writes() {
     assert_eq!(written(ExportFormat::Text), "3\t:invoke\t:read\tnil\t[:no \"x\"]\n");
 }
 
-/// Values that every format can say.
+/// Generates values that every format can express.
 fn datum(names: bool) -> impl Strategy<Value = Datum> {
     let word = || "[a-z]{1,9}";
     let text = proptest::collection::vec(any::<char>(), 0..5)
@@ -498,7 +499,7 @@ proptest! {
         round_trip(records, ExportFormat::Jsonl, Format::Json);
     }
 
-    /// The text has neither times nor nodes.
+    /// The text format has neither times nor nodes.
     #[test]
     fn text_reads_back(records in proptest::collection::vec(record(true), 1..5)) {
         let strip = |mut record: hearsay_checkers::record::Record| {
@@ -512,13 +513,13 @@ proptest! {
     }
 
     #[test]
-    fn bytes_from_outside_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..64)) {
+    fn arbitrary_bytes_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..64)) {
         for format in Format::ALL.map(Some).into_iter().chain([None]) {
             let _ = stream_records(bytes.as_slice(), format, |_| {});
         }
     }
 
-    /// Harder: what a file could be, with a few bytes changed, cut anywhere.
+    /// Mutates a few bytes of a valid file, and truncates it at an arbitrary point.
     #[test]
     fn broken_files_never_panic(
         sample in 0_usize..6,
@@ -539,10 +540,10 @@ proptest! {
         }
         bytes.truncate(end.index(bytes.len() + 1));
         for format in Format::ALL.map(Some).into_iter().chain([None]) {
-            let whole = stream_records(bytes.as_slice(), format, |record| drop(record.value.to_string())).map_err(|error| error.to_string());
-            let trickled = stream_records(Trickle(&bytes), whole.as_ref().ok().map(|streamed| streamed.format).or(format), |_| {}).map_err(|error| error.to_string());
-            if whole.is_ok() || format.is_some() {
-                prop_assert_eq!(whole, trickled);
+            let complete = stream_records(bytes.as_slice(), format, |record| drop(record.value.to_string())).map_err(|error| error.to_string());
+            let trickled = stream_records(Trickle(&bytes), complete.as_ref().ok().map(|streamed| streamed.format).or(format), |_| {}).map_err(|error| error.to_string());
+            if complete.is_ok() || format.is_some() {
+                prop_assert_eq!(complete, trickled);
             }
             if let Ok(recording) = read_recording(bytes.as_slice(), &ImportOptions { format, keyed: None }) {
                 let _ = recording.operations();
@@ -552,7 +553,7 @@ proptest! {
 }
 
 #[test]
-fn transactions_read_at_once_are_those_of_the_records() {
+fn direct_transaction_import_matches_the_records() {
     let plume = "w(1,0,0,0)\nr(1,5,2,1)\nw(2,7,0,0)\n\nr(2,0,2,1)\nr(1,0,3,1)\nw(9,9,3,-1)\nw(9,8,3,-1)\nr(9,1,3,-1)\n";
     let awdit = "w 1 0\nr 2 0\n---\nr 1 0\n===\nr 1 7\n";
     let dbcop = r#"{"data": [[{"events": [{"write": true, "variable": 0, "value": 1, "success": true}], "success": true}], [{"events": [{"write": false, "variable": 0, "value": 1, "success": true}, {"write": true, "variable": 3, "value": 4, "success": false}], "success": true}]]}"#;
@@ -568,7 +569,7 @@ fn transactions_read_at_once_are_those_of_the_records() {
     assert!(wrong.starts_with("line 2, column "), "{wrong}");
 }
 
-/// One history as a table, in EDN and in JSON.
+/// The same history is read identically from CSV, EDN and JSON.
 #[test]
 fn tables_are_read_as_edn_and_json_are() {
     let edn = read(
@@ -589,7 +590,7 @@ fn tables_are_read_as_edn_and_json_are() {
         r#"1,ok,read,x,a b,10,,"#,
     ];
     let table = rows.join("\n") + "\n";
-    // Commas within quotes are none of the table's.
+    // A comma within quotes is not a delimiter.
     let separated = |by: &str| {
         let mut in_quotes = false;
         let letter = |letter: char| {
@@ -627,21 +628,23 @@ fn tables_are_read_as_edn_and_json_are() {
 
 #[test]
 fn the_last_row_may_be_cut_off() {
-    let whole = "type,f,value,time\nok,read,\"[1,2]\",25\nok,read,\"[1,2]\",25\n";
-    let second = whole.len() - "ok,read,\"[1,2]\",25\n".len();
-    for end in second + 1..whole.len() {
-        let cut = read(&whole[..end]);
-        let is_complete = end == whole.len() - 1;
-        // With one digit of the time missing, the row is kept, but a violation must not depend on it.
-        let expected = if is_complete || end == whole.len() - 2 { (2, "has no line end") } else { (1, "is cut off") };
-        assert_eq!(cut.records.len(), expected.0, "{}", &whole[..end]);
+    let complete = "type,f,value,time\nok,read,\"[1,2]\",25\nok,read,\"[1,2]\",25\n";
+    let second = complete.len() - "ok,read,\"[1,2]\",25\n".len();
+    for end in second + 1..complete.len() {
+        let cut = read(&complete[..end]);
+        let is_complete = end == complete.len() - 1;
+        // With one digit of the time missing, the row is kept, but a violation must not depend on
+        // it.
+        let expected =
+            if is_complete || end == complete.len() - 2 { (2, "has no line end") } else { (1, "is cut off") };
+        assert_eq!(cut.records.len(), expected.0, "{}", &complete[..end]);
         assert!(cut.notes[0].contains("(line 3)") && cut.notes[0].contains(expected.1), "{:?}", cut.notes);
     }
-    assert!(read(whole).notes.is_empty());
+    assert!(read(complete).notes.is_empty());
 }
 
 #[test]
-fn a_row_may_be_a_whole_operation() {
+fn a_row_may_be_a_complete_operation() {
     let recording = read("op;client;value;start;end\nwrite;a;1;10;30\nread;b;1;20;25\nwrite;b;2;40;\n");
     let shown = recording.records.iter().map(|it| format!("{} {} {} {:?}", it.kind.as_str(), it.f, it.value, it.time));
     assert_eq!(
@@ -679,7 +682,7 @@ fn tables_that_would_be_misread_are_refused() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Words of other tools, in any letter case; what is not known keeps its spelling.
+/// Known names match in any letter case. Unknown names keep their spelling.
 #[test]
 fn names_come_in_any_letter_case() {
     let expected = read("{:process 3 :type :ok :f :read :value 5 :time 7}\n");
@@ -705,7 +708,7 @@ fn names_come_in_any_letter_case() {
     assert_eq!(values(&odd), ["[##NaN ##-Inf 123456789012345678901]"]);
 }
 
-/// Files of several clients, put together with the marks that Windows put in front of each.
+/// Concatenated files from Windows have a byte order mark at the start of each part.
 #[test]
 fn byte_order_marks_may_stand_between_records() {
     let json = "{\"type\":\"ok\",\"f\":\"read\",\"value\":1}\n";

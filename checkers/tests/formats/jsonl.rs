@@ -1,4 +1,4 @@
-//! Histories from outside: what is accepted, and how mistakes are named.
+//! Tests which `history.jsonl` files are accepted, and how errors are reported.
 
 use std::fs;
 use std::path::Path;
@@ -34,17 +34,17 @@ fn keys_in_any_order_and_empty_lines_are_fine() {
     assert_eq!(read_jsonl(text.as_bytes()).unwrap().operations[0].key, "k1");
 }
 
-/// Every place at which the recording may have been cut off gives a history, and never a wrong one.
+/// A file that is truncated at any point still gives a correct history.
 #[test]
 fn a_run_that_ended_anywhere_is_readable() {
-    let whole = read_jsonl(GOOD.as_bytes()).unwrap();
+    let complete = read_jsonl(GOOD.as_bytes()).unwrap();
     for end in 0..GOOD.len() {
         let text = &GOOD[..end];
         let history = read_jsonl(text.as_bytes()).unwrap_or_else(|error| panic!("cut at {end}: {error}"));
         let cut = history.notes.iter().any(|note| note.contains("cut off"));
         let last_line = text.rsplit('\n').next().unwrap();
         assert_eq!(cut, !last_line.is_empty() && !last_line.ends_with('}'), "cut at {end}: {:?}", history.notes);
-        for (operation, original) in history.operations.iter().zip(&whole.operations) {
+        for (operation, original) in history.operations.iter().zip(&complete.operations) {
             assert_eq!((operation.index, operation.f), (original.index, original.f));
             assert!(operation == original || operation.outcome == Outcome::Info);
         }
@@ -166,7 +166,7 @@ fn reads_that_are_not_ok_read_nothing() {
 }
 
 #[test]
-fn the_text_format_names_mistakes() {
+fn the_text_format_reports_errors() {
     for (text, problem) in [
         ("p1 w x=5 [0..10]\nq1 w x=5 [0..10]", "line 2: expected a process such as p0 at the start of the line"),
         ("p1 x x=5 [0..10]", "line 1: unknown function `x`: expected r, w or d"),
@@ -181,19 +181,19 @@ fn the_text_format_names_mistakes() {
 
 #[test]
 fn every_model_file_is_registered_once() {
-    let mut folders = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("src")];
+    let mut directories = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("src")];
     let mut files: Vec<String> = Vec::new();
-    while let Some(folder) = folders.pop() {
-        for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+    while let Some(directory) = directories.pop() {
+        for path in fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()) {
             if path.is_dir() {
-                folders.push(path);
+                directories.push(path);
             } else if fs::read_to_string(&path).unwrap().contains("const CHECKER: Checker") {
-                // Models of a family share what they need in files of their own.
+                // Only files that declare a checker count. The others hold shared code.
                 files.push(path.file_stem().unwrap().to_str().unwrap().replace('_', "-"));
             }
         }
     }
-    // Isolation levels are a table of their own.
+    // The isolation levels are declared in a table instead of one file each.
     files.extend(Level::ALL.map(|level| level.name().to_owned()));
     let mut names: Vec<&str> = checkers().iter().map(|checker| checker.name).collect();
     files.sort();

@@ -1,8 +1,9 @@
 //! A valid history and a copy with one stale read, written as random application logs.
 //!
-//! The format, the field names, the time unit and the extra fields are random, and some names are unknown to the importer.
-//! The valid history must never be violated, and the broken one must never hold. With `--map`, both verdicts must be exact,
-//! and they must survive a conversion to every output format.
+//! The format, the field names, the time unit and the extra fields are random, and some names are
+//! unknown to the importer. The valid history must never be violated, and the broken one must never
+//! hold. With `--map`, both verdicts must be exact, and they must survive a conversion to every
+//! output format.
 
 use hearsay_checkers::export::{ExportFormat, write_recording};
 use hearsay_checkers::import::Settings;

@@ -1,4 +1,4 @@
-//! The order of records, who did them, and the clocks: files as people put them together get the verdict that they deserve.
+//! Tests how record order, processes and clocks affect the verdicts of concatenated files.
 
 use hearsay_checkers::export::{ExportFormat, write_recording};
 use hearsay_checkers::import::{Format, ImportOptions, read_recording};
@@ -24,7 +24,7 @@ fn told(verdict: &Verdict) -> String {
     verdict.explanation.join(" ")
 }
 
-/// One line of EDN for each of `process type f value` and whatever else it has.
+/// Converts lines of `process type f value`, with optional extra fields, to EDN.
 fn edn(lines: &str) -> String {
     let line = |line: &str| {
         let (words, more) = line.split_once('|').unwrap_or((line, ""));
@@ -65,7 +65,7 @@ fn logs_of_clients_put_together_are_ordered_by_time() {
 }
 
 #[test]
-fn an_index_that_starts_anew_is_no_order() {
+fn an_index_that_restarts_does_not_order_records() {
     let numbered = |part: &str| -> String {
         (0..).zip(part.lines()).map(|(index, line)| format!("{line}, :index {index}\n")).collect()
     };
@@ -73,7 +73,7 @@ fn an_index_that_starts_anew_is_no_order() {
     assert_eq!(judged(&text, "linearizable").judgement, Judgement::Holds);
     let records = recording(&text).records;
     assert!((0..).zip(&records).all(|(at, record)| record.index == at), "{records:?}");
-    // Without times nothing says what was before what.
+    // Without times, the order between processes is unknown.
     let untimed = text.replace(", :time", ", :at");
     let verdict = judged(&untimed, "linearizable");
     assert_eq!(verdict.judgement, Judgement::Unknown, "{verdict:#?}");
@@ -85,7 +85,7 @@ fn an_index_that_starts_anew_is_no_order() {
 }
 
 #[test]
-fn an_index_of_operations_keeps_what_overlaps() {
+fn an_index_per_operation_preserves_overlap() {
     let text = edn("0 invoke write 1 |, :index 0
         1 invoke read nil |, :index 1
         0 ok write 1 |, :index 0
@@ -103,7 +103,7 @@ fn an_index_outweighs_times_and_the_first_contradiction_has_a_line() {
         1 ok read 1 |, :index 3, :time 4");
     let notes = recording(&text).notes.join(" ");
     assert!(notes.starts_with("Line 4: this record follows line 2 by its index"), "{notes}");
-    // Each client takes its time before it reaches the recorder.
+    // Each client takes its timestamp before the event reaches the recorder.
     let jitter = text.replace(":time 2}", ":time 18}").replace(":time 4}", ":time 24}");
     assert_eq!(recording(&jitter).notes, Vec::<String>::new());
 }
@@ -118,13 +118,13 @@ fn an_invocation_stays_before_its_completion_when_times_are_equal() {
         0 ok write 2 |, :time 5");
     let verdict = judged(&text, "linearizable");
     assert_eq!(verdict.judgement, Judgement::Holds, "{verdict:#?}");
-    // The newest first, as some viewers save a log.
+    // Some log viewers save the newest record first.
     let lines: Vec<&str> = text.lines().rev().collect();
     assert_eq!(judged(&lines.join("\n"), "linearizable").judgement, Judgement::Holds);
 }
 
 #[test]
-fn a_clock_that_went_back_is_told_and_breaks_nothing() {
+fn a_backward_clock_is_noted_and_causes_no_violation() {
     let alone = "0 invoke write 1 |, :time 10
         0 ok write 1 |, :time 20
         0 invoke write 2 |, :time 5
@@ -205,7 +205,7 @@ fn completions_without_a_process_find_their_invocations() {
 }
 
 #[test]
-fn a_completion_that_may_be_of_several_is_refused_where_it_matters() {
+fn an_ambiguous_completion_is_refused_if_it_matters() {
     let several = edn("- invoke write 1\n- invoke write 2\n- ok write nil");
     let error = recording(&several).operations().unwrap_err().to_string();
     assert!(
@@ -228,7 +228,7 @@ fn a_completion_that_may_be_of_several_is_refused_where_it_matters() {
 }
 
 #[test]
-fn clocks_that_differ_excuse_what_they_can() {
+fn clock_error_allows_only_reads_within_the_error() {
     let late = |gap: u64| {
         edn(&format!(
             "0 invoke write 1 |, :time 1000000\n0 ok write 1 |, :time 2000000
@@ -244,7 +244,7 @@ fn clocks_that_differ_excuse_what_they_can() {
         assert_eq!(verdict.judgement, judgement, "{gap} {verdict:#?}");
         assert!(verdict.assumptions.contains(&"Client clocks differ by at most 5 ms.".to_owned()), "{verdict:?}");
     }
-    // What one client did in its own order is broken whatever the clocks say.
+    // A violation within one client's session stands regardless of the clock error.
     let own = edn(
         "0 invoke write 1 |, :time 1\n0 ok write 1 |, :time 2\n0 invoke write 2 |, :time 3\n0 ok write 2 |, :time 4
         0 invoke read nil |, :time 5\n0 ok read 1 |, :time 6",
@@ -255,7 +255,7 @@ fn clocks_that_differ_excuse_what_they_can() {
 }
 
 #[test]
-fn clocks_that_differ_count_for_the_history_of_this_program() {
+fn clock_error_applies_to_native_histories() {
     let history = |begin: u64| format!("p0 w x=1 [0..10]\np0 w x=2 [20..30]\np1 r x=1 [{begin}..90]");
     let options = CheckOptions { clock_error: 5_000_000, ..CheckOptions::default() };
     for model in ["linearizable", "regular", "two-atomic"] {
@@ -269,7 +269,7 @@ fn clocks_that_differ_count_for_the_history_of_this_program() {
 }
 
 #[test]
-fn what_was_found_out_afterwards_decides() {
+fn known_outcomes_decide_the_verdict() {
     let text =
         edn("0 invoke write 1\n0 ok write 1\n0 invoke write 2\n0 info write :timeout\n0 invoke read nil\n0 ok read 1
         1 invoke write 3\n1 fail write 3\n1 invoke read nil\n1 ok read 1\n2 invoke read nil");
@@ -303,7 +303,7 @@ fn what_was_found_out_afterwards_decides() {
 }
 
 #[test]
-fn what_is_judged_as_it_is_read_is_in_order_or_unknown() {
+fn streaming_an_unordered_file_is_unknown() {
     let stale = edn(&(STALE_READER.to_owned() + WRITER));
     let named = edn(&(WRITER.to_owned() + STALE_READER)).replace(":process 0", ":process :a");
     for (text, why) in [(&stale, "Line 3: the records are out of order"), (&named, "Line 1: the process is the name")] {
@@ -315,7 +315,7 @@ fn what_is_judged_as_it_is_read_is_in_order_or_unknown() {
 }
 
 #[test]
-fn a_history_of_this_program_that_is_out_of_order_can_be_told_and_read_again() {
+fn an_unordered_native_history_is_detected_and_can_be_imported() {
     let line = |index: u64, kind: &str, process: u64, value: &str| {
         let f = if process == 0 { "write" } else { "read" };
         format!(
@@ -329,10 +329,11 @@ fn a_history_of_this_program_that_is_out_of_order_can_be_told_and_read_again() {
     assert_eq!(judged(&text, "linearizable").judgement, Judgement::Holds);
 }
 
-/// A step of one of three clients: what it begins or how it ends, and what a read returns.
+/// A step of one of three clients: the client, a choice of function or outcome, and a read's
+/// result.
 type Step = (u64, u8, u8);
 
-/// A history of a register, its times a step apart, with times of their own taken before the recorder.
+/// Builds a timestamped register history from the steps.
 fn history(steps: &[Step]) -> Vec<Record> {
     let mut open: [Option<(&str, Datum)>; 3] = [const { None }; 3];
     let (mut written, mut records) = (0_i64, Vec::new());
@@ -365,9 +366,10 @@ fn history(steps: &[Step]) -> Vec<Record> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 120, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Cut into one file per process, put together in any order, written in each format.
+    /// Splits a history into one file per process, concatenates them in any order, and tries each
+    /// format.
     #[test]
-    fn parts_in_any_order_get_the_verdict_of_the_whole(
+    fn parts_in_any_order_get_the_original_verdict(
         steps in proptest::collection::vec((0..3_u64, 0..12_u8, 0..3_u8), 1..40),
         order in Just(vec![0_u64, 1, 2]).prop_shuffle(),
         names in any::<bool>(),
@@ -379,8 +381,8 @@ proptest! {
                 record.process = Process::Named(format!("client-{number}").into());
             }
         }
-        let whole = Recording { records, ..Recording::default() };
-        let mut parts = whole.clone();
+        let complete = Recording { records, ..Recording::default() };
+        let mut parts = complete.clone();
         let place = |record: &Record| {
             let client = record.process.to_string().chars().last().and_then(|last| last.to_digit(10));
             order.iter().position(|process| Some(*process as u32) == client)
@@ -390,7 +392,7 @@ proptest! {
             let mut bytes = Vec::new();
             write_recording(&parts, format, &mut bytes).unwrap();
             let text = String::from_utf8(bytes).unwrap();
-            // Log lines have neither index nor time: nothing could put them in order.
+            // Log lines have neither indices nor times, so they cannot be reordered.
             let texts = match format {
                 ExportFormat::Text => Vec::new(),
                 ExportFormat::Jsonl => vec![text.replace("\"index\":", "\"trace\":"), text],
@@ -400,7 +402,7 @@ proptest! {
                 let import = ImportOptions { format: Some(if format == ExportFormat::Edn { Format::Edn } else { Format::Json }), keyed: Some(false) };
                 let again = read_recording(text.as_bytes(), &import).unwrap();
                 for model in ["linearizable", "regular", "monotonic-reads", "read-your-writes", "causal"] {
-                    let expected = judged_with(&whole, model, &CheckOptions::default());
+                    let expected = judged_with(&complete, model, &CheckOptions::default());
                     let found = judged_with(&again, model, &CheckOptions::default());
                     prop_assert_eq!(found.judgement, expected.judgement, "{}\n{:#?}\n{:#?}", text, found, expected);
                     prop_assert_eq!(&found.operations, &expected.operations, "{}", text);
@@ -409,13 +411,13 @@ proptest! {
         }
     }
 
-    /// Clocks that differ never make a violation, and a smaller error never takes one away.
+    /// A clock error never creates a violation, and a smaller error never removes one.
     #[test]
-    fn a_clock_error_only_excuses(steps in proptest::collection::vec((0..3_u64, 0..12_u8, 0..3_u8), 1..30), error in 1..9_u64) {
-        let whole = Recording { records: history(&steps), ..Recording::default() };
+    fn a_clock_error_never_creates_a_violation(steps in proptest::collection::vec((0..3_u64, 0..12_u8, 0..3_u8), 1..30), error in 1..9_u64) {
+        let complete = Recording { records: history(&steps), ..Recording::default() };
         for model in ["linearizable", "regular", "monotonic-quorum-reads"] {
             let judgement = |clock_error: u64| {
-                judged_with(&whole, model, &CheckOptions { clock_error, ..CheckOptions::default() }).judgement
+                judged_with(&complete, model, &CheckOptions { clock_error, ..CheckOptions::default() }).judgement
             };
             let (none, some, more) = (judgement(0), judgement(error * 700), judgement(error * 1_400));
             if some == Judgement::Violated {

@@ -1,4 +1,4 @@
-//! Pictures of anomalies: a box for each transaction, an arrow for each reason.
+//! Tests the anomaly diagrams, which have a box per transaction and an arrow per dependency.
 
 use hearsay_checkers::CheckOptions;
 use hearsay_checkers::transactions::anomaly_svg;
@@ -17,7 +17,7 @@ fn a_cycle_has_a_box_for_each_transaction_and_an_arrow_for_each_reason() {
 }
 
 #[test]
-fn what_is_no_cycle_is_told_below_and_markup_in_names_stays_text() {
+fn a_non_cycle_is_explained_below_and_markup_is_escaped() {
     let text = "p0 txn append(a<b,1) [0..10] fail\np1 txn r(a<b)=[1] [20..30]";
     let history = notation::transactions(text).unwrap();
     let analysis = analyse(&history, &CheckOptions::default());

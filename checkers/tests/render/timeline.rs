@@ -1,5 +1,5 @@
-//! Pictures of histories: what is in them, what they leave out, and that text stays text. They are written to the folder of test files,
-//! to be looked at.
+//! Tests the contents, size limits and escaping of timelines. The diagrams are saved in Cargo's
+//! temporary test directory for inspection.
 
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::{Case, CheckOptions, FaultWindow, Judgement, Verdict, dsl, judge, verdicts_svg};
@@ -23,7 +23,7 @@ fn fault(id: &str, name: &str, from_ms: u64, to_ms: u64) -> FaultWindow {
     FaultWindow { id: id.to_owned(), name: name.to_owned(), from: from_ms * 1_000_000, to: to_ms * 1_000_000 }
 }
 
-/// A client that writes and one that reads, in turns of 10 ms.
+/// Generates a writer and a reader that alternate every 10 ms.
 fn run(turns: u64) -> String {
     let turn = |at: u64| {
         let ms = |time: u64| at * 10 + time;
@@ -34,13 +34,13 @@ fn run(turns: u64) -> String {
 
 #[test]
 fn a_good_history_shows_an_order_of_its_operations() {
-    // The read began before the write and saw it: it comes second.
+    // The read began before the write but saw its value, so it comes second.
     let text = "p1 r x=5 [1..9]\np2 w x=5 [2..4]\np3 w y=1 [3..5]\np2 w x=6 [10..12]\np3 r x=6 [13..15]";
     let case = dsl::case(text).unwrap();
     let (verdict, svg) = judged("good", &case, &["linearizable"]);
     assert_eq!(verdict.judgement, Judgement::Holds);
     assert!(svg.contains("linearizable: holds") && svg.contains("as linearizable requires"), "{svg}");
-    // Bars come in the order of their beginnings, each with its number in the order that explains them.
+    // The bars are in invocation order, and each shows its rank in the witness order.
     let numbers: Vec<&str> =
         svg.split("text-anchor=\"middle\" fill=\"white\">").skip(1).map(|rest| &rest[..1]).collect();
     assert_eq!(numbers, ["2", "1", "3", "4", "5"], "{svg}");
@@ -48,7 +48,7 @@ fn a_good_history_shows_an_order_of_its_operations() {
 }
 
 #[test]
-fn a_violation_stands_under_the_faults_of_its_time() {
+fn a_violation_shows_the_active_faults() {
     let stale = "p3 r x=150 [1600..1601]\np3 r x=140 [1602..1603]\n";
     let mut case = dsl::case(&(run(2_000) + stale)).unwrap();
     case.faults = vec![
@@ -58,7 +58,7 @@ fn a_violation_stands_under_the_faults_of_its_time() {
     ];
     let (verdict, svg) = judged("violation", &case, &["monotonic-reads"]);
     assert_eq!(verdict.judgement, Judgement::Violated);
-    // All faults above the whole run, those in force above the operations.
+    // The overview shows every fault, and the swimlanes show only the active ones.
     let drawn = ["f1 partition halves", "f2 crash", "f3 pause"].map(|name| svg.matches(name).count());
     assert_eq!(drawn, [2, 2, 1], "{svg}");
     assert!(verdict.explanation.iter().all(|sentence| svg.contains(sentence)), "{svg}");
@@ -69,7 +69,7 @@ fn a_violation_stands_under_the_faults_of_its_time() {
 }
 
 #[test]
-fn a_long_history_says_what_it_left_out() {
+fn a_long_history_reports_omitted_operations() {
     let mut case = dsl::case(&run(3_000)).unwrap();
     case.faults = (0..40).map(|at| fault(&format!("f{at}"), "pause", at * 500, at * 500 + 5_000)).collect();
     let (_, svg) = judged("long", &case, &["linearizable"]);
@@ -78,7 +78,7 @@ fn a_long_history_says_what_it_left_out() {
 }
 
 #[test]
-fn what_users_wrote_stays_text() {
+fn user_text_is_escaped() {
     let hostile = "</text><script>alert('1')</script>";
     let record = |process: u32, kind: &str, rest: &str| {
         format!("{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"write\",\"key\":\"{hostile}\\\"\",{rest}}}\n")

@@ -1,5 +1,5 @@
-//! Seeded random histories: the summary of all models agrees with each model alone, and the special checks for repeated
-//! values and for increments agree with a search through all orders.
+//! Seeded random histories: the summary of all models agrees with each model alone, and the special
+//! checks for repeated values and for increments agree with a search through all orders.
 
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::transactions::Allowed;
@@ -14,7 +14,8 @@ impl Random {
     }
 }
 
-/// A step of an operation: whether it writes, the key, and the value that it writes or returns (0 is nil).
+/// A step of an operation: whether it writes, the key, and the value that it writes or returns (0
+/// is nil).
 type Step = (bool, u64, u64);
 
 struct Operation {
@@ -41,7 +42,8 @@ fn operations(random: &mut Random, mut steps: impl FnMut(&mut Random) -> Vec<Ste
     (0..count).map(operation).collect()
 }
 
-/// `format` returns the function and the value of an invocation (false) or of a successful completion (true).
+/// `format` returns the function and the value of an invocation (false) or of a successful
+/// completion (true).
 fn case(operations: &[Operation], format: impl Fn(&[Step], bool) -> String) -> (Case, String) {
     let mut events = Vec::new();
     for Operation { process, start, end, is_ok, steps } in operations {
@@ -115,7 +117,8 @@ fn the_summary_never_contradicts_a_single_model() {
     assert!(violations > 500, "{violations}");
 }
 
-/// Whether the successful operations and some of the others have an order that respects `precedes` and that `step` accepts.
+/// Whether the successful operations and some of the others have an order that respects `precedes`
+/// and that `step` accepts.
 fn has_order(
     waiting: &[&Operation],
     state: [u64; 2],

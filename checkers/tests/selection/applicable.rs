@@ -1,5 +1,6 @@
-//! What a file is taken for by the shapes of its values, and what it is judged as by default. Each case is a few operations one
-//! after the other: `f argument -> result`, with `->` and nothing for one that stays open, `fail` or `info` for one that ends so.
+//! Tests which models are selected from the shapes of a file's values. Each case is a list of
+//! sequential operations `f argument -> result`. An empty result leaves the operation in flight,
+//! and `fail` or `info` sets its outcome.
 
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::record::Recording;
@@ -8,7 +9,7 @@ use hearsay_checkers::{
     Case, CheckOptions, Judgement, NilReads, Verdict, applicable, has_nothing_to_judge, judge, linearizations,
 };
 
-/// The file in EDN, as Knossos writes it or, if `timed`, as Jepsen does.
+/// Formats the operations as EDN: in Jepsen's style if `timed`, and otherwise in Knossos'.
 fn file(operations: &str, timed: bool) -> String {
     let mut lines = Vec::new();
     let record = |process: usize, kind: &str, f: &str, value: &str, lines: &mut Vec<String>| {
@@ -41,7 +42,7 @@ fn verdicts(recording: &Recording, models: &[&str], options: &CheckOptions) -> V
     judge(&case, models, options).unwrap()
 }
 
-/// The same, judged as the file is read.
+/// Checks the file while streaming it.
 fn streamed(operations: &str, timed: bool, models: &[&str], options: &CheckOptions) -> Vec<Verdict> {
     let text = file(operations, timed);
     let import = ImportOptions::default();
@@ -49,7 +50,7 @@ fn streamed(operations: &str, timed: bool, models: &[&str], options: &CheckOptio
     judge_records(foreign, models, options).unwrap().judged.verdicts
 }
 
-/// What all verdicts come to: one that has nothing to judge takes nothing from the others.
+/// Returns the overall result. Vacuous verdicts do not weaken the others.
 fn all(verdicts: &[Verdict]) -> Judgement {
     let any = |judgement| verdicts.iter().any(|it| it.judgement == judgement && !has_nothing_to_judge(it));
     match (any(Judgement::Violated), any(Judgement::Unknown), any(Judgement::Holds)) {
@@ -64,9 +65,9 @@ const VIOLATED: Judgement = Judgement::Violated;
 const UNKNOWN: Judgement = Judgement::Unknown;
 
 #[test]
-fn a_history_is_judged_as_what_it_is_about() {
+fn models_are_selected_by_workload() {
     for (operations, models, expected) in [
-        // Reads of all that was written: no register.
+        // Reads return every written value, so this is not a register.
         ("write 425; write 430; read -> #{425 430}", "set set-full", HOLDS),
         ("write 425; write 430; read -> [430 425]", "set set-full", HOLDS),
         ("write 425; read -> []; read -> nil; write 430; read -> [425 430]", "set set-full", HOLDS),
@@ -90,7 +91,7 @@ fn a_history_is_judged_as_what_it_is_about() {
         ("write \"a\"; write \"b\"; read -> \"b\"", "linearizable", HOLDS),
         ("read -> nil", "linearizable", UNKNOWN),
         ("write 1", "linearizable", UNKNOWN),
-        // Other data types, the smallest that shows something.
+        // Minimal examples of other data types.
         ("add 1; read -> [1]", "set set-full", HOLDS),
         ("add 1; read -> []; read -> [1]", "set set-full", HOLDS),
         ("add 1; read -> nil; read -> 1", "counter", HOLDS),
@@ -104,7 +105,7 @@ fn a_history_is_judged_as_what_it_is_about() {
         ("enqueue [1 :a]; dequeue -> [1 :a]", "queue", HOLDS),
         ("generate -> 1; generate -> 2", "unique-ids", HOLDS),
         ("generate -> 1; generate -> 1", "unique-ids", VIOLATED),
-        // Balances as people print them.
+        // Common ways to print balances.
         ("read -> [10 10]; transfer [0 1 5]; read -> [5 15]", "bank", HOLDS),
         ("read -> [10 10]; transfer {:from 0, :to 1, :amount 5}; read -> [5 10]", "bank", VIOLATED),
         ("read -> nil; read -> (10 10); transfer [0 1 5]; read -> (5 15)", "bank", HOLDS),
@@ -133,7 +134,7 @@ fn a_history_is_judged_as_what_it_is_about() {
 }
 
 #[test]
-fn models_of_registers_say_nothing_of_a_set() {
+fn register_models_give_no_verdict_on_a_set() {
     let recording = read("write 425; write 430; read -> #{425 430}", true, None);
     let [verdict] = &verdicts(&recording, &["linearizable"], &CheckOptions::default())[..] else { panic!() };
     assert_eq!(verdict.judgement, UNKNOWN);
@@ -141,7 +142,7 @@ fn models_of_registers_say_nothing_of_a_set() {
 }
 
 #[test]
-fn pairs_are_keys_and_values_where_the_history_says_so() {
+fn key_value_pairs_are_detected() {
     for (operations, keyed) in [
         ("write [0 1]; write [1 5]; cas [0 [1 2]]", true),
         ("write [0 1]; read [0 nil] -> [0 1]", true),
@@ -160,7 +161,7 @@ fn pairs_are_keys_and_values_where_the_history_says_so() {
         ("write {:key 0, :value 1}; read {:key 0, :value nil} -> {:key 0, :value 1}", true),
         ("write {:x 1}; read {:x nil} -> {:x 1}", true),
         ("txn [0 [[:w :x 1]]]; txn [0 [[:r :x nil]]] -> [0 [[:r :x 1]]]", true),
-        // Not these.
+        // These histories are not keyed.
         ("cas [1 2]; cas [2 3]", false),
         ("cas [1 2]; write 3; read -> 3", false),
         ("cas [1 2] -> fail; cas [0 nil]", false),
@@ -183,20 +184,20 @@ fn pairs_are_keys_and_values_where_the_history_says_so() {
 }
 
 #[test]
-fn a_read_of_nil_says_what_its_format_says() {
+fn the_format_determines_the_meaning_of_nil_reads() {
     let stale = "write 1; write 2; read -> nil; read -> 2";
     for (operations, timed, nil_reads, expected, is_told) in [
         (stale, false, None, HOLDS, true),
         (stale, true, None, VIOLATED, true),
         (stale, false, Some(NilReads::Absent), VIOLATED, true),
         (stale, true, Some(NilReads::Unknown), HOLDS, true),
-        // Where it decides nothing, nothing is said.
+        // The assumption is listed only if it decides the verdict.
         ("read -> nil; write 1; write 2; read -> 2", false, None, HOLDS, false),
         ("read -> nil; write 1; write 2; read -> 2", true, None, HOLDS, false),
         ("write 1; write 2; read -> 1; read -> nil", false, None, VIOLATED, false),
         ("write 1; write 2; read -> 1; read -> nil", true, None, VIOLATED, false),
         ("write 1; read -> 0; read -> nil", true, None, VIOLATED, false),
-        // Registers that begin as 0.
+        // Registers that start at 0.
         ("read -> 0; write 1; write 2; read -> 2", true, None, HOLDS, false),
         ("read -> 0; write 1; write 2; read -> 2", false, None, HOLDS, false),
         ("cas [0 1]; read -> 1", false, None, HOLDS, false),
@@ -220,7 +221,7 @@ fn a_read_of_nil_says_what_its_format_says() {
 }
 
 #[test]
-fn an_element_that_nobody_added_is_a_matter_of_the_format() {
+fn the_format_determines_whether_unexpected_elements_are_allowed() {
     let recording = read("add 1; read -> [1 9]; read -> [1]", true, None);
     let judged = |set_full_unexpected| {
         let mut options = CheckOptions::default();
@@ -234,8 +235,8 @@ fn an_element_that_nobody_added_is_a_matter_of_the_format() {
 }
 
 #[test]
-fn the_order_found_is_of_what_was_judged() {
-    // Knossos takes a read of nil as not known, and `debug` is harmless: neither speaks against the order.
+fn witness_orders_use_the_prepared_history() {
+    // Neither a Knossos nil read nor a `debug` operation constrains the order.
     for operations in ["write 1; read -> nil; read -> 1", "write 1; debug; write 2; read -> 2"] {
         let recording = read(operations, false, None);
         let [verdict] = &verdicts(&recording, &["linearizable"], &CheckOptions::default())[..] else { panic!() };

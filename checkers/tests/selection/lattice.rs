@@ -1,4 +1,4 @@
-//! Where histories stand among the models, in words and pictures.
+//! Tests the lattice of models, as a table and as a diagram.
 
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::transactions::{Level, TransactionHistory};
@@ -10,11 +10,12 @@ fn lattice(text: &str) -> (Vec<&'static str>, Vec<&'static str>) {
 }
 
 #[test]
-fn litmus_tests_stand_where_the_papers_put_them() {
-    // One copy: everything holds.
+fn litmus_tests_match_the_papers() {
+    // With a single copy, every model holds.
     let (strongest, broken) = lattice("p1 w x=1 [0..10]\np1 w x=2 [20..30]\np2 r x=2 [40..50]\np2 r x=2 [60..70]");
     assert_eq!((strongest, broken), (vec!["linearizable"], vec![]));
-    // Sessions see two concurrent writes in different orders: causal memory, but nothing with one order of versions.
+    // Sessions see two concurrent writes in different orders. Causal memory holds, but no model
+    // with a single version order does.
     let (strongest, broken) = lattice(
         "p1 w x=1 [0..10]\np2 w x=2 [0..10]\np3 r x=1 [20..30]\np3 r x=2 [40..50]\np4 r x=2 [20..30]\np4 r x=1 [40..50]",
     );
@@ -27,7 +28,7 @@ fn litmus_tests_stand_where_the_papers_put_them() {
     );
     assert!(strongest.contains(&"causal-convergence") && !strongest.contains(&"causal-memory"), "{strongest:?}");
     assert!(broken.contains(&"pram"), "{broken:?}");
-    // Stale, but in order: sequential per key, not regular.
+    // The reads are stale but ordered: sequential per key, but not regular.
     let (strongest, broken) = lattice(
         "p1 w x=1 [0..10]\np1 w x=2 [20..30]\np2 r x=1 [40..50]\np2 r x=1 [51..52]\np2 r x=2 [60..70]\np2 r x=2 [80..90]",
     );
@@ -36,7 +37,7 @@ fn litmus_tests_stand_where_the_papers_put_them() {
 }
 
 #[test]
-fn every_model_of_the_lattice_has_a_checker_and_a_line_in_table_and_picture() {
+fn every_model_has_a_checker_and_appears_in_the_table_and_diagram() {
     let case = dsl::case("p1 w x=1 [0..10]\np1 w x=2 [20..30]\np2 r x=2 [40..50]\np2 r x=1 [60..70]").unwrap();
     let lattice = strongest(&case, &CheckOptions::default());
     let (text, svg) = (lattice.to_text(), lattice.to_svg());
@@ -46,13 +47,13 @@ fn every_model_of_the_lattice_has_a_checker_and_a_line_in_table_and_picture() {
     }
     assert!(text.contains("Weakest models that are violated:"), "{text}");
     println!("{text}");
-    // To be looked at.
+    // Save the diagram for inspection.
     std::fs::write(concat!(env!("CARGO_TARGET_TMPDIR"), "/lattice.svg"), svg).unwrap();
 }
 
 #[test]
-fn histories_of_transactions_stand_among_isolation_levels() {
-    // Write skew: each reads what the other overwrites.
+fn transaction_histories_use_the_isolation_lattice() {
+    // Write skew: each transaction reads what the other overwrites.
     let skew = "{:process 0, :type :invoke, :f :txn, :value [[:append x 1] [:r y nil]]}\n\
                 {:process 1, :type :invoke, :f :txn, :value [[:append y 1] [:r x nil]]}\n\
                 {:process 0, :type :ok, :f :txn, :value [[:append x 1] [:r y []]]}\n\
@@ -63,7 +64,7 @@ fn histories_of_transactions_stand_among_isolation_levels() {
         let recording = read_recording(text.as_bytes(), &ImportOptions::default()).unwrap();
         let transactions = TransactionHistory::from_recording(&recording).unwrap();
         let converted = strongest(&Case { transactions, ..Case::default() }, &CheckOptions::default());
-        // As `hearsay check` has it.
+        // Pass only the recording, as `hearsay check` does.
         let recorded = Case { recording: Some(recording), ..Case::default() };
         assert_eq!(strongest(&recorded, &CheckOptions::default()), converted);
         converted
@@ -75,9 +76,9 @@ fn histories_of_transactions_stand_among_isolation_levels() {
     for level in Level::ALL {
         assert!(text.contains(level.name()) && svg.contains(level.name()), "{}", level.name());
     }
-    // To be looked at.
+    // Save the diagram for inspection.
     std::fs::write(concat!(env!("CARGO_TARGET_TMPDIR"), "/levels.svg"), svg).unwrap();
-    // One saw the other: in that order, it is as if they had followed each other.
+    // If one transaction saw the other, the history is serializable in that order.
     let lattice = of(&skew.replacen("[:r x []]", "[:r x [1]]", 1));
     assert_eq!((lattice.strongest(), lattice.weakest_broken()), (vec!["strict-serializable"], vec![]));
     assert!(lattice.to_text().contains("strict-serializable holds and implies this model"));
@@ -96,7 +97,7 @@ fn a_timeline_shows_the_named_operations_and_their_neighbours_and_nothing_else()
     let svg = timeline_svg(&case, &verdict).unwrap();
     assert_eq!(svg.matches("height=\"12\"").count(), 5, "four named, one neighbour: {svg}");
     assert_eq!(svg.matches("read x = 1").count(), 1);
-    // To be looked at.
+    // Save the diagram for inspection.
     std::fs::write(concat!(env!("CARGO_TARGET_TMPDIR"), "/timeline.svg"), svg).unwrap();
     let nothing = judge(&case, &["availability"], &CheckOptions::default()).unwrap().remove(0);
     assert!(timeline_svg(&case, &nothing).is_none(), "a verdict that names nothing has no picture");

@@ -1,6 +1,7 @@
-//! Whether operations have an order, by trying every one; and small systems that record what they do.
+//! A brute-force linearizability search, and a driver that records small simulated systems.
 //!
-//! It shares nothing with the models but the types of a recording. Exponential: for a dozen operations.
+//! The search shares only the recording types with the models. It is exponential, so it suits about
+//! a dozen operations.
 
 #![allow(dead_code, unreachable_pub, reason = "each test uses its part")]
 
@@ -9,8 +10,9 @@ use std::collections::BTreeSet;
 use hearsay_checkers::record::{Datum, Process, Record, RecordedOperation, Recording};
 use hearsay_checkers::{Case, CheckOptions, EventType, Outcome, Verdict, judge};
 
-/// Whether the operations can take effect one after the other in real time. `step` gives the states after an operation, none if it
-/// can't be. What is indeterminate takes effect after it began, or never; what failed does not.
+/// Whether the operations have a sequential order that respects real time. `step` returns the
+/// possible states after an operation, or none if it is invalid. An indeterminate operation takes
+/// effect after its start or never, and a failed one never does.
 pub fn has_order<S: Clone + Ord>(
     operations: &[RecordedOperation<'_>],
     initial: S,
@@ -40,11 +42,11 @@ pub fn has_order<S: Clone + Ord>(
     go_on(&happened, 0, &initial, step, &mut BTreeSet::new())
 }
 
-/// A system that does one thing after the other.
+/// A system that executes operations sequentially.
 pub trait System {
-    /// What a client asks for next; `choice` is random.
+    /// Returns a client's next request. `choice` is random.
     fn ask(&self, client: u64, choice: u8) -> (&'static str, Datum);
-    /// Does it; `None`: it fails.
+    /// Executes a request. Returns `None` if it fails.
     fn act(&mut self, client: u64, f: &str, argument: &Datum) -> Option<Datum>;
 }
 
@@ -54,8 +56,9 @@ enum Doing {
     Done(&'static str, Datum, Option<Datum>),
 }
 
-/// Records what clients see of a system, as the random `choices` say. After an indeterminate operation a client goes on: under another
-/// process if `renumbers`. What is open may still take effect then.
+/// Records the clients of a system, driven by the random `choices`. After an indeterminate
+/// operation a client continues, as a new process if `renumbers` is set. That operation may still
+/// take effect.
 pub fn run(mut system: impl System, clients: u64, choices: &[u8], renumbers: bool) -> Recording {
     let mut doing: Vec<Doing> = (0..clients).map(|_| Doing::Nothing).collect();
     let mut process: Vec<u64> = (0..clients).collect();
@@ -112,7 +115,7 @@ pub fn run(mut system: impl System, clients: u64, choices: &[u8], renumbers: boo
     Recording { records, ..Recording::default() }
 }
 
-/// Changes what was told: each pair names a record and what becomes of it.
+/// Corrupts a recording. Each pair selects a record and a kind of change.
 pub fn spoil(recording: &mut Recording, changes: &[(usize, u8)], fresh: &dyn Fn(u8) -> Datum) {
     for (at, how) in changes {
         let count = recording.records.len();
@@ -128,9 +131,9 @@ pub fn spoil(recording: &mut Recording, changes: &[(usize, u8)], fresh: &dyn Fn(
                 recording.records[at].value = fresh(*how / 4);
             }
             1 if record.kind == EventType::Ok => recording.records[at].value = fresh(*how / 4),
-            // What shows why a client goes on under another process stays.
+            // Keep `info` records, which explain why a client continues as a new process.
             2 if is_end && record.kind != EventType::Info => {
-                // The operation, from its beginning.
+                // Find the operation's invocation.
                 let (f, process) = (record.f.clone(), record.process.clone());
                 let begins = (0..at).rev().find(|before| recording.records[*before].process == process);
                 if let Some(begins) = begins.filter(|begins| recording.records[*begins].f == f) {
@@ -138,7 +141,7 @@ pub fn spoil(recording: &mut Recording, changes: &[(usize, u8)], fresh: &dyn Fn(
                     recording.records.remove(begins);
                 }
             }
-            // Who goes on under another process begins after the old one has ended.
+            // A client's new process must start after its old one has ended.
             _ if at + 1 < count
                 && recording.records[at + 1].process != record.process
                 && record.kind != EventType::Info =>
@@ -158,7 +161,7 @@ pub fn verdict(recording: &Recording, model: &str, options: &CheckOptions) -> Ve
     judge(&case, &[model], options).unwrap().remove(0)
 }
 
-/// What replays a failure: the recording as log lines.
+/// Formats the recording as log lines, to reproduce a failure.
 pub fn lines(recording: &Recording) -> String {
     let line = |record: &Record| {
         let process = record.process.to_string().replace("process ", "");

@@ -1,29 +1,29 @@
-//! What the tests on random histories share: clients that do one thing after the other, and a history that a person can read.
+//! Sequential clients for random histories, and a readable format for those histories.
 
 use hearsay_checkers::{Event, EventType, Function, History, Operation, ProcessId};
 
-/// Added to the client of a step after which the client is another session.
+/// An offset for a step's client number, which ends the client's session after that step.
 pub(crate) const SINGLE: u64 = 8;
 
-/// What a client does next.
+/// A client's next operation.
 pub(crate) struct Step<'k> {
-    /// The client; above [`SINGLE`] its session ends with this.
+    /// The client. If [`SINGLE`] is added, its session ends with this step.
     pub(crate) client: u64,
-    /// How long it does nothing before.
+    /// The idle time before the operation.
     pub(crate) pause: u64,
-    /// How long the operation takes.
+    /// The duration of the operation.
     pub(crate) length: u64,
     /// The operation.
     pub(crate) f: Function,
     /// The key.
     pub(crate) key: &'k str,
-    /// What is written, or read.
+    /// The value that is written or read.
     pub(crate) value: Option<u64>,
-    /// How it ends.
+    /// The type of the completion.
     pub(crate) kind: EventType,
 }
 
-/// Clients, each with a clock and a session, and the events of what they did.
+/// The clock and session of each client, and the events so far.
 pub(crate) struct Clients {
     clocks: Vec<u64>,
     processes: Vec<u64>,
@@ -60,7 +60,7 @@ impl Clients {
         }
     }
 
-    /// All events in order of time; those of one time as the steps were taken.
+    /// Returns all events in time order. Events with equal times stay in step order.
     pub(crate) fn events(self) -> Vec<Event> {
         let mut events = self.events;
         events.sort_by_key(|(time, _)| *time);
@@ -68,7 +68,7 @@ impl Clients {
     }
 }
 
-/// The history in the format of `dsl`, times in nanoseconds.
+/// Formats the history in the `dsl` format, with times in nanoseconds.
 pub(crate) fn text(history: &History) -> String {
     let line = |op: &Operation| {
         let f = match op.f {

@@ -1,6 +1,7 @@
-//! A simulated database of lists and registers, and what its clients saw: for tests and benchmarks of isolation levels.
+//! A simulated database of lists and registers, for tests and benchmarks of isolation levels.
 //!
-//! Clients take turns at random; a transaction takes effect when it completes. What it *reads* depends on the database.
+//! Clients take random turns, and a transaction takes effect when it completes. The isolation level
+//! determines what it reads.
 
 #![allow(dead_code, reason = "each test program uses a part of it")]
 
@@ -13,9 +14,9 @@ use hearsay_checkers::{OpIndex, Outcome, ProcessId};
 pub(crate) enum Isolation {
     /// Executes transactions one by one.
     Serializable,
-    /// Reads the state in which the transaction began; of two writers of a key that overlap the second is aborted.
+    /// Reads from a snapshot at the start. The second of two concurrent writers of a key aborts.
     Snapshot,
-    /// Reads what is committed at each moment; nothing else is prevented.
+    /// Reads the latest committed data, and prevents no other anomaly.
     ReadCommitted,
 }
 
@@ -27,7 +28,7 @@ pub(crate) struct Shape {
     pub operations: usize,
     pub processes: usize,
     pub keys: usize,
-    /// Writes of a key, after which a new key takes its place.
+    /// The number of writes after which a new key replaces a key.
     pub writes_per_key: usize,
     pub seed: u64,
 }
@@ -47,7 +48,7 @@ pub(crate) struct Txn {
     pub ops: Vec<Op>,
 }
 
-/// A step of splitmix64.
+/// Returns a random number less than `below`, using SplitMix64.
 pub(crate) fn draw(seed: &mut u64, below: usize) -> usize {
     *seed = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let mut number = *seed;
@@ -56,11 +57,11 @@ pub(crate) fn draw(seed: &mut u64, below: usize) -> usize {
     ((number ^ (number >> 31)) % below as u64) as usize
 }
 
-/// Committed versions: of a list its elements, of a register all values, the last one being current.
+/// The committed versions of each key: a list's elements, or a register's values in order.
 #[derive(Default)]
 struct Store {
     versions: Vec<Vec<i64>>,
-    /// When each key was committed last.
+    /// The time of each key's last commit.
     committed: Vec<u64>,
 }
 
@@ -75,14 +76,14 @@ impl Store {
 
 struct Open {
     txn: Txn,
-    /// How many versions there were of each of its operations' keys when it began.
+    /// The number of versions that each operation's key had when the transaction began.
     lengths: Vec<usize>,
 }
 
 pub(crate) fn simulate(shape: Shape) -> Vec<Txn> {
     let (mut seed, mut now, mut next_value) = (shape.seed, 0_u64, 0_i64);
     let mut store = Store::default();
-    // Which key is in use at each place, and how often it was written.
+    // The current key in each slot, and its number of writes.
     let mut places: Vec<(usize, usize)> = (0..shape.keys).map(|key| (key, 0)).collect();
     let mut open: Vec<Option<Open>> = (0..shape.processes).map(|_| None).collect();
     let mut done = Vec::with_capacity(shape.transactions);
@@ -179,7 +180,7 @@ pub(crate) fn history(txns: &[Txn], lists: bool) -> TransactionHistory {
     builder.finish().unwrap()
 }
 
-/// As Jepsen writes it, an event per line; lists only.
+/// Formats list transactions as Jepsen EDN, one event per line.
 pub(crate) fn edn(txns: &[Txn]) -> String {
     let mut events: Vec<(u64, usize, bool)> = Vec::new();
     for (at, txn) in txns.iter().enumerate() {
@@ -213,7 +214,8 @@ pub(crate) fn edn(txns: &[Txn]) -> String {
     out
 }
 
-/// One operation a line, as AWDIT and Plume read it; registers only, reads of what was written only.
+/// Formats register transactions for AWDIT and Plume, one operation per line. Only reads of written
+/// values are supported.
 pub(crate) fn plume(txns: &[Txn]) -> String {
     let mut out = String::new();
     for (at, txn) in txns.iter().enumerate().filter(|(_, txn)| txn.outcome == Outcome::Ok) {

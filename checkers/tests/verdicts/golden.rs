@@ -1,14 +1,15 @@
-//! Each model on cases that a person can follow: some that hold, some that break it, some that say too little, with every
-//! word of the explanation. One file per checker in `tests/golden`, in the format of `hearsay_checkers::dsl`; a case
-//! ends with what is expected (`=> holds`) and the sentences, and a line `options {..}` sets options.
+//! Golden tests of every model's verdicts and exact explanations, on small readable cases.
+//!
+//! `tests/golden` has one file per checker, in the format of `hearsay_checkers::dsl`. Each case
+//! ends with the expected result (`=> holds`) and explanation. A line `options {..}` sets options.
 
 use std::fmt::Write as _;
 use std::path::Path;
 
 use hearsay_checkers::{CheckOptions, Judgement, Reason, checkers, dsl, judge};
 
-/// A file of cases, as it should be: the inputs of `text` with what the checker says now.
-fn judged(model: &str, text: &str) -> String {
+/// Returns the file with each case's expectation replaced by the checker's actual output.
+fn actual_output(model: &str, text: &str) -> String {
     let mut out = String::new();
     for (number, case) in text.split("\n---\n").enumerate() {
         let input = case.split("\n=>").next().unwrap();
@@ -21,7 +22,7 @@ fn judged(model: &str, text: &str) -> String {
         let of_kinds: u64 = verdict.kinds.iter().map(|kind| kind.count).sum();
         let violated = verdict.judgement == Judgement::Violated;
         assert!((1..=verdict.violations).contains(&of_kinds) == violated, "{:?}\n{input}", verdict.kinds);
-        // What is unknown has one reason, and what is known none.
+        // An unknown verdict has exactly one reason, and a definite verdict has none.
         let reasons = verdict.evidence.keys().filter(|name| Reason::find(name).is_some()).count();
         let unknown = verdict.judgement == Judgement::Unknown;
         assert!((reasons, verdict.reason().is_some()) == (usize::from(unknown), unknown), "{verdict:?}\n{input}");
@@ -37,14 +38,14 @@ fn judged(model: &str, text: &str) -> String {
     out + "\n"
 }
 
-/// The table of models: a registry without one of them is not whole.
+/// The models that the registry must contain.
 const MODELS: &str = "read-your-writes monotonic-reads monotonic-writes writes-follow-reads pram monotonic-quorum-reads \
     causal causal-convergence causal-memory sequential regular safe linearizable two-atomic staleness convergence \
     acknowledged-writes set set-full counter queue total-queue unique-ids bank long-fork broadcast views availability \
     read-uncommitted read-committed read-atomic snapshot-isolation serializable strict-serializable";
 
 #[test]
-fn every_model_of_the_table_has_a_checker_and_every_file_of_cases_too() {
+fn every_required_model_and_golden_file_has_a_checker() {
     let known: Vec<&str> = checkers().iter().map(|checker| checker.name).collect();
     for model in MODELS.split_whitespace() {
         assert!(known.contains(&model), "{model} has no checker");
@@ -61,19 +62,19 @@ fn every_model_of_the_table_has_a_checker_and_every_file_of_cases_too() {
 }
 
 #[test]
-fn every_checker_says_what_its_file_expects() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
+fn every_checker_matches_its_golden_file() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
     for checker in checkers() {
         let is_sentence = |text: &str| text.len() > 20 && text.ends_with('.');
         let is_source = |text: &str| text.contains("Jepsen") || text.contains("19") || text.contains("20");
         assert!(is_sentence(checker.meaning), "{}: `{}` is no definition", checker.name, checker.meaning);
         assert!(is_source(checker.source), "{}: `{}` is no source", checker.name, checker.source);
-        let path = folder.join(checker.name).with_extension("txt");
+        let path = directory.join(checker.name).with_extension("txt");
         let expected = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         for judgement in ["=> holds", "=> violated", "=> unknown"] {
             assert!(expected.contains(judgement), "{}: no case for `{judgement}`", path.display());
         }
-        let said = judged(checker.name, expected.trim_end());
+        let said = actual_output(checker.name, expected.trim_end());
         if std::env::var_os("UPDATE_GOLDEN").is_some() {
             std::fs::write(&path, &said).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
             continue;

@@ -1,5 +1,5 @@
-//! Large histories: all checkers must stay near-linear. A quadratic step would need minutes here; how long they take is for
-//! the benchmarks to say.
+//! Tests that the checkers stay near-linear on large histories, where a quadratic step would take
+//! minutes. The benchmarks measure the actual times.
 
 use hearsay_checkers::{
     Case, CheckOptions, Event, EventType, FinalEntry, FinalState, Function, History, Judgement, Operation, ProcessId,
@@ -8,7 +8,7 @@ use hearsay_checkers::{
 
 use crate::soak;
 
-/// A small generator of its own: the tests need no more than a fair spread.
+/// A minimal random number generator. The tests only need an even spread.
 struct Spread(u64);
 
 impl Spread {
@@ -18,7 +18,8 @@ impl Spread {
     }
 }
 
-/// Events of atomic registers: `clients` in turn, operations overlapping, a tenth of the changes deletes when asked for.
+/// Generates overlapping operations on atomic registers. With `deletes`, 10% of changes are
+/// deletes.
 fn events(operations: u64, keys: u64, clients: u64, deletes: bool) -> (Vec<Event>, Vec<Option<u64>>) {
     let mut spread = Spread(7);
     let mut registers = vec![None; keys as usize];
@@ -54,7 +55,7 @@ fn events(operations: u64, keys: u64, clients: u64, deletes: bool) -> (Vec<Event
                 open[client as usize] = Some((key, f, value));
                 event(EventType::Invoke, f, key, value)
             }
-            // Everything takes effect at its end.
+            // Each operation takes effect at its end.
             Some((key, Function::Read, _)) => event(EventType::Ok, Function::Read, key, registers[key as usize]),
             Some((key, f, value)) => {
                 registers[key as usize] = value;
@@ -93,12 +94,12 @@ fn stays_near_linear(operations: u64, keys: u64, clients: u64, deletes: bool) {
     let mut case = Case { history, final_state: Some(final_state), ..Case::default() };
     for checker in checkers() {
         let verdict = (checker.check)(&case, &CheckOptions::default());
-        // Models of other data types, and of what this history does not show, do not know.
+        // Models for which this history has no evidence are unknown.
         let known: &[Judgement] =
             if HOLD.contains(&checker.name) { &[Judgement::Holds] } else { &[Judgement::Holds, Judgement::Unknown] };
         assert!(known.contains(&verdict.judgement), "{verdict:#?}");
     }
-    // Every hundredth read goes back far: all of them are found, and the explanation is still short.
+    // Make every hundredth read very stale. All must be found, and the explanation must stay short.
     let mut older: std::collections::BTreeMap<String, u64> = std::collections::BTreeMap::new();
     let mut reads = 0;
     for operation in &mut case.history.operations {
@@ -117,13 +118,13 @@ fn stays_near_linear(operations: u64, keys: u64, clients: u64, deletes: bool) {
         assert_eq!(verdict.judgement, Judgement::Violated);
         assert!(verdict.violations > reads / 200 && verdict.operations.len() <= 4, "{verdict:#?}");
     }
-    // Without real time between writes only the reads of each session are left, and cycles are longer.
+    // Without real-time order between writes, only session reads order them, so cycles are longer.
     let options = CheckOptions { real_time_writes: false, ..CheckOptions::default() };
     let verdict = (hearsay_checkers::find("monotonic-reads").unwrap().check)(&case, &options);
     assert_eq!(verdict.judgement, Judgement::Violated);
 }
 
-/// Models that a history of registers with one final state has the evidence for.
+/// The models for which a register history with a final state has enough evidence.
 const HOLD: &[&str] = &[
     "monotonic-reads",
     "monotonic-quorum-reads",
@@ -155,8 +156,8 @@ fn a_hundred_keys() {
     stays_near_linear(soak::seeds(200_000), 100, 20, false);
 }
 
-/// What a minute of a cluster under faults looks like: of a hundred operations five never answer, each of which ends its
-/// session, and a twentieth of the changes are deletes. `stale`: that read returns the version before.
+/// Simulates a minute of a cluster under faults: 5% of operations time out and end their session,
+/// and 5% of changes are deletes. The read number `stale` returns the previous version.
 fn under_faults(operations: u64, stale: Option<u64>) -> Case {
     let mut spread = Spread(5);
     let (keys, clients) = (420, 40);
@@ -210,7 +211,7 @@ fn under_faults(operations: u64, stale: Option<u64>) -> Case {
 }
 
 #[test]
-fn a_run_under_faults_with_a_thousand_sessions_is_judged_by_all_models_of_sessions() {
+fn session_models_scale_to_a_thousand_sessions() {
     let case = under_faults(28_000, None);
     let sessions: std::collections::BTreeSet<u64> = case.history.operations.iter().map(|op| op.process.0).collect();
     assert!(sessions.len() > 1_000, "{} sessions", sessions.len());
@@ -230,7 +231,7 @@ fn verdicts_are_the_same_with_one_thread_and_with_many() {
     for stale in [None, Some(2_000)] {
         let case = under_faults(10_000, stale);
         let mut equal = case.clone();
-        // Values of some keys are not unique, so that operations are searched, too.
+        // Repeat values on some keys, so that the search runs too.
         for operation in equal.history.operations.iter_mut().filter(|operation| operation.key.ends_with('7')) {
             operation.value = operation.value.map(|value| value % 7);
         }

@@ -1,15 +1,16 @@
-//! The kinds of violations, and the reasons why something is unknown: programs go by them, so their names stay.
+//! Tests that the names of violation kinds and unknown reasons stay stable, because programs use
+//! them.
 
 use hearsay_checkers::{Budget, CheckOptions, Reason, Verdict, dsl, has_nothing_to_judge, judge};
 
-/// `kind count` of what a checker finds, that of the explanation first.
+/// Returns `kind count` for each kind that a checker finds, starting with the explained one.
 fn kinds(model: &str, text: &str) -> Vec<String> {
     let verdict = judge(&dsl::case(text).unwrap(), &[model], &CheckOptions::default()).unwrap().remove(0);
     verdict.kinds.iter().map(|found| format!("{} {}", found.kind, found.count)).collect()
 }
 
 #[test]
-fn reads_are_stale_thin_air_too_early_or_of_what_failed() {
+fn read_violations_have_stable_kinds() {
     let written = "p1 w x=5 [0..10]\np1 w x=7 [20..30]\n";
     for (reads, expected) in [
         ("p3 r x=7 [40..50]\np3 r x=5 [60..70]", &["stale-read 1"][..]),
@@ -26,7 +27,7 @@ fn reads_are_stale_thin_air_too_early_or_of_what_failed() {
 }
 
 #[test]
-fn what_is_there_at_the_end_is_lost_back_or_unequal() {
+fn final_state_violations_have_stable_kinds() {
     let end = |held: [&str; 2], converged: &str| {
         format!("final replication=2{converged} deadline=1000\nfinal n1 x={}\nfinal n2 x={}", held[0], held[1])
     };
@@ -49,7 +50,7 @@ fn reason(model: &str, text: &str, options: &CheckOptions) -> Option<Reason> {
 }
 
 #[test]
-fn what_is_unknown_says_why() {
+fn unknown_verdicts_have_stable_reasons() {
     let written = "p1 w x=5 [0..10]\np2 r x=5 [20..30]";
     let by_name = "0 :invoke :enqueue 1\n0 :ok :enqueue 1";
     for (model, text, expected) in [
@@ -64,19 +65,19 @@ fn what_is_unknown_says_why() {
     ] {
         assert_eq!(reason(model, text, &CheckOptions::default()), expected, "{model}: {text}");
     }
-    // Equal values that only the search can tell apart.
+    // Repeated values require the search.
     let equal = "p1 w x=5 [0..100]\np2 w x=5 [0..100]\np3 w x=6 [0..100]\np4 r x=5 [10..11]\np4 r x=6 [20..21]\n\
                  p4 r x=5 [30..31]";
     let few = CheckOptions { budget: Budget { steps_max: 1, ..Budget::default() }, ..CheckOptions::default() };
     assert_eq!(reason("linearizable", equal, &few), Some(Reason::Steps));
-    // Each read is stale if the clocks agree, and need not be if they do not.
+    // The last read is stale if the clocks agree, but may not be if they differ.
     let stale = "p1 w x=5 [0..10]\np1 w x=7 [22..30]\np1 r x=7 [31..34]\np2 r x=5 [35..40]";
     let apart = CheckOptions { clock_error: 10_000_000, ..CheckOptions::default() };
     assert_eq!(reason("regular", stale, &apart), Some(Reason::Order));
 }
 
 #[test]
-fn words_decide_nothing() {
+fn the_reason_does_not_depend_on_the_explanation() {
     let case = dsl::case("p1 w x=5 [0..10]\np2 r x=5 [20..30]").unwrap();
     let models = ["monotonic-reads", "convergence"];
     let verdicts = judge(&case, &models, &CheckOptions::default()).unwrap();

@@ -1,8 +1,9 @@
 //! Write skew through predicate reads (G2), as Jepsen's `tests.adya` detects it.
 //!
-//! For each key, two transactions check that neither of two tables has a row for the key, and then each inserts a row into
-//! one of the tables. An operation is `insert [key [a b]]`, where exactly one of the two row IDs is present. In a
-//! serializable database, at most one insert per key commits. Indeterminate inserts do not count as committed.
+//! For each key, two transactions check that neither of two tables has a row for the key, and then
+//! each inserts a row into one of the tables. An operation is `insert [key [a b]]`, where exactly
+//! one of the two row IDs is present. In a serializable database, at most one insert per key
+//! commits. Indeterminate inserts do not count as committed.
 
 use std::collections::BTreeMap;
 
@@ -19,26 +20,26 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `adya-g2` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "adya-g2",
     meaning: "Of the transactions that insert a row only if its key has none, at most one per key commits (no G2).",
     source: "Kingsbury, Jepsen: tests.adya; Adya, Weak consistency, 1999",
-    domain: Domain::Data(is_about),
+    domain: Domain::Data(applies),
     order: TimeOrder::Any,
     check,
 };
 
 /// The operations that the model understands.
 pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature {
-    matches: |it| it.f() == "insert",
+    matches: |op| op.f() == "insert",
     argument: Shape::Custom("[key [id nil]] or [key [nil id]]", |value, it| key_of(it.key(), value).is_some()),
     result: Shape::Acknowledgement,
 }]);
 
-fn is_about(seen: &Workload<'_>) -> bool {
-    seen.has_only(|f| f == "insert")
-        && seen
+fn applies(workload: &Workload<'_>) -> bool {
+    workload.has_only(|f| f == "insert")
+        && workload
             .recording
             .client_records()
             .any(|record| record.kind != EventType::Info && key_of(record.key.as_ref(), &record.value).is_some())

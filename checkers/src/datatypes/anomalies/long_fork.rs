@@ -1,9 +1,10 @@
-//! Two reads see two writes in opposite orders (Jepsen's `tests.long-fork`), which snapshot isolation forbids and parallel
-//! snapshot isolation allows.
+//! Detects two reads that see two writes in opposite orders (Jepsen's `tests.long-fork`). Snapshot
+//! isolation forbids this, and parallel snapshot isolation allows it.
 //!
-//! Transactions write one key once, or read a group of keys. Reads of the same keys must be comparable: one of two saw all
-//! that the other saw. So the reads of a group form a chain; the first two that do not are the long fork. Unknown: a key
-//! is written twice or read with two values, so that nothing orders the reads; or no group was read twice.
+//! Each transaction either writes one key once or reads a group of keys. Of any two reads of a
+//! group, one must see every write that the other sees, so the reads form a chain. Two reads that
+//! break the chain are a long fork. The verdict is unknown if a key is written twice or read with
+//! two values, or if no group was read twice.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +20,7 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `long-fork` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "long-fork",
     meaning: "For any two reads of the same keys, one observes every write that the other observes.",
@@ -31,17 +32,16 @@ pub(crate) const CHECKER: Checker = Checker {
 
 /// The operations that the model understands.
 pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature {
-    matches: |it| micro_operations(it.value()).or_else(|| micro_operations(it.argument())).is_some(),
+    matches: |op| micro_operations(op.value()).or_else(|| micro_operations(op.argument())).is_some(),
     argument: Shape::Any,
     result: Shape::Custom("the micro-operations with their results", |value, _| micro_operations(value).is_some()),
 }]);
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
-/// What one read saw: the keys of its group, sorted, with values; `nil` is nothing yet.
+/// The keys and values that one read returned, sorted by key. `nil` means not written yet.
 type State<'d> = Vec<(&'d Datum, &'d Datum)>;
 
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
@@ -84,7 +84,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         );
         return verdict.unknown(Reason::NotApplicable, reason);
     }
-    let mut told = false;
+    let mut explained = false;
     for states in groups.values() {
         let seen = |state: &State<'_>| state.iter().filter(|(_, value)| !value.is_nil()).count();
         let mut chain: Vec<(&State<'_>, &RecordedOperation<'_>)> =
@@ -106,8 +106,8 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             if let (Some((x, a, _)), Some((y, _, b))) = (only_first, only_second) {
                 verdict.violations += 1;
                 verdict.found("long-fork", 1);
-                if !told {
-                    told = true;
+                if !explained {
+                    explained = true;
                     for (read, saw, value, missed) in [(first, x, a, y), (second, y, b, x)] {
                         verdict.involve(read.index());
                         let who = capitalized(&per_key::operation_label(read));
@@ -122,7 +122,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             }
         }
     }
-    if told {
+    if explained {
         verdict.judgement = Judgement::Violated;
         return verdict;
     }

@@ -1,12 +1,15 @@
-//! A counter that begins at zero (Jepsen's `checker/counter`).
+//! Checks a counter that starts at zero (Jepsen's `checker/counter`).
 //!
-//! A read must return no less than the sum of what had certainly been added when it began, and no more than the sum of
-//! what may have been added when it ended. Adds that failed count for nothing; indeterminate ones may count from their
-//! beginning on. Decrements (negative adds) lower both bounds: the lower one from their beginning on, the upper one only
-//! when they had ended before the read began. A history without reads holds, as in Jepsen: nothing
-//! contradicts it, and the sentence says so. Unknown: no operation was acknowledged, or a value is no whole number.
+//! A read must return at least the sum of the adds that were acknowledged before it began, and at
+//! most the sum of the adds that had begun when it ended. Failed adds are ignored, and
+//! indeterminate adds may count from their start. A decrement reduces the lower bound as soon as it
+//! begins, and the upper bound only if it ended before the read began.
 //!
-//! If the increments return values, [`crate::datatypes::counters::increments`] checks the history instead.
+//! As in Jepsen, a history without reads holds. The verdict is unknown if no operation was
+//! acknowledged, or if a value is not an integer.
+//!
+//! If the increments return values, [`crate::datatypes::counters::increments`] checks the history
+//! instead.
 
 use super::increments;
 use crate::checker::case::Case;
@@ -24,21 +27,21 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `counter` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "counter",
     meaning: "Each read of a counter lies between the sum of the acknowledged adds and the sum of all attempted adds.",
     source: "Kingsbury, Jepsen: checker/counter",
-    domain: Domain::Data(is_about),
+    domain: Domain::Data(applies),
     order: TimeOrder::Needed,
     check,
 };
 
 /// The operations that the model understands.
 pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[
-    Signature { matches: |it| is_read(it.f()), argument: Shape::Nothing, result: INTEGER },
+    Signature { matches: |op| is_read(op.f()), argument: Shape::Nothing, result: INTEGER },
     Signature {
-        matches: |it| sign(it.f()).is_some(),
+        matches: |op| sign(op.f()).is_some(),
         argument: INTEGER,
         result: Shape::Custom("an acknowledgment or the value of the counter", |value, it| {
             value.as_int().is_some() || is_acknowledgement(value, it)
@@ -48,14 +51,13 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[
 
 const INTEGER: Shape = Shape::Custom("an integer", |value, _| matches!(value, Datum::Nil | Datum::Int(_)));
 
-fn is_about(seen: &Workload<'_>) -> bool {
-    if seen.has("add") || seen.has("broadcast") {
-        return !removals::is_about(seen) && seen.adds_numbers();
+fn applies(workload: &Workload<'_>) -> bool {
+    if workload.has("add") || workload.has("broadcast") {
+        return !removals::applies(workload) && workload.adds_numbers();
     }
-    seen.has_any(|f| sign(f).is_some())
+    workload.has_any(|f| sign(f).is_some())
 }
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let by_bounds = || per_key::check_each_key(CHECKER.name, case, check_one);
     let Some(Ok(operations)) = case.recording.as_ref().map(|recording| recording.operations()) else {
@@ -77,7 +79,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     }
 }
 
-/// What happens at one position of the recording.
+/// An event at one position of the recording.
 enum Step {
     AddBegins(i64),
     AddEnds(i64),
@@ -103,7 +105,8 @@ fn sign(f: &str) -> Option<i64> {
     }
 }
 
-/// Returns the amount by which a call changes the counter. A call without an argument changes it by one.
+/// Returns the amount by which a call changes the counter. A call without an argument changes it by
+/// one.
 pub(crate) fn change(f: &str, argument: &Datum) -> Option<i64> {
     sign(f)?.checked_mul(argument.as_int().or(argument.is_nil().then_some(1))?)
 }
@@ -113,9 +116,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     let mut reads: Vec<(&RecordedOperation<'_>, i128)> = Vec::new();
     let (mut adds, mut acknowledged) = (0_u64, 0_u64);
     for operation in operations {
-        let adds_what = match operation.f() {
+        let delta = match operation.f() {
             f if sign(f).is_some() => change(f, operation.argument()),
-            // Who read nothing says nothing.
+            // A read of nil constrains nothing.
             f if is_read(f) && operation.is_ok() && !operation.value().is_nil() => {
                 let Some(value) = operation.value().as_int() else {
                     let value = operation.value();
@@ -134,7 +137,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             }
             _ => continue,
         };
-        let Some(amount) = adds_what else {
+        let Some(amount) = delta else {
             let value = operation.argument();
             let reason = format!(
                 "{} added {value}, which is not an integer.",
@@ -146,7 +149,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             continue;
         }
         adds += 1;
-        // What touches a read counts in its favour.
+        // At equal positions, order the events so that the read's bounds are widest.
         steps.push((operation.began, 0, Step::AddBegins(amount)));
         if operation.is_ok() {
             acknowledged += 1;
@@ -155,8 +158,8 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     }
     steps.sort_by_cached_key(|(position, order, _)| (u64::from(*position), u64::from(*order)));
     let mut sums = Sums::default();
-    let mut sure_before = vec![Sums::default(); reads.len()];
-    let mut broken: Vec<(usize, i128, i128)> = Vec::new();
+    let mut sums_at_start = vec![Sums::default(); reads.len()];
+    let mut out_of_bounds: Vec<(usize, i128, i128)> = Vec::new();
     let mut widest = 0;
     for (_, _, step) in steps {
         match step {
@@ -164,27 +167,27 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             Step::AddBegins(amount) => sums.begun_down += i128::from(amount),
             Step::AddEnds(amount) if amount >= 0 => sums.done_up += i128::from(amount),
             Step::AddEnds(amount) => sums.done_down += i128::from(amount),
-            Step::ReadBegins(at) => sure_before[at] = sums,
+            Step::ReadBegins(at) => sums_at_start[at] = sums,
             Step::ReadEnds(at) => {
                 let value = reads[at].1;
-                let lowest = sure_before[at].done_up + sums.begun_down;
-                let highest = sums.begun_up + sure_before[at].done_down;
+                let lowest = sums_at_start[at].done_up + sums.begun_down;
+                let highest = sums.begun_up + sums_at_start[at].done_down;
                 widest = widest.max(highest - lowest);
                 if value < lowest || value > highest {
-                    broken.push((at, lowest, highest));
+                    out_of_bounds.push((at, lowest, highest));
                 }
             }
         }
     }
     verdict.count("adds", adds);
     verdict.count("reads", reads.len() as u64);
-    verdict.count("reads_out_of_bounds", broken.len() as u64);
+    verdict.count("reads_out_of_bounds", out_of_bounds.len() as u64);
     verdict.measure("bounds_width_max", widest as f64);
-    verdict.violations = broken.len() as u64;
-    if let Some((at, lowest, highest)) = broken.first() {
+    verdict.violations = out_of_bounds.len() as u64;
+    if let Some((at, lowest, highest)) = out_of_bounds.first() {
         let (read, value) = reads[*at];
-        let low = broken.iter().filter(|(at, lowest, _)| reads[*at].1 < *lowest).count() as u64;
-        let high = broken.len() as u64 - low;
+        let low = out_of_bounds.iter().filter(|(at, lowest, _)| reads[*at].1 < *lowest).count() as u64;
+        let high = out_of_bounds.len() as u64 - low;
         let mut kinds = [("too-low", low), ("too-high", high)];
         if value > *highest {
             kinds.reverse();

@@ -1,10 +1,11 @@
 //! Checks a counter whose increments return a value. Such a counter must be linearizable.
 //!
-//! Most systems return the new value, but some return the previous value, and some create the counter with the value 0 on
-//! the first increment. A history is violated only if it is violated under all of these conventions.
+//! Most systems return the new value, but some return the previous value, and some create the
+//! counter with the value 0 on the first increment. A history is violated only if it is violated
+//! under all of these conventions.
 //!
-//! If every increment adds 1, each result identifies a position in the order of increments, and the check takes O(n log n).
-//! Other amounts use the linearizability search.
+//! If every increment adds 1, each result identifies a position in the order of increments, and the
+//! check takes O(n log n). Other amounts use the linearizability search.
 
 use std::collections::BTreeMap;
 
@@ -139,8 +140,8 @@ impl Observation<'_, '_> {
     }
 }
 
-/// The history is linearizable if no two increments have the same position, positions follow real time, and enough
-/// indeterminate increments started early enough to fill the gaps.
+/// The history is linearizable if no two increments have the same position, positions follow real
+/// time, and enough indeterminate increments started early enough to fill the gaps.
 fn check_by_position(operations: &[RecordedOperation<'_>], mut verdict: Verdict, convention: Convention) -> Verdict {
     let is_increment = |operation: &RecordedOperation<'_>| change(operation.f(), operation.argument()).is_some();
     let observations = operations.iter().filter_map(|operation| {

@@ -1,20 +1,28 @@
-//! Reliable broadcast: every message to every node, once (Hadzilacos and Toueg, 1994; Cachin, Guerraoui and Rodrigues,
-//! *Introduction to Reliable and Secure Distributed Programming*, 2011, chapter 3).
+//! Checks reliable broadcast: every node delivers every message exactly once (Hadzilacos and Toueg,
+//! 1994; Cachin, Guerraoui and Rodrigues, *Introduction to Reliable and Secure Distributed
+//! Programming*, 2011, chapter 3).
 //!
-//! Operations `publish` (or `broadcast`) give a message to the node in their `:node`; each `deliver` is one or several
-//! messages (a list) that the node in its `:node` handed to its application, or a map with `:message` and `:hops`. Records
-//! `crash` of a named process say which nodes (`:value`) are not correct. An `add` is a publish, too, and
-//! a `read` of a list all that the node delivered since it started, asked for afterwards: it says nothing of latency. A node may be named with its process, as `n3#2`: each process is
-//! a node of its own, and a publish to `n3` is owed to the process that acknowledged it. Judged are:
+//! The history has these records:
 //!
-//! - *no creation* (integrity): nothing is delivered that nobody published before;
-//! - *no duplication*: no node delivers a message twice;
-//! - *validity*: a correct node delivers what it published itself;
-//! - *agreement*: what one node delivered, every correct node delivers.
+//! - `publish`, `broadcast` or `add` submits a message to the node in `:node`.
+//! - `deliver` reports that the node in `:node` delivered a message, a list of messages, or a map
+//!   with `:message` and `:hops`.
+//! - `read` lists every message that the node has delivered since it started. It does not
+//!   contribute to latency.
+//! - `crash` lists the nodes that are not correct in `:value`.
 //!
-//! The last two may need more time, so a history must go on until the messages have spread; they are liveness. A message
-//! whose publish is indeterminate may be delivered or not, but by all or none. Latency is from the beginning of the
-//! publish to each delivery. Unknown: nothing was delivered, or fewer than two nodes are known.
+//! A node name may include its process, as in `n3#2`. Each process then counts as a separate node,
+//! and a publish to `n3` belongs to the process that acknowledged it. The properties are:
+//!
+//! - *No creation* (integrity): a message is delivered only after it was published.
+//! - *No duplication*: no node delivers a message twice.
+//! - *Validity*: a correct node delivers its own messages.
+//! - *Agreement*: if any node delivers a message, every correct node does.
+//!
+//! The last two are liveness properties, so the history must continue until the messages have
+//! spread. A message with an indeterminate publish must be delivered by all correct nodes or by
+//! none. Latency runs from the start of the publish to each delivery. The verdict is unknown if
+//! nothing was delivered or fewer than two nodes are known.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,23 +36,22 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `broadcast` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "broadcast",
     meaning: "Reliable broadcast: every node that does not crash delivers its own acknowledged messages and \
         every message that any other node delivered. No node delivers a message twice, or one that was never \
         published.",
     source: "Hadzilacos and Toueg, 1994; Cachin, Guerraoui and Rodrigues, 2011, chapter 3",
-    domain: Domain::Data(|seen| seen.has("deliver")),
+    domain: Domain::Data(|workload| workload.has("deliver")),
     order: TimeOrder::Needed,
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let verdict = Verdict::new(CHECKER.name);
     match &case.recording {
-        Some(recording) => Broadcast::of(recording).judge(verdict),
+        Some(recording) => Broadcast::of(recording).verdict_of(verdict),
         None => verdict.unknown(
             Reason::NotApplicable,
             "This model needs a history of general operations and values, and the input has none.",
@@ -54,7 +61,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 
 /// A published message.
 struct Message<'r> {
-    /// Position of its first invocation.
+    /// The position of its first publish.
     began: usize,
     publish: &'r Record,
     acknowledged: bool,
@@ -65,7 +72,7 @@ struct Message<'r> {
 #[derive(Default)]
 struct Broadcast<'r> {
     messages: BTreeMap<&'r Datum, Message<'r>>,
-    /// First delivery by message and node, with its hops.
+    /// The position and record of the first delivery, by message and node.
     deliveries: BTreeMap<&'r Datum, BTreeMap<String, (usize, &'r Record)>>,
     nodes: BTreeSet<String>,
     crashed: BTreeSet<String>,
@@ -74,7 +81,7 @@ struct Broadcast<'r> {
     hops: BTreeMap<&'r Datum, i64>,
 }
 
-/// The node of a record: as it says, else its process.
+/// Returns the record's node, or its process if it has none.
 fn node_of(record: &Record) -> String {
     match (&record.node, &record.process) {
         (Some(node), _) => node.to_string(),
@@ -122,7 +129,7 @@ impl<'r> Broadcast<'r> {
                 _ => {}
             }
         }
-        // Where processes delivered, the nodes are the processes that said so.
+        // If deliveries name processes, count only those processes as nodes.
         if all.nodes.iter().any(|node| node.contains('#')) {
             all.nodes.retain(|node| node.contains('#'));
         }
@@ -133,11 +140,11 @@ impl<'r> Broadcast<'r> {
         let node = node_of(record);
         for (message, hops) in messages_of(&record.value) {
             self.delivered += 1;
-            let of_message = self.deliveries.entry(message).or_default();
-            match of_message.get(&node) {
+            let deliverers = self.deliveries.entry(message).or_default();
+            match deliverers.get(&node) {
                 Some((_, before)) => self.twice.push((message, before, record)),
                 None => {
-                    of_message.insert(node.clone(), (position, record));
+                    deliverers.insert(node.clone(), (position, record));
                 }
             }
             if let Some(hops) = hops {
@@ -148,12 +155,12 @@ impl<'r> Broadcast<'r> {
         self.nodes.insert(node);
     }
 
-    fn judge(&self, mut verdict: Verdict) -> Verdict {
+    fn verdict_of(&self, mut verdict: Verdict) -> Verdict {
         let correct: Vec<&String> = self.nodes.difference(&self.crashed).collect();
         let mut created: Vec<(&Datum, &Record, bool)> = Vec::new();
         let mut latencies = Vec::new();
-        for (message, of_message) in &self.deliveries {
-            for (position, record) in of_message.values() {
+        for (message, deliverers) in &self.deliveries {
+            for (position, record) in deliverers.values() {
                 match self.messages.get(message) {
                     Some(published) if published.began < *position && record.f.as_ref() == "read" => {}
                     Some(published) if published.began < *position => {
@@ -163,22 +170,22 @@ impl<'r> Broadcast<'r> {
                 }
             }
         }
-        // Missing at a correct node: published there and acknowledged, or delivered anywhere.
+        // A correct node must deliver its own acknowledged messages, and any that another node did.
         let (mut invalid, mut disagreed) = (Vec::new(), Vec::new());
-        let nobody = BTreeMap::new();
+        let no_deliveries = BTreeMap::new();
         for (message, published) in &self.messages {
-            let of_message = self.deliveries.get(message).unwrap_or(&nobody);
-            for node in correct.iter().filter(|node| !of_message.contains_key(node.as_str())) {
+            let deliverers = self.deliveries.get(message).unwrap_or(&no_deliveries);
+            for node in correct.iter().filter(|node| !deliverers.contains_key(node.as_str())) {
                 if published.acknowledged && ***node == published.origin {
                     invalid.push((*message, *node));
-                } else if !of_message.is_empty() {
+                } else if !deliverers.is_empty() {
                     disagreed.push((*message, *node));
                 }
             }
         }
         let everywhere = self.messages.keys().filter(|message| {
-            let of_message = self.deliveries.get(*message).unwrap_or(&nobody);
-            correct.iter().all(|node| of_message.contains_key(node.as_str()))
+            let deliverers = self.deliveries.get(*message).unwrap_or(&no_deliveries);
+            correct.iter().all(|node| deliverers.contains_key(node.as_str()))
         });
         verdict.count("messages", self.messages.len() as u64);
         verdict.count("nodes", self.nodes.len() as u64);
@@ -216,7 +223,7 @@ impl<'r> Broadcast<'r> {
             let Some((message, node)) = missing.first() else { continue };
             verdict.found(kind, missing.len() as u64);
             verdict.involve(self.messages[message].publish.op_index());
-            let delivered = self.deliveries.get(message).and_then(|of_message| of_message.first_key_value());
+            let delivered = self.deliveries.get(message).and_then(|deliverers| deliverers.first_key_value());
             let why = match (origin, delivered) {
                 (false, Some((other, (_, record)))) => format!("node {other} delivered it ({})", record.op_index()),
                 _ => "it acknowledged the publish request itself".to_owned(),

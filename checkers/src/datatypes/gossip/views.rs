@@ -1,12 +1,16 @@
-//! Partial views of a membership protocol (Leitão, Pereira and Rodrigues, *HyParView*, 2007; the measures of Jelasity et
-//! al., *Gossip-based peer sampling*, 2007).
+//! Checks the partial views of a membership protocol (Leitão, Pereira and Rodrigues, *HyParView*,
+//! 2007), and measures them as in Jelasity et al., *Gossip-based peer sampling*, 2007.
 //!
-//! Records `view` are samples: the node is their `:node` (or their process), the value a map of `:active` and `:passive`
-//! lists of nodes. In every sample the two views are disjoint, do not hold the node itself, hold nobody twice, and keep
-//! their bounds ([`crate::DataOptions`]). In the last samples, once it is quiet, active views are symmetric and connect all
-//! sampled nodes. Records `crash` of a named process take nodes (`:value`) out of the last samples; who is in a view
-//! without a sample of its own is counted and not judged. Measured over the last active views: in-degree, clustering
-//! coefficient (neighbours that are neighbours), mean path length (from 64 nodes at most). Unknown: fewer than two nodes.
+//! Each `view` record is a sample from the node in `:node`, or from its process. Its value is a map
+//! with `:active` and `:passive` lists of nodes. In every sample, the views must be disjoint and
+//! within their size limits ([`crate::DataOptions`]), and must contain neither duplicates nor the
+//! node itself. In the last samples, the active views must be symmetric and connect all sampled
+//! nodes.
+//!
+//! A `crash` record removes the nodes in its `:value` from the last samples. Peers without a sample
+//! are counted but not checked. The evidence includes the in-degree, the clustering coefficient and
+//! the mean path length (from at most 64 sources) of the last active views. The verdict is unknown
+//! if there are fewer than two nodes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -20,26 +24,25 @@ use crate::verdict::options::{CheckOptions, DataOptions};
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `views` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "views",
     meaning: "Each node's active and passive membership views are disjoint, within their size limits, and \
         contain neither duplicates nor the node itself. The final active views are symmetric and connect all \
         nodes.",
     source: "Leitao, Pereira and Rodrigues, HyParView, 2007",
-    domain: Domain::Data(|seen| seen.has("view")),
+    domain: Domain::Data(|workload| workload.has("view")),
     order: TimeOrder::Any,
     check,
 };
 
-/// Nodes that paths are measured from.
+/// The maximum number of nodes from which path lengths are measured.
 const PATH_SOURCES_MAX: usize = 64;
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let verdict = Verdict::new(CHECKER.name);
     match &case.recording {
-        Some(recording) => judge(recording, &options.data, verdict),
+        Some(recording) => check_views(recording, &options.data, verdict),
         None => verdict.unknown(
             Reason::NotApplicable,
             "This model needs a history of general operations and values, and the input has none.",
@@ -67,10 +70,10 @@ fn node_of(record: &Record) -> String {
     }
 }
 
-fn judge(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> Verdict {
+fn check_views(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> Verdict {
     let mut last: BTreeMap<String, Sample<'_>> = BTreeMap::new();
     let mut samples = 0_u64;
-    let mut broken = Broken { verdict: &mut verdict, told: None };
+    let mut violations = Violations { verdict: &mut verdict, message: None };
     for record in &recording.records {
         match (record.f.as_ref(), record.kind) {
             ("crash" | "kill", _) => {
@@ -83,7 +86,7 @@ fn judge(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> 
                 let sample = Sample { record, active: view("active"), passive: view("passive") };
                 samples += 1;
                 let node = node_of(record);
-                broken.sample(&node, &sample, options);
+                violations.sample(&node, &sample, options);
                 last.insert(node, sample);
             }
             _ => {}
@@ -92,7 +95,7 @@ fn judge(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> 
     let nodes: Vec<&String> = last.keys().collect();
     let index: BTreeMap<&str, usize> = nodes.iter().enumerate().map(|(at, node)| (node.as_str(), at)).collect();
     let mut in_degree = vec![0_u64; nodes.len()];
-    let mut neighbours: Vec<BTreeSet<usize>> = vec![BTreeSet::new(); nodes.len()];
+    let mut neighbors: Vec<BTreeSet<usize>> = vec![BTreeSet::new(); nodes.len()];
     let mut unsampled: BTreeSet<&str> = BTreeSet::new();
     for (at, (node, sample)) in last.iter().enumerate() {
         for peer in &sample.active {
@@ -101,30 +104,30 @@ fn judge(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> 
                 continue;
             };
             in_degree[other] += 1;
-            neighbours[at].insert(other);
-            neighbours[other].insert(at);
+            neighbors[at].insert(other);
+            neighbors[other].insert(at);
             let theirs = &last[peer];
             if !theirs.active.contains(node) && at != other {
                 let (here, there) = (sample.record.op_index(), theirs.record.op_index());
-                let told = format!(
+                let message = format!(
                     "Node {node} has {peer} in its active view ({here}), but {peer} does not have {node} ({there})."
                 );
-                broken.found("asymmetric", &[sample.record, theirs.record], told);
+                violations.found("asymmetric", &[sample.record, theirs.record], message);
             }
         }
     }
-    let components = components(&neighbours);
+    let components = components(&neighbors);
     if components.len() > 1 {
         let smallest = components.iter().min_by_key(|component| component.len()).expect("there are components");
         let named: Vec<Datum> = smallest.iter().map(|at| Datum::Symbol(nodes[*at].as_str().into())).collect();
-        let told = format!(
+        let message = format!(
             "The active views form {} disconnected components: {} cannot be reached from the other nodes.",
             components.len(),
             per_key::abbreviated_list(&named)
         );
-        broken.found("disconnected", &[], told);
+        violations.found("disconnected", &[], message);
     }
-    let told = broken.told;
+    let message = violations.message;
     verdict.count("samples", samples);
     verdict.count("nodes", nodes.len() as u64);
     verdict.count("components", components.len() as u64);
@@ -134,15 +137,15 @@ fn judge(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> 
         verdict.count("in_degree_min", in_degree.iter().copied().min().unwrap_or_default());
         verdict.measure("in_degree_mean", mean);
         verdict.count("in_degree_max", in_degree.iter().copied().max().unwrap_or_default());
-        verdict.measure("clustering", clustering(&neighbours));
+        verdict.measure("clustering", clustering(&neighbors));
     }
-    if let Some((mean, longest)) = path_length(&neighbours) {
+    if let Some((mean, longest)) = path_length(&neighbors) {
         verdict.measure("path_length_mean", mean);
         verdict.count("path_length_max", longest);
     }
     verdict.violations = verdict.kinds.iter().map(|kind| kind.count).sum();
-    if let Some(told) = told {
-        return verdict.because(Judgement::Violated, told);
+    if let Some(message) = message {
+        return verdict.because(Judgement::Violated, message);
     }
     if nodes.len() < 2 {
         return verdict.unknown(
@@ -161,19 +164,19 @@ fn judge(recording: &Recording, options: &DataOptions, mut verdict: Verdict) -> 
     )
 }
 
-/// What is broken, while it is being found.
-struct Broken<'v> {
+/// Collects violations into a verdict.
+struct Violations<'v> {
     verdict: &'v mut Verdict,
-    /// The sentence about the first.
-    told: Option<String>,
+    /// The explanation of the first violation.
+    message: Option<String>,
 }
 
-impl Broken<'_> {
-    fn found(&mut self, kind: &str, records: &[&Record], told: String) {
+impl Violations<'_> {
+    fn found(&mut self, kind: &str, records: &[&Record], message: String) {
         self.verdict.found(kind, 1);
-        if self.told.is_none() {
+        if self.message.is_none() {
             records.iter().for_each(|record| self.verdict.involve(record.op_index()));
-            self.told = Some(told);
+            self.message = Some(message);
         }
     }
 
@@ -183,7 +186,7 @@ impl Broken<'_> {
             ("active", &sample.active, options.view_active_max),
             ("passive", &sample.passive, options.view_passive_max),
         ];
-        for (part, view, most) in sets {
+        for (part, view, limit) in sets {
             if view.iter().any(|peer| peer == node) {
                 self.found("self", &[sample.record], format!("Node {node} has itself in its {part} view ({index})."));
             }
@@ -195,25 +198,25 @@ impl Broken<'_> {
                     format!("Node {node} has {twice} twice in its {part} view ({index})."),
                 );
             }
-            if view.len() as u64 > most {
-                let told = format!(
-                    "Node {node} has {} in its {part} view ({index}), which exceeds the limit of {most}.",
+            if view.len() as u64 > limit {
+                let message = format!(
+                    "Node {node} has {} in its {part} view ({index}), which exceeds the limit of {limit}.",
                     counted(view.len() as u64, "peer")
                 );
-                self.found("too-large", &[sample.record], told);
+                self.found("too-large", &[sample.record], message);
             }
         }
         if let Some(both) = sample.active.iter().find(|peer| sample.passive.contains(peer)) {
-            let told = format!("Node {node} has {both} in both its active and its passive view ({index}).");
-            self.found("overlap", &[sample.record], told);
+            let message = format!("Node {node} has {both} in both its active and its passive view ({index}).");
+            self.found("overlap", &[sample.record], message);
         }
     }
 }
 
-fn components(neighbours: &[BTreeSet<usize>]) -> Vec<Vec<usize>> {
-    let mut seen = vec![false; neighbours.len()];
+fn components(neighbors: &[BTreeSet<usize>]) -> Vec<Vec<usize>> {
+    let mut seen = vec![false; neighbors.len()];
     let mut components = Vec::new();
-    for start in 0..neighbours.len() {
+    for start in 0..neighbors.len() {
         if std::mem::replace(&mut seen[start], true) {
             continue;
         }
@@ -221,7 +224,7 @@ fn components(neighbours: &[BTreeSet<usize>]) -> Vec<Vec<usize>> {
         let mut next = 0;
         while let Some(at) = component.get(next).copied() {
             next += 1;
-            for peer in &neighbours[at] {
+            for peer in &neighbors[at] {
                 if !std::mem::replace(&mut seen[*peer], true) {
                     component.push(*peer);
                 }
@@ -232,30 +235,31 @@ fn components(neighbours: &[BTreeSet<usize>]) -> Vec<Vec<usize>> {
     components
 }
 
-/// Mean over the nodes of the share of pairs of neighbours that are neighbours.
-fn clustering(neighbours: &[BTreeSet<usize>]) -> f64 {
-    let of_node = |peers: &BTreeSet<usize>| {
+/// Returns the clustering coefficient: the mean fraction of a node's neighbor pairs that are
+/// linked.
+fn clustering(neighbors: &[BTreeSet<usize>]) -> f64 {
+    let coefficient = |peers: &BTreeSet<usize>| {
         let peers: Vec<usize> = peers.iter().copied().collect();
         let pairs = peers.len() * peers.len().saturating_sub(1) / 2;
         let linked = peers
             .iter()
             .enumerate()
-            .map(|(at, a)| peers[at + 1..].iter().filter(|b| neighbours[*a].contains(b)).count());
+            .map(|(at, a)| peers[at + 1..].iter().filter(|b| neighbors[*a].contains(b)).count());
         if pairs == 0 { 0.0 } else { linked.sum::<usize>() as f64 / pairs as f64 }
     };
-    neighbours.iter().map(of_node).sum::<f64>() / neighbours.len() as f64
+    neighbors.iter().map(coefficient).sum::<f64>() / neighbors.len() as f64
 }
 
 /// Mean and longest shortest path between nodes that reach each other.
-fn path_length(neighbours: &[BTreeSet<usize>]) -> Option<(f64, u64)> {
-    let step = neighbours.len().div_ceil(PATH_SOURCES_MAX).max(1);
+fn path_length(neighbors: &[BTreeSet<usize>]) -> Option<(f64, u64)> {
+    let step = neighbors.len().div_ceil(PATH_SOURCES_MAX).max(1);
     let (mut sum, mut pairs, mut longest) = (0_u64, 0_u64, 0_u64);
-    for source in (0..neighbours.len()).step_by(step) {
-        let mut distance = vec![u64::MAX; neighbours.len()];
+    for source in (0..neighbors.len()).step_by(step) {
+        let mut distance = vec![u64::MAX; neighbors.len()];
         distance[source] = 0;
         let mut queue = VecDeque::from([source]);
         while let Some(at) = queue.pop_front() {
-            for peer in &neighbours[at] {
+            for peer in &neighbors[at] {
                 if distance[*peer] == u64::MAX {
                     distance[*peer] = distance[at] + 1;
                     (sum, pairs, longest) = (sum + distance[*peer], pairs + 1, longest.max(distance[*peer]));

@@ -1,7 +1,9 @@
-//! The revision of a store never goes back: its logical clock, on which watches, fencing tokens and comparisons rest.
+//! Checks that a store's revision never decreases. The revision is the logical clock on which
+//! watches, fencing tokens and comparisons depend.
 //!
-//! Operations `revision` return whole numbers, and none returns less than one that was over before it began. Other operations only make
-//! the revision move. Unknown: it was never asked for after it had been seen to grow.
+//! A `revision` operation returns an integer that must not be less than that of any operation that
+//! completed before it began. Other operations only advance the revision. The verdict is unknown if
+//! no request began after an increase was observed.
 
 use crate::checker::case::Case;
 use crate::checker::per_key::{self, IDLE_KEYS, operation_label};
@@ -12,44 +14,46 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `monotonic-revisions` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "monotonic-revisions",
     meaning: "The store's revision number never decreases: no request returns a lower revision than a request \
         that completed before it began.",
     source: "etcd, issue 17780, 2024: revision decreasing after panic during compaction",
-    domain: Domain::Exclusive { applies: |seen| seen.has("revision") && !seen.has("read"), compatible: &[] },
+    domain: Domain::Exclusive {
+        applies: |workload| workload.has("revision") && !workload.has("read"),
+        compatible: &[],
+    },
     order: TimeOrder::Needed,
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key_filtered(CHECKER.name, case, |f| f == "revision", &check_one)
 }
 
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
-    let mut told = Vec::new();
+    let mut revisions = Vec::new();
     for operation in operations.iter().filter(|operation| operation.is_ok()) {
         let Some(revision) = operation.value().as_int() else {
             let (who, value) = (capitalized(&operation_label(operation)), operation.value());
             return verdict
                 .unknown(Reason::Malformed, format!("{who} received the revision {value}, which is not an integer."));
         };
-        told.push((revision, operation));
+        revisions.push((revision, operation));
     }
-    let Some(lowest) = told.iter().map(|(revision, _)| *revision).min() else {
+    let Some(lowest) = revisions.iter().map(|(revision, _)| *revision).min() else {
         verdict.count(IDLE_KEYS, 1);
         return verdict
             .unknown(Reason::NothingToJudge, "No operation returned a revision, so there is nothing to check.");
     };
-    let mut by_end = told.clone();
+    let mut by_end = revisions.clone();
     by_end.sort_by_cached_key(|(_, operation)| operation.ended.map(u64::from));
     let mut by_end = by_end.into_iter().peekable();
     let (mut highest, mut first, mut at_risk) = (None, None, 0);
-    for (revision, operation) in told {
-        while let Some(over) = by_end.next_if(|(_, other)| other.ended < Some(operation.began)) {
-            highest = highest.into_iter().chain([over]).max_by_key(|(revision, _)| *revision);
+    for (revision, operation) in revisions {
+        while let Some(completed) = by_end.next_if(|(_, other)| other.ended < Some(operation.began)) {
+            highest = highest.into_iter().chain([completed]).max_by_key(|(revision, _)| *revision);
         }
         let Some(before) = highest.filter(|(highest, _)| *highest > lowest) else { continue };
         at_risk += 1;
@@ -67,10 +71,10 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
                 .explanation
                 .push(format!("{} received revision {revision}.", capitalized(&operation_label(operation))));
         }
-        let back = format!(
+        let message = format!(
             "The first request completed before the second began, so the revision decreased from {from} to {to}."
         );
-        return verdict.because(Judgement::Violated, back);
+        return verdict.because(Judgement::Violated, message);
     }
     match at_risk {
         0 => verdict.unknown(

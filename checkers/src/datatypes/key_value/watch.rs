@@ -1,15 +1,17 @@
-//! Watches: who watches a key sees each change of it once, none left out, and all see them in one order (Jepsen's `watch` workload
-//! for etcd, which compares what was seen as a whole).
+//! Checks that every watcher of a key sees each change exactly once, without gaps and in the same
+//! order. The workload is Jepsen's `watch` for etcd, whose checker compares complete logs.
 //!
-//! Clients `write` values, each once. A `watch` returns the values that it saw, as a list or in `log`; a process that watches again
-//! goes on where its last watch ended. A `final-watch` goes on until it has seen all that was there when it began. The model
-//! holds if the writes have an order in which what each process saw is a run without a gap, and in which a write that was over, or
-//! seen, before another one began comes first.
+//! Clients `write` unique values. A `watch` returns the values that it saw, as a list or in `log`,
+//! and resumes where the process's previous watch ended. A `final-watch` continues until it has
+//! seen every change that existed when it began. The model holds if there is an order of the writes
+//! in which each process's observations are contiguous, and in which a write that completed or was
+//! seen before another began comes first.
 //!
-//! What was seen one after the other is next to each other in the order, so what was seen falls into runs: each value has one
-//! next, and none comes back. A write that nobody saw is a run of its own if it was acknowledged. Runs can be put in an order
-//! unless each of two has a write that was over before one of the other began: of a longer circle of runs the one whose first
-//! write was over first makes such a pair with the one before it. So all is decided in O(n log n).
+//! Values that were seen consecutively are adjacent in the order, so the observations form runs in
+//! which each value has one successor. An acknowledged write that no watch saw is a run of its own.
+//! The runs can be ordered unless two of them each have a write that completed before a write of
+//! the other began. A longer cycle of runs always contains such a pair: the run whose first write
+//! completed first, and its predecessor. The check therefore takes O(n log n).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,27 +27,26 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `watch` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "watch",
     meaning: "Every client that watches a key sees each change exactly once and without gaps, and all clients \
         see the changes in the same order, which respects real time.",
     source: "Kingsbury, Jepsen: etcd, the watch workload",
-    domain: Domain::Exclusive { applies: |seen| seen.has_any(is_watch), compatible: &[] },
+    domain: Domain::Exclusive { applies: |workload| workload.has_any(is_watch), compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
 
-/// Steps of a circle that an explanation names.
+/// The maximum number of steps of a cycle that an explanation lists.
 const NAMED_MAX: usize = 4;
-/// The end of what never ended.
+/// The end position of an operation that never ended.
 const NEVER: u32 = u32::MAX;
 
 fn is_watch(f: &str) -> bool {
     matches!(f, "watch" | "final-watch")
 }
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, check_one)
 }
@@ -55,13 +56,13 @@ struct Change<'o, 'r> {
     value: &'r Datum,
     write: Option<&'o RecordedOperation<'r>>,
     began: u32,
-    /// When it was acknowledged, or seen.
+    /// The earliest position at which the change was acknowledged or seen.
     ended: u32,
     is_seen: bool,
-    /// What was seen right after it, and right before it.
+    /// The change that was seen immediately after this one. `previous` is the reverse link.
     next: Option<Step<'o, 'r>>,
     previous: Option<Step<'o, 'r>>,
-    /// The last of the final watches that saw nothing after it.
+    /// The latest final watch that saw no change after this one.
     last_of: Option<&'o RecordedOperation<'r>>,
 }
 
@@ -71,7 +72,7 @@ struct Step<'o, 'r> {
     watch: &'o RecordedOperation<'r>,
 }
 
-/// Two watches of which one saw something else right after, or right before, the same change.
+/// Two watches that disagree about the successor or predecessor of a change.
 struct Fork<'o, 'r> {
     change: u32,
     is_after: bool,
@@ -86,20 +87,20 @@ struct Changes<'o, 'r> {
     steps: u64,
 }
 
-/// Something that breaks the model: its kind, sentences and operations.
-type Broken<'o, 'r> = (&'static str, Vec<String>, Vec<&'o RecordedOperation<'r>>);
+/// A violation: its kind, its explanation and the operations involved.
+type Violation<'o, 'r> = (&'static str, Vec<String>, Vec<&'o RecordedOperation<'r>>);
 
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
-    let changes_it = |operation: &&RecordedOperation<'_>| operation.outcome != Outcome::Fail;
+    let may_take_effect = |operation: &&RecordedOperation<'_>| operation.outcome != Outcome::Fail;
     let is = |operation: &RecordedOperation<'_>, f| register_function(operation.f()) == Some(f);
-    if let Some(delete) = operations.iter().filter(changes_it).find(|operation| is(operation, Function::Delete)) {
+    if let Some(delete) = operations.iter().filter(may_take_effect).find(|operation| is(operation, Function::Delete)) {
         let reason =
             format!("{} deleted the key, but this model supports only writes.", capitalized(&operation_label(delete)));
         return verdict.unknown(Reason::NotApplicable, reason);
     }
     let mut all: Vec<Change<'_, '_>> = Vec::new();
     let mut numbers: BTreeMap<&Datum, u32> = BTreeMap::new();
-    for write in operations.iter().filter(changes_it).filter(|operation| is(operation, Function::Write)) {
+    for write in operations.iter().filter(may_take_effect).filter(|operation| is(operation, Function::Write)) {
         if let Some(before) = numbers.insert(write.argument(), all.len() as u32) {
             let first = all[before as usize].write.expect("only writes have been added so far");
             let reason = format!(
@@ -120,7 +121,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         |operation: &RecordedOperation<'_>| is_watch(operation.f()) || register_function(operation.f()).is_some();
     let are_all_known = writes > 0 && operations.iter().all(is_known);
     let mut changes = Changes { all, seen_by: BTreeSet::new(), forks: Vec::new(), steps: 0 };
-    let mut broken: Vec<Broken<'_, '_>> = Vec::new();
+    let mut violations: Vec<Violation<'_, '_>> = Vec::new();
     let mut last_seen: BTreeMap<ProcessId, u32> = BTreeMap::new();
     let mut watches = 0;
     for watch in operations.iter().filter(|operation| is_watch(operation.f()) && operation.is_ok()) {
@@ -138,7 +139,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             let at = match numbers.get(seen) {
                 Some(at) => *at,
                 None if are_all_known => {
-                    broken.push(unwritten(operations, watch, seen));
+                    violations.push(unwritten(operations, watch, seen));
                     last_seen.remove(&process);
                     continue;
                 }
@@ -156,14 +157,14 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
                     "The only write of {seen}, by {}, began after that watch had completed.",
                     operation_label(write)
                 );
-                broken.push(("read-before-write", vec![saw, wrote], vec![watch, write]));
+                violations.push(("read-before-write", vec![saw, wrote], vec![watch, write]));
             }
             if !changes.seen_by.insert((process, at)) {
                 let again = format!(
                     "{} saw {seen}, which the same process had already seen.",
                     capitalized(&operation_label(watch))
                 );
-                broken.push(("repeated", vec![again], vec![watch]));
+                violations.push(("repeated", vec![again], vec![watch]));
                 last_seen.remove(&process);
                 continue;
             }
@@ -185,14 +186,14 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     verdict.count("changes_seen", seen);
     verdict.count("steps_seen", changes.steps);
     verdict.assume("Each watch resumes where the previous watch of the same process ended.");
-    broken.extend(changes.forks.iter().map(|fork| changes.tell_fork(fork)));
-    if broken.is_empty() {
-        broken = changes.out_of_order();
+    violations.extend(changes.forks.iter().map(|fork| changes.explain_fork(fork)));
+    if violations.is_empty() {
+        violations = changes.out_of_order();
     }
-    if let Some((kind, sentences, involved)) = broken.first() {
-        verdict.violations = broken.len() as u64;
+    if let Some((kind, sentences, involved)) = violations.first() {
+        verdict.violations = violations.len() as u64;
         verdict.found(kind, 0);
-        broken.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
+        violations.iter().for_each(|(kind, ..)| verdict.found(kind, 1));
         verdict.explanation.extend(sentences.iter().cloned());
         involved.iter().for_each(|operation| verdict.involve(operation.index()));
         verdict.judgement = Judgement::Violated;
@@ -207,18 +208,18 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         .because(Judgement::Holds, format!("{processes} saw {seen} in a consistent order, with no duplicates or gaps."))
 }
 
-/// A value that was seen and surely not written.
+/// Describes a value that was seen but definitely not written.
 fn unwritten<'o, 'r>(
     operations: &'o [RecordedOperation<'r>],
     watch: &'o RecordedOperation<'r>,
     seen: &Datum,
-) -> Broken<'o, 'r> {
+) -> Violation<'o, 'r> {
     let saw = format!("{} saw {seen}.", capitalized(&operation_label(watch)));
-    let is_it = |operation: &&RecordedOperation<'_>| !is_watch(operation.f()) && operation.argument() == seen;
-    match operations.iter().find(|operation| is_it(operation) && operation.outcome == Outcome::Fail) {
+    let has_value = |operation: &&RecordedOperation<'_>| !is_watch(operation.f()) && operation.argument() == seen;
+    match operations.iter().find(|operation| has_value(operation) && operation.outcome == Outcome::Fail) {
         Some(failed) => {
-            let failed_it = format!("The only write of {seen}, by {}, definitely failed.", operation_label(failed));
-            ("failed-write-read", vec![saw, failed_it], vec![watch, failed])
+            let failure = format!("The only write of {seen}, by {}, definitely failed.", operation_label(failed));
+            ("failed-write-read", vec![saw, failure], vec![watch, failed])
         }
         None => ("thin-air", vec![saw, format!("No client wrote {seen}.")], vec![watch]),
     }
@@ -230,19 +231,20 @@ impl<'o, 'r> Change<'o, 'r> {
     }
 }
 
-/// Changes next to each other in the order, by what has to come before others, and after.
+/// A maximal sequence of adjacent changes, summarized by the times that order it against others.
 #[derive(Clone, Copy)]
 struct Run {
-    /// The change that was over first, and when.
+    /// The earliest end in the run, and the index of that change.
     over: (u32, u32),
-    /// When the last one began, or the last final watch that saw nothing after one; and that change.
+    /// The latest start of a write or of a final watch that ended in the run, and the change's
+    /// index.
     began: (u32, u32),
-    /// Whether it was the watch.
+    /// Whether `began` refers to a final watch.
     is_watch: bool,
 }
 
 impl<'o, 'r> Changes<'o, 'r> {
-    /// A watch saw one right after the other.
+    /// Records that a watch saw `after` immediately after `before`.
     fn follow(&mut self, before: u32, after: u32, watch: &'o RecordedOperation<'r>) {
         self.steps += 1;
         for (change, other, is_after) in [(before, after, true), (after, before, false)] {
@@ -264,7 +266,7 @@ impl<'o, 'r> Changes<'o, 'r> {
         self.all[change as usize].value
     }
 
-    fn tell_fork(&self, fork: &Fork<'o, 'r>) -> Broken<'o, 'r> {
+    fn explain_fork(&self, fork: &Fork<'o, 'r>) -> Violation<'o, 'r> {
         let side = if fork.is_after { "after" } else { "before" };
         let saw = |step: &Step<'o, 'r>| {
             let (who, other) = (capitalized(&operation_label(step.watch)), self.value(step.other));
@@ -277,8 +279,8 @@ impl<'o, 'r> Changes<'o, 'r> {
         };
         let missed = has_both(first, second).or_else(|| has_both(second, first));
         let kind = match missed {
-            Some((short, whole)) => {
-                let (who, value) = (short.watch.process(), self.value(whole.other));
+            Some((short, complete)) => {
+                let (who, value) = (short.watch.process(), self.value(complete.other));
                 sentences.push(capitalized(&format!(
                     "{who} therefore missed {value} at that point: the other process saw both values."
                 )));
@@ -292,11 +294,11 @@ impl<'o, 'r> Changes<'o, 'r> {
         (kind, sentences, vec![first.watch, second.watch])
     }
 
-    /// What has no order, where each change has one next and one before.
-    fn out_of_order(&self) -> Vec<Broken<'o, 'r>> {
+    /// Finds ordering violations, given that no change has two successors or predecessors.
+    fn out_of_order(&self) -> Vec<Violation<'o, 'r>> {
         let mut is_placed = vec![false; self.all.len()];
         let mut runs: Vec<Run> = Vec::new();
-        let mut broken = Vec::new();
+        let mut violations = Vec::new();
         let heads = (0..self.all.len() as u32).filter(|at| self.all[*at as usize].previous.is_none());
         for head in heads {
             let change = &self.all[head as usize];
@@ -309,7 +311,7 @@ impl<'o, 'r> Changes<'o, 'r> {
                 let change = &self.all[at as usize];
                 is_placed[at as usize] = true;
                 if change.ended < run.began.0 {
-                    broken.push(self.tell_late(run, at));
+                    violations.push(self.explain_late(run, at));
                 }
                 run.over = run.over.min((change.ended, at));
                 if change.began > run.began.0 {
@@ -323,19 +325,19 @@ impl<'o, 'r> Changes<'o, 'r> {
             runs.push(run);
         }
         if let Some(first) = is_placed.iter().zip(&self.all).position(|(placed, change)| !placed && change.is_seen) {
-            broken.push(self.tell_circle(first as u32));
+            violations.push(self.explain_cycle(first as u32));
         }
-        if broken.is_empty() {
-            broken = self.torn(&mut runs);
+        if violations.is_empty() {
+            violations = self.interleaved(&mut runs);
         }
-        broken
+        violations
     }
 
-    /// A change that was over before something began that comes before it in its run.
-    fn tell_late(&self, run: Run, late: u32) -> Broken<'o, 'r> {
+    /// Describes a change that ended before an earlier member of its run began.
+    fn explain_late(&self, run: Run, late: u32) -> Violation<'o, 'r> {
         let (change, value) = (&self.all[late as usize], self.value(late));
         let step = change.previous.expect("the first of a run is not late");
-        let (began, by) = self.tell_began(run);
+        let (began, by) = self.describe_start(run);
         let kind = if run.is_watch { "missed-change" } else { "other-order" };
         let saw = format!(
             "{} saw {value} immediately after {}.",
@@ -346,8 +348,8 @@ impl<'o, 'r> Changes<'o, 'r> {
         (kind, vec![saw, over], [Some(step.watch), change.write, by].into_iter().flatten().collect())
     }
 
-    /// What began last in a run, as a part of a sentence, and the operation.
-    fn tell_began(&self, run: Run) -> (String, Option<&'o RecordedOperation<'r>>) {
+    /// Returns a clause that describes the latest start in a run, and the operation.
+    fn describe_start(&self, run: Run) -> (String, Option<&'o RecordedOperation<'r>>) {
         let change = &self.all[run.began.1 as usize];
         if run.is_watch {
             let watch = change.last_of.expect("it began last");
@@ -360,7 +362,7 @@ impl<'o, 'r> Changes<'o, 'r> {
         (format!("{write} began to write {}", change.value), change.write)
     }
 
-    fn tell_circle(&self, first: u32) -> Broken<'o, 'r> {
+    fn explain_cycle(&self, first: u32) -> Violation<'o, 'r> {
         let (mut sentences, mut involved, mut at) = (Vec::new(), Vec::new(), first);
         while let Some(step) = self.all[at as usize].next {
             if sentences.len() == NAMED_MAX {
@@ -383,10 +385,10 @@ impl<'o, 'r> Changes<'o, 'r> {
         ("other-order", sentences, involved)
     }
 
-    /// Runs that can't be put one after the other: what was written within another run was missed there.
-    fn torn(&self, runs: &mut [Run]) -> Vec<Broken<'o, 'r>> {
+    /// Finds pairs of runs that cannot be ordered, because a write of one falls inside the other.
+    fn interleaved(&self, runs: &mut [Run]) -> Vec<Violation<'o, 'r>> {
         runs.sort_unstable_by_key(|run| std::cmp::Reverse(run.began));
-        // Of the runs that began last, so many: the two that were over first.
+        // For each prefix of the runs, sorted by latest start, the two runs that ended first.
         let mut first_over: Vec<[Option<usize>; 2]> = Vec::with_capacity(runs.len());
         let mut two = [None, None];
         for at in 0..runs.len() {
@@ -398,26 +400,26 @@ impl<'o, 'r> Changes<'o, 'r> {
             }
             first_over.push(two);
         }
-        let mut broken = Vec::new();
+        let mut violations = Vec::new();
         for (at, run) in runs.iter().enumerate() {
             let later = runs.partition_point(|other| other.began.0 > run.over.0);
             let Some(two) = later.checked_sub(1).map(|last| first_over[last]) else { continue };
             let Some(around) = two.into_iter().flatten().find(|other| *other != at).map(|other| runs[other]) else {
                 continue;
             };
-            // Of two that are torn by each other one is told.
-            let is_told = run.over.0 >= run.began.0 || around.over < run.over;
-            if around.over.0 < run.began.0 && is_told {
-                broken.push(self.tell_torn(around, *run));
+            // If two runs conflict with each other, report the pair only once.
+            let is_reported = run.over.0 >= run.began.0 || around.over < run.over;
+            if around.over.0 < run.began.0 && is_reported {
+                violations.push(self.explain_interleaved(around, *run));
             }
         }
-        broken
+        violations
     }
 
-    fn tell_torn(&self, around: Run, run: Run) -> Broken<'o, 'r> {
+    fn explain_interleaved(&self, around: Run, run: Run) -> Violation<'o, 'r> {
         let (missed, first) = (run.over.1, around.over.1);
-        let (began, by) = self.tell_began(run);
-        let (ended, until) = self.tell_began(around);
+        let (began, by) = self.describe_start(run);
+        let (ended, until) = self.describe_start(around);
         let sentences = vec![
             format!("The write of {} had taken effect before {began}.", self.value(first)),
             format!("The write of {} had taken effect before {ended}.", self.value(missed)),

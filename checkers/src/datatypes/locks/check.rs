@@ -1,6 +1,7 @@
-//! Locks from their deeds to a verdict in sentences: what mutexes, reentrant ones and semaphores share.
+//! Checks lock operations and explains violations. Mutexes, reentrant mutexes and semaphores share
+//! this code.
 
-use super::holders::{Flaw, Found, Holder, Rules, judge as find};
+use super::holders::{Flaw, Found, Holder, Rules, analyze};
 use super::operations::{LockOperations, Named, by_lock, lock_operations};
 use super::search::search;
 use crate::checker::case::Case;
@@ -14,35 +15,35 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// Judges each lock of a case. `rules` are those of one lock, or why there are none.
-pub(super) fn judge(
+/// Checks each lock of a case. `rules` returns the rules for a lock, or the reason why the model
+/// does not apply.
+pub(super) fn check_locks(
     name: &str,
     case: &Case,
     options: &CheckOptions,
     rules: impl Fn(&[RecordedOperation<'_>], &LockOperations<'_, '_>, &mut Verdict) -> Result<Rules, String>,
 ) -> Verdict {
-    each_lock(name, case, |operations, deeds, mut verdict| {
-        let acquires = deeds.all.iter().filter(|deed| deed.acquires && deed.ended().is_some()).count() as u64;
-        let open = deeds.all.iter().filter(|deed| deed.ended().is_none()).count() as u64;
+    each_lock(name, case, |operations, lock_ops, mut verdict| {
+        let acquires = lock_ops.all.iter().filter(|op| op.acquires && op.ended().is_some()).count() as u64;
+        let open = lock_ops.all.iter().filter(|op| op.ended().is_none()).count() as u64;
         verdict.count("acquires", acquires);
-        verdict
-            .count("releases", deeds.all.iter().filter(|deed| !deed.acquires && deed.ended().is_some()).count() as u64);
+        verdict.count("releases", lock_ops.all.iter().filter(|op| !op.acquires && op.ended().is_some()).count() as u64);
         verdict.count("indeterminate", open);
         verdict
             .count("failed", operations.iter().filter(|operation| operation.outcome == Outcome::Fail).count() as u64);
-        verdict.count("owners", deeds.owners.len() as u64);
-        if !deeds.are_named {
+        verdict.count("owners", lock_ops.owners.len() as u64);
+        if !lock_ops.are_named {
             verdict.assumptions.push("Each process is a separate owner.".to_owned());
         }
-        let rules = match rules(operations, deeds, &mut verdict) {
+        let rules = match rules(operations, lock_ops, &mut verdict) {
             Ok(rules) => rules,
             Err(reason) => return verdict.unknown(Reason::NotApplicable, reason),
         };
-        judge_one(deeds, rules, verdict, options)
+        check_lock(lock_ops, rules, verdict, options)
     })
 }
 
-/// Gives each lock of a case to `check`, with what was done to it.
+/// Calls `check` with the operations on each lock of a case.
 pub(super) fn each_lock(
     name: &str,
     case: &Case,
@@ -54,30 +55,35 @@ pub(super) fn each_lock(
             .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
     let named = Named::of(recording);
-    let judge = |case: &Case| {
+    let check_case = |case: &Case| {
         per_key::check_each_key(name, case, |operations, verdict| {
             check(operations, &lock_operations(operations, named), verdict)
         })
     };
     match by_lock(recording, named) {
-        std::borrow::Cow::Borrowed(_) => judge(case),
-        std::borrow::Cow::Owned(recording) => judge(&Case { recording: Some(recording), ..Case::default() }),
+        std::borrow::Cow::Borrowed(_) => check_case(case),
+        std::borrow::Cow::Owned(recording) => check_case(&Case { recording: Some(recording), ..Case::default() }),
     }
 }
 
-fn judge_one(deeds: &LockOperations<'_, '_>, rules: Rules, mut verdict: Verdict, options: &CheckOptions) -> Verdict {
-    let acquires = deeds.all.iter().filter(|deed| deed.acquires && deed.ended().is_some()).count() as u64;
-    let mut found = find(deeds, rules);
+fn check_lock(
+    lock_ops: &LockOperations<'_, '_>,
+    rules: Rules,
+    mut verdict: Verdict,
+    options: &CheckOptions,
+) -> Verdict {
+    let acquires = lock_ops.all.iter().filter(|op| op.acquires && op.ended().is_some()).count() as u64;
+    let mut found = analyze(lock_ops, rules);
     // Permits of no named owner are not bound to the process that acquired them.
-    let is_shared = !rules.is_exclusive && !deeds.are_named;
+    let is_shared = !rules.is_exclusive && !lock_ops.are_named;
     if found.is_unsure || (is_shared && !found.flaws.is_empty()) {
-        // What is wrong of one owner may be right of permits that are nobody's.
-        let is_told = !(found.flaws.is_empty() || is_shared && has_stranger(&found));
-        match search(deeds, rules, is_shared, &options.budget) {
+        // Releasing another process's permit is valid if permits have no owner.
+        let is_explained = !(found.flaws.is_empty() || is_shared && has_release_by_non_holder(&found));
+        match search(lock_ops, rules, is_shared, &options.budget) {
             Ended::Linearizable => found = Found { flaws: Vec::new(), violations: 0, ..found },
-            Ended::Impossible(_) if is_told => {}
+            Ended::Impossible(_) if is_explained => {}
             Ended::Impossible(failed) => {
-                let failed = &deeds.all[failed];
+                let failed = &lock_ops.all[failed];
                 verdict.violations = 1;
                 verdict.found("no-order", 1);
                 verdict.involve(failed.operation.index());
@@ -96,10 +102,11 @@ fn judge_one(deeds: &LockOperations<'_, '_>, rules: Rules, mut verdict: Verdict,
     verdict.count("held_max", found.held_max);
     let mut unclear = None;
     for flaw in &found.flaws {
-        let reason = if let Flaw::NotHeld { release } = flaw { went_on(deeds, *release) } else { None };
+        let reason =
+            if let Flaw::NotHeld { release } = flaw { possible_continuation(lock_ops, *release) } else { None };
         match reason {
             Some(reason) => drop(unclear.get_or_insert(reason)),
-            None => return tell(deeds, flaw, rules, found.violations, verdict),
+            None => return explain(lock_ops, flaw, rules, found.violations, verdict),
         }
     }
     if let Some(reason) = unclear {
@@ -109,7 +116,7 @@ fn judge_one(deeds: &LockOperations<'_, '_>, rules: Rules, mut verdict: Verdict,
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::TooLittle, "Fewer than two acquires succeeded, so no conflict was possible.");
     }
-    let (acquires, owners) = (counted(acquires, "acquire"), counted(deeds.owners.len() as u64, "owner"));
+    let (acquires, owners) = (counted(acquires, "acquire"), counted(lock_ops.owners.len() as u64, "owner"));
     let never = match (rules.is_exclusive, rules.permits) {
         (true, _) => "no two owners held the lock at the same time".to_owned(),
         (false, permits) => {
@@ -119,76 +126,86 @@ fn judge_one(deeds: &LockOperations<'_, '_>, rules: Rules, mut verdict: Verdict,
     verdict.because(Judgement::Holds, format!("Checked {acquires} by {owners}: {never}."))
 }
 
-fn has_stranger(found: &Found) -> bool {
+fn has_release_by_non_holder(found: &Found) -> bool {
     found.flaws.iter().any(|flaw| matches!(flaw, Flaw::NotHeld { .. }))
 }
 
-/// Why a release by a process that held nothing may be right: it may be another one that went on under a new number.
-fn went_on(deeds: &LockOperations<'_, '_>, release: usize) -> Option<String> {
-    let by = &deeds.all[release];
-    if deeds.are_named || !matches!(by.operation.process(), Process::Client(_)) {
+/// Returns an explanation if a release by a process that held nothing may still be valid, because
+/// the process may be an earlier client that continued under a new number.
+fn possible_continuation(lock_ops: &LockOperations<'_, '_>, release: usize) -> Option<String> {
+    let by = &lock_ops.all[release];
+    if lock_ops.are_named || !matches!(by.operation.process(), Process::Client(_)) {
         return None;
     }
-    let first = deeds.all.iter().find(|deed| deed.owner == by.owner)?.began();
-    let is_last = |at: usize| deeds.all[at + 1..].iter().all(|deed| deed.owner != deeds.all[at].owner);
-    let mut before = (0..release).filter(|at| deeds.all[*at].ended().is_none() && deeds.all[*at].began() < first);
+    let first = lock_ops.all.iter().find(|op| op.owner == by.owner)?.began();
+    let is_last = |at: usize| lock_ops.all[at + 1..].iter().all(|op| op.owner != lock_ops.all[at].owner);
+    let mut before = (0..release).filter(|at| lock_ops.all[*at].ended().is_none() && lock_ops.all[*at].began() < first);
     let retired = before.find(|at| is_last(*at))?;
-    let retired = deeds.all[retired].operation;
+    let retired = lock_ops.all[retired].operation;
     let (who, index) = (by.operation.process(), by.operation.index());
-    let (of, last) = (retired.process(), retired.index());
+    let (process, last) = (retired.process(), retired.index());
     Some(format!(
-        "{} released a lock or permit that it had not acquired ({index}). It may be the same client as {of}, \
+        "{} released a lock or permit that it had not acquired ({index}). It may be the same client as {process}, \
          which stopped after an indeterminate operation ({last}). To resolve this, name the owner in each \
          operation's value.",
         capitalized(&who.to_string()),
     ))
 }
 
-/// `process 3`, or `"alice" (process 3)`.
-fn name(deeds: &LockOperations<'_, '_>, deed: usize) -> String {
-    let deed = &deeds.all[deed];
-    let process = deed.operation.process();
-    let owner = &deeds.owners[deed.owner as usize];
-    if deeds.are_named && *process != Process::Unnamed { format!("{owner} ({process})") } else { owner.clone() }
+/// Formats an operation's owner as `process 3` or `"alice" (process 3)`.
+fn name(lock_ops: &LockOperations<'_, '_>, op: usize) -> String {
+    let op = &lock_ops.all[op];
+    let process = op.operation.process();
+    let owner = &lock_ops.owners[op.owner as usize];
+    if lock_ops.are_named && *process != Process::Unnamed { format!("{owner} ({process})") } else { owner.clone() }
 }
 
-/// `since 1.200 s (op 3)`, or `since op 3`.
-fn moment(word: &str, time: Option<u64>, operation: &RecordedOperation<'_>) -> String {
+/// Formats a time such as `since 1.200 s (op 3)` or `since op 3`.
+fn moment(preposition: &str, time: Option<u64>, operation: &RecordedOperation<'_>) -> String {
     let index = operation.index();
-    time.map_or_else(|| format!("{word} {index}"), |time| format!("{word} {} ({index})", format_seconds(time)))
+    time.map_or_else(
+        || format!("{preposition} {index}"),
+        |time| format!("{preposition} {} ({index})", format_seconds(time)),
+    )
 }
 
-/// Formats a duration. The unit is spelled out because [`crate::selection::relabel`] treats `1.200 s` as a
-/// timestamp and subtracts the start of the history from it.
+/// Formats a duration. The unit is spelled out because [`crate::selection::relabel`] treats `1.200
+/// s` as a timestamp and subtracts the start of the history from it.
 fn duration(nanoseconds: u64) -> String {
     format!("{}.{:03} seconds", nanoseconds / 1_000_000_000, nanoseconds / 1_000_000 % 1_000)
 }
 
-fn tell(deeds: &LockOperations<'_, '_>, flaw: &Flaw, rules: Rules, violations: u64, mut verdict: Verdict) -> Verdict {
+fn explain(
+    lock_ops: &LockOperations<'_, '_>,
+    flaw: &Flaw,
+    rules: Rules,
+    violations: u64,
+    mut verdict: Verdict,
+) -> Verdict {
     verdict.violations = violations;
-    let operation = |deed: usize| deeds.all[deed].operation;
+    let operation = |op: usize| lock_ops.all[op].operation;
     match flaw {
         Flaw::Taken { by, holders } => {
             verdict.found(if rules.is_exclusive { "two-holders" } else { "too-many-permits" }, violations);
             for holder in holders.iter().take(NAMED_MAX) {
                 verdict.involve(operation(holder.since).index());
-                verdict.explanation.push(held(deeds, holder, rules));
+                verdict.explanation.push(held(lock_ops, holder, rules));
             }
             if holders.len() > NAMED_MAX {
                 verdict
                     .explanation
                     .push(format!("Further holders are not shown ({} more).", holders.len() - NAMED_MAX));
             }
-            let by_whom = operation(*by);
-            verdict.involve(by_whom.index());
-            let who = capitalized(&name(deeds, *by));
-            let what = match (rules.is_exclusive, deeds.all[*by].permits) {
+            let acquire = operation(*by);
+            verdict.involve(acquire.index());
+            let who = capitalized(&name(lock_ops, *by));
+            let what = match (rules.is_exclusive, lock_ops.all[*by].permits) {
                 (true, _) => "the lock".to_owned(),
                 (false, permits) => format!("{permits} more"),
             };
-            let when = moment("at", by_whom.ended_at(), by_whom).replace("at op", "in op");
+            let when = moment("at", acquire.ended_at(), acquire).replace("at op", "in op");
             let since = holders.iter().filter_map(|holder| operation(holder.since).ended_at()).max();
-            let later = match (since, by_whom.ended_at()) {
+            let later = match (since, acquire.ended_at()) {
                 (Some(since), Some(got)) if got > since => {
                     format!(", {} after the previous acquire", duration(got - since))
                 }
@@ -206,7 +223,7 @@ fn tell(deeds: &LockOperations<'_, '_>, flaw: &Flaw, rules: Rules, violations: u
             let (first, second) = (operation(*since), operation(*again));
             verdict.involve(first.index());
             verdict.involve(second.index());
-            let who = capitalized(&name(deeds, *since));
+            let who = capitalized(&name(lock_ops, *since));
             let since = moment("since", first.ended_at(), first);
             verdict.explanation.push(format!("{who} had held the lock {since}."));
             let when = moment("at", second.ended_at(), second).replace("at op", "in op");
@@ -220,11 +237,12 @@ fn tell(deeds: &LockOperations<'_, '_>, flaw: &Flaw, rules: Rules, violations: u
             verdict.found("not-held", violations);
             let by = operation(*release);
             verdict.involve(by.index());
-            let who = capitalized(&name(deeds, *release));
+            let who = capitalized(&name(lock_ops, *release));
             let when = moment("at", by.invoked_at(), by).replace("at op", "in op");
-            let mut before = deeds.all[..*release].iter().rev().filter(|deed| deed.owner == deeds.all[*release].owner);
+            let mut before =
+                lock_ops.all[..*release].iter().rev().filter(|op| op.owner == lock_ops.all[*release].owner);
             let what = if rules.is_exclusive { "the lock" } else { "permits" };
-            let last = match before.find(|deed| deed.ended().is_some()) {
+            let last = match before.find(|op| op.ended().is_some()) {
                 Some(last) if !last.acquires => {
                     verdict.involve(last.operation.index());
                     let when = moment("at", last.operation.ended_at(), last.operation).replace("at op", "in op");
@@ -238,12 +256,12 @@ fn tell(deeds: &LockOperations<'_, '_>, flaw: &Flaw, rules: Rules, violations: u
     }
 }
 
-/// Holders that are named.
+/// The maximum number of holders that an explanation lists.
 const NAMED_MAX: usize = 4;
 
-fn held(deeds: &LockOperations<'_, '_>, holder: &Holder, rules: Rules) -> String {
-    let who = capitalized(&name(deeds, holder.since));
-    let operation = |deed: usize| deeds.all[deed].operation;
+fn held(lock_ops: &LockOperations<'_, '_>, holder: &Holder, rules: Rules) -> String {
+    let who = capitalized(&name(lock_ops, holder.since));
+    let operation = |op: usize| lock_ops.all[op].operation;
     let since = operation(holder.since);
     let what = if rules.is_exclusive { "the lock".to_owned() } else { counted(holder.held, "permit") };
     let Some(until) = holder.until.map(operation) else {

@@ -1,15 +1,16 @@
-//! A lock whose acquires return tokens that rise.
+//! Checks a lock whose acquires return increasing fencing tokens.
 //!
-//! Each acquire returns a higher token than every acquire that had ended before it began, and no token is given to two owners. The same
-//! owner may get its token again while it has not released it: it enters again. Of acquires that overlap either may have
-//! been first.
+//! Each acquire must return a higher token than every acquire that completed before it began, and
+//! no two owners may get the same token. An owner that re-enters the lock may get its token again.
+//! Overlapping acquires may take effect in either order.
 //!
-//! Who holds the lock is not judged: tokens are there for locks that are lost without a word, and who checks them is safe from an old
-//! holder. Acquires that got a lock which somebody else surely held are counted and told; [`crate::datatypes::locks::mutex`] judges them.
-//! Unknown: fewer than two acquires returned a token.
+//! Mutual exclusion is not checked, because fencing tokens exist for locks that a holder can lose
+//! without notice. Acquires of a lock that another owner definitely held are only counted;
+//! [`crate::datatypes::locks::mutex`] treats them as violations. The verdict is unknown if fewer
+//! than two acquires returned a token.
 
 use super::check::each_lock;
-use super::holders::{Flaw, Rules, judge as find};
+use super::holders::{Flaw, Rules, analyze};
 use super::operations::{self, LockOperation, LockOperations};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
@@ -19,111 +20,110 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `fenced-lock` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "fenced-lock",
     meaning: "Fencing tokens increase: each acquire returns a higher token than every acquire that completed \
         before it began, unless the holder re-enters the lock, and no two owners receive the same token.",
     source: "Kleppmann, How to do distributed locking, 2016; Kingsbury, Jepsen: hazelcast (fenced lock), 2019",
-    domain: Domain::Exclusive { applies: is_about, compatible: &[] },
+    domain: Domain::Exclusive { applies: applies, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
 
-/// Tokens are there for locks whose holder may lose them without knowing: a history with tokens is judged by its tokens.
-fn is_about(seen: &Workload<'_>) -> bool {
-    operations::is_about(seen.recording) && operations::has_tokens(seen.recording)
+/// Whether the history has lock operations that return fencing tokens.
+fn applies(workload: &Workload<'_>) -> bool {
+    operations::applies(workload.recording) && operations::has_tokens(workload.recording)
 }
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    each_lock(CHECKER.name, case, |_, deeds, verdict| check_one(deeds, verdict))
+    each_lock(CHECKER.name, case, |_, lock_ops, verdict| check_one(lock_ops, verdict))
 }
 
-fn check_one(deeds: &LockOperations<'_, '_>, mut verdict: Verdict) -> Verdict {
-    // In the order of their beginnings, and those that ended in the order of their ends.
-    let got: Vec<(&LockOperation<'_, '_>, i64)> =
-        deeds.all.iter().filter_map(|deed| Some((deed, deed.token?))).collect();
-    let mut ended: Vec<usize> = (0..got.len()).collect();
-    ended.sort_by_cached_key(|at| got[*at].0.ended());
-    verdict.count("tokens", got.len() as u64);
-    let mut releases: Vec<Vec<u64>> = vec![Vec::new(); deeds.owners.len()];
-    for deed in deeds.all.iter().filter(|deed| !deed.acquires) {
-        releases[deed.owner as usize].extend(deed.ended());
+fn check_one(lock_ops: &LockOperations<'_, '_>, mut verdict: Verdict) -> Verdict {
+    // `granted` is in invocation order, and `ended` indexes it in completion order.
+    let granted: Vec<(&LockOperation<'_, '_>, i64)> =
+        lock_ops.all.iter().filter_map(|op| Some((op, op.token?))).collect();
+    let mut ended: Vec<usize> = (0..granted.len()).collect();
+    ended.sort_by_cached_key(|at| granted[*at].0.ended());
+    verdict.count("tokens", granted.len() as u64);
+    let mut releases: Vec<Vec<u64>> = vec![Vec::new(); lock_ops.owners.len()];
+    for op in lock_ops.all.iter().filter(|op| !op.acquires) {
+        releases[op.owner as usize].extend(op.ended());
     }
     releases.iter_mut().for_each(|ends| ends.sort_unstable());
-    // Whether the owner had released between two acquires of its own.
+    // Whether the owner released the lock between two of its acquires.
     let released = |before: &LockOperation<'_, '_>, after: &LockOperation<'_, '_>| {
         let ends = &releases[before.owner as usize];
         let next = ends.partition_point(|end| Some(*end) <= before.ended());
         ends.get(next).is_some_and(|end| *end < after.began())
     };
-    let mut broken: Vec<(&'static str, usize, usize)> = Vec::new();
-    let mut by_token: Vec<usize> = (0..got.len()).collect();
-    by_token.sort_by_key(|at| (got[*at].1, got[*at].0.ended()));
-    for pair in by_token.windows(2).filter(|pair| got[pair[0]].1 == got[pair[1]].1) {
-        let (a, b) = (got[pair[0]].0, got[pair[1]].0);
+    let mut violations: Vec<(&'static str, usize, usize)> = Vec::new();
+    let mut by_token: Vec<usize> = (0..granted.len()).collect();
+    by_token.sort_by_key(|at| (granted[*at].1, granted[*at].0.ended()));
+    for pair in by_token.windows(2).filter(|pair| granted[pair[0]].1 == granted[pair[1]].1) {
+        let (a, b) = (granted[pair[0]].0, granted[pair[1]].0);
         if a.owner != b.owner || released(a, b) {
-            broken.push(("equal-token", pair[0], pair[1]));
+            violations.push(("equal-token", pair[0], pair[1]));
         }
     }
     let (mut next, mut highest): (usize, Option<usize>) = (0, None);
-    for (at, (deed, token)) in got.iter().enumerate() {
-        while let Some(other) = ended.get(next).filter(|other| got[**other].0.ended() < Some(deed.began())) {
-            if highest.is_none_or(|highest| got[*other].1 > got[highest].1) {
+    for (at, (op, token)) in granted.iter().enumerate() {
+        while let Some(other) = ended.get(next).filter(|other| granted[**other].0.ended() < Some(op.began())) {
+            if highest.is_none_or(|highest| granted[*other].1 > granted[highest].1) {
                 highest = Some(*other);
             }
             next += 1;
         }
-        if let Some(highest) = highest.filter(|highest| got[*highest].1 > *token) {
-            broken.push(("falling-token", highest, at));
+        if let Some(highest) = highest.filter(|highest| granted[*highest].1 > *token) {
+            violations.push(("falling-token", highest, at));
         }
     }
-    broken.sort_by_cached_key(|(_, _, after)| got[*after].0.ended());
-    if let Some((kind, before, after)) = broken.first() {
-        verdict.violations = broken.len() as u64;
-        verdict.found(kind, broken.iter().filter(|(other, ..)| other == kind).count() as u64);
-        if let Some((other, ..)) = broken.iter().find(|(other, ..)| other != kind) {
-            verdict.found(other, broken.iter().filter(|(kind, ..)| kind == other).count() as u64);
+    violations.sort_by_cached_key(|(_, _, after)| granted[*after].0.ended());
+    if let Some((kind, before, after)) = violations.first() {
+        verdict.violations = violations.len() as u64;
+        verdict.found(kind, violations.iter().filter(|(other, ..)| other == kind).count() as u64);
+        if let Some((other, ..)) = violations.iter().find(|(other, ..)| other != kind) {
+            verdict.found(other, violations.iter().filter(|(kind, ..)| kind == other).count() as u64);
         }
-        let tell = |at: &usize| {
-            let (deed, token) = got[*at];
-            let owner = &deeds.owners[deed.owner as usize];
-            let whose = if deeds.are_named { format!(" for {owner}") } else { String::new() };
+        let describe = |at: &usize| {
+            let (op, token) = granted[*at];
+            let owner = &lock_ops.owners[op.owner as usize];
+            let whose = if lock_ops.are_named { format!(" for {owner}") } else { String::new() };
             format!(
                 "{} acquired the lock{whose} with token {token}",
-                capitalized(&per_key::operation_label(deed.operation))
+                capitalized(&per_key::operation_label(op.operation))
             )
         };
-        verdict.involve(got[*before].0.operation.index());
-        verdict.involve(got[*after].0.operation.index());
-        verdict.explanation.push(format!("{}.", tell(before)));
+        verdict.involve(granted[*before].0.operation.index());
+        verdict.involve(granted[*after].0.operation.index());
+        verdict.explanation.push(format!("{}.", describe(before)));
         let ending = match *kind {
             "equal-token" => "but that token had already been issued",
             _ => "which is lower, although this acquire began after the first one had completed",
         };
-        return verdict.because(Judgement::Violated, format!("{}, {ending}.", tell(after)));
+        return verdict.because(Judgement::Violated, format!("{}, {ending}.", describe(after)));
     }
-    if got.len() < 2 {
+    if granted.len() < 2 {
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(
             Reason::TooLittle,
             "Fewer than two acquires returned a fencing token, so there is nothing to compare.",
         );
     }
-    let held = find(deeds, Rules { is_exclusive: true, is_reentrant: true, permits: 1 });
+    let held = analyze(lock_ops, Rules { is_exclusive: true, is_reentrant: true, permits: 1 });
     let taken = if held.is_unsure || held.flaws.iter().any(|flaw| !matches!(flaw, Flaw::Taken { .. })) {
         0
     } else {
         held.violations
     };
     verdict.count("taken", taken);
-    let mut told = format!("Checked {}: the fencing tokens increase", counted(got.len() as u64, "acquire"));
+    let mut summary = format!("Checked {}: the fencing tokens increase", counted(granted.len() as u64, "acquire"));
     if taken > 0 {
-        told += &format!(
+        summary += &format!(
             ". In {taken} of them, another owner still held the lock. Fencing tokens make that safe; use the \
              `mutex` model to check mutual exclusion"
         );
     }
-    verdict.because(Judgement::Holds, told + ".")
+    verdict.because(Judgement::Holds, summary + ".")
 }

@@ -1,87 +1,91 @@
-//! Who surely holds a lock when, exactly and in near-linear time.
+//! Determines who definitely holds a lock at each moment, exactly and in near-linear time.
 //!
-//! An acquire takes effect at its end at the latest and a release at its beginning at the earliest, so between the two an owner
-//! *surely holds*, whatever the order was. If what is surely held at once is never too much, the order in which acquires take effect
-//! at their ends and releases at their beginnings explains the history; if it is, nothing does.
+//! An acquire takes effect by its end, and a release no earlier than its start, so the owner
+//! *definitely holds* the lock in between. If the definitely held permits never exceed the limit,
+//! the order with acquires at their ends and releases at their starts explains the history.
+//! Otherwise no order does.
 //!
-//! Indeterminate operations may take effect at any time from their beginning on, or never. Of one owner, one after the other:
+//! An indeterminate operation may take effect at any time after its start, or never. For the
+//! sequential operations of one owner:
 //!
-//! - an indeterminate release ends the hold when that helps, unless a later release that is `ok` shows that it had not. Each does so once;
-//! - an indeterminate acquire did nothing, unless a later release that is `ok` needs it. Then the lock was held for a moment within that
-//!   release ([`Moment`]), and must have been free then;
-//! - an owner with both kinds left may have let go and come back in the middle of a hold. Only the search ([`crate::datatypes::locks::search`]) can tell
-//!   then, and so it does where operations of one owner overlap.
+//! - An indeterminate release ends one hold when that helps, unless a later successful release
+//!   shows that it had not taken effect.
+//! - An indeterminate acquire has no effect unless a later successful release needs it. The lock
+//!   was then held briefly during that release ([`BriefHold`]), and must have been available.
+//! - An owner with unused operations of both kinds may have released and reacquired the lock during
+//!   a hold. Only the search ([`crate::datatypes::locks::search`]) can decide this case, or one in
+//!   which an owner's operations overlap.
 
 use super::operations::{LockOperation, LockOperations};
 
-/// What a lock allows.
+/// The rules of a kind of lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Rules {
-    /// Whether owners count, and not what they hold: one at a time, whatever it holds.
+    /// Whether only one owner may hold the lock at a time, however often it acquired it.
     pub(super) is_exclusive: bool,
     /// Whether the holder may acquire it again.
     pub(super) is_reentrant: bool,
-    /// How much may be held at once.
+    /// The number of permits that may be held at once.
     pub(super) permits: u64,
 }
 
 impl Rules {
-    /// What an owner takes from others by holding so much.
+    /// Returns the number of permits that an owner with `held` acquires denies to others.
     fn weight(&self, held: u64) -> u64 {
         if self.is_exclusive { held.min(1) } else { held }
     }
 }
 
-/// Why no order explains the history. Positions of deeds.
+/// A violation. The numbers are indices of lock operations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Flaw {
-    /// Others held all of it when this one got it.
+    /// An acquire succeeded while other owners held all permits.
     Taken { by: usize, holders: Vec<Holder> },
-    /// An owner got a lock again that it had not released.
+    /// An owner acquired a non-reentrant lock that it already held.
     Twice { since: usize, again: usize },
     /// A release by an owner that held nothing, or not enough.
     NotHeld { release: usize },
 }
 
-/// Who surely held it.
+/// An owner that definitely held the lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Holder {
     /// The acquire.
     pub(super) since: usize,
-    /// The release that ended it.
+    /// The release that ended the hold, if there is one.
     pub(super) until: Option<usize>,
     pub(super) held: u64,
 }
 
-/// What was found.
+/// The result of analyzing one lock.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Found {
-    /// In the order of time, a few of them; empty: the history is explained.
+    /// The first few violations. Empty if an order explains the history.
     pub(super) flaws: Vec<Flaw>,
-    /// All of them.
+    /// The total number of violations.
     pub(super) violations: u64,
-    /// Most that was surely held at once.
+    /// The maximum number of permits that were definitely held at once.
     pub(super) held_max: u64,
-    /// Whether another order might explain what this one doesn't, or does: the search has to say.
+    /// Whether this analysis is inconclusive, so that the search must decide.
     pub(super) is_unsure: bool,
 }
 
-/// Flaws that are kept.
+/// The maximum number of violations to retain.
 const FLAWS_MAX: usize = 8;
 
-/// An owner surely holds so much from this time on.
+/// A change in the number of permits that an owner definitely holds.
 #[derive(Clone, Copy, Debug)]
 struct Change {
     at: u64,
     owner: u32,
     held: u64,
-    /// The deed that changed it.
+    /// The index of the operation that caused the change.
     by: usize,
 }
 
-/// Something was held for a moment between two times.
+/// Permits that were held for at least an instant between two times.
 #[derive(Clone, Copy, Debug)]
-struct Moment {
+struct BriefHold {
     after: u64,
     before: u64,
     weight: u64,
@@ -91,30 +95,30 @@ struct Moment {
 #[derive(Default)]
 struct Holding {
     changes: Vec<Change>,
-    moments: Vec<Moment>,
+    brief_holds: Vec<BriefHold>,
     flaws: Vec<Flaw>,
     /// Whether operations of one owner overlap.
     overlaps: bool,
-    /// Whether an owner may have let go and come back in the middle of a hold.
-    may_return: bool,
+    /// Whether an owner may have released and reacquired the lock during a hold.
+    may_reacquire: bool,
 }
 
-/// Finds out whether an order of the deeds on one lock keeps its rules.
-pub(super) fn judge(deeds: &LockOperations<'_, '_>, rules: Rules) -> Found {
-    let mut of_owners: Vec<Vec<usize>> = vec![Vec::new(); deeds.owners.len()];
-    for (at, deed) in deeds.all.iter().enumerate() {
-        of_owners[deed.owner as usize].push(at);
+/// Determines whether some order of the operations on one lock satisfies its rules.
+pub(super) fn analyze(lock_ops: &LockOperations<'_, '_>, rules: Rules) -> Found {
+    let mut by_owner: Vec<Vec<usize>> = vec![Vec::new(); lock_ops.owners.len()];
+    for (at, op) in lock_ops.all.iter().enumerate() {
+        by_owner[op.owner as usize].push(at);
     }
     let mut holding = Holding::default();
-    for of_owner in &of_owners {
-        holding.add_owner(&deeds.all, of_owner, rules);
+    for indices in &by_owner {
+        holding.add_owner(&lock_ops.all, indices, rules);
     }
-    // At one time releases go first: what only touches does not overlap.
-    let Holding { mut changes, moments, flaws, overlaps, may_return } = holding;
-    changes.sort_by_key(|change| (change.at, deeds.all[change.by].acquires, change.by));
+    // At equal times releases sort first, so holds that only touch do not overlap.
+    let Holding { mut changes, brief_holds, flaws, overlaps, may_reacquire } = holding;
+    changes.sort_by_key(|change| (change.at, lock_ops.all[change.by].acquires, change.by));
     let mut found = Found { violations: flaws.len() as u64, flaws, held_max: 0, is_unsure: overlaps };
     found.flaws.truncate(FLAWS_MAX);
-    let mut held: Vec<(u64, usize)> = vec![(0, 0); deeds.owners.len()];
+    let mut held: Vec<(u64, usize)> = vec![(0, 0); lock_ops.owners.len()];
     let (mut total, mut totals) = (0, Vec::with_capacity(changes.len()));
     for (position, change) in changes.iter().enumerate() {
         let (before, since) = held[change.owner as usize];
@@ -129,30 +133,30 @@ pub(super) fn judge(deeds: &LockOperations<'_, '_>, rules: Rules) -> Found {
             }
         }
     }
-    for moment in moments {
-        let first = totals.partition_point(|(at, _)| *at <= moment.after);
+    for hold in brief_holds {
+        let first = totals.partition_point(|(at, _)| *at <= hold.after);
         let begins = if first == 0 { 0 } else { totals[first - 1].1 };
-        let later = totals[first..].iter().take_while(|(at, _)| *at < moment.before).map(|(_, total)| *total);
-        if std::iter::once(begins).chain(later).any(|total| total + moment.weight <= rules.permits) {
+        let later = totals[first..].iter().take_while(|(at, _)| *at < hold.before).map(|(_, total)| *total);
+        if std::iter::once(begins).chain(later).any(|total| total + hold.weight <= rules.permits) {
             continue;
         }
         found.violations += 1;
         if found.flaws.len() < FLAWS_MAX {
-            let next = changes.partition_point(|change| change.at <= moment.after);
-            let mut then = vec![(0, 0); deeds.owners.len()];
+            let next = changes.partition_point(|change| change.at <= hold.after);
+            let mut then = vec![(0, 0); lock_ops.owners.len()];
             for change in &changes[..next] {
                 let (before, since) = then[change.owner as usize];
                 then[change.owner as usize] = (change.held, if before == 0 { change.by } else { since });
             }
-            let by = Change { at: moment.after, owner: deeds.all[moment.by].owner, held: 0, by: moment.by };
+            let by = Change { at: hold.after, owner: lock_ops.all[hold.by].owner, held: 0, by: hold.by };
             found.flaws.push(taken(&by, &then, &changes[next..]));
         }
     }
-    found.is_unsure |= may_return && found.violations > 0;
+    found.is_unsure |= may_reacquire && found.violations > 0;
     found
 }
 
-/// What the others hold when something is taken all the same.
+/// Builds the violation for an acquire, listing the other owners that held the lock.
 fn taken(change: &Change, held: &[(u64, usize)], later: &[Change]) -> Flaw {
     let others = held.iter().enumerate().filter(|(owner, (held, _))| *held > 0 && *owner != change.owner as usize);
     let holders = others.map(|(owner, (held, since))| {
@@ -163,24 +167,24 @@ fn taken(change: &Change, held: &[(u64, usize)], later: &[Change]) -> Flaw {
 }
 
 impl Holding {
-    /// Goes through what one owner did.
-    fn add_owner(&mut self, all: &[LockOperation<'_, '_>], of_owner: &[usize], rules: Rules) {
-        // What is held after each deed that took effect: time, amount, deed.
-        let mut points: Vec<(u64, u64, usize)> = Vec::with_capacity(of_owner.len());
+    /// Adds the holds of one owner.
+    fn add_owner(&mut self, all: &[LockOperation<'_, '_>], indices: &[usize], rules: Rules) {
+        // The time, balance and index of each operation that took effect.
+        let mut points: Vec<(u64, u64, usize)> = Vec::with_capacity(indices.len());
         let (mut balance, mut ended) = (0_u64, 0_u64);
-        // Indeterminate ones that did nothing yet, oldest first.
+        // The indeterminate operations, oldest first.
         let (mut acquires, mut releases): (Vec<usize>, Vec<usize>) = (Vec::new(), Vec::new());
         let (mut next_acquire, mut next_release) = (0, 0);
         let mut came_back = 0;
-        for at in of_owner {
-            let deed = &all[*at];
-            self.overlaps |= ended > deed.began();
-            let Some(end) = deed.ended() else {
-                (if deed.acquires { &mut acquires } else { &mut releases }).push(*at);
+        for at in indices {
+            let op = &all[*at];
+            self.overlaps |= ended > op.began();
+            let Some(end) = op.ended() else {
+                (if op.acquires { &mut acquires } else { &mut releases }).push(*at);
                 continue;
             };
             ended = end;
-            if deed.acquires {
+            if op.acquires {
                 if !rules.is_reentrant && balance > 0 {
                     let Some(release) = releases.get(next_release) else {
                         let since = points.iter().rev().find(|(.., by)| all[*by].acquires).map_or(*at, |(.., by)| *by);
@@ -189,47 +193,49 @@ impl Holding {
                     };
                     next_release += 1;
                     match points.last_mut() {
-                        // It was pending when the lock was acquired, and so gave it back at once.
+                        // The release was in flight when the lock was acquired, so it can apply at
+                        // once.
                         Some((time, held, _)) if *time >= all[*release].began() => *held = 0,
                         _ => points.push((all[*release].began(), 0, *release)),
                     }
                     balance = 0;
                 }
-                balance += deed.permits;
+                balance += op.permits;
                 points.push((end, balance, *at));
-            } else if balance >= deed.permits {
-                balance -= deed.permits;
-                points.push((deed.began(), balance, *at));
+            } else if balance >= op.permits {
+                balance -= op.permits;
+                points.push((op.began(), balance, *at));
                 came_back = acquires.len();
             } else {
                 let mut got = balance;
-                while got < deed.permits && next_acquire < acquires.len() {
+                while got < op.permits && next_acquire < acquires.len() {
                     got += all[acquires[next_acquire]].permits;
                     next_acquire += 1;
                 }
                 came_back = acquires.len();
-                if got < deed.permits {
+                if got < op.permits {
                     self.flaws.push(Flaw::NotHeld { release: *at });
                     continue;
                 }
                 let weight = rules.weight(got - balance);
-                self.moments.push(Moment { after: deed.began(), before: end, weight, by: *at });
-                balance = got - deed.permits;
+                self.brief_holds.push(BriefHold { after: op.began(), before: end, weight, by: *at });
+                balance = got - op.permits;
                 points.push((end, balance, *at));
             }
         }
-        let left = &releases[next_release..];
-        // An indeterminate acquire is of use only to a release after it.
-        self.may_return |= !left.is_empty() && came_back > next_acquire;
-        self.add_points(all, &points, left, rules);
+        let unused = &releases[next_release..];
+        // An indeterminate acquire matters only if a successful release follows it.
+        self.may_reacquire |= !unused.is_empty() && came_back > next_acquire;
+        self.add_points(all, &points, unused, rules);
     }
 
-    /// What is surely held between the points, when the releases that are left take effect as soon as later ones allow it.
+    /// Records the definite holds between the points. Each unused indeterminate release takes
+    /// effect as early as later operations allow.
     fn add_points(
         &mut self,
         all: &[LockOperation<'_, '_>],
         points: &[(u64, u64, usize)],
-        left: &[usize],
+        unused: &[usize],
         rules: Rules,
     ) {
         let mut least_later = vec![0; points.len()];
@@ -238,10 +244,10 @@ impl Holding {
             least = least.min(*balance);
             least_later[position] = least;
         }
-        let (mut left, mut given_back, mut held) = (left.iter().peekable(), 0_u64, 0_u64);
+        let (mut unused, mut given_back, mut held) = (unused.iter().peekable(), 0_u64, 0_u64);
         for (position, (time, balance, by)) in points.iter().enumerate() {
             let owner = all[*by].owner;
-            while let Some(release) = left.next_if(|release| all[**release].began() <= *time) {
+            while let Some(release) = unused.next_if(|release| all[**release].began() <= *time) {
                 given_back += all[*release].permits;
             }
             let before = held;
@@ -249,15 +255,15 @@ impl Holding {
             if held != before {
                 self.changes.push(Change { at: *time, owner, held, by: *by });
             }
-            let deed = &all[*by];
-            // Some was given back at once, and yet held for a moment.
-            let is_short = rules.weight(held) < rules.weight(before + deed.permits);
-            if let Some(end) = deed.ended().filter(|_| deed.acquires && is_short) {
-                let weight = rules.weight(deed.permits);
-                self.moments.push(Moment { after: deed.began(), before: end, weight, by: *by });
+            let op = &all[*by];
+            // Some permits were released immediately, but were still held for an instant.
+            let is_short = rules.weight(held) < rules.weight(before + op.permits);
+            if let Some(end) = op.ended().filter(|_| op.acquires && is_short) {
+                let weight = rules.weight(op.permits);
+                self.brief_holds.push(BriefHold { after: op.began(), before: end, weight, by: *by });
             }
             let next = points.get(position + 1).map_or(u64::MAX, |(time, ..)| *time);
-            while let Some(release) = left.next_if(|release| all[**release].began() < next) {
+            while let Some(release) = unused.next_if(|release| all[**release].began() < next) {
                 given_back += all[*release].permits;
                 let now = balance - given_back.min(least_later[position]);
                 if now != held {

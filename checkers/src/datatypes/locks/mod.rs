@@ -1,15 +1,16 @@
 //! Models for locks, semaphores and leader elections.
 //!
-//! | the history | models |
+//! | The history has | Model |
 //! |---|---|
 //! | acquires that return tokens | fenced-lock |
 //! | acquires of several permits, or a number of permits | semaphore |
-//! | an owner got the lock again before it began to release it | reentrant-mutex |
+//! | an owner that acquires the lock again before releasing it | reentrant-mutex |
 //! | any other acquires and releases | mutex |
 //! | leaders with their terms | leader-election |
 //!
-//! Tokens are there for locks whose holder may lose them without knowing: who checks them may live with two holders. So a
-//! history with tokens is judged by its tokens; `mutex` judges the rest for those who ask, and the verdict counts it.
+//! Fencing tokens exist for locks that a holder can lose without notice, and they make two holders
+//! safe. A history with tokens is therefore checked only by its tokens, unless the user also names
+//! `mutex`.
 
 mod check;
 pub(crate) mod fenced_lock;
@@ -21,12 +22,12 @@ pub(crate) mod reentrant_mutex;
 mod search;
 pub(crate) mod semaphore;
 
-/// Whether what a function did may be said in several fields.
+/// Whether a function's value may be spread over several fields of a record.
 pub(crate) fn has_compound_value(f: &str) -> bool {
-    operations::acquires(f).is_some() || leader_election::speaks(f)
+    operations::acquires(f).is_some() || leader_election::is_leader_function(f)
 }
 
-/// Whether a field says a part of what such a function did.
+/// Whether a field can be part of such a value.
 pub(crate) fn is_value_field(field: &str) -> bool {
     operations::is_field(field) || leader_election::is_field(field)
 }

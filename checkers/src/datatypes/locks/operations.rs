@@ -1,19 +1,21 @@
-//! What a history says of locks: who acquired and released which one, in whatever words.
+//! Extracts lock operations, with their owners and locks, from the many forms that histories use.
 //!
-//! Shapes as the tests and logs of lock services have them: functions such as `acquire` and `release`, `lock`, `try-lock` and
-//! `unlock`; values that are nil, a name, a number of permits, or a map such as `{:client "c1", :fence 5, :uid ".."}`
-//! (Jepsen's tests of Hazelcast) or `{:owner "A", :token 1}`. The owner is the one that a map names, else the one that the
-//! values name, else the process. What a plain value names ([`Named`]) is told by its use:
+//! Functions have names such as `acquire`, `release`, `lock`, `try-lock` and `unlock`. A value is
+//! nil, a name, a number of permits, or a map such as `{:client "c1", :fence 5, :uid ".."}`
+//! (Jepsen's Hazelcast tests) or `{:owner "A", :token 1}`. The owner comes from a map, else from a
+//! plain value, else from the process. The meaning of plain values ([`Named`]) is inferred from
+//! their use:
 //!
-//! - an owner, if each process has one name of its own (one that goes on after an indeterminate operation keeps it), or if
-//!   there is one process in all;
-//! - permits, if processes share numbers and say `acquire`;
-//! - a lock, if processes share names otherwise; each lock is judged by itself;
-//! - nothing, if no release has the name of an acquire, or no name is acquired twice: such names are of operations, or of one hold, as
-//!   Redlock's random values are.
+//! - They are owners if each process has its own name, or if there is only one process. A client
+//!   that continues after an indeterminate operation keeps its name.
+//! - They are permits if processes share numbers and call `acquire`.
+//! - They are locks if processes share names in any other way. Each lock is checked separately.
+//! - They are ignored if no release matches an acquire, or no name is acquired twice. Such names
+//!   identify operations or single holds, like Redlock's random values.
 //!
-//! An acquire that is `ok` and says `false` or `:busy` got nothing: it counts as failed. So does one that says `0` where all say `0` or `1`,
-//! as Redis does; other numbers that nobody asked for are fencing tokens.
+//! A successful acquire that returns `false` or `:busy` counts as failed. So does one that returns
+//! `0` if all results are `0` or `1`, as in Redis. Other numeric results that differ from the
+//! argument are fencing tokens.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,7 +36,7 @@ const ACQUIRES: [&str; 13] = [
     "acquirepermits",
     "getlock",
     "obtain",
-    // Elections without terms: who leads holds a lock.
+    // In an election without terms, the leader holds a lock.
     "campaign",
     "becomeleader",
     "takeleadership",
@@ -52,7 +54,7 @@ const RELEASES: [&str; 11] = [
     "abdicate",
     "giveupleadership",
 ];
-/// What may stand beside them and says nothing that is judged.
+/// Functions that may occur in a lock history and are ignored.
 const OTHERS: [&str; 7] = ["renew", "extend", "refresh", "keepalive", "heartbeat", "init", "create"];
 
 const OWNER: [&str; 5] = ["client", "owner", "holder", "session", "ownerid"];
@@ -60,10 +62,11 @@ const LOCK: [&str; 4] = ["lock", "resource", "lockname", "key"];
 const TOKEN: [&str; 4] = ["fence", "token", "fencingtoken", "fencetoken"];
 const PERMITS: [&str; 2] = ["permits", "count"];
 const SUCCESS: [&str; 6] = ["acquired", "released", "success", "ok", "locked", "granted"];
-/// How an acquire may say that it got nothing.
+/// Results with which an acquire reports that it did not get the lock.
 const REFUSALS: [&str; 5] = ["busy", "denied", "refused", "notacquired", "timeout"];
 
-/// Whether a function or field has that name, whatever its case and the signs between its words: `tryLock`, `try-lock`, `TRY_LOCK`.
+/// Whether a function or field has this name, ignoring case and separators: `tryLock`, `try-lock`,
+/// `TRY_LOCK`.
 pub(super) fn is_called(f: &str, name: &str) -> bool {
     let letters = f.bytes().filter(u8::is_ascii_alphanumeric).map(|byte| byte.to_ascii_lowercase());
     letters.eq(name.bytes())
@@ -73,12 +76,12 @@ fn is_one_of(f: &str, names: &[&str]) -> bool {
     names.iter().any(|name| is_called(f, name))
 }
 
-/// Whether a field tells who, what or how much.
+/// Whether a field holds an owner, a lock, a token or a number of permits.
 pub(super) fn is_field(name: &str) -> bool {
     [&OWNER[..], &LOCK, &TOKEN, &PERMITS].iter().any(|names| is_one_of(name, names))
 }
 
-/// Whether a function acquires (true) or releases; `None`: neither.
+/// Returns true for an acquire, false for a release, and `None` for any other function.
 pub(super) fn acquires(f: &str) -> Option<bool> {
     match f {
         "acquire" => Some(true),
@@ -89,10 +92,10 @@ pub(super) fn acquires(f: &str) -> Option<bool> {
     }
 }
 
-/// Whether a recording is about locks and nothing else.
-pub(super) fn is_about(recording: &Recording) -> bool {
+/// Whether a recording consists only of lock operations.
+pub(super) fn applies(recording: &Recording) -> bool {
     let is_known = |f: &str| acquires(f).is_some() || is_one_of(f, &OTHERS);
-    // Most other histories end this at their first record.
+    // Most other histories fail this test at their first record.
     recording.client_records().all(|record| is_known(&record.f))
         && recording.client_records().any(|record| acquires(&record.f) == Some(true))
 }
@@ -104,32 +107,32 @@ pub(super) fn entry<'d>(value: &'d Datum, names: &[&str]) -> Option<&'d Datum> {
     found.map(|(_, value)| value).filter(|value| !value.is_nil())
 }
 
-/// What the plain values of a history name.
+/// The meaning of the plain values in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Named {
-    /// Nothing that matters here.
+    /// The values are irrelevant.
     Nothing,
-    /// Who acquires and releases.
+    /// The values identify owners.
     Owners,
-    /// What is acquired.
+    /// The values identify locks.
     Locks,
-    /// How much of it.
+    /// The values are numbers of permits.
     Permits,
 }
 
-/// A plain value: a name or a number.
+/// Returns the value if it is a name or an integer.
 fn plain(value: &Datum) -> Option<&Datum> {
     (value.as_int().is_some() || value.as_name().is_some()).then_some(value)
 }
 
 impl Named {
-    /// What the values of a recording name.
+    /// Infers the meaning of a recording's plain values.
     pub(super) fn of(recording: &Recording) -> Named {
         let mut uses: BTreeMap<&Datum, Uses<'_>> = BTreeMap::new();
         let mut names_of: BTreeMap<&Process, &Datum> = BTreeMap::new();
         let mut retired: BTreeSet<&Process> = BTreeSet::new();
         let (mut shared, mut several, mut again) = (false, false, false);
-        let (mut says_lock, mut all_numbers, mut has_owners, mut has_ids) = (false, true, false, false);
+        let (mut calls_lock, mut all_numbers, mut has_owners, mut has_ids) = (false, true, false, false);
         for record in recording.client_records() {
             let Some(acquires) = acquires(&record.f) else { continue };
             if record.kind == EventType::Info {
@@ -142,32 +145,32 @@ impl Named {
             }
             let Some(value) = plain(&record.value) else { continue };
             all_numbers &= value.as_int().is_some();
-            says_lock |= is_called(&record.f, "lock") || is_called(&record.f, "unlock");
+            calls_lock |= is_called(&record.f, "lock") || is_called(&record.f, "unlock");
             several |= *names_of.entry(&record.process).or_insert(value) != value;
-            let of_value =
-                uses.entry(value).or_insert(Uses { last: &record.process, acquires: false, releases: false });
-            shared |= of_value.last != &record.process && !retired.contains(of_value.last);
-            of_value.last = &record.process;
-            again |= acquires && of_value.acquires;
-            of_value.acquires |= acquires;
-            of_value.releases |= !acquires;
+            let usage = uses.entry(value).or_insert(Uses { last: &record.process, acquires: false, releases: false });
+            shared |= usage.last != &record.process && !retired.contains(usage.last);
+            usage.last = &record.process;
+            again |= acquires && usage.acquires;
+            usage.acquires |= acquires;
+            usage.releases |= !acquires;
         }
-        if !uses.values().any(|of_value| of_value.acquires) {
+        if !uses.values().any(|usage| usage.acquires) {
             return Named::Nothing;
         }
-        let released = uses.values().any(|of_value| of_value.releases);
-        let of_operations = released && !uses.values().any(|of_value| of_value.acquires && of_value.releases);
+        let released = uses.values().any(|usage| usage.releases);
+        let are_request_ids = released && !uses.values().any(|usage| usage.acquires && usage.releases);
         let named = match (shared, several) {
             (false, false) => Named::Owners,
-            _ if all_numbers && shared && !says_lock => Named::Permits,
-            _ if of_operations => Named::Nothing,
+            _ if all_numbers && shared && !calls_lock => Named::Permits,
+            _ if are_request_ids => Named::Nothing,
             (false, true) if names_of.len() == 1 => Named::Owners,
             (false, true) if !again => Named::Nothing,
             _ => Named::Locks,
         };
         match named {
-            // Where results name the owners, what is asked for is a lock, unless it is known to be the id of an operation.
-            Named::Nothing | Named::Owners if has_owners && !of_operations && !has_ids => Named::Locks,
+            // If results name the owners, an argument is a lock, unless it is known to be a request
+            // ID.
+            Named::Nothing | Named::Owners if has_owners && !are_request_ids && !has_ids => Named::Locks,
             Named::Owners | Named::Locks if has_owners && has_ids => Named::Nothing,
             named => named,
         }
@@ -181,12 +184,13 @@ struct Uses<'r> {
     releases: bool,
 }
 
-/// The recording with the names of its locks as keys, where its values name them.
+/// Returns the recording with lock names as keys, if its values name locks.
 pub(super) fn by_lock(recording: &Recording, named: Named) -> Cow<'_, Recording> {
-    // What is acquired is asked for; a result may name what was made for it, such as etcd's key of the holder.
-    let are_asked = recording.client_records().any(|record| record.kind == EventType::Invoke);
+    // Take the lock from the argument. A result may name something else, such as the key that etcd
+    // creates for the holder.
+    let has_invocations = recording.client_records().any(|record| record.kind == EventType::Invoke);
     let lock = |record: &Record| {
-        let asks = record.kind == EventType::Invoke || !are_asked;
+        let asks = record.kind == EventType::Invoke || !has_invocations;
         let in_map = entry(&record.value, &LOCK);
         in_map.or_else(|| plain(&record.value).filter(|_| named == Named::Locks)).filter(|_| asks).cloned()
     };
@@ -203,12 +207,12 @@ pub(super) fn by_lock(recording: &Recording, named: Named) -> Cow<'_, Recording>
     Cow::Owned(recording)
 }
 
-/// An acquire or release that happened, or may have.
+/// An acquire or release that took effect, or may have.
 #[derive(Clone, Debug)]
 pub(super) struct LockOperation<'o, 'r> {
     pub(super) operation: &'o RecordedOperation<'r>,
     pub(super) acquires: bool,
-    /// Its number among all owners.
+    /// The index in [`LockOperations::owners`].
     pub(super) owner: u32,
     pub(super) permits: u64,
     /// The fencing token that it returned.
@@ -220,25 +224,25 @@ impl LockOperation<'_, '_> {
         u64::from(self.operation.began)
     }
 
-    /// `None`: it may never have happened.
+    /// Returns the end position, or `None` if the operation is indeterminate.
     pub(super) fn ended(&self) -> Option<u64> {
         self.operation.ended.map(u64::from)
     }
 }
 
-/// The deeds of one lock.
+/// The operations on one lock.
 #[derive(Debug, Default)]
 pub(super) struct LockOperations<'o, 'r> {
-    /// In the order of their beginnings. Those that failed did nothing and are left out.
+    /// The operations in invocation order, without failed ones.
     pub(super) all: Vec<LockOperation<'o, 'r>>,
-    /// What to call each owner.
+    /// The display name of each owner.
     pub(super) owners: Vec<String>,
     /// Whether owners are named, rather than taken to be the processes.
     pub(super) are_named: bool,
 }
 
-/// Whether an operation that is ok says that it got nothing.
-fn got_nothing(operation: &RecordedOperation<'_>) -> bool {
+/// Whether a successful operation's result reports a refusal.
+fn is_refused(operation: &RecordedOperation<'_>) -> bool {
     let is_no = |value: &Datum| *value == Datum::Bool(false);
     let is_refusal = |value: &Datum| value.as_name().is_some_and(|name| is_one_of(name, &REFUSALS));
     operation.result().is_some_and(|result| {
@@ -260,43 +264,44 @@ fn permits(operation: &RecordedOperation<'_>, named: Named) -> u64 {
     permits.and_then(Datum::as_int).and_then(|permits| u64::try_from(permits).ok()).unwrap_or(1)
 }
 
-/// A number that an operation returned though nobody asked for it.
+/// Returns an integer result that differs from the argument.
 fn number(operation: &RecordedOperation<'_>) -> Option<i64> {
     let result = operation.result()?;
     result.as_int().filter(|_| operation.argument() != result)
 }
 
-/// Whether all numbers that operations returned say yes or no, as 1 and 0.
-fn are_answers(operations: &[RecordedOperation<'_>]) -> bool {
+/// Whether all such results are 0 or 1, and therefore mean no or yes.
+fn are_booleans(operations: &[RecordedOperation<'_>]) -> bool {
     operations.iter().filter_map(number).all(|number| number == 0 || number == 1)
 }
 
-/// The token that an acquire returned: of a map, or a number that is no answer. Hazelcast's invalid fence, 0, is none.
-fn token(operation: &RecordedOperation<'_>, are_answers: bool) -> Option<i64> {
+/// Returns an acquire's token, from a map or a non-boolean number. Hazelcast's invalid fence, 0, is
+/// not a token.
+fn token(operation: &RecordedOperation<'_>, are_booleans: bool) -> Option<i64> {
     let result = operation.result()?;
     match entry(result, &TOKEN) {
         Some(token) => token.as_int().filter(|token| *token > 0 || entry(result, &["fence"]).is_none()),
-        None => number(operation).filter(|_| !are_answers),
+        None => number(operation).filter(|_| !are_booleans),
     }
 }
 
-/// Whether the acquires of a recording return tokens. Numbers that fall as often as not are none, but ids: leases have such.
+/// Whether the acquires return fencing tokens. Numbers that often decrease are lease IDs instead.
 pub(super) fn has_tokens(recording: &Recording) -> bool {
     let Ok(operations) = recording.operations() else { return false };
-    let are_answers = are_answers(&operations.all);
+    let are_booleans = are_booleans(&operations.all);
     let got = operations.all.iter().filter(|operation| acquires(operation.f()) == Some(true));
-    let tokens: Vec<i64> = got.clone().filter_map(|operation| token(operation, are_answers)).collect();
+    let tokens: Vec<i64> = got.clone().filter_map(|operation| token(operation, are_booleans)).collect();
     let falling = tokens.windows(2).filter(|pair| pair[0] > pair[1]).count();
     let are_named = got.filter_map(RecordedOperation::result).any(|result| entry(result, &TOKEN).is_some());
     !tokens.is_empty() && (are_named || tokens.len() < IDS_MIN || falling * 4 < tokens.len())
 }
 
-/// So many numbers can be told from ids.
+/// The minimum number of results needed to distinguish tokens from IDs.
 const IDS_MIN: usize = 12;
 
-/// What the operations on one lock did.
+/// Extracts the acquires and releases from the operations on one lock.
 pub(super) fn lock_operations<'o, 'r>(operations: &'o [RecordedOperation<'r>], named: Named) -> LockOperations<'o, 'r> {
-    // An operation that does not name its owner is of the one that its process had before, or else has next.
+    // An operation that names no owner inherits its process's previous owner, or else its next one.
     let mut next_owner: BTreeMap<&Process, &Datum> = BTreeMap::new();
     for operation in operations.iter().rev() {
         if let Some(owner) = owner(operation, named) {
@@ -304,28 +309,28 @@ pub(super) fn lock_operations<'o, 'r>(operations: &'o [RecordedOperation<'r>], n
         }
     }
     let are_named = !next_owner.is_empty();
-    let are_answers = are_answers(operations);
-    let says_no = |operation: &RecordedOperation<'_>| are_answers && number(operation) == Some(0);
-    let mut deeds = LockOperations { are_named, ..LockOperations::default() };
+    let are_booleans = are_booleans(operations);
+    let returned_zero = |operation: &RecordedOperation<'_>| are_booleans && number(operation) == Some(0);
+    let mut lock_ops = LockOperations { are_named, ..LockOperations::default() };
     let mut numbers: BTreeMap<(Option<&Datum>, Option<&Process>), u32> = BTreeMap::new();
     for operation in operations {
         if are_named && let Some(owner) = owner(operation, named) {
             next_owner.insert(operation.process(), owner);
         }
         let Some(acquires) = acquires(operation.f()) else { continue };
-        if operation.outcome == Outcome::Fail || got_nothing(operation) || says_no(operation) {
+        if operation.outcome == Outcome::Fail || is_refused(operation) || returned_zero(operation) {
             continue;
         }
         let owner = next_owner.get(operation.process()).copied();
         let process = owner.is_none().then(|| operation.process());
-        let owners = &mut deeds.owners;
+        let owners = &mut lock_ops.owners;
         let number = *numbers.entry((owner, process)).or_insert_with(|| {
             owners.push(owner.map_or_else(|| operation.process().to_string(), ToString::to_string));
             owners.len() as u32 - 1
         });
         let permits = permits(operation, named);
-        let token = if acquires { token(operation, are_answers) } else { None };
-        deeds.all.push(LockOperation { operation, acquires, owner: number, permits, token });
+        let token = if acquires { token(operation, are_booleans) } else { None };
+        lock_ops.all.push(LockOperation { operation, acquires, owner: number, permits, token });
     }
-    deeds
+    lock_ops
 }

@@ -1,8 +1,8 @@
-//! A lock that its holder may acquire again, and releases as often as it acquired it.
+//! Checks a lock that its holder may acquire again, and must release once per acquire.
 //!
-//! Otherwise as [`crate::datatypes::locks::mutex`]. How often it may be acquired again has no limit here.
+//! The other rules are those of [`crate::datatypes::locks::mutex`]. The depth is unlimited.
 
-use super::check::judge;
+use super::check::check_locks;
 use super::holders::Rules;
 use super::operations::{self, Named, by_lock, lock_operations};
 use crate::checker::case::Case;
@@ -12,41 +12,40 @@ use crate::history::recording::{Process, Recording};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The `reentrant-mutex` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "reentrant-mutex",
     meaning: "At most one owner holds a lock at any time. The holder may acquire the lock again, and must \
         release it once for each acquire.",
     source: "Kingsbury, Jepsen: hazelcast (reentrant CP lock), 2019",
-    domain: Domain::Exclusive { applies: is_about, compatible: &[] },
+    domain: Domain::Exclusive { applies: applies, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
 
-fn is_about(seen: &Workload<'_>) -> bool {
-    operations::is_about(seen.recording) && enters_again(seen.recording)
+fn applies(workload: &Workload<'_>) -> bool {
+    operations::applies(workload.recording) && has_reentry(workload.recording)
 }
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    judge(CHECKER.name, case, options, |_, _, _| Ok(Rules { is_exclusive: true, is_reentrant: true, permits: 1 }))
+    check_locks(CHECKER.name, case, options, |_, _, _| Ok(Rules { is_exclusive: true, is_reentrant: true, permits: 1 }))
 }
 
-/// Whether an owner got a lock again that it had not begun to release.
-fn enters_again(recording: &Recording) -> bool {
+/// Whether an owner acquired a lock again before it began to release it.
+fn has_reentry(recording: &Recording) -> bool {
     let named = Named::of(recording);
     let recording = by_lock(recording, named);
     let Ok(operations) = recording.operations() else { return false };
-    let mut of_locks = std::collections::BTreeMap::new();
+    let mut operations_by_lock = std::collections::BTreeMap::new();
     for operation in operations.all {
-        of_locks.entry(operation.key().cloned()).or_insert_with(Vec::new).push(operation);
+        operations_by_lock.entry(operation.key().cloned()).or_insert_with(Vec::new).push(operation);
     }
-    of_locks.values().any(|operations| {
-        let deeds = lock_operations(operations, named);
-        let mut holds = vec![false; deeds.owners.len()];
-        deeds.all.iter().filter(|deed| *deed.operation.process() != Process::Unnamed || deeds.are_named).any(|deed| {
-            let is_sure = deed.acquires && deed.ended().is_some();
-            let before = std::mem::replace(&mut holds[deed.owner as usize], is_sure);
+    operations_by_lock.values().any(|operations| {
+        let lock_ops = lock_operations(operations, named);
+        let mut holds = vec![false; lock_ops.owners.len()];
+        lock_ops.all.iter().filter(|op| *op.operation.process() != Process::Unnamed || lock_ops.are_named).any(|op| {
+            let is_sure = op.acquires && op.ended().is_some();
+            let before = std::mem::replace(&mut holds[op.owner as usize], is_sure);
             before && is_sure
         })
     })

@@ -1,4 +1,5 @@
-//! Locks by search: an order of acquires and releases that keeps the rules, for the histories that [`crate::datatypes::locks::holders`] can't decide.
+//! Searches for a valid order of acquires and releases, for histories that
+//! [`crate::datatypes::locks::holders`] cannot decide.
 
 use super::holders::Rules;
 use super::operations::{LockOperation, LockOperations};
@@ -8,7 +9,7 @@ use crate::verdict::reason::Inconclusive;
 
 struct Lock {
     rules: Rules,
-    /// Whether anybody may release what anybody acquired.
+    /// Whether any process may release permits that another acquired.
     is_shared: bool,
 }
 
@@ -20,7 +21,7 @@ struct LockCall {
 }
 
 impl SequentialModel for Lock {
-    /// What each owner holds, sorted; nothing is left out.
+    /// The permits that each owner holds, sorted by owner. Owners that hold none are omitted.
     type State = Vec<(u32, u64)>;
     type Call = LockCall;
 
@@ -58,36 +59,32 @@ impl SequentialModel for Lock {
     }
 }
 
-/// Whether an order keeps the rules; `is_shared`: anybody may release what anybody acquired. Of what is impossible it names the
-/// position among the deeds.
+/// Searches for an order that satisfies the rules. If `is_shared`, any process may release any
+/// permit. [`Ended::Impossible`] carries an index into the lock operations.
 pub(super) fn search(
-    deeds: &LockOperations<'_, '_>,
+    lock_ops: &LockOperations<'_, '_>,
     rules: Rules,
     is_shared: bool,
     budget: &Budget,
 ) -> Ended<Inconclusive> {
-    let mut last_release = vec![0; deeds.owners.len()];
-    for deed in deeds.all.iter().filter(|deed| !deed.acquires) {
-        let owner = if is_shared { 0 } else { deed.owner as usize };
-        last_release[owner] = last_release[owner].max(deed.ended().unwrap_or(0));
+    let mut last_release = vec![0; lock_ops.owners.len()];
+    for op in lock_ops.all.iter().filter(|op| !op.acquires) {
+        let owner = if is_shared { 0 } else { op.owner as usize };
+        last_release[owner] = last_release[owner].max(op.ended().unwrap_or(0));
     }
-    let called = |deed: &LockOperation<'_, '_>| Called {
-        call: LockCall {
-            acquires: deed.acquires,
-            owner: if is_shared { 0 } else { deed.owner },
-            permits: deed.permits,
-        },
-        began: deed.began(),
-        ended: deed.ended(),
+    let called = |op: &LockOperation<'_, '_>| Called {
+        call: LockCall { acquires: op.acquires, owner: if is_shared { 0 } else { op.owner }, permits: op.permits },
+        began: op.began(),
+        ended: op.ended(),
         optional: false,
     };
-    // An indeterminate acquire that no release needs would only be in the way.
-    let is_of_use = |deed: &&LockOperation<'_, '_>| {
-        let owner = if is_shared { 0 } else { deed.owner as usize };
-        !deed.acquires || deed.ended().is_some() || deed.began() < last_release[owner]
+    // An indeterminate acquire can help only if a release needs it, so drop the others.
+    let is_relevant = |op: &&LockOperation<'_, '_>| {
+        let owner = if is_shared { 0 } else { op.owner as usize };
+        !op.acquires || op.ended().is_some() || op.began() < last_release[owner]
     };
-    let chosen: Vec<usize> = (0..deeds.all.len()).filter(|at| is_of_use(&&deeds.all[*at])).collect();
-    let calls: Vec<Called<LockCall>> = chosen.iter().map(|at| called(&deeds.all[*at])).collect();
+    let chosen: Vec<usize> = (0..lock_ops.all.len()).filter(|at| is_relevant(&&lock_ops.all[*at])).collect();
+    let calls: Vec<Called<LockCall>> = chosen.iter().map(|at| called(&lock_ops.all[*at])).collect();
     match explore(&Lock { rules, is_shared }, &[Vec::new()], &calls, Limits { budget }, SearchHints::default()).ended {
         Ended::Impossible(failed) => Ended::Impossible(chosen[failed]),
         other => other,

@@ -1,12 +1,15 @@
-//! A number of permits that are acquired and given back, one or several at a time.
+//! Checks a semaphore whose permits are acquired and released one or several at a time.
 //!
-//! How many there are is an option ([`crate::DataOptions::semaphore_permits`]), or what the history says: the value of an `init` or
-//! `create`. Without either, nothing can be too much: the verdict is unknown, and says how many were held at once. Where the
-//! values name owners, each gives back what it holds; otherwise anybody may give back what anybody acquired, as semaphores have it.
-//! An indeterminate release of several permits counts as if each could come back by itself, which finds too little and never too much.
+//! The number of permits comes from [`crate::DataOptions::semaphore_permits`], or from the value of
+//! an `init` or `create` operation. Without either, the verdict is unknown and reports the most
+//! permits held at once. If the values name owners, each owner may release only its own permits.
+//! Otherwise any process may release any permit.
+//!
+//! An indeterminate release of several permits is treated as if each could be released separately.
+//! This can miss a violation but never reports a false one.
 
-use super::check::judge;
-use super::holders::{Rules, judge as find};
+use super::check::check_locks;
+use super::holders::{Rules, analyze};
 use super::operations::{self, LockOperations, Named, acquires, entry, is_called};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
@@ -17,53 +20,57 @@ use crate::history::recording::pairing::RecordedOperation;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
-/// The checker.
+/// The `semaphore` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "semaphore",
     meaning: "The number of permits held at any time never exceeds the number that the semaphore has, and only \
         acquired permits are released.",
     source: "Dijkstra, Cooperating sequential processes, 1965; Kingsbury, Jepsen: hazelcast (CP semaphore), 2019",
-    domain: Domain::Exclusive { applies: is_about, compatible: &[] },
+    domain: Domain::Exclusive { applies: applies, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
 
-fn is_about(seen: &Workload<'_>) -> bool {
-    operations::is_about(seen.recording) && has_permits(seen.recording)
+fn applies(workload: &Workload<'_>) -> bool {
+    operations::applies(workload.recording) && has_permits(workload.recording)
 }
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let said = case.recording.as_ref().and_then(permits_said);
-    judge(CHECKER.name, case, options, |_: &[RecordedOperation<'_>], deeds: &LockOperations<'_, '_>, verdict| {
-        let rules = |permits| Rules { is_exclusive: false, is_reentrant: true, permits };
-        if let Some(permits) = options.data.semaphore_permits.or(said) {
-            verdict.count("permits", permits);
-            return Ok(rules(permits));
-        }
-        let held = find(deeds, rules(u64::MAX)).held_max;
-        verdict.count("held_max", held);
-        Err(format!(
-            "The history does not state how many permits the semaphore has; the most that were definitely held \
+    let declared = case.recording.as_ref().and_then(declared_permits);
+    check_locks(
+        CHECKER.name,
+        case,
+        options,
+        |_: &[RecordedOperation<'_>], lock_ops: &LockOperations<'_, '_>, verdict| {
+            let rules = |permits| Rules { is_exclusive: false, is_reentrant: true, permits };
+            if let Some(permits) = options.data.semaphore_permits.or(declared) {
+                verdict.count("permits", permits);
+                return Ok(rules(permits));
+            }
+            let held = analyze(lock_ops, rules(u64::MAX)).held_max;
+            verdict.count("held_max", held);
+            Err(format!(
+                "The history does not state how many permits the semaphore has; the most that were definitely held \
              at once is {held}. Record the number in an `init` operation, or set `data.semaphore_permits` in \
              `--options`."
-        ))
-    })
+            ))
+        },
+    )
 }
 
-/// The number of permits that a history names.
-fn permits_said(recording: &Recording) -> Option<u64> {
+/// Returns the number of permits that an `init` or `create` operation declares.
+fn declared_permits(recording: &Recording) -> Option<u64> {
     let mut records =
         recording.client_records().filter(|record| is_called(&record.f, "init") || is_called(&record.f, "create"));
-    let said = |value: &Datum| entry(value, &["permits", "count"]).unwrap_or(value).as_int();
-    records.find_map(|record| said(&record.value)).and_then(|permits| u64::try_from(permits).ok())
+    let declared = |value: &Datum| entry(value, &["permits", "count"]).unwrap_or(value).as_int();
+    records.find_map(|record| declared(&record.value)).and_then(|permits| u64::try_from(permits).ok())
 }
 
-/// Whether a recording is about permits: it says how many there are, or how many are acquired.
+/// Whether a recording declares a number of permits, or acquires permits explicitly.
 fn has_permits(recording: &Recording) -> bool {
     let counts = |value: &Datum| entry(value, &["permits"]).is_some();
     let named = |f: &str| acquires(f).is_some() && f.to_ascii_lowercase().contains("permit");
-    permits_said(recording).is_some()
+    declared_permits(recording).is_some()
         || Named::of(recording) == Named::Permits
         || recording.client_records().any(|record| named(&record.f) || counts(&record.value))
 }

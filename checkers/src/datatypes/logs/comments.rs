@@ -1,18 +1,20 @@
-//! A later write is seen without an earlier one (Jepsen's `comments`, also `causal-reverse`).
+//! Detects a read that sees a later write but not an earlier one (Jepsen's `comments` and
+//! `causal-reverse` workloads).
 //!
-//! Clients write single elements; a read returns all that is there, as a set or a list. Where one write was acknowledged
-//! before another began, strict serializability puts the first before the second, so a read that shows the second shows the
-//! first too. That holds whenever the read began, also before both writes: it stands after the second in any order. What
-//! is asked of a read:
+//! Clients write single elements, and a read returns all elements as a set or list. If one write
+//! was acknowledged before another began, strict serializability orders them, so any read that
+//! contains the second must contain the first. This is true regardless of when the read began.
 //!
-//! - An element that only indeterminate or failed writes brought may be missing for ever: it is never asked for.
-//! - It asks for earlier ones where it is seen, since no write takes effect before it begins. Of several writes of one
-//!   element the first that did not fail counts, which asks for least.
-//! - A read that shows nothing new is merely stale, which this model allows; [`crate::datatypes::sets::set_full`] measures that.
+//! - An element that only indeterminate or failed writes added is never required.
+//! - If such an element is seen, it does require earlier ones, because no write takes effect before
+//!   it begins. Of several writes of an element, the first that did not fail counts, which requires
+//!   the least.
+//! - A read that is merely stale is allowed; [`crate::datatypes::sets::set_full`] measures that.
 //!
-//! Cost: each element of each read is looked up once; what a read must hold is a count of the acknowledgements before the
-//! last beginning that it shows, and only the explained read is searched for what it lacks. Left out: removals. Unknown:
-//! no read showed a write that began after another one was acknowledged.
+//! Each element of each read is looked up once, and compared with the number of acknowledgments
+//! before the latest write that the read contains. Only the explained read is searched for its
+//! missing element. Removals are not supported. The verdict is unknown if no read contained a write
+//! that began after another was acknowledged.
 
 use super::intern::Numbered;
 use crate::checker::case::Case;
@@ -28,30 +30,30 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `comments` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "comments",
     meaning: "A read that sees a write also sees every write that was acknowledged before that write began.",
     source: "Kingsbury, Jepsen: cockroachdb comments, tests.causal-reverse",
-    domain: Domain::Exclusive { applies: is_about, compatible: &[set::CHECKER.name, set_full::CHECKER.name] },
+    domain: Domain::Exclusive { applies: applies, compatible: &[set::CHECKER.name, set_full::CHECKER.name] },
     order: TimeOrder::Needed,
     check,
 };
 
-/// The kind of its violations.
+/// The kind of violation that this model reports.
 const KIND: &str = "causal-reverse";
 
-/// Whether clients write or append single elements and read all of them at once. Not claimed: sets with `add`, which may
-/// promise no more than that an element gets there in the end; the model can be named for those that promise more.
-fn is_about(seen: &Workload<'_>) -> bool {
-    let recording = seen.recording;
+/// Whether clients write or append single elements and read all of them at once. Sets with `add`
+/// are excluded because they may be only eventually consistent, but the user can name this model.
+fn applies(workload: &Workload<'_>) -> bool {
+    let recording = workload.recording;
     let is_write = |f: &str| matches!(f, "write" | "append" | "insert");
-    if !seen.has_any(is_write) || !seen.has_only(|f| is_write(f) || matches!(f, "read" | "get")) {
+    if !workload.has_any(is_write) || !workload.has_only(|f| is_write(f) || matches!(f, "read" | "get")) {
         return false;
     }
     let ok_reads = |record: &&Record| record.kind == EventType::Ok && !writes(&record.f);
     let reads = || recording.client_records().filter(ok_reads).map(|record| &record.value).filter(|it| !it.is_nil());
-    // Most histories of registers say so with their first read.
+    // For most register histories, the first read decides this.
     if reads().next().is_none() || reads().any(|read| read.items().is_none()) {
         return false;
     }
@@ -62,13 +64,12 @@ fn is_about(seen: &Workload<'_>) -> bool {
         collections |= record.value.items().is_some();
         written.number(&record.value);
     }
-    // A register whose values are collections returns one of them; here the elements are what was written.
+    // A register of collections returns a written value. Here the result's elements must be.
     let has = |item: &Datum| written.find(item).is_some();
     let mut elements = reads().filter_map(Datum::items).flatten().peekable();
     !reads().any(has) && if elements.peek().is_none() { !collections } else { elements.any(has) }
 }
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, check_one)
 }
@@ -78,16 +79,16 @@ pub(super) fn writes(f: &str) -> bool {
     matches!(f, "write" | "add" | "append" | "insert")
 }
 
-/// Whether a function takes elements away, or replaces them.
+/// Whether a function removes or replaces elements.
 fn removes(f: &str) -> bool {
     matches!(f, "remove" | "delete" | "clear" | "pop" | "truncate" | "cas" | "update")
 }
 
-/// One element and the writes that count for it.
+/// The writes that determine the constraints on one element.
 struct Element<'o, 'r> {
-    /// The first that may have brought it.
+    /// The first write that may have added the element.
     write: &'o RecordedOperation<'r>,
-    /// The first to be acknowledged, and where.
+    /// The first acknowledged write, with the position of its acknowledgment.
     acknowledged: Option<(u32, &'o RecordedOperation<'r>)>,
 }
 
@@ -96,10 +97,10 @@ fn elements<'o, 'r>(
     numbers: &mut Numbered<'r>,
 ) -> (Vec<Element<'o, 'r>>, u64) {
     let mut elements: Vec<Element<'o, 'r>> = Vec::new();
-    let mut writes_in_all = 0;
-    // They come in the order of their beginnings.
+    let mut write_count = 0;
+    // The operations are in invocation order.
     for write in operations.iter().filter(|operation| writes(operation.f())) {
-        writes_in_all += 1;
+        write_count += 1;
         let at = numbers.number(write.argument()) as usize;
         if at == elements.len() {
             elements.push(Element { write, acknowledged: None });
@@ -114,7 +115,7 @@ fn elements<'o, 'r>(
             element.acknowledged = Some((ended, write));
         }
     }
-    (elements, writes_in_all)
+    (elements, write_count)
 }
 
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
@@ -132,11 +133,11 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         .filter_map(|(element, number)| element.acknowledged.map(|(ended, _)| (ended, number)))
         .collect();
     acknowledged.sort_unstable();
-    // The number of the last read that showed each element, so that one read is one pass.
+    // Mark each element with the last read that contained it, to avoid clearing between reads.
     let mut shown = vec![0_usize; elements.len()];
     let mut in_read: Vec<u32> = Vec::new();
-    let (mut reads, mut asked, mut breaking, mut missing) = (0_usize, 0_u64, 0_u64, 0_u64);
-    let mut told: Option<Counterexample<'_, '_>> = None;
+    let (mut reads, mut constrained, mut violating, mut missing) = (0_usize, 0_u64, 0_u64, 0_u64);
+    let mut counterexample: Option<Counterexample<'_, '_>> = None;
     for read in operations.iter().filter(|operation| matches!(operation.f(), "read" | "get") && operation.is_ok()) {
         let Some(items) = read.value().items() else {
             if read.value().is_nil() {
@@ -160,41 +161,41 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         let due = acknowledged.partition_point(|(ended, _)| *ended < last);
         let is_due = |number: &&u32| elements[**number as usize].acknowledged.is_some_and(|(ended, _)| ended < last);
         let lacking = due - in_read.iter().filter(is_due).count();
-        asked += u64::from(due > 0);
-        breaking += u64::from(lacking > 0);
+        constrained += u64::from(due > 0);
+        violating += u64::from(lacking > 0);
         missing += lacking as u64;
-        if lacking > 0 && told.is_none() {
+        if lacking > 0 && counterexample.is_none() {
             let earlier = acknowledged[..due].iter().find(|(_, number)| shown[*number as usize] != reads);
             let (ended, earlier) = *earlier.expect("a read that lacks an element lacks one of those that are due");
             let began = |number: &u32| elements[*number as usize].write.began;
             let later = in_read.iter().copied().filter(|number| began(number) > ended).min_by_key(began);
             let later = later.expect("the last one to begin did so after the acknowledgement");
             let write = elements[earlier as usize].acknowledged.expect("only those are due").1;
-            told = Some(Counterexample { read, earlier: write, later: elements[later as usize].write });
+            counterexample = Some(Counterexample { read, earlier: write, later: elements[later as usize].write });
         }
     }
     verdict.count("writes", writes);
     verdict.count("acknowledged", acknowledged.len() as u64);
     verdict.count("reads", reads as u64);
-    verdict.count("reads_of_later_writes", asked);
+    verdict.count("reads_of_later_writes", constrained);
     verdict.count("missing", missing);
     verdict.assumptions.push(
         "A write that was acknowledged before another write began is the older of the two, and elements are \
          never removed."
             .into(),
     );
-    verdict.violations = breaking;
-    if let Some(told) = told {
-        verdict.found(KIND, breaking);
-        told.tell(&mut verdict);
-        if breaking > 1 {
-            let others = counted(breaking, "read");
+    verdict.violations = violating;
+    if let Some(counterexample) = counterexample {
+        verdict.found(KIND, violating);
+        counterexample.explain(&mut verdict);
+        if violating > 1 {
+            let others = counted(violating, "read");
             verdict.explanation.push(format!("In total, {others} saw a later write but missed an earlier one."));
         }
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
-    if asked == 0 {
+    if constrained == 0 {
         if acknowledged.is_empty() {
             verdict.count(per_key::IDLE_KEYS, 1);
         }
@@ -221,7 +222,7 @@ struct Counterexample<'o, 'r> {
 }
 
 impl Counterexample<'_, '_> {
-    fn tell(&self, verdict: &mut Verdict) {
+    fn explain(&self, verdict: &mut Verdict) {
         let value = |write: &RecordedOperation<'_>| -> Datum { write.argument().clone() };
         let (earlier, later) = (value(self.earlier), value(self.later));
         for operation in [self.earlier, self.later, self.read] {

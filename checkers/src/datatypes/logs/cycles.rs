@@ -1,9 +1,11 @@
-//! Operations that polled each other's messages in a circle, or a message from the future (Elle's G1c, with real time).
+//! Detects operations that polled each other's messages in a cycle, or polled a message from the
+//! future (Elle's G1c, with real time).
 //!
-//! Who polls a message does so after it was committed, and commits later itself. So commits have moments that rise along
-//! "polled what that one sent", each within its operation. Such moments exist if the operations form no circle and none
-//! ends before the latest beginning that it follows. One pass in that order finds both (Kahn, Topological sorting of large
-//! networks, 1962). Where several operations sent a message nothing follows from it.
+//! An operation polls a message after the sender commits and before it commits itself. Commit times
+//! must therefore increase along sender-to-poller edges, and lie within their operations. Such
+//! times exist if the edges have no cycle and no operation ends before the latest start among its
+//! predecessors. One topological sort checks both (Kahn, *Topological sorting of large networks*,
+//! 1962). A message that several operations sent creates no edge.
 
 use std::collections::BTreeSet;
 
@@ -11,13 +13,14 @@ use super::messages::Messages;
 use super::offsets::Order;
 use crate::history::event::Outcome;
 
-/// Operations of which each is before the next, and the last before the first.
+/// A cycle of operations, each of which must precede the next.
 pub(super) struct PollCycle {
-    /// Numbers of steps.
+    /// The indices of the steps.
     pub(super) steps: Vec<usize>,
-    /// For each the message that the next one polled from it; `None`: it had ended before the next one began.
+    /// For each step, the message that the next step polled from it, or `None` for a real-time
+    /// edge.
     pub(super) messages: Vec<Option<u32>>,
-    /// Operations that end too early, and one for all circles without time.
+    /// The number of operations that end too early, plus one if there is any cycle of polls alone.
     pub(super) count: u64,
 }
 
@@ -29,61 +32,61 @@ struct Edge {
     message: u32,
 }
 
-/// The clearest circle.
+/// Returns a short cycle, if there is one.
 pub(super) fn find(messages: &Messages<'_, '_>, order: &Order) -> Option<PollCycle> {
     let edges = edges(messages, order);
     let leaving = |from: usize| &edges[edges.partition_point(|edge| edge.from < from)..];
     let leaving = |from: usize| leaving(from).iter().take_while(move |edge| edge.from == from);
     let steps = messages.steps.len();
-    let mut missing = vec![0_u32; steps];
-    edges.iter().for_each(|edge| missing[edge.to] += 1);
-    // The latest beginning that each follows, and the edge by which it does.
+    let mut in_degree = vec![0_u32; steps];
+    edges.iter().for_each(|edge| in_degree[edge.to] += 1);
+    // For each step, the latest start among it and its predecessors, and the edge that leads there.
     let began = |step: usize| messages.steps[step].operation.began;
     let mut after: Vec<(u32, Option<Edge>)> = (0..steps).map(|step| (began(step), None)).collect();
-    let mut ready: Vec<usize> = (0..steps).filter(|step| missing[*step] == 0).collect();
+    let mut ready: Vec<usize> = (0..steps).filter(|step| in_degree[*step] == 0).collect();
     let (mut early, mut best): (u64, Option<Vec<Edge>>) = (0, None);
     while let Some(step) = ready.pop() {
         if messages.steps[step].operation.ended.is_some_and(|ended| ended < after[step].0) {
             early += 1;
-            let way = way_to(step, &after);
-            if best.as_ref().is_none_or(|best| way.len() < best.len()) {
-                best = Some(way);
+            let path = path_to(step, &after);
+            if best.as_ref().is_none_or(|best| path.len() < best.len()) {
+                best = Some(path);
             }
-            // What follows is judged by itself.
+            // Reset the bound so that successors are checked independently of this violation.
             after[step] = (began(step), None);
         }
         for edge in leaving(step) {
             if after[step].0 > after[edge.to].0 {
                 after[edge.to] = (after[step].0, Some(*edge));
             }
-            missing[edge.to] -= 1;
-            if missing[edge.to] == 0 {
+            in_degree[edge.to] -= 1;
+            if in_degree[edge.to] == 0 {
                 ready.push(edge.to);
             }
         }
     }
-    let closed = closed(&edges, &missing);
-    let count = early + u64::from(closed.is_some());
-    let is_closed = closed.is_some();
-    let way = closed.or(best)?;
-    let mut steps: Vec<usize> = way.iter().map(|edge| edge.from).collect();
-    let mut messages: Vec<Option<u32>> = way.iter().map(|edge| Some(edge.message)).collect();
-    if !is_closed {
-        steps.extend(way.last().map(|edge| edge.to));
+    let poll_cycle = poll_cycle(&edges, &in_degree);
+    let count = early + u64::from(poll_cycle.is_some());
+    let is_poll_cycle = poll_cycle.is_some();
+    let path = poll_cycle.or(best)?;
+    let mut steps: Vec<usize> = path.iter().map(|edge| edge.from).collect();
+    let mut messages: Vec<Option<u32>> = path.iter().map(|edge| Some(edge.message)).collect();
+    if !is_poll_cycle {
+        steps.extend(path.last().map(|edge| edge.to));
         messages.push(None);
     }
     Some(PollCycle { steps, messages, count })
 }
 
-/// Who polled from whom, each pair once, sorted.
+/// Returns the sorted sender-to-poller edges, one per pair of steps.
 fn edges(messages: &Messages<'_, '_>, order: &Order) -> Vec<Edge> {
-    const NOBODY: usize = usize::MAX;
+    const NO_SENDER: usize = usize::MAX;
     const SEVERAL: usize = usize::MAX - 1;
-    let mut senders = vec![NOBODY; order.fates.len()];
+    let mut senders = vec![NO_SENDER; order.statuses.len()];
     for (at, step) in messages.steps.iter().enumerate().filter(|(_, step)| step.operation.outcome != Outcome::Fail) {
         for moved in messages.moved_by(step).iter().filter(|moved| moved.is_send) {
             let sender = &mut senders[moved.message as usize];
-            *sender = if *sender == NOBODY || *sender == at { at } else { SEVERAL };
+            *sender = if *sender == NO_SENDER || *sender == at { at } else { SEVERAL };
         }
     }
     let mut edges = Vec::new();
@@ -100,38 +103,41 @@ fn edges(messages: &Messages<'_, '_>, order: &Order) -> Vec<Edge> {
     edges
 }
 
-/// The edges from the beginning that a step follows up to it.
-fn way_to(step: usize, after: &[(u32, Option<Edge>)]) -> Vec<Edge> {
-    let mut way = Vec::new();
+/// Returns the path from the predecessor with the latest start to this step.
+fn path_to(step: usize, after: &[(u32, Option<Edge>)]) -> Vec<Edge> {
+    let mut path = Vec::new();
     let mut at = step;
     while let Some(edge) = after[at].1 {
-        way.push(edge);
+        path.push(edge);
         at = edge.from;
     }
-    way.reverse();
-    way
+    path.reverse();
+    path
 }
 
-/// A circle of edges alone, among the steps that still miss one before them: of two steps if there is one.
-fn closed(edges: &[Edge], missing: &[u32]) -> Option<Vec<Edge>> {
-    let left: Vec<Edge> = edges.iter().copied().filter(|edge| missing[edge.from] > 0 && missing[edge.to] > 0).collect();
-    let between = |from: usize, to: usize| left.binary_search_by_key(&(from, to), |edge| (edge.from, edge.to)).ok();
-    if let Some((edge, back)) = left.iter().find_map(|edge| Some((*edge, left[between(edge.to, edge.from)?]))) {
+/// Finds a cycle among the steps that the topological sort left, preferring one of length two.
+fn poll_cycle(edges: &[Edge], in_degree: &[u32]) -> Option<Vec<Edge>> {
+    let remaining: Vec<Edge> =
+        edges.iter().copied().filter(|edge| in_degree[edge.from] > 0 && in_degree[edge.to] > 0).collect();
+    let between =
+        |from: usize, to: usize| remaining.binary_search_by_key(&(from, to), |edge| (edge.from, edge.to)).ok();
+    if let Some((edge, back)) = remaining.iter().find_map(|edge| Some((*edge, remaining[between(edge.to, edge.from)?])))
+    {
         return Some(vec![edge, back]);
     }
-    // Each of them has one before it that is left, too: going back closes a circle.
-    let mut before = vec![None; missing.len()];
-    left.iter().for_each(|edge| before[edge.to] = Some(*edge));
-    let (mut way, mut seen): (Vec<Edge>, BTreeSet<usize>) = (Vec::new(), BTreeSet::new());
-    let mut at = left.first()?.to;
+    // Every remaining step has a remaining predecessor, so walking backwards reaches a cycle.
+    let mut before = vec![None; in_degree.len()];
+    remaining.iter().for_each(|edge| before[edge.to] = Some(*edge));
+    let (mut path, mut seen): (Vec<Edge>, BTreeSet<usize>) = (Vec::new(), BTreeSet::new());
+    let mut at = remaining.first()?.to;
     while seen.insert(at) {
         let edge = before[at]?;
-        way.push(edge);
+        path.push(edge);
         at = edge.from;
     }
-    // The walk may have begun beside the circle.
-    let begins = way.iter().position(|edge| edge.to == at)?;
-    way.drain(..begins);
-    way.reverse();
-    Some(way)
+    // The walk may have started outside the cycle.
+    let begins = path.iter().position(|edge| edge.to == at)?;
+    path.drain(..begins);
+    path.reverse();
+    Some(path)
 }

@@ -1,14 +1,14 @@
-//! Data by number, each once: what logs and comments hold is looked up once for each element of each read.
+//! Interns values for the log and comments models, which look up every element of every read.
 //!
-//! A tree would compare data at each level; this hashes once. Deterministic: nothing is iterated, and the hash has no
-//! random seed.
+//! Hashing once is faster than comparing values at each level of a tree. The result is
+//! deterministic, because the table is never iterated and the hash has no random seed.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use crate::history::recording::datum::Datum;
 use crate::util::hash::{Table, hash_pair};
 
-/// Numbers of data, from 0 on.
+/// Assigns consecutive numbers to distinct values.
 #[derive(Default)]
 pub(super) struct Numbered<'d> {
     data: Vec<&'d Datum>,
@@ -17,12 +17,12 @@ pub(super) struct Numbered<'d> {
 }
 
 impl<'d> Numbered<'d> {
-    /// The number of a datum, which is a new one if it has none.
+    /// Returns the number of a value, and assigns one if it is new.
     pub(super) fn number(&mut self, datum: &'d Datum) -> u32 {
         let (data, hashes, hash) = (&self.data, &self.hashes, hash_of(datum));
         let new = u32::try_from(data.len()).expect("fewer than 2^32 values");
-        let is_it = |known: u32| hashes[known as usize] == hash && data[known as usize] == datum;
-        let number = self.table.find_or_insert(hash, new, is_it, |known| hashes[known as usize]);
+        let matches = |index: u32| hashes[index as usize] == hash && data[index as usize] == datum;
+        let number = self.table.find_or_insert(hash, new, matches, |index| hashes[index as usize]);
         if number == new {
             self.data.push(datum);
             self.hashes.push(hash);
@@ -33,7 +33,7 @@ impl<'d> Numbered<'d> {
     /// The number of a datum, if it has one.
     pub(super) fn find(&self, datum: &Datum) -> Option<u32> {
         let hash = hash_of(datum);
-        self.table.find(hash, |known| self.hashes[known as usize] == hash && self.data[known as usize] == datum)
+        self.table.find(hash, |index| self.hashes[index as usize] == hash && self.data[index as usize] == datum)
     }
 
     /// The datum of a number.

@@ -1,33 +1,39 @@
-//! A log with offsets by Kafka's rules (Jepsen's `tests.kafka`): producers append messages to the log of a key, consumers
-//! poll them in the order of their offsets.
+//! Checks a log with offsets by Kafka's rules (Jepsen's `tests.kafka`). Producers append messages
+//! to the log of a key, and consumers poll them in offset order.
 //!
-//! | kind | what happened |
+//! | Kind | Meaning |
 //! |---|---|
-//! | `inconsistent-offsets` | one offset holds several messages |
-//! | `lost-write` | nobody polled a committed message, though somebody polled beyond it |
-//! | `duplicate` | one message stands at more offsets than it was sent times |
-//! | `G1a` | a message was polled whose send had failed |
-//! | `unexpected` | a message was polled that nobody sent |
-//! | `precommitted-read` | an operation polled what it was still sending |
-//! | `int-nonmonotonic-poll`, `int-poll-skip` | one operation polled backwards, or passed over a message |
-//! | `nonmonotonic-poll`, `poll-skip` | the same from one operation of a process to the next |
-//! | `int-nonmonotonic-send`, `nonmonotonic-send` | sends of one operation, or one process, stand in another order |
-//! | `G1c` | operations polled from each other, or from the future: no order fits |
-//! | `unseen` | an acknowledged message was never polled, though at the end somebody polled all from the start |
+//! | `inconsistent-offsets` | One offset holds several messages. |
+//! | `lost-write` | A committed message was never polled, but a later one was. |
+//! | `duplicate` | A message has more offsets than sends. |
+//! | `G1a` | A message was polled although its send failed. |
+//! | `unexpected` | A message was polled but never sent. |
+//! | `precommitted-read` | An operation polled its own uncommitted message. |
+//! | `int-nonmonotonic-poll`, `int-poll-skip` | One operation went back or skipped a message. |
+//! | `nonmonotonic-poll`, `poll-skip` | A process did so between two operations. |
+//! | `int-nonmonotonic-send`, `nonmonotonic-send` | Sends were stored out of order. |
+//! | `G1c` | Operations polled from each other, or from the future. |
+//! | `unseen` | A final poll from the start missed an acknowledged message. |
 //!
-//! As in Jepsen some things are counted and break nothing: messages that nobody polled yet (`unseen`), where no consumer
-//! went to the beginning (`:seek-to-beginning?`) and on until nothing came, as Jepsen's last ones do; other messages among those of one operation (`int-send-skip`); and where consumers subscribe to topics,
-//! `poll-skip` and `nonmonotonic-poll`, since the system may give their keys to others at any time. `unexpected` is not
-//! Jepsen's, whose checker ends there with an error; messages below all that were sent were there before.
+//! As in Jepsen, these findings are counted but are not violations:
 //!
-//! What is committed, and where messages stand: [`crate::datatypes::logs::offsets`]. Processes: [`crate::datatypes::logs::sessions`]. Unknown: no message was
-//! moved twice, or an operation is not understood.
+//! - `unseen`, unless a consumer rewound (`:seek-to-beginning?`) and polled to the end.
+//! - `int-send-skip`: other messages lie between the sends of one operation.
+//! - `poll-skip` and `nonmonotonic-poll` if consumers subscribe to topics, because the system may
+//!   reassign their keys at any time.
+//!
+//! Jepsen's checker aborts with an error instead of reporting `unexpected`. Messages below the
+//! first sent offset are assumed to predate the test.
+//!
+//! [`crate::datatypes::logs::offsets`] determines commits and positions, and
+//! [`crate::datatypes::logs::sessions`] checks per-process order. The verdict is unknown if no
+//! message appears in two operations, or if an operation cannot be parsed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cycles::{self, PollCycle};
-use super::messages::{self, Did, From, Messages, Moved, Step};
-use super::offsets::{Fate, Order, Slot};
+use super::messages::{self, Action, Messages, Moved, Start, Step};
+use super::offsets::{Order, Slot, Status};
 use super::sessions::{Found, Jump, Sessions};
 use crate::checker::case::Case;
 use crate::checker::workload::Workload;
@@ -41,20 +47,20 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `log` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "log",
     meaning: "A Kafka-style log: each message has one offset and each offset one message, committed messages are \
         not lost, and consumers poll them in offset order without skipping any.",
     source: "Kingsbury, Jepsen: tests.kafka; Kreps et al., Kafka, 2011",
-    domain: Domain::Exclusive { applies: is_about, compatible: &[] },
+    domain: Domain::Exclusive { applies: applies, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
 
-/// Whether clients send messages and poll them, or get offsets for what they append.
-fn is_about(seen: &Workload<'_>) -> bool {
-    let (recording, any) = (seen.recording, |is_it: fn(&str) -> bool| seen.has_any(is_it));
+/// Whether clients send and poll messages, or receive offsets for their appends.
+fn applies(workload: &Workload<'_>) -> bool {
+    let (recording, any) = (workload.recording, |is_match: fn(&str) -> bool| workload.has_any(is_match));
     if any(|f| matches!(f, "send" | "poll" | "txn")) {
         let mut records = recording.client_records();
         if records.any(|record| messages::micro_operations(&record.value).is_some()) {
@@ -65,7 +71,7 @@ fn is_about(seen: &Workload<'_>) -> bool {
         let mut polled = recording.client_records().filter(|it| it.kind == EventType::Ok && messages::polls(&it.f));
         return any(messages::sends) && polled.any(|record| messages::shows_offsets(&record.value));
     }
-    if !any(messages::sends) || !seen.has_only(|f| messages::sends(f) || f == "read") {
+    if !any(messages::sends) || !workload.has_only(|f| messages::sends(f) || f == "read") {
         return false;
     }
     let Ok(operations) = recording.operations() else { return false };
@@ -78,7 +84,6 @@ fn is_about(seen: &Workload<'_>) -> bool {
             || (appended.all(is_number) && shows()))
 }
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     let verdict = Verdict::new(CHECKER.name);
     let operations = match case.recorded_operations() {
@@ -86,16 +91,16 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
         Err(why) => return verdict.inconclusive(why),
     };
     match Messages::read(&operations.all) {
-        Ok(messages) => judge(&messages, verdict),
+        Ok(messages) => check_log(&messages, verdict),
         Err(problem) => verdict.unknown(Reason::Malformed, problem),
     }
 }
 
-fn judge(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
+fn check_log(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
     let order = Order::new(messages);
     let log = Log { messages, order: &order };
     let sessions = Sessions::new(messages, &order);
-    let by_topic = messages.steps.iter().any(|step| matches!(step.did, Did::Assign { by_topic: true, .. }));
+    let by_topic = messages.steps.iter().any(|step| matches!(step.action, Action::Assign { by_topic: true, .. }));
     let (unseen, is_awaited) = log.unseen();
     let findings = [
         ("inconsistent-offsets", log.inconsistent_offsets(), true),
@@ -110,22 +115,22 @@ fn judge(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
         ("poll-skip", log.jumps(&sessions.polls.skip, "polled"), !by_topic),
         ("int-nonmonotonic-send", log.jumps(&sessions.sends_within.back, "sent"), true),
         ("nonmonotonic-send", log.jumps(&sessions.sends.back, "sent"), true),
-        ("G1c", log.circle(), true),
+        ("G1c", log.cycles_found(), true),
         ("int-send-skip", log.jumps(&sessions.sends_within.skip, "sent"), false),
         ("unseen", unseen, is_awaited),
     ];
     log.evidence(&mut verdict);
     verdict.assumptions.push("Consumers start at the beginning of a log unless a poll specifies an offset.".to_owned());
     let mut allowed = Vec::new();
-    for (kind, findings, breaks) in findings {
+    for (kind, findings, is_violation) in findings {
         verdict.count(kind.to_lowercase().replace('-', "_"), findings.count);
-        match findings.told {
-            Some(told) if breaks => {
+        match findings.example {
+            Some(example) if is_violation => {
                 verdict.violations += findings.count;
                 verdict.found(kind, findings.count);
-                told.steps.iter().for_each(|step| verdict.involve(messages.steps[*step].operation.index()));
+                example.steps.iter().for_each(|step| verdict.involve(messages.steps[*step].operation.index()));
                 let all = if findings.count > 1 { format!(" ({} occurrences)", findings.count) } else { String::new() };
-                verdict.explanation.push(format!("{kind}{all}: {}", told.sentence));
+                verdict.explanation.push(format!("{kind}{all}: {}", example.sentence));
             }
             _ if findings.count > 0 => allowed.push(format!("{kind} ({})", findings.count)),
             _ => {}
@@ -133,11 +138,11 @@ fn judge(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
     }
     if verdict.violations > 0 {
         verdict.judgement = Judgement::Violated;
-        // A message that nobody saw may still come; anything else is wrong for good.
+        // An unseen message may still arrive. Every other finding violates safety.
         verdict.liveness = verdict.kinds.iter().all(|kind| kind.kind == "unseen");
         return verdict;
     }
-    let (polled, compared) = (log.count(|fate| fate.polled), log.moved_twice());
+    let (polled, compared) = (log.count(|status| status.polled), log.moved_twice());
     let mut verdict = match (polled, compared) {
         (0, _) => verdict.unknown(Reason::TooLittle, "No message was polled, so there is nothing to check."),
         (_, 0) => verdict.unknown(
@@ -156,15 +161,15 @@ fn judge(messages: &Messages<'_, '_>, mut verdict: Verdict) -> Verdict {
     verdict
 }
 
-/// How often something was found, and the clearest case.
+/// The number of occurrences of one kind of finding, and an example.
 #[derive(Default)]
 struct Findings {
     count: u64,
-    told: Option<Told>,
+    example: Option<Example>,
 }
 
-/// A case in words, and the steps that it is about.
-struct Told {
+/// The explanation of one finding, and the steps involved.
+struct Example {
     sentence: String,
     steps: Vec<usize>,
 }
@@ -175,18 +180,18 @@ struct Log<'l, 'o, 'r> {
 }
 
 impl Log<'_, '_, '_> {
-    fn count(&self, which: impl Fn(&Fate) -> bool) -> u64 {
-        self.order.fates.iter().filter(|fate| which(fate)).count() as u64
+    fn count(&self, predicate: impl Fn(&Status) -> bool) -> u64 {
+        self.order.statuses.iter().filter(|status| predicate(status)).count() as u64
     }
 
     fn evidence(&self, verdict: &mut Verdict) {
         verdict.count("keys", self.messages.keys() as u64);
         verdict.count("messages", self.messages.all.len() as u64);
-        verdict.count("acknowledged", self.count(|fate| fate.sent));
-        verdict.count("polled", self.count(|fate| fate.polled));
+        verdict.count("acknowledged", self.count(|status| status.sent));
+        verdict.count("polled", self.count(|status| status.polled));
     }
 
-    /// Messages that two operations tell of.
+    /// Counts the messages that appear in at least two operations.
     fn moved_twice(&self) -> u64 {
         let mut first = vec![usize::MAX; self.messages.all.len()];
         let mut twice = BTreeSet::new();
@@ -203,74 +208,76 @@ impl Log<'_, '_, '_> {
         twice.len() as u64
     }
 
-    /// All messages that are so, the first of them in words.
-    fn those(&self, which: impl Fn(u32) -> bool, told: impl Fn(u32) -> Told) -> Findings {
-        let mut all = (0..self.messages.all.len() as u32).filter(|message| which(*message));
+    /// Counts the messages that match `predicate`, and explains the first.
+    fn matching(&self, predicate: impl Fn(u32) -> bool, example: impl Fn(u32) -> Example) -> Findings {
+        let mut all = (0..self.messages.all.len() as u32).filter(|message| predicate(*message));
         let first = all.next();
-        Findings { count: first.map_or(0, |_| 1 + all.count() as u64), told: first.map(told) }
+        Findings { count: first.map_or(0, |_| 1 + all.count() as u64), example: first.map(example) }
     }
 
-    /// The first step of which this is so for one that it moved.
-    fn witness(&self, is_it: impl Fn(&Step<'_, '_>, &Moved) -> bool) -> Option<usize> {
+    /// Returns the index of the first step that sent or polled a message matching the predicate.
+    fn witness(&self, is_match: impl Fn(&Step<'_, '_>, &Moved) -> bool) -> Option<usize> {
         let steps = self.messages.steps.iter();
         steps
             .enumerate()
-            .find(|(_, step)| self.messages.moved_by(step).iter().any(|moved| is_it(step, moved)))
+            .find(|(_, step)| self.messages.moved_by(step).iter().any(|moved| is_match(step, moved)))
             .map(|(at, _)| at)
     }
 
-    fn who(&self, step: usize) -> String {
+    fn label(&self, step: usize) -> String {
         per_key::operation_label(self.messages.steps[step].operation)
     }
 
-    /// `c at offset 3`.
+    /// Formats a slot as `c at offset 3`.
     fn at(&self, slot: &Slot) -> String {
         format!("{} at offset {}", self.messages.value(slot.message), slot.offset)
     }
 
-    /// `process 0 (op 3) sent 641 at offset 537`, for who put it there or saw it there.
-    fn stands(&self, slot: &Slot) -> (String, Option<usize>) {
-        let is_it = |moved: &Moved| moved.message == slot.message && moved.offset == Some(slot.offset);
-        let sent = self.witness(|step, moved| moved.is_send && step.operation.outcome != Outcome::Fail && is_it(moved));
-        let step = sent.or_else(|| self.witness(|_, moved| is_it(moved)));
-        let did = if sent.is_some() { "sent" } else { "polled" };
-        let who = step.map_or_else(String::new, |step| self.who(step));
-        (format!("{who} {did} {}", self.at(slot)), step)
+    /// Returns a clause such as `process 0 (op 3) sent 641 at offset 537`, and the step that sent
+    /// or polled the message at that slot.
+    fn describe_slot(&self, slot: &Slot) -> (String, Option<usize>) {
+        let is_match = |moved: &Moved| moved.message == slot.message && moved.offset == Some(slot.offset);
+        let sent =
+            self.witness(|step, moved| moved.is_send && step.operation.outcome != Outcome::Fail && is_match(moved));
+        let step = sent.or_else(|| self.witness(|_, moved| is_match(moved)));
+        let action = if sent.is_some() { "sent" } else { "polled" };
+        let label = step.map_or_else(String::new, |step| self.label(step));
+        (format!("{label} {action} {}", self.at(slot)), step)
     }
 
     fn inconsistent_offsets(&self) -> Findings {
         let same = |a: &Slot, b: &Slot| (a.key, a.offset) == (b.key, b.offset);
         let mut several = self.order.slots.chunk_by(same).filter(|slots| slots.len() > 1);
         let Some(first) = several.next() else { return Findings::default() };
-        let ((one, by), (other, by_other)) = (self.stands(&first[0]), self.stands(&first[1]));
+        let ((one, by), (other, by_other)) = (self.describe_slot(&first[0]), self.describe_slot(&first[1]));
         let key = self.messages.of_key(first[0].key);
         let sentence = format!("Offset {}{key} holds {} messages: {one}, and {other}.", first[0].offset, first.len());
-        let told = Told { sentence, steps: by.into_iter().chain(by_other).collect() };
-        Findings { count: 1 + several.count() as u64, told: Some(told) }
+        let example = Example { sentence, steps: by.into_iter().chain(by_other).collect() };
+        Findings { count: 1 + several.count() as u64, example: Some(example) }
     }
 
     fn duplicates(&self) -> Findings {
-        self.those(
+        self.matching(
             |message| {
-                let sends = self.order.fates[message as usize].sends;
+                let sends = self.order.statuses[message as usize].sends;
                 self.order.slots_of(message).is_some_and(|(.., count)| count > sends.max(1))
             },
             |message| {
                 let (first, last, count) = self.order.slots_of(message).expect("it has several");
-                let ((one, by), (other, by_other)) = (self.stands(first), self.stands(last));
+                let ((one, by), (other, by_other)) = (self.describe_slot(first), self.describe_slot(last));
                 let (value, key) = (self.messages.value(message), self.messages.of_key(first.key));
                 let sentence = format!("Message {value}{key} appears at {count} offsets: {one}, and {other}.");
-                Told { sentence, steps: by.into_iter().chain(by_other).collect() }
+                Example { sentence, steps: by.into_iter().chain(by_other).collect() }
             },
         )
     }
 
-    /// Per key the message that was polled farthest, by its first place; none where polls chose their offsets, for they may
-    /// leave out what they like.
+    /// Returns, for each key, the first slot of the farthest polled message. Keys on which polls
+    /// chose their offsets have none, because such polls may skip messages.
     fn farthest(&self) -> Vec<Option<&Slot>> {
         let mut farthest: Vec<Option<&Slot>> = vec![None; self.messages.keys()];
-        for (fate, message) in self.order.fates.iter().zip(0..) {
-            if let (true, Some((first, ..))) = (fate.polled, self.order.slots_of(message)) {
+        for (status, message) in self.order.statuses.iter().zip(0..) {
+            if let (true, Some((first, ..))) = (status.polled, self.order.slots_of(message)) {
                 let of_key = &mut farthest[first.key as usize];
                 if of_key.is_none_or(|known| known.place < first.place) {
                     *of_key = Some(first);
@@ -278,7 +285,7 @@ impl Log<'_, '_, '_> {
             }
         }
         for step in &self.messages.steps {
-            if matches!(step.did, Did::Move(From::Asked(_) | From::Chosen)) {
+            if matches!(step.action, Action::Move(Start::Asked(_) | Start::Chosen)) {
                 for moved in self.messages.moved_by(step) {
                     farthest[self.messages.key_of(moved.message) as usize] = None;
                 }
@@ -293,10 +300,10 @@ impl Log<'_, '_, '_> {
             let (_, last, _) = self.order.slots_of(message)?;
             farthest[last.key as usize].filter(|farthest| last.place <= farthest.place)
         };
-        self.those(
+        self.matching(
             |message| {
-                let fate = &self.order.fates[message as usize];
-                fate.committed && !fate.polled && passed(message).is_some()
+                let status = &self.order.statuses[message as usize];
+                status.committed && !status.polled && passed(message).is_some()
             },
             |message| {
                 let (_, last, _) = self.order.slots_of(message).expect("it has a place");
@@ -311,58 +318,59 @@ impl Log<'_, '_, '_> {
                 let reader = self.witness(polled).expect("it was polled");
                 let sentence = format!(
                     "{} sent {}{}, but no consumer polled it, although {} polled {}.",
-                    capitalized(&self.who(sender)),
+                    capitalized(&self.label(sender)),
                     self.at(last),
                     self.messages.of_key(last.key),
-                    self.who(reader),
+                    self.label(reader),
                     self.at(beyond)
                 );
-                Told { sentence, steps: vec![sender, reader] }
+                Example { sentence, steps: vec![sender, reader] }
             },
         )
     }
 
-    /// `process 1 (op 3) polled 2 of key x`, and the step, for an ok poll of a message.
+    /// Returns a clause such as `Process 1 (op 3) polled 2 on key x`, and the step, for the first
+    /// successful poll of a message.
     fn reader(&self, message: u32) -> (String, usize) {
         let polled =
             |step: &Step<'_, '_>, moved: &Moved| !moved.is_send && moved.message == message && step.operation.is_ok();
         let step = self.witness(polled).expect("it was polled");
         let key = self.messages.of_key(self.messages.key_of(message));
-        (format!("{} polled {}{key}", capitalized(&self.who(step)), self.messages.value(message)), step)
+        (format!("{} polled {}{key}", capitalized(&self.label(step)), self.messages.value(message)), step)
     }
 
     fn aborted_reads(&self) -> Findings {
         let is_aborted = |message: u32| {
-            let fate = &self.order.fates[message as usize];
-            fate.polled && fate.failed && !fate.sent && !fate.maybe_sent
+            let status = &self.order.statuses[message as usize];
+            status.polled && status.failed && !status.sent && !status.maybe_sent
         };
-        self.those(is_aborted, |message| {
+        self.matching(is_aborted, |message| {
             let (polled, reader) = self.reader(message);
             let sender = self.witness(|_, moved| moved.is_send && moved.message == message).expect("its send failed");
-            let sentence = format!("{polled}, but the send of that message by {} had failed.", self.who(sender));
-            Told { sentence, steps: vec![sender, reader] }
+            let sentence = format!("{polled}, but the send of that message by {} had failed.", self.label(sender));
+            Example { sentence, steps: vec![sender, reader] }
         })
     }
 
     fn unexpected(&self) -> Findings {
-        // Per key the lowest offset of a message that was sent: what is below was there before.
+        // The lowest offset of a sent message on each key. Lower offsets predate the test.
         let mut begins: Vec<Option<i64>> = vec![None; self.messages.keys()];
         let is_sent = |message: u32| {
-            let fate = &self.order.fates[message as usize];
-            fate.sent || fate.maybe_sent || fate.failed
+            let status = &self.order.statuses[message as usize];
+            status.sent || status.maybe_sent || status.failed
         };
         for slot in self.order.slots.iter().filter(|slot| is_sent(slot.message)) {
             begins[slot.key as usize].get_or_insert(slot.offset);
         }
         let is_unexpected = |message: u32| {
             let slot = self.order.slots_of(message);
-            self.order.fates[message as usize].polled
+            self.order.statuses[message as usize].polled
                 && !is_sent(message)
                 && slot.is_some_and(|(_, last, _)| begins[last.key as usize].is_some_and(|begin| last.offset >= begin))
         };
-        self.those(is_unexpected, |message| {
+        self.matching(is_unexpected, |message| {
             let (polled, reader) = self.reader(message);
-            Told { sentence: format!("{polled}, which was never sent."), steps: vec![reader] }
+            Example { sentence: format!("{polled}, which was never sent."), steps: vec![reader] }
         })
     }
 
@@ -374,33 +382,35 @@ impl Log<'_, '_, '_> {
             for own in moved.iter().filter(|moved| moved.is_send) {
                 *sent.entry(own.message).or_default() += u32::from(step.operation.outcome != Outcome::Fail);
             }
-            // What another one sent, too, may be from there.
+            // If another operation also sent the message, the poll may have returned that copy.
             let is_own = |moved: &&Moved| {
-                !moved.is_send && sent.get(&moved.message) == Some(&self.order.fates[moved.message as usize].sends)
+                !moved.is_send && sent.get(&moved.message) == Some(&self.order.statuses[moved.message as usize].sends)
             };
             if let Some(own) = moved.iter().find(is_own) {
                 found.count += 1;
-                found.told.get_or_insert_with(|| {
+                found.example.get_or_insert_with(|| {
                     let (value, key) =
                         (self.messages.value(own.message), self.messages.of_key(self.messages.key_of(own.message)));
-                    let who = capitalized(&self.who(at));
-                    let sentence =
-                        format!("{who} polled {value}{key}, which the same operation had sent but not yet committed.");
-                    Told { sentence, steps: vec![at] }
+                    let label = capitalized(&self.label(at));
+                    let sentence = format!(
+                        "{label} polled {value}{key}, which the same operation had sent but not yet committed."
+                    );
+                    Example { sentence, steps: vec![at] }
                 });
             }
         }
         found
     }
 
-    /// Acknowledged messages that nobody polled, and whether somebody should have: then only those count.
+    /// Finds acknowledged messages that were never polled. If a final reader should have seen some
+    /// of them, returns only those, and true.
     fn unseen(&self) -> (Findings, bool) {
-        let all = Findings { count: self.count(|fate| fate.sent && !fate.polled), told: None };
+        let all = Findings { count: self.count(|status| status.sent && !status.polled), example: None };
         let last_readers = self.last_readers();
         if all.count == 0 || last_readers.is_empty() {
             return (all, false);
         }
-        // Who sent each message first, of those that were acknowledged.
+        // The first acknowledged sender of each message.
         let mut senders: Vec<Option<usize>> = vec![None; self.messages.all.len()];
         for (at, step) in self.messages.steps.iter().enumerate().filter(|(_, step)| step.operation.is_ok()) {
             for moved in self.messages.moved_by(step).iter().filter(|moved| moved.is_send) {
@@ -409,29 +419,29 @@ impl Log<'_, '_, '_> {
         }
         let missed_by = |message: u32| {
             let reader = *last_readers.get(&self.messages.key_of(message))?;
-            let sender = senders[message as usize].filter(|_| !self.order.fates[message as usize].polled)?;
+            let sender = senders[message as usize].filter(|_| !self.order.statuses[message as usize].polled)?;
             let operation = |step: usize| self.messages.steps[step].operation;
             (operation(sender).ended < Some(operation(reader).began)).then_some((sender, reader))
         };
-        let missed = self.those(
+        let missed = self.matching(
             |message| missed_by(message).is_some(),
             |message| {
                 let (sender, reader) = missed_by(message).expect("it was missed");
                 let sentence = format!(
                     "{} sent {}{}. Later, {} rewound to the beginning and polled to the end of the log, but \
                      never received that message.",
-                    capitalized(&self.who(sender)),
+                    capitalized(&self.label(sender)),
                     self.messages.value(message),
                     self.messages.of_key(self.messages.key_of(message)),
-                    self.who(reader)
+                    self.label(reader)
                 );
-                Told { sentence, steps: vec![sender, reader] }
+                Example { sentence, steps: vec![sender, reader] }
             },
         );
         if missed.count == 0 { (all, false) } else { (missed, true) }
     }
 
-    /// Per key the last step that went to its beginning, of a process whose last poll then returned nothing.
+    /// Returns, for each key, the last rewind by a process that then polled to the end of the log.
     fn last_readers(&self) -> BTreeMap<u32, usize> {
         // A consumer that has just started may return nothing although the log has messages.
         const EMPTY_POLLS_MIN: usize = 3;
@@ -439,14 +449,14 @@ impl Log<'_, '_, '_> {
         // then, and the number of empty polls since its last message.
         let mut began: BTreeMap<&Process, (usize, bool, usize)> = BTreeMap::new();
         for (at, step) in self.messages.steps.iter().enumerate().filter(|(_, step)| step.operation.is_ok()) {
-            match &step.did {
-                Did::Assign { rewinds: true, .. } => {
+            match &step.action {
+                Action::Assign { rewinds: true, .. } => {
                     began.insert(step.operation.process(), (at, false, 0));
                 }
-                Did::Assign { .. } | Did::Crash => {
+                Action::Assign { .. } | Action::Crash => {
                     began.remove(step.operation.process());
                 }
-                Did::Move(_) => {
+                Action::Move(_) => {
                     if let Some((_, polled, empty_polls)) = began.get_mut(step.operation.process()) {
                         *empty_polls = if step.moved.is_empty() { *empty_polls + 1 } else { 0 };
                         *polled |= !step.moved.is_empty();
@@ -459,14 +469,14 @@ impl Log<'_, '_, '_> {
         let mut done: Vec<usize> = done.map(|(at, ..)| at).collect();
         done.sort_unstable();
         for at in done {
-            if let Did::Assign { keys, .. } = &self.messages.steps[at].did {
+            if let Action::Assign { keys, .. } = &self.messages.steps[at].action {
                 readers.extend(keys.iter().map(|key| (*key, at)));
             }
         }
         readers
     }
 
-    fn circle(&self) -> Findings {
+    fn cycles_found(&self) -> Findings {
         let Some(PollCycle { steps, messages, count }) = cycles::find(self.messages, self.order) else {
             return Findings::default();
         };
@@ -475,31 +485,31 @@ impl Log<'_, '_, '_> {
             match messages[at] {
                 Some(message) => {
                     let (value, key) = (self.messages.value(message), self.messages.key_of(message));
-                    let (key, who) = (self.messages.of_key(key), self.who(next));
-                    format!("{who} polled {value}{key}, which {} sent", self.who(steps[at]))
+                    let (key, label) = (self.messages.of_key(key), self.label(next));
+                    format!("{label} polled {value}{key}, which {} sent", self.label(steps[at]))
                 }
-                None => format!("{} completed before {} began", self.who(steps[at]), self.who(next)),
+                None => format!("{} completed before {} began", self.label(steps[at]), self.label(next)),
             }
         };
         let all: Vec<String> = (0..steps.len()).map(polled).collect();
         let sentence =
             format!("{}. These dependencies form a cycle, so no valid order exists.", capitalized(&all.join("; ")));
-        Findings { count, told: Some(Told { sentence, steps }) }
+        Findings { count, example: Some(Example { sentence, steps }) }
     }
 
-    /// Two neighbours of an operation or a process that went back, or passed over something.
-    fn jumps(&self, found: &Found, did: &str) -> Findings {
-        let told = |jump: &Jump| {
+    /// Explains consecutive messages of an operation or process that went backwards or skipped one.
+    fn jumps(&self, found: &Found, action: &str) -> Findings {
+        let example = |jump: &Jump| {
             let (first, then) = jump.steps;
             let index = self.messages.steps[then].operation.index();
             let next = if first == then { String::new() } else { format!(" ({index})") };
-            let (who, key) = (capitalized(&self.who(first)), self.messages.of_key(jump.before.key));
+            let (label, key) = (capitalized(&self.label(first)), self.messages.of_key(jump.before.key));
             let between = self.order.between(&jump.before, &jump.after);
             let passed = between.map_or_else(String::new, |slot| format!(", skipping {}", self.at(slot)));
             let (before, after) = (self.at(&jump.before), self.at(&jump.after));
-            let sentence = format!("{who} {did} {before}{key}, then {did} {after}{next}{passed}.");
-            Told { sentence, steps: if first == then { vec![first] } else { vec![first, then] } }
+            let sentence = format!("{label} {action} {before}{key}, then {action} {after}{next}{passed}.");
+            Example { sentence, steps: if first == then { vec![first] } else { vec![first, then] } }
         };
-        Findings { count: found.count, told: found.first.as_ref().map(told) }
+        Findings { count: found.count, example: found.first.as_ref().map(example) }
     }
 }

@@ -1,13 +1,16 @@
-//! What clients of a log did, from the shapes in which histories write it down.
+//! Parses the sends and polls of log clients from the forms that histories use.
 //!
-//! Jepsen's `tests.kafka`: operations `send`, `poll` and `txn` with micro-operations `[:send key value]`, completed as
-//! `[:send key [offset value]]`, and `[:poll]`, completed as `[:poll {key [[offset value] ..]}]`; beside them `assign`,
-//! `subscribe` and `crash`. Simpler logs: one message a `send` (or `append`, `produce`), completed with its offset (`3`,
-//! `[3 v]`, `{:offset 3 :value v}`), and a `poll` (or `consume`, `fetch`, `read`) that returns `[[offset value] ..]`, the
-//! same as maps, or such a list by key.
+//! Jepsen's `tests.kafka` has the operations `send`, `poll` and `txn`, as well as `assign`,
+//! `subscribe` and `crash`. The micro-operation `[:send key value]` completes as `[:send key
+//! [offset value]]`, and `[:poll]` as `[:poll {key [[offset value] ..]}]`.
 //!
-//! Keys are compared as text: JSON writes the number 5 as `"5"` where it is the key of a map. A message is a value of a key:
-//! two sends of one value are one message. An operation of which nothing was returned counts as what it was asked for.
+//! Simpler logs send one message per `send`, `append` or `produce`, which returns the offset as
+//! `3`, `[3 v]` or `{:offset 3 :value v}`. Their `poll`, `consume`, `fetch` or `read` returns
+//! `[[offset value] ..]`, a list of maps, or such a list per key.
+//!
+//! Keys are compared as text, because JSON writes the map key 5 as `"5"`. A message is identified
+//! by its key and value, so two sends of one value are one message. An operation without a
+//! completion is parsed from its argument.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -20,57 +23,57 @@ use crate::history::recording::pairing::RecordedOperation;
 use crate::util::hash::{Interner, Table, hash_pair};
 use crate::util::text::capitalized;
 
-/// One message where an operation sent or polled it.
+/// One occurrence of a message in a send or a poll.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Moved {
     pub(super) is_send: bool,
     /// Number of the message.
     pub(super) message: u32,
-    /// `None`: the history does not say.
+    /// The offset, if the history has one.
     pub(super) offset: Option<i64>,
 }
 
-/// Where a poll begins.
+/// The position at which a poll starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum From {
-    /// After what its process polled before.
+pub(super) enum Start {
+    /// The poll continues after the process's previous poll.
     Cursor,
-    /// It returns all that is there.
+    /// The poll returns the entire log.
     Beginning,
-    /// Where it was asked to.
+    /// The poll starts at this offset.
     Asked(i64),
-    /// Where it was asked to, in other words than a number.
+    /// The poll starts at a requested position that is not a number.
     Chosen,
 }
 
-/// What an operation did.
+/// The effect of an operation.
 #[derive(Debug)]
-pub(super) enum Did {
-    /// It sent and polled.
-    Move(From),
-    /// Its process polls these keys from now on, and no others.
+pub(super) enum Action {
+    /// The operation sent or polled messages.
+    Move(Start),
+    /// The process polls exactly these keys from now on.
     Assign {
         keys: Vec<u32>,
-        /// By topic: the system may take keys away, and give them, at any time.
+        /// Whether this is a subscription, whose keys the system may reassign at any time.
         by_topic: bool,
-        /// From their beginnings.
+        /// Whether the process restarts at the beginning of each log.
         rewinds: bool,
     },
-    /// Its process has a new client from now on.
+    /// The process gets a new client.
     Crash,
 }
 
 /// One operation.
 pub(super) struct Step<'o, 'r> {
     pub(super) operation: &'o RecordedOperation<'r>,
-    pub(super) did: Did,
-    /// Which of [`Messages::moved`] are its own, in its order.
+    pub(super) action: Action,
+    /// The operation's range in [`Messages::moved`], in program order.
     pub(super) moved: Range<usize>,
-    /// Keys that were given or taken away meanwhile.
+    /// The keys that were assigned or revoked during the operation.
     pub(super) rebalanced: Vec<u32>,
 }
 
-/// All that happened to a log.
+/// The parsed operations and messages of a log history.
 #[derive(Default)]
 pub(super) struct Messages<'o, 'r> {
     pub(super) steps: Vec<Step<'o, 'r>>,
@@ -92,22 +95,22 @@ pub(super) fn polls(f: &str) -> bool {
     matches!(f, "poll" | "consume" | "fetch" | "read")
 }
 
-/// Whether what a send returned holds an offset beyond doubt: `[3 v]` or `{:offset 3}` for `v`.
-pub(super) fn has_offset(asked: &Datum, said: &Datum) -> bool {
-    let is_pair =
-        said != asked && said.as_list().is_some_and(|pair| matches!(pair, [Datum::Int(_), it] if it == asked));
-    is_pair || said.get("offset").is_some_and(|offset| offset.as_int().is_some())
+/// Whether a send's result unambiguously contains an offset: `[3 v]` or `{:offset 3}` for `v`.
+pub(super) fn has_offset(argument: &Datum, result: &Datum) -> bool {
+    let is_pair = result != argument
+        && result.as_list().is_some_and(|pair| matches!(pair, [Datum::Int(_), it] if it == argument));
+    is_pair || result.get("offset").is_some_and(|offset| offset.as_int().is_some())
 }
 
-/// Whether what a poll returned begins with a message and its offset.
-pub(super) fn shows_offsets(said: &Datum) -> bool {
+/// Whether a poll's result begins with a message and its offset.
+pub(super) fn shows_offsets(result: &Datum) -> bool {
     let is_message = |item: &Datum| match item {
         Datum::List(pair) => matches!(pair.as_slice(), [Datum::Int(_), _]),
         item => item.get("offset").is_some_and(|offset| offset.as_int().is_some()),
     };
     let first = |list: &Datum| list.as_list().and_then(<[Datum]>::first).is_some_and(is_message);
-    let is_one = said.entries().is_some() && is_message(said);
-    is_one || first(said) || said.entries().into_iter().flatten().any(|(_, of_key)| first(of_key))
+    let is_one = result.entries().is_some() && is_message(result);
+    is_one || first(result) || result.entries().into_iter().flatten().any(|(_, of_key)| first(of_key))
 }
 
 /// The micro-operations of a value, if it is a list of sends and polls.
@@ -118,13 +121,13 @@ pub(super) fn micro_operations(value: &Datum) -> Option<&[Datum]> {
 }
 
 impl<'o, 'r> Messages<'o, 'r> {
-    /// Reads all operations; or says which one is not understood.
+    /// Parses all operations. An error describes the first one that is invalid.
     pub(super) fn read(operations: &'o [RecordedOperation<'r>]) -> Result<Messages<'o, 'r>, String> {
         let mut messages = Messages::default();
         let pairs = are_pairs(operations);
         for operation in operations {
             let from = messages.moved.len();
-            let Some(did) = messages.operation(operation, pairs).map_err(|problem| {
+            let Some(action) = messages.operation(operation, pairs).map_err(|problem| {
                 let line = operation.completion.unwrap_or(operation.invocation).line;
                 let line = if line == 0 { String::new() } else { format!(", line {line}") };
                 format!("{}{line}: {problem}.", capitalized(&per_key::operation_label(operation)))
@@ -134,13 +137,13 @@ impl<'o, 'r> Messages<'o, 'r> {
             };
             let rebalanced = messages.rebalanced(operation);
             let moved = from..messages.moved.len();
-            messages.steps.push(Step { operation, did, moved, rebalanced });
+            messages.steps.push(Step { operation, action, moved, rebalanced });
         }
         messages.settle_starts();
         Ok(messages)
     }
 
-    /// What an operation moved.
+    /// Returns the messages that a step sent or polled.
     pub(super) fn moved_by(&self, step: &Step<'_, '_>) -> &[Moved] {
         &self.moved[step.moved.clone()]
     }
@@ -150,7 +153,7 @@ impl<'o, 'r> Messages<'o, 'r> {
         self.all[message as usize].0
     }
 
-    /// ` of key x`, or nothing in a history of one log without a key.
+    /// Formats ` on key x`, or an empty string for a log without a key.
     pub(super) fn of_key(&self, key: u32) -> String {
         match &*self.keys.texts()[key as usize] {
             "" => String::new(),
@@ -163,7 +166,7 @@ impl<'o, 'r> Messages<'o, 'r> {
         self.values.datum(self.all[message as usize].1)
     }
 
-    /// How many keys there are.
+    /// Returns the number of keys.
     pub(super) fn keys(&self) -> usize {
         self.keys.texts().len()
     }
@@ -182,71 +185,71 @@ impl<'o, 'r> Messages<'o, 'r> {
         let message = (key, self.values.number(value));
         let (all, new) = (&self.all, self.all.len() as u32);
         let hash_of = |(key, value): (u32, u32)| hash_pair(u64::from(key), u64::from(value));
-        let is_it = |known: u32| all[known as usize] == message;
-        let number = self.table.find_or_insert(hash_of(message), new, is_it, |known| hash_of(all[known as usize]));
+        let matches = |index: u32| all[index as usize] == message;
+        let number = self.table.find_or_insert(hash_of(message), new, matches, |index| hash_of(all[index as usize]));
         if number == new {
             self.all.push(message);
         }
         self.moved.push(Moved { is_send, message: number, offset });
     }
 
-    fn operation(&mut self, operation: &RecordedOperation<'r>, pairs: bool) -> Result<Option<Did>, String> {
-        let asked = operation.argument();
-        // What failed and open operations returned counts, too: who polls is never to be shown what is not committed.
-        let said = operation.completion.map_or(asked, |record| &record.value);
+    fn operation(&mut self, operation: &RecordedOperation<'r>, pairs: bool) -> Result<Option<Action>, String> {
+        let argument = operation.argument();
+        // Failed and indeterminate results count too: a poll must never see uncommitted data.
+        let result = operation.completion.map_or(argument, |record| &record.value);
         match operation.f() {
             "assign" | "subscribe" => {
-                let all = [said, asked].into_iter().find(|value| !value.is_nil()).unwrap_or(said);
+                let all = [result, argument].into_iter().find(|value| !value.is_nil()).unwrap_or(result);
                 let keys = all.items().unwrap_or(std::slice::from_ref(all));
                 let keys = keys.iter().filter(|key| !key.is_nil()).map(|key| self.key(Some(key))).collect();
                 let details = operation.invocation.details.as_deref();
                 let rewinds = details.and_then(|details| details.get("seek-to-beginning?"));
                 let rewinds = rewinds.is_some_and(|rewinds| *rewinds == Datum::Bool(true));
-                Ok(Some(Did::Assign { keys, by_topic: operation.f() == "subscribe", rewinds }))
+                Ok(Some(Action::Assign { keys, by_topic: operation.f() == "subscribe", rewinds }))
             }
-            "crash" => Ok(Some(Did::Crash)),
+            "crash" => Ok(Some(Action::Crash)),
             f => {
-                let invoked = micro_operations(asked);
-                let is_silent = |said: &Datum| said.is_nil() || said.as_list().is_some_and(<[Datum]>::is_empty);
-                if invoked.is_some() && operation.is_ok() && micro_operations(said).is_none() && !is_silent(said) {
+                let invoked = micro_operations(argument);
+                let is_blank = |result: &Datum| result.is_nil() || result.as_list().is_some_and(<[Datum]>::is_empty);
+                if invoked.is_some() && operation.is_ok() && micro_operations(result).is_none() && !is_blank(result) {
                     return Err(format!(
-                        "the operation returned {said}; expected [:send key [offset value]] or [:poll {{..}}]"
+                        "the operation returned {result}; expected [:send key [offset value]] or [:poll {{..}}]"
                     ));
                 }
-                if let Some(all) = micro_operations(said).or(invoked) {
+                if let Some(all) = micro_operations(result).or(invoked) {
                     for (at, item) in all.iter().enumerate() {
-                        self.micro_operation(item, invoked.and_then(|asked| asked.get(at)))?;
+                        self.micro_operation(item, invoked.and_then(|argument| argument.get(at)))?;
                     }
-                    return Ok(Some(Did::Move(From::Cursor)));
+                    return Ok(Some(Action::Move(Start::Cursor)));
                 }
-                if sends(f) && !matches!(said, Datum::List(items) if items.is_empty()) {
-                    self.send(operation, said, pairs)?;
-                    return Ok(Some(Did::Move(From::Cursor)));
+                if sends(f) && !matches!(result, Datum::List(items) if items.is_empty()) {
+                    self.send(operation, result, pairs)?;
+                    return Ok(Some(Action::Move(Start::Cursor)));
                 }
                 if !polls(f) && !matches!(f, "txn" | "send") {
                     return Ok(None);
                 }
                 if operation.is_ok() {
                     let key = operation.key().map(|key| self.key(Some(key)));
-                    self.polled(key, said)?;
+                    self.polled(key, result)?;
                 }
-                Ok(Some(Did::Move(match asked {
-                    Datum::Nil if matches!(f, "read" | "fetch") => From::Beginning,
-                    Datum::Int(offset) => From::Asked(*offset),
-                    Datum::Nil | Datum::List(_) => From::Cursor,
-                    _ => From::Chosen,
+                Ok(Some(Action::Move(match argument {
+                    Datum::Nil if matches!(f, "read" | "fetch") => Start::Beginning,
+                    Datum::Int(offset) => Start::Asked(*offset),
+                    Datum::Nil | Datum::List(_) => Start::Cursor,
+                    _ => Start::Chosen,
                 })))
             }
         }
     }
 
-    fn micro_operation(&mut self, item: &'r Datum, asked: Option<&'r Datum>) -> Result<(), String> {
+    fn micro_operation(&mut self, item: &'r Datum, argument: Option<&'r Datum>) -> Result<(), String> {
         match item.as_list().unwrap_or_default() {
-            [f, key, said] if f.as_name() == Some("send") => {
-                let asked = asked.and_then(Datum::as_list).and_then(|asked| asked.get(2));
-                let (offset, value) = match (asked == Some(said), said) {
+            [f, key, result] if f.as_name() == Some("send") => {
+                let argument = argument.and_then(Datum::as_list).and_then(|argument| argument.get(2));
+                let (offset, value) = match (argument == Some(result), result) {
                     (false, Datum::List(pair)) if pair.len() == 2 => (offset_of(&pair[0])?, &pair[1]),
-                    _ => (None, said),
+                    _ => (None, result),
                 };
                 let key = self.key(Some(key));
                 self.add(true, key, offset, value);
@@ -261,58 +264,61 @@ impl<'o, 'r> Messages<'o, 'r> {
         }
     }
 
-    /// One message and what came back: the offset in one of its forms, or what was sent, or anything.
-    fn send(&mut self, operation: &RecordedOperation<'r>, said: &'r Datum, pairs: bool) -> Result<(), String> {
-        let (mut key, mut asked, mut said) = (operation.key(), operation.argument(), said);
-        if let (true, Some([of, value])) = (pairs, asked.as_list()) {
-            said = match said.as_list() {
-                Some([same, rest]) if same == of => rest,
-                _ => said,
+    /// Parses a single send, whose result is an offset, a copy of the argument or an
+    /// acknowledgment.
+    fn send(&mut self, operation: &RecordedOperation<'r>, result: &'r Datum, pairs: bool) -> Result<(), String> {
+        let (mut key, mut argument, mut result) = (operation.key(), operation.argument(), result);
+        if let (true, Some([log_key, value])) = (pairs, argument.as_list()) {
+            result = match result.as_list() {
+                Some([same, rest]) if same == log_key => rest,
+                _ => result,
             };
-            (key, asked) = (Some(of), value);
+            (key, argument) = (Some(log_key), value);
         }
-        let offset = match said {
-            _ if said == asked || !operation.is_ok() => None,
+        let offset = match result {
+            _ if result == argument || !operation.is_ok() => None,
             Datum::Int(offset) => Some(*offset),
-            Datum::Map(_) => said.get("offset").map_or(Ok(None), offset_of)?,
-            Datum::List(pair) if pair.len() == 2 && pair[1] == *asked => offset_of(&pair[0])?,
-            Datum::List(_) => return Err(format!("the send of {asked} returned {said}; expected [offset {asked}]")),
+            Datum::Map(_) => result.get("offset").map_or(Ok(None), offset_of)?,
+            Datum::List(pair) if pair.len() == 2 && pair[1] == *argument => offset_of(&pair[0])?,
+            Datum::List(_) => {
+                return Err(format!("the send of {argument} returned {result}; expected [offset {argument}]"));
+            }
             _ => None,
         };
         let key = self.key(key);
-        self.add(true, key, offset, asked);
+        self.add(true, key, offset, argument);
         Ok(())
     }
 
-    /// What a poll returned: messages by key, or of one log.
-    fn polled(&mut self, key: Option<u32>, said: &'r Datum) -> Result<(), String> {
-        let by_key = said.entries().filter(|_| said.get("offset").is_none_or(|offset| offset.as_int().is_none()));
+    /// Parses a poll's result: messages by key, or the messages of one log.
+    fn polled(&mut self, key: Option<u32>, result: &'r Datum) -> Result<(), String> {
+        let by_key = result.entries().filter(|_| result.get("offset").is_none_or(|offset| offset.as_int().is_none()));
         if let Some(entries) = by_key {
-            for (of, messages) in entries {
-                let key = self.key(Some(of));
+            for (log_key, messages) in entries {
+                let key = self.key(Some(log_key));
                 self.polled_of(key, messages)?;
             }
             return Ok(());
         }
         let key = key.unwrap_or_else(|| self.key(None));
-        match said {
-            Datum::Map(_) => self.polled_of(key, said),
-            Datum::List(_) | Datum::Nil => self.polled_of(key, said),
+        match result {
+            Datum::Map(_) => self.polled_of(key, result),
+            Datum::List(_) | Datum::Nil => self.polled_of(key, result),
             other => Err(format!("the poll returned {other}; expected [[offset value] ..]")),
         }
     }
 
-    fn polled_of(&mut self, key: u32, said: &'r Datum) -> Result<(), String> {
-        let messages = match said {
+    fn polled_of(&mut self, key: u32, result: &'r Datum) -> Result<(), String> {
+        let messages = match result {
             Datum::Nil => return Ok(()),
             Datum::List(messages) => messages.as_slice(),
-            one => std::slice::from_ref(one),
+            single => std::slice::from_ref(single),
         };
         for message in messages {
             match (message, message.get("offset"), message.get("value")) {
                 (Datum::List(pair), ..) if pair.len() == 2 => self.add(false, key, offset_of(&pair[0])?, &pair[1]),
                 (_, Some(offset), Some(value)) => {
-                    let key = message.get("key").map_or(key, |of| self.key(Some(of)));
+                    let key = message.get("key").map_or(key, |log_key| self.key(Some(log_key)));
                     self.add(false, key, offset_of(offset)?, value);
                 }
                 _ => return Err(format!("the poll returned the entry {message}; expected [offset value]")),
@@ -321,7 +327,8 @@ impl<'o, 'r> Messages<'o, 'r> {
         Ok(())
     }
 
-    /// Keys of the rebalance log: Jepsen's clients note there what their consumers were given and lost.
+    /// Returns the keys in the rebalance log, where Jepsen's clients record assignments and
+    /// revocations.
     fn rebalanced(&mut self, operation: &RecordedOperation<'r>) -> Vec<u32> {
         let details = operation.completion.and_then(|record| record.details.as_deref());
         let Some(events) = details.and_then(|details| details.get("rebalance-log")).and_then(Datum::items) else {
@@ -331,12 +338,13 @@ impl<'o, 'r> Messages<'o, 'r> {
         keys.map(|key| self.key(Some(key))).collect()
     }
 
-    /// A number that a poll is asked for is the offset where it begins only if no poll returns less, and those that are
-    /// asked for the same begin with the same message; else it is a limit or a timeout.
+    /// Decides whether the numeric arguments of polls are start offsets. They are only if no poll
+    /// returns a lower offset, and polls with the same argument begin with the same message.
+    /// Otherwise they are limits or timeouts.
     fn settle_starts(&mut self) {
         let mut firsts: BTreeMap<(i64, u32), Option<i64>> = BTreeMap::new();
-        let are_starts = self.steps.iter().all(|step| match step.did {
-            Did::Move(From::Asked(start)) => self.moved_by(step).first().is_none_or(|first| {
+        let are_starts = self.steps.iter().all(|step| match step.action {
+            Action::Move(Start::Asked(start)) => self.moved_by(step).first().is_none_or(|first| {
                 let of_start = firsts.entry((start, self.key_of(first.message))).or_insert(first.offset);
                 first.offset >= Some(start) && *of_start == first.offset
             }),
@@ -344,8 +352,8 @@ impl<'o, 'r> Messages<'o, 'r> {
         });
         if !are_starts {
             for step in &mut self.steps {
-                if matches!(step.did, Did::Move(From::Asked(_))) {
-                    step.did = Did::Move(From::Cursor);
+                if matches!(step.action, Action::Move(Start::Asked(_))) {
+                    step.action = Action::Move(Start::Cursor);
                 }
             }
         }
@@ -360,20 +368,20 @@ fn offset_of(offset: &Datum) -> Result<Option<i64>, String> {
     }
 }
 
-/// Whether single sends name their key in the value, `[key value]`: all do, and polls return messages by key.
+/// Whether every single send has a `[key value]` argument, and polls return messages by key.
 fn are_pairs(operations: &[RecordedOperation<'_>]) -> bool {
-    let mut asked = operations.iter().filter(|operation| sends(operation.f())).peekable();
+    let mut argument = operations.iter().filter(|operation| sends(operation.f())).peekable();
     let is_pair = |operation: &RecordedOperation<'_>| {
         let pair = operation.argument().as_list();
         operation.key().is_none() && pair.is_some_and(|pair| pair.len() == 2 && pair[0].as_list().is_none())
     };
     let by_key = |operation: &RecordedOperation<'_>| {
-        polls(operation.f()) && operation.result().is_some_and(|said| said.entries().is_some())
+        polls(operation.f()) && operation.result().is_some_and(|result| result.entries().is_some())
     };
-    asked.peek().is_some() && asked.all(is_pair) && operations.iter().any(by_key)
+    argument.peek().is_some() && argument.all(is_pair) && operations.iter().any(by_key)
 }
 
-/// Whether a process is one client, whose operations have an order.
+/// Whether a process is a single client whose operations are ordered.
 pub(super) fn is_session(process: &Process) -> bool {
     *process != Process::Unnamed
 }

@@ -1,28 +1,29 @@
-//! Who goes back in a log or passes over a part of it: pairs of neighbours within an operation, and from one operation of
-//! a process to the next.
+//! Detects polls and sends that go backwards in a log or skip part of it, within one operation and
+//! between consecutive operations of a process.
 //!
-//! Within one operation all messages of a key that it polled follow each other in the log, and all that it sent rise. A
-//! process goes on where its last ok poll of the key ended: one that failed or stayed open is rolled back. That ends where
-//! its consumer gets other keys (`assign` or `subscribe` without the key), starts again (`crash`, an indeterminate poll,
-//! `:seek-to-beginning?`) or was rebalanced. Sends of one process rise from one operation to the next, too.
+//! Within an operation, the polled messages of a key must be contiguous, and the sent messages must
+//! have increasing offsets. Sends must also increase across a process's operations. A process
+//! resumes where its last successful poll of the key ended, because other polls are rolled back.
+//! Its position is forgotten if it loses the key (`assign` or `subscribe`), restarts (`crash`, an
+//! indeterminate poll or `:seek-to-beginning?`), or is rebalanced.
 
 use std::collections::BTreeMap;
 
-use super::messages::{Did, From, Messages, Moved, Step, is_session};
+use super::messages::{Action, Messages, Moved, Start, Step, is_session};
 use super::offsets::{Order, Slot};
 use crate::history::event::Outcome;
 use crate::history::recording::Process;
 
-/// Two neighbours in an operation or a process that are none in the log.
+/// Two messages that are consecutive in an operation or a process, but not in the log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Jump {
-    /// Numbers of the steps; equal within one operation.
+    /// The indices of the two steps. They are equal for a jump within one operation.
     pub(super) steps: (usize, usize),
     pub(super) before: Slot,
     pub(super) after: Slot,
 }
 
-/// What was found of one kind.
+/// The number of jumps of one kind, and the first of them.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Found {
     pub(super) count: u64,
@@ -36,7 +37,7 @@ impl Found {
     }
 }
 
-/// Went back, and passed over something, for each way to move.
+/// The backward jumps and the skips of one kind of operation.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Jumps {
     pub(super) back: Found,
@@ -64,7 +65,7 @@ pub(super) struct Sessions {
     pub(super) sends: Jumps,
 }
 
-/// Per process and key: the step that moved last, and where it ended.
+/// For each process and key, the last step that used the key and the slot at which it ended.
 type Cursors<'r> = BTreeMap<(&'r Process, u32), (usize, Slot)>;
 
 impl Sessions {
@@ -73,30 +74,30 @@ impl Sessions {
         let (mut polled, mut sent): (Cursors<'r>, Cursors<'r>) = (BTreeMap::new(), BTreeMap::new());
         for (at, step) in messages.steps.iter().enumerate() {
             let process = step.operation.process();
-            match &step.did {
-                Did::Crash => {
-                    keep(&mut polled, process, |_| false);
-                    keep(&mut sent, process, |_| false);
+            match &step.action {
+                Action::Crash => {
+                    retain_cursors(&mut polled, process, |_| false);
+                    retain_cursors(&mut sent, process, |_| false);
                 }
-                Did::Assign { keys, rewinds, .. } if step.operation.outcome != Outcome::Fail => {
-                    keep(&mut polled, process, |key| !rewinds && keys.contains(&key));
-                    keep(&mut sent, process, |key| keys.contains(&key));
+                Action::Assign { keys, rewinds, .. } if step.operation.outcome != Outcome::Fail => {
+                    retain_cursors(&mut polled, process, |key| !rewinds && keys.contains(&key));
+                    retain_cursors(&mut sent, process, |key| keys.contains(&key));
                 }
-                Did::Assign { .. } => {}
-                Did::Move(from) => {
-                    let polls = found.one(messages, order, at, step, false);
-                    let sends = found.one(messages, order, at, step, true);
+                Action::Assign { .. } => {}
+                Action::Move(from) => {
+                    let polls = found.check_operation(messages, order, at, step, false);
+                    let sends = found.check_operation(messages, order, at, step, true);
                     if !is_session(process) {
                         continue;
                     }
-                    if *from == From::Cursor {
-                        go_on(&mut found.polls, &mut polled, at, step, &polls);
+                    if *from == Start::Cursor {
+                        advance(&mut found.polls, &mut polled, at, step, &polls);
                         if step.operation.outcome == Outcome::Info {
-                            keep(&mut polled, process, |_| false);
+                            retain_cursors(&mut polled, process, |_| false);
                         }
                     }
                     if step.operation.outcome != Outcome::Fail {
-                        go_on(&mut found.sends, &mut sent, at, step, &sends);
+                        advance(&mut found.sends, &mut sent, at, step, &sends);
                     }
                 }
             }
@@ -104,8 +105,8 @@ impl Sessions {
         found
     }
 
-    /// Looks within an operation; returns per key where it began and ended.
-    fn one(
+    /// Checks for jumps within an operation. Returns its first and last slot on each key.
+    fn check_operation(
         &mut self,
         messages: &Messages<'_, '_>,
         order: &Order,
@@ -132,8 +133,8 @@ impl Sessions {
     }
 }
 
-/// Compares where an operation began with where the one before of its process ended, and remembers where it ended.
-fn go_on<'r>(
+/// Compares an operation's first slots with its process's cursors, and advances the cursors.
+fn advance<'r>(
     jumps: &mut Jumps,
     cursors: &mut Cursors<'r>,
     at: usize,
@@ -155,10 +156,10 @@ fn go_on<'r>(
     }
 }
 
-/// Forgets where a process is in the keys that it does not keep.
-fn keep<'r>(cursors: &mut Cursors<'r>, process: &'r Process, keeps: impl Fn(u32) -> bool) {
-    let of_process = cursors.range((process, 0)..=(process, u32::MAX)).map(|((_, key), _)| *key);
-    let forgotten: Vec<u32> = of_process.filter(|key| !keeps(*key)).collect();
+/// Removes the process's cursors for the keys that `keeps` rejects.
+fn retain_cursors<'r>(cursors: &mut Cursors<'r>, process: &'r Process, keeps: impl Fn(u32) -> bool) {
+    let process_keys = cursors.range((process, 0)..=(process, u32::MAX)).map(|((_, key), _)| *key);
+    let forgotten: Vec<u32> = process_keys.filter(|key| !keeps(*key)).collect();
     for key in forgotten {
         cursors.remove(&(process, key));
     }

@@ -1,13 +1,14 @@
-//! Times that are covered by others: a set of spans that never touch, and chains of spans that leave no gap.
+//! Unions of time intervals, and minimal chains of intervals that cover a range.
 //!
-//! Times are positions in a recording. A *gap* is a moment between two of them that lies in no span.
+//! Times are positions in a recording. A *gap* is a moment between two positions that no span
+//! covers.
 
 use std::collections::BTreeMap;
 
 /// The union of spans.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cover {
-    /// Ends by beginnings.
+    /// The disjoint spans, as a map from start to end.
     spans: BTreeMap<u64, u64>,
 }
 
@@ -25,20 +26,20 @@ impl Cover {
         self.spans.insert(from, to);
     }
 
-    /// The first gap after a time, and before another: the time that it follows.
+    /// Returns the time that precedes the first gap between `after` and `before`.
     pub(super) fn first_gap(&self, after: u64, before: u64) -> Option<u64> {
         let covering = self.spans.range(..=after).next_back().filter(|(_, end)| **end > after);
         Some(covering.map_or(after, |(_, end)| *end)).filter(|gap| *gap < before)
     }
 
-    /// The last such gap: the time that it precedes.
+    /// Returns the time that follows the last gap between `after` and `before`.
     pub(super) fn last_gap(&self, after: u64, before: u64) -> Option<u64> {
         let covering = self.spans.range(..before).next_back().filter(|(_, end)| **end >= before);
         Some(covering.map_or(before, |(start, _)| *start)).filter(|gap| *gap > after)
     }
 }
 
-/// The fewest of these spans that leave no gap between two times; positions in `spans`. Empty: there is a gap.
+/// Returns the indices of the fewest spans that cover the range, or an empty list if it has a gap.
 pub(super) fn chain(spans: &[(u64, u64)], after: u64, before: u64) -> Vec<usize> {
     let mut chosen = Vec::new();
     let mut reached = after;

@@ -1,8 +1,9 @@
-//! The life of each element of a container: who put it in, who looked at it, who took it out.
+//! Tracks the lifetime of each element in a container: its insertion, peeks and removal.
 //!
-//! An element is *surely inside* from the first end of any of its operations to the last beginning of any. Elements whose insertion is
-//! indeterminate and which nobody saw were never there. What breaks every container: an element that came out though nobody put it
-//! in, more often than it was put in, or before that began.
+//! An element is *definitely inside* from the earliest end to the latest start of its operations.
+//! An element whose insertion is indeterminate and that was never observed is treated as never
+//! inserted. Every container is violated by an element that is returned without being inserted,
+//! before its insertion began, or more often than it was inserted.
 
 use std::collections::BTreeMap;
 
@@ -15,16 +16,16 @@ use crate::util::text::capitalized;
 use crate::verdict::budget::Budget;
 use crate::verdict::{Judgement, Verdict};
 
-/// Later than all that is recorded.
+/// A time after the end of the history.
 pub(super) const NEVER: u64 = u64::MAX;
 
-/// What an operation on a container does.
+/// The effect of an operation on a container.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ElementOperation {
     Insert,
     Remove,
-    /// Looks at what would be removed next.
-    Look,
+    /// Returns the next element without removing it.
+    Peek,
 }
 
 /// An element from its insertion to its removal.
@@ -32,16 +33,16 @@ pub(super) enum ElementOperation {
 pub(super) struct Lifetime<'o, 'r> {
     pub(super) inserted: &'o RecordedOperation<'r>,
     pub(super) removed: Option<&'o RecordedOperation<'r>>,
-    /// Beginning and end of the removal; both [`NEVER`] where there is none.
+    /// The start and end of the removal. Both are [`NEVER`] if there is none.
     pub(super) removal: (u64, u64),
-    pub(super) looks: Vec<&'o RecordedOperation<'r>>,
+    pub(super) peeks: Vec<&'o RecordedOperation<'r>>,
 }
 
 impl Lifetime<'_, '_> {
-    /// From when to when it is surely inside; `None`: there need be no such time.
+    /// Returns the interval in which the element is definitely inside, if there is one.
     pub(super) fn inside(&self) -> Option<(u64, u64)> {
-        let ends = self.looks.iter().map(|look| end(look)).chain([end(self.inserted), self.removal.1]);
-        let begins = self.looks.iter().map(|look| begin(look)).chain([begin(self.inserted)]);
+        let ends = self.peeks.iter().map(|peek| end(peek)).chain([end(self.inserted), self.removal.1]);
+        let begins = self.peeks.iter().map(|peek| begin(peek)).chain([begin(self.inserted)]);
         let (from, to) = (ends.min()?, begins.max()?);
         let to = if self.removed.is_none() && self.removal.0 == NEVER { NEVER } else { to.max(self.removal.0) };
         (from < to).then_some((from, to))
@@ -56,41 +57,42 @@ pub(super) fn end(operation: &RecordedOperation<'_>) -> u64 {
     operation.ended.map_or(NEVER, u64::from)
 }
 
-/// What happened to a container.
+/// The element lifetimes and other operations of one container.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Elements<'o, 'r> {
-    /// In the order of their insertions.
-    pub(super) lives: Vec<Lifetime<'o, 'r>>,
-    /// Removals and looks that found nothing.
+    /// The lifetimes, in insertion order.
+    pub(super) lifetimes: Vec<Lifetime<'o, 'r>>,
+    /// The removals and peeks that found the container empty.
     pub(super) found_empty: Vec<&'o RecordedOperation<'r>>,
-    /// Indeterminate removals: each may have taken one element, or none.
+    /// The indeterminate removals. Each may have taken one element.
     pub(super) open: Vec<&'o RecordedOperation<'r>>,
-    /// An element that was put in more than once.
+    /// An element that was inserted more than once, if there is one.
     pub(super) repeated: Option<&'r Datum>,
-    /// Whether it was not found which of some equal elements came out when.
+    /// Whether some removal could not be matched to one of several equal elements.
     pub(super) is_unmatched: bool,
-    /// Elements that came out.
+    /// The number of elements that were removed.
     pub(super) removed: u64,
-    pub(super) looks: u64,
+    pub(super) peeks: u64,
 }
 
-/// What can't have happened to any container.
+/// A violation that is impossible for any kind of container.
 pub(super) struct Impossible<'o, 'r> {
     kind: &'static str,
     element: &'r Datum,
     operations: Vec<&'o RecordedOperation<'r>>,
 }
 
-/// Whether a removal says that there was nothing.
-pub(super) fn says_empty(value: &Datum) -> bool {
+/// Whether a result means that the container was empty.
+pub(super) fn means_empty(value: &Datum) -> bool {
     value.is_nil() || matches!(value.as_name(), Some("empty" | "none" | "EMPTY"))
 }
 
-/// Reads what happened. `deed` knows the functions, `name_inserted` and `name_removed` what tells elements apart. Of equal elements the
-/// one that was surely in first comes out first, or else the newest.
+/// Matches removals and peeks to insertions. `classify` identifies the functions, and
+/// `name_inserted` and `name_removed` extract an element's identity. Equal elements are removed
+/// oldest first, unless `newest_first` is set.
 pub(super) fn elements<'o, 'r>(
     operations: &'o [RecordedOperation<'r>],
-    deed: impl Fn(&str) -> Option<ElementOperation>,
+    classify: impl Fn(&str) -> Option<ElementOperation>,
     name_inserted: impl Fn(&'r Datum) -> &'r Datum,
     name_removed: impl Fn(&'r Datum) -> &'r Datum,
     newest_first: bool,
@@ -98,68 +100,72 @@ pub(super) fn elements<'o, 'r>(
     let mut elements = Elements::default();
     let mut by_name: BTreeMap<&Datum, Vec<usize>> = BTreeMap::new();
     let happened = || operations.iter().filter(|operation| operation.outcome != Outcome::Fail);
-    for inserted in happened().filter(|operation| deed(operation.f()) == Some(ElementOperation::Insert)) {
+    for inserted in happened().filter(|operation| classify(operation.f()) == Some(ElementOperation::Insert)) {
         let name = name_inserted(inserted.argument());
         let known = by_name.entry(name).or_default();
         if !known.is_empty() {
             elements.repeated = Some(name);
         }
-        known.push(elements.lives.len());
-        elements.lives.push(Lifetime { inserted, removed: None, removal: (NEVER, NEVER), looks: Vec::new() });
+        known.push(elements.lifetimes.len());
+        elements.lifetimes.push(Lifetime { inserted, removed: None, removal: (NEVER, NEVER), peeks: Vec::new() });
     }
-    for lives in by_name.values_mut().filter(|lives| lives.len() > 1) {
-        lives.sort_by_cached_key(|at| (end(elements.lives[*at].inserted), begin(elements.lives[*at].inserted)));
+    for lifetimes in by_name.values_mut().filter(|lifetimes| lifetimes.len() > 1) {
+        lifetimes
+            .sort_by_cached_key(|at| (end(elements.lifetimes[*at].inserted), begin(elements.lifetimes[*at].inserted)));
     }
     let mut removals: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
     for operation in happened() {
-        let Some(deed) = deed(operation.f()).filter(|deed| *deed != ElementOperation::Insert) else { continue };
+        let Some(kind) = classify(operation.f()).filter(|kind| *kind != ElementOperation::Insert) else { continue };
         let Some(result) = operation.result() else {
-            if deed == ElementOperation::Remove {
+            if kind == ElementOperation::Remove {
                 elements.open.push(operation);
             }
             continue;
         };
-        if says_empty(result) {
+        if means_empty(result) {
             elements.found_empty.push(operation);
             continue;
         }
         let name = name_removed(result);
-        let Some(lives) = by_name.get(name) else {
+        let Some(lifetimes) = by_name.get(name) else {
             return Err(Impossible { kind: "unexpected", element: result, operations: vec![operation] });
         };
-        let first =
-            lives.iter().copied().min_by_key(|at| begin(elements.lives[*at].inserted)).expect("the list is not empty");
-        let inserted = elements.lives[first].inserted;
+        let first = lifetimes
+            .iter()
+            .copied()
+            .min_by_key(|at| begin(elements.lifetimes[*at].inserted))
+            .expect("the list is not empty");
+        let inserted = elements.lifetimes[first].inserted;
         if begin(inserted) > end(operation) {
             return Err(Impossible { kind: "too-early", element: result, operations: vec![operation, inserted] });
         }
-        if deed == ElementOperation::Look {
-            elements.looks += 1;
-            elements.lives[first].looks.push(operation);
+        if kind == ElementOperation::Peek {
+            elements.peeks += 1;
+            elements.lifetimes[first].peeks.push(operation);
         } else {
             elements.removed += 1;
             removals.entry(name).or_default().push(operation);
         }
     }
     for (name, removals) in removals {
-        let lives = &by_name[name];
-        if let Some(operations) = too_many(&elements.lives, lives, &removals) {
+        let lifetimes = &by_name[name];
+        if let Some(operations) = too_many(&elements.lifetimes, lifetimes, &removals) {
             return Err(Impossible { kind: "duplicated", element: removals[0].value(), operations });
         }
-        elements.is_unmatched |= !match_equals(&mut elements.lives, lives, &removals, newest_first);
+        elements.is_unmatched |= !match_equals(&mut elements.lifetimes, lifetimes, &removals, newest_first);
     }
-    let is_seen = |life: &Lifetime<'_, '_>| life.removed.is_some() || !life.looks.is_empty();
-    elements.lives.retain(|life| life.inserted.is_ok() || is_seen(life));
+    let is_seen = |lifetime: &Lifetime<'_, '_>| lifetime.removed.is_some() || !lifetime.peeks.is_empty();
+    elements.lifetimes.retain(|lifetime| lifetime.inserted.is_ok() || is_seen(lifetime));
     Ok(elements)
 }
 
-/// Of the removals of equal elements those that are more than had begun to be put in; `None`: there are no such.
+/// Returns the offending removals if a value was removed more often than its insertion had begun.
 fn too_many<'o, 'r>(
     all: &[Lifetime<'o, 'r>],
-    lives: &[usize],
+    lifetimes: &[usize],
     removals: &[&'o RecordedOperation<'r>],
 ) -> Option<Vec<&'o RecordedOperation<'r>>> {
-    let mut began: Vec<u64> = lives.iter().map(|at| begin(all[*at].inserted)).collect();
+    let mut began: Vec<u64> = lifetimes.iter().map(|at| begin(all[*at].inserted)).collect();
     began.sort_unstable();
     let mut removals = removals.to_vec();
     removals.sort_by_cached_key(|removal| end(removal));
@@ -168,65 +174,73 @@ fn too_many<'o, 'r>(
     Some(removals[first.saturating_sub(1)..=first].to_vec())
 }
 
-/// Gives each removal one of some equal elements. False: one was left without.
+/// Matches each removal to one of several equal elements. Returns false if one has no match.
 fn match_equals<'o, 'r>(
     all: &mut [Lifetime<'o, 'r>],
-    lives: &[usize],
+    lifetimes: &[usize],
     removals: &[&'o RecordedOperation<'r>],
     newest_first: bool,
 ) -> bool {
-    // For each place the next one before it that is still inside, itself included; places count from 1, and 0 is none.
-    let mut before: Vec<usize> = (0..=lives.len()).collect();
+    // A union-find that maps each place to the nearest place at or before it whose element is still
+    // inside. Places start at 1, and 0 means none.
+    let mut before: Vec<usize> = (0..=lifetimes.len()).collect();
     let mut oldest = 0;
     for removal in removals {
-        let fits = |at: &usize| all[lives[*at]].removed.is_none() && begin(all[lives[*at]].inserted) < end(removal);
-        let mut place = lives.partition_point(|at| end(all[*at].inserted) < begin(removal));
+        let fits =
+            |at: &usize| all[lifetimes[*at]].removed.is_none() && begin(all[lifetimes[*at]].inserted) < end(removal);
+        let mut place = lifetimes.partition_point(|at| end(all[*at].inserted) < begin(removal));
         while newest_first && before[place] != place {
             before[place] = before[before[place]];
             place = before[place];
         }
         let newest = if newest_first { place.checked_sub(1) } else { None };
-        while oldest < lives.len() && all[lives[oldest]].removed.is_some() {
+        while oldest < lifetimes.len() && all[lifetimes[oldest]].removed.is_some() {
             oldest += 1;
         }
-        let Some(chosen) = newest.or_else(|| (oldest..lives.len()).find(fits)) else { return false };
+        let Some(chosen) = newest.or_else(|| (oldest..lifetimes.len()).find(fits)) else { return false };
         before[chosen + 1] = chosen;
-        all[lives[chosen]].removed = Some(removal);
-        all[lives[chosen]].removal = (begin(removal), end(removal));
+        all[lifetimes[chosen]].removed = Some(removal);
+        all[lifetimes[chosen]].removal = (begin(removal), end(removal));
     }
     true
 }
 
 impl Elements<'_, '_> {
-    /// Lets indeterminate removals take elements that must have been out by some time: pairs of that time and a life. False: there are
-    /// not enough of them.
+    /// Assigns indeterminate removals to elements that must have been removed. `overdue` has pairs
+    /// of a deadline and a lifetime index. Returns false if there are not enough removals.
     pub(super) fn take(&mut self, mut overdue: Vec<(u64, usize)>) -> bool {
         overdue.sort_unstable();
         let mut open: Vec<u64> = self.open.iter().map(|removal| begin(removal)).collect();
         open.sort_unstable();
         let mut enough = true;
         let mut open = open.into_iter().peekable();
-        for (out_by, life) in overdue {
+        for (out_by, lifetime) in overdue {
             match open.next_if(|began| *began < out_by) {
-                Some(began) => self.lives[life].removal = (began, NEVER),
+                Some(began) => self.lifetimes[lifetime].removal = (began, NEVER),
                 None => enough = false,
             }
         }
         enough
     }
 
-    /// Lets one indeterminate removal take all that was never taken: whatever is impossible then is impossible.
+    /// Lets the earliest indeterminate removal take every remaining element. A violation that
+    /// survives this is definite.
     pub(super) fn take_all(&mut self) {
         let Some(first) = self.open.iter().map(|removal| begin(removal)).min() else { return };
-        self.lives.iter_mut().filter(|life| life.removed.is_none()).for_each(|life| life.removal = (first, NEVER));
+        self.lifetimes
+            .iter_mut()
+            .filter(|lifetime| lifetime.removed.is_none())
+            .for_each(|lifetime| lifetime.removal = (first, NEVER));
     }
 }
 
-/// Fewest of these that `fail` together, when more never fail less; `None`: the time ended before they were found.
+/// Returns a minimal subset for which the monotonic predicate `fail` is true. Returns `None` if the
+/// time runs out or the subset is too large.
 pub(super) fn fewest(all: Vec<usize>, budget: &Budget, fail: impl Fn(&[usize]) -> bool) -> Option<Vec<usize>> {
     let (mut needed, mut others): (Vec<usize>, Vec<usize>) = (Vec::new(), all);
     while !fail(&needed) {
-        // The shortest beginning of the others that fails with those needed: its last one is needed, too.
+        // Find the shortest prefix of `others` that fails with `needed`. Its last element is
+        // needed.
         let fails = |length: usize| fail(&[&needed, &others[..length]].concat());
         let mut enough = 1;
         while enough < others.len() && !fails(enough) {
@@ -246,11 +260,11 @@ pub(super) fn fewest(all: Vec<usize>, budget: &Budget, fail: impl Fn(&[usize]) -
     Some(needed)
 }
 
-/// Elements that an explanation names at most.
+/// The maximum number of elements that an explanation lists.
 const CORE_MAX: usize = 8;
 
 impl Impossible<'_, '_> {
-    pub(super) fn tell(self, mut verdict: Verdict) -> Verdict {
+    pub(super) fn explain(self, mut verdict: Verdict) -> Verdict {
         let Impossible { kind, element, operations } = self;
         verdict.violations = 1;
         verdict.found(kind, 1);
@@ -279,16 +293,17 @@ impl Impossible<'_, '_> {
     }
 }
 
-/// Names those of the elements that left no moment to an operation; `spans` is when each was in its way.
-pub(super) fn tell_inside(
-    lives: &[Lifetime<'_, '_>],
+/// Explains which elements blocked an operation for its entire duration. `spans` has the interval
+/// in which each element blocked it.
+pub(super) fn explain_blockers(
+    lifetimes: &[Lifetime<'_, '_>],
     spans: &[(u64, u64)],
     operation: &RecordedOperation<'_>,
     verdict: &mut Verdict,
 ) {
-    let in_the_way = chain(spans, begin(operation), end(operation));
-    for at in in_the_way.iter().take(CORE_MAX) {
-        let Lifetime { inserted, removed, .. } = &lives[*at];
+    let blocking = chain(spans, begin(operation), end(operation));
+    for at in blocking.iter().take(CORE_MAX) {
+        let Lifetime { inserted, removed, .. } = &lifetimes[*at];
         verdict.involve(inserted.index());
         let taken = removed.map_or_else(|| "no completed operation".to_owned(), per_key::operation_label);
         if let Some(removed) = removed {
@@ -297,26 +312,26 @@ pub(super) fn tell_inside(
         let (who, element) = (capitalized(&per_key::operation_label(inserted)), inserted.argument());
         verdict.explanation.push(format!("{who} inserted {element}; {taken} removed it."));
     }
-    if in_the_way.len() > CORE_MAX {
+    if blocking.len() > CORE_MAX {
         verdict
             .explanation
-            .push(format!("Further overlapping elements are not shown ({} more).", in_the_way.len() - CORE_MAX));
+            .push(format!("Further overlapping elements are not shown ({} more).", blocking.len() - CORE_MAX));
     }
 }
 
-/// Says that an operation found nothing though something was there all the time.
-pub(super) fn tell_not_empty(
-    lives: &[Lifetime<'_, '_>],
+/// Explains that an operation found the container empty although it never was.
+pub(super) fn explain_not_empty(
+    lifetimes: &[Lifetime<'_, '_>],
     found: &RecordedOperation<'_>,
-    what: &str,
+    container: &str,
     mut verdict: Verdict,
 ) -> Verdict {
-    let spans: Vec<(u64, u64)> = lives.iter().map(|life| life.inside().unwrap_or((0, 0))).collect();
-    tell_inside(lives, &spans, found, &mut verdict);
+    let spans: Vec<(u64, u64)> = lifetimes.iter().map(|lifetime| lifetime.inside().unwrap_or((0, 0))).collect();
+    explain_blockers(lifetimes, &spans, found, &mut verdict);
     verdict.involve(found.index());
     let who = capitalized(&per_key::operation_label(found));
     verdict.because(
         Judgement::Violated,
-        format!("{who} found the {what} empty, but the {what} held at least one element throughout that operation."),
+        format!("{who} found the {container} empty, but the {container} held at least one element throughout that operation."),
     )
 }

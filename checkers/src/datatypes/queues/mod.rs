@@ -6,7 +6,7 @@
 //! | `insert` or `add` and `delete-min`, `extract-min`, `pop-min` (or `-max`), `insert` and `pop` | priority-queue |
 //! | `enqueue` of `{:priority 3, ..}` and `dequeue` | priority-queue |
 //!
-//! Plain queues (`enqueue`, `dequeue`) are judged by the models `queue` and `total-queue`.
+//! Plain queues (`enqueue`, `dequeue`) use the models `queue` and `total-queue`.
 
 mod interval_cover;
 mod lifetimes;

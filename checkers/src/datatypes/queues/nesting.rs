@@ -1,30 +1,34 @@
-//! Whether the lives of elements can be nested as a stack nests them: exact, and near-linear.
+//! Decides whether element lifetimes can nest as they do in a stack, exactly and in near-linear
+//! time.
 //!
-//! Each element has one push and at most one pop. Two facts decide (both follow from this: a stack of which some elements are taken out
-//! everywhere is still a stack):
+//! Each element has one push and at most one pop. A stack history stays valid if all operations on
+//! some elements are removed, which gives two rules:
 //!
-//! - where no element is surely inside, the stack can be empty: what lies before that moment and after it is judged apart;
-//! - of elements without such a moment one is at the bottom, pushed before all others and popped after them. If one can be that, it can be
-//!   taken away, and the rest is judged without it. If none can, there is no order.
+//! - At a moment when no element is definitely inside, the stack can be empty, so the parts before
+//!   and after it are checked separately.
+//! - In a part without such a moment, one element must be at the bottom: pushed before all others
+//!   and popped after them. If some element can be, it is removed and the rest is checked.
+//!   Otherwise there is no valid order.
 
 use super::lifetimes::NEVER;
 use super::range_trees::{Counts, Smallest};
 
-/// An element: when its push and its pop may have taken effect.
+/// The times at which an element's push and pop may have taken effect.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Nested {
-    /// When the push began.
+    /// The start of the push.
     pub(super) first: u64,
-    /// From when to when it is surely inside.
+    /// The interval in which the element is definitely inside.
     pub(super) inside: (u64, u64),
-    /// When the pop had ended.
+    /// The end of the pop.
     pub(super) last: u64,
 }
 
-/// A count that no number of spans reaches.
+/// A count that marks an element as removed. It exceeds any real count.
 const GONE: i64 = 1 << 40;
 
-/// Whether there is an order. Elements that need not be inside at any time are left out by the caller: they fit everywhere.
+/// Whether a valid order exists. The caller omits elements that are never definitely inside,
+/// because they fit anywhere.
 pub(super) fn is_nested(elements: &[Nested]) -> bool {
     if elements.len() < 2 {
         return true;
@@ -32,9 +36,9 @@ pub(super) fn is_nested(elements: &[Nested]) -> bool {
     let mut elements = elements.to_vec();
     elements.sort_by_cached_key(|element| element.inside.0);
     let count = elements.len();
-    // Elements that begin to be inside while this one surely is.
+    // The range of elements whose interval starts within this element's interval.
     let within = |at: usize| (at + 1, elements.partition_point(|other| other.inside.0 < elements[at].inside.1));
-    // How many are surely inside when each begins to be.
+    // For each element, the number of others that are definitely inside when its interval starts.
     let mut inside = Counts::new(count);
     for at in 0..count {
         let (first, end) = within(at);
@@ -42,15 +46,16 @@ pub(super) fn is_nested(elements: &[Nested]) -> bool {
             inside.add(first, end - 1, 1);
         }
     }
-    let mut left = Smallest::new((0..count).map(|at| at as u64));
+    let mut remaining = Smallest::new((0..count).map(|at| at as u64));
     let mut latest_inside = Smallest::new(elements.iter().map(|element| u64::MAX - element.inside.1));
-    // Those that can't be pushed first yet, by their beginning; and those that can, by their end.
+    // `late` has the elements that cannot be pushed first yet, keyed by start. `early` has those
+    // that can, keyed by end.
     let mut late = Smallest::new(elements.iter().map(|element| element.first));
     let mut early = Smallest::new(elements.iter().map(|_| u64::MAX));
     let mut parts = vec![(0, count - 1)];
     while let Some((first, last)) = parts.pop() {
-        let (is_left, first) = left.of(first, last);
-        if is_left == u64::MAX {
+        let (smallest_index, first) = remaining.of(first, last);
+        if smallest_index == u64::MAX {
             continue;
         }
         if let Some(empty) = inside.zero(first + 1, last) {
@@ -76,7 +81,7 @@ pub(super) fn is_nested(elements: &[Nested]) -> bool {
             inside.add(next, end - 1, -1);
         }
         inside.add(bottom, bottom, GONE);
-        left.set(bottom, u64::MAX);
+        remaining.set(bottom, u64::MAX);
         latest_inside.set(bottom, u64::MAX);
         early.set(bottom, u64::MAX);
         parts.push((first, last));

@@ -1,20 +1,23 @@
-//! What comes out is what no other element in the queue comes before, as one order of all operations that keeps real time.
+//! Checks that a history is linearizable as a priority queue.
 //!
-//! An element comes out right if there is a moment during its removal at which nothing that comes before it was surely inside. These moments
-//! suffice for all elements together: a priority queue from which some elements are taken out everywhere is still one, so the queue
-//! of all that comes before an element can be empty wherever none of it is surely inside. That makes it exact and near-linear.
-//! The same holds for a look at the first element, and for a removal that found nothing.
+//! A removal is valid if there is a moment during it at which no element of higher priority is
+//! definitely inside. These moments can be chosen independently: a valid history stays valid if all
+//! operations on some elements are removed, so the queue of higher-priority elements can be empty
+//! whenever none is definitely inside. The check is therefore exact and near-linear. The same rule
+//! applies to peeks and to removals that find the queue empty.
 //!
-//! Priorities are the values themselves, or the first of `[priority value]`, or `:priority` of a map. The smallest comes first, unless the
-//! functions say `max`. Elements of equal priority come in any order. Indeterminate removals take what must have been out by some time;
-//! what that does not decide the search does, within its budget, and the verdict says so. Unknown: nothing came out.
+//! The priority is the value itself, the first item of `[priority value]`, or `:priority` in a map.
+//! The smallest comes first, unless a function name ends in `max`. Equal priorities come in any
+//! order. Indeterminate removals are assigned to elements that must have been removed by some time.
+//! Any remaining cases use the linearizability search within its budget, and the verdict says so.
+//! The verdict is unknown if no removal or peek completed.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use super::interval_cover::Cover;
 use super::lifetimes::{
-    self, ElementOperation, Elements, Lifetime, begin, elements, end, says_empty, tell_inside, tell_not_empty,
+    self, ElementOperation, Elements, Lifetime, begin, elements, end, explain_blockers, explain_not_empty, means_empty,
 };
 use super::stack::{FOR_SEARCH, searched};
 use crate::checker::case::Case;
@@ -30,19 +33,18 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `priority-queue` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "priority-queue",
     meaning: "The history is linearizable as a priority queue: each removal returns an element with the smallest \
         priority in the queue (the largest, if a function name ends in `max`).",
     source: "Herlihy and Wing, Linearizability, 1990; Bouajjani, Enea and Wang, Checking linearizability of concurrent \
                  priority queues, 2017",
-    domain: Domain::Exclusive { applies: is_about, compatible: &[] },
+    domain: Domain::Exclusive { applies: applies, compatible: &[] },
     order: TimeOrder::Needed,
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let Some(recording) = &case.recording else {
         return per_key::check_each_key(CHECKER.name, case, |_, verdict| verdict);
@@ -64,46 +66,47 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
     })
 }
 
-/// Letters of a function's name.
-fn letters(f: &str) -> String {
+/// Returns a function name in lower case without separators.
+fn normalized(f: &str) -> String {
     f.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
 }
 
-fn deed(f: &str) -> Option<ElementOperation> {
+fn classify(f: &str) -> Option<ElementOperation> {
     match f {
         "insert" | "add" | "push" | "enqueue" | "offer" => return Some(ElementOperation::Insert),
         "pop" | "dequeue" | "poll" => return Some(ElementOperation::Remove),
-        "peek" => return Some(ElementOperation::Look),
+        "peek" => return Some(ElementOperation::Peek),
         _ => {}
     }
-    let name = letters(f);
+    let name = normalized(f);
     let of = name.strip_suffix("min").or_else(|| name.strip_suffix("max"))?;
     match of {
         "delete" | "extract" | "remove" | "pop" | "poll" | "dequeue" | "take" => Some(ElementOperation::Remove),
-        "peek" | "find" | "get" | "" => Some(ElementOperation::Look),
+        "peek" | "find" | "get" | "" => Some(ElementOperation::Peek),
         _ => None,
     }
 }
 
-/// Whether a recording is about a priority queue: by the names of its functions, or since elements name their priorities.
-fn is_about(seen: &Workload<'_>) -> bool {
-    // Most other histories end this at their first records.
-    if !seen.recording.client_records().all(|record| deed(&record.f).is_some()) {
+/// Whether the function names or a `priority` field indicate a priority queue.
+fn applies(workload: &Workload<'_>) -> bool {
+    // Most other histories fail this test within a few records.
+    if !workload.recording.client_records().all(|record| classify(&record.f).is_some()) {
         return false;
     }
-    let functions = per_key::function_names(seen.recording);
-    let has = |wanted: ElementOperation| functions.iter().any(|f| deed(f) == Some(wanted));
+    let functions = per_key::function_names(workload.recording);
+    let has = |wanted: ElementOperation| functions.iter().any(|f| classify(f) == Some(wanted));
     if !has(ElementOperation::Insert) || !has(ElementOperation::Remove) {
         return false;
     }
-    let names_end = |f: &&str| deed(f) == Some(ElementOperation::Remove) && !matches!(*f, "pop" | "dequeue" | "poll");
-    let inserts = |record: &&Record| deed(&record.f) == Some(ElementOperation::Insert);
+    let names_end =
+        |f: &&str| classify(f) == Some(ElementOperation::Remove) && !matches!(*f, "pop" | "dequeue" | "poll");
+    let inserts = |record: &&Record| classify(&record.f) == Some(ElementOperation::Insert);
     functions.iter().any(names_end)
         || (functions.contains(&"insert") && functions.contains(&"pop"))
-        || seen.recording.client_records().filter(inserts).any(|record| record.value.get("priority").is_some())
+        || workload.recording.client_records().filter(inserts).any(|record| record.value.get("priority").is_some())
 }
 
-/// How the elements of a queue are told.
+/// The representation of a queue's elements.
 #[derive(Clone, Copy, Debug)]
 struct Form {
     /// Elements are pairs of a priority and a value, or maps with a priority.
@@ -114,7 +117,7 @@ struct Form {
     is_max: bool,
 }
 
-/// Priority and value of an element that names both.
+/// Splits an element into its priority and value, if it has both.
 fn parts(element: &Datum) -> Option<(&Datum, &Datum)> {
     if let Some(priority) = element.get("priority") {
         return Some((priority, element.get("value").unwrap_or(element)));
@@ -130,12 +133,12 @@ impl Form {
         let of = |wanted: ElementOperation, kind: EventType| {
             let records = recording.client_records();
             records
-                .filter(move |record| record.kind == kind && deed(&record.f) == Some(wanted))
+                .filter(move |record| record.kind == kind && classify(&record.f) == Some(wanted))
                 .map(|record| &record.value)
         };
         let has_priorities = of(ElementOperation::Insert, EventType::Invoke).all(|value| parts(value).is_some());
-        let mut removed = of(ElementOperation::Remove, EventType::Ok).filter(|value| !says_empty(value));
-        let is_max = per_key::function_names(recording).iter().any(|f| letters(f).ends_with("max"));
+        let mut removed = of(ElementOperation::Remove, EventType::Ok).filter(|value| !means_empty(value));
+        let is_max = per_key::function_names(recording).iter().any(|f| normalized(f).ends_with("max"));
         Form { has_priorities, returns_value: has_priorities && removed.any(|value| parts(value).is_none()), is_max }
     }
 
@@ -143,24 +146,24 @@ impl Form {
         parts(element).filter(|_| self.has_priorities).map_or(element, |(priority, _)| priority)
     }
 
-    /// What tells an element apart.
+    /// Returns the part of an element that identifies it.
     fn name(self, element: &Datum) -> &Datum {
         parts(element).filter(|_| self.returns_value).map_or(element, |(_, value)| value)
     }
 
-    /// The place of each priority among all: 0 comes first.
-    fn places(self, elements: &[&Datum]) -> Vec<usize> {
+    /// Returns the rank of each element's priority. Rank 0 is removed first.
+    fn ranks(self, elements: &[&Datum]) -> Vec<usize> {
         let priorities: Vec<&Datum> = elements.iter().map(|element| self.priority(element)).collect();
-        // Whole numbers and others are compared as what both can be, and so all are.
+        // If any priority is not an integer, compare all of them as floats where possible.
         let number = |datum: &Datum| match datum {
             Datum::Int(number) => Some(*number as f64),
             Datum::Float(number) => Some(*number),
             Datum::Exact(number) => number.trim_end_matches(['M', 'N']).parse().ok(),
             _ => None,
         };
-        let are_whole = priorities.iter().all(|priority| priority.as_int().is_some());
+        let are_integers = priorities.iter().all(|priority| priority.as_int().is_some());
         let numbers: Option<Vec<f64>> =
-            if are_whole { None } else { priorities.iter().map(|priority| number(priority)).collect() };
+            if are_integers { None } else { priorities.iter().map(|priority| number(priority)).collect() };
         let compare = |a: usize, b: usize| {
             let order = match &numbers {
                 Some(numbers) => numbers[a].total_cmp(&numbers[b]),
@@ -170,57 +173,57 @@ impl Form {
         };
         let mut sorted: Vec<usize> = (0..elements.len()).collect();
         sorted.sort_by(|a, b| compare(*a, *b));
-        let mut places = vec![0; elements.len()];
+        let mut ranks = vec![0; elements.len()];
         for pair in sorted.windows(2) {
-            places[pair[1]] = places[pair[0]] + usize::from(compare(pair[0], pair[1]) != Ordering::Equal);
+            ranks[pair[1]] = ranks[pair[0]] + usize::from(compare(pair[0], pair[1]) != Ordering::Equal);
         }
-        places
+        ranks
     }
 }
 
 fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: Form) -> Verdict {
     let name = |element| form.name(element);
-    let mut elements = match elements(operations, deed, name, name, false) {
+    let mut elements = match elements(operations, classify, name, name, false) {
         Ok(elements) => elements,
-        Err(impossible) => return impossible.tell(verdict),
+        Err(impossible) => return impossible.explain(verdict),
     };
-    verdict.count("inserted", elements.lives.len() as u64);
+    verdict.count("inserted", elements.lifetimes.len() as u64);
     verdict.count("removed", elements.removed);
     verdict.count("found_empty", elements.found_empty.len() as u64);
     verdict.count("indeterminate_removals", elements.open.len() as u64);
-    if elements.removed + elements.looks + elements.found_empty.len() as u64 == 0 {
+    if elements.removed + elements.peeks + elements.found_empty.len() as u64 == 0 {
         verdict.count(per_key::IDLE_KEYS, 1);
         return verdict.unknown(Reason::TooLittle, "No removal or peek completed, so there is nothing to check.");
     }
     let first = if form.is_max { "largest" } else { "smallest" };
     verdict.assumptions.push(format!("The element with the {first} priority is removed first."));
-    let inserted: Vec<&Datum> = elements.lives.iter().map(|life| life.inserted.argument()).collect();
-    let places = form.places(&inserted);
+    let inserted: Vec<&Datum> = elements.lifetimes.iter().map(|lifetime| lifetime.inserted.argument()).collect();
+    let ranks = form.ranks(&inserted);
     let was_enough = elements.open.is_empty() || {
-        let overdue = overdue(&elements, &places);
+        let overdue = overdue(&elements, &ranks);
         elements.take(overdue)
     };
-    let breaches = breaches(&elements, &places);
-    // Looks at one of several equal elements may have been at any.
-    let is_unclear = elements.is_unmatched || (elements.repeated.is_some() && elements.looks > 0);
-    if breaches.is_empty() && !is_unclear {
+    let violations = violations(&elements, &ranks);
+    // A peek at one of several equal elements may have seen any of them.
+    let is_unclear = elements.is_unmatched || (elements.repeated.is_some() && elements.peeks > 0);
+    if violations.is_empty() && !is_unclear {
         let removed = counted(elements.removed, "removal");
         return verdict
             .because(Judgement::Holds, format!("Checked {removed}: the history is linearizable as a priority queue."));
     }
-    // Of equal elements an indeterminate removal may have taken the one that another one is thought to have taken.
+    // With equal elements, an indeterminate removal may have taken one that was matched to another.
     let is_certain = match &elements.repeated {
         _ if is_unclear => false,
-        Some(_) => elements.open.is_empty() && breaches.iter().any(|breach| breach.is_sure),
+        Some(_) => elements.open.is_empty() && violations.iter().any(|violation| violation.is_sure),
         None if elements.open.is_empty() || !was_enough => true,
         None => {
             let mut lenient = elements.clone();
             lenient.take_all();
-            !self::breaches(&lenient, &places).is_empty()
+            !self::violations(&lenient, &ranks).is_empty()
         }
     };
     if is_certain {
-        return tell(&elements, &places, &breaches, form, verdict);
+        return explain(&elements, &ranks, &violations, form, verdict);
     }
     verdict.count(FOR_SEARCH, 1);
     let why = match elements.repeated {
@@ -230,86 +233,87 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: F
     verdict.unknown(Reason::Undecided, format!("A full linearizability search was needed because {why}."))
 }
 
-/// Elements that an indeterminate removal must have taken, and by when.
-fn overdue(elements: &Elements<'_, '_>, places: &[usize]) -> Vec<(u64, usize)> {
-    let lives = &elements.lives;
-    let removed: Vec<usize> = (0..lives.len()).filter(|at| lives[*at].removed.is_some()).collect();
+/// Returns the deadline and index of each element that an indeterminate removal must have taken.
+fn overdue(elements: &Elements<'_, '_>, ranks: &[usize]) -> Vec<(u64, usize)> {
+    let lifetimes = &elements.lifetimes;
+    let removed: Vec<usize> = (0..lifetimes.len()).filter(|at| lifetimes[*at].removed.is_some()).collect();
     let out_by = |at: usize| {
-        let ended = end(lives[at].inserted);
-        let after = removed.iter().filter(|other| places[**other] > places[at] && ended < lives[**other].removal.0);
+        let ended = end(lifetimes[at].inserted);
+        let after = removed.iter().filter(|other| ranks[**other] > ranks[at] && ended < lifetimes[**other].removal.0);
         let empty = elements.found_empty.iter().filter(|removal| ended < begin(removal)).map(|removal| end(removal));
-        after.map(|other| lives[*other].removal.1).chain(empty).min()
+        after.map(|other| lifetimes[*other].removal.1).chain(empty).min()
     };
-    let left = (0..lives.len()).filter(|at| lives[*at].removed.is_none());
+    let left = (0..lifetimes.len()).filter(|at| lifetimes[*at].removed.is_none());
     left.filter_map(|at| Some((out_by(at)?, at))).collect()
 }
 
-/// An operation that can't have found what it did.
-struct Breach<'o, 'r> {
-    /// The element; `None`: it found nothing.
-    life: Option<usize>,
+/// An operation whose result is impossible.
+struct Violation<'o, 'r> {
+    /// The index of the returned element, or `None` if the operation found the queue empty.
+    lifetime: Option<usize>,
     operation: &'o RecordedOperation<'r>,
-    /// Whether it stands whichever of some equal elements was removed.
+    /// Whether the violation stands regardless of which equal element was removed.
     is_sure: bool,
 }
 
-fn breaches<'o, 'r>(elements: &Elements<'o, 'r>, places: &[usize]) -> Vec<Breach<'o, 'r>> {
-    let lives = &elements.lives;
-    let mut in_order: Vec<usize> = (0..lives.len()).collect();
-    in_order.sort_by_cached_key(|at| places[*at]);
+fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Violation<'o, 'r>> {
+    let lifetimes = &elements.lifetimes;
+    let mut in_order: Vec<usize> = (0..lifetimes.len()).collect();
+    in_order.sort_by_cached_key(|at| ranks[*at]);
     let mut cover = Cover::default();
-    let mut breaches = Vec::new();
-    for equals in in_order.chunk_by(|a, b| places[*a] == places[*b]) {
+    let mut violations = Vec::new();
+    for equals in in_order.chunk_by(|a, b| ranks[*a] == ranks[*b]) {
         for at in equals {
-            let Lifetime { inserted, removed, removal, looks } = &lives[*at];
+            let Lifetime { inserted, removed, removal, peeks } = &lifetimes[*at];
             let gone_by = cover.last_gap(removal.0.max(begin(inserted)), removal.1);
-            let mut breach = |operation: &'o RecordedOperation<'r>| {
+            let mut violation = |operation: &'o RecordedOperation<'r>| {
                 let is_sure = cover.first_gap(begin(operation), end(operation)).is_none();
-                breaches.push(Breach { life: Some(*at), operation, is_sure });
+                violations.push(Violation { lifetime: Some(*at), operation, is_sure });
             };
             if let Some(removed) = removed.filter(|_| gone_by.is_none()) {
-                breach(removed);
+                violation(removed);
                 continue;
             }
-            for look in looks {
-                let seen = cover.first_gap(begin(look).max(begin(inserted)), end(look));
+            for peek in peeks {
+                let seen = cover.first_gap(begin(peek).max(begin(inserted)), end(peek));
                 let is_gone = removal.0 != lifetimes::NEVER && seen >= gone_by;
                 if seen.is_none() || is_gone {
-                    breach(look);
+                    violation(peek);
                 }
             }
         }
-        equals.iter().filter_map(|at| lives[*at].inside()).for_each(|inside| cover.add(inside));
+        equals.iter().filter_map(|at| lifetimes[*at].inside()).for_each(|inside| cover.add(inside));
     }
     for found in &elements.found_empty {
         if cover.first_gap(begin(found), end(found)).is_none() {
-            breaches.push(Breach { life: None, operation: found, is_sure: true });
+            violations.push(Violation { lifetime: None, operation: found, is_sure: true });
         }
     }
-    breaches.sort_by_cached_key(|breach| end(breach.operation));
-    breaches
+    violations.sort_by_cached_key(|violation| end(violation.operation));
+    violations
 }
 
-fn tell(
+fn explain(
     elements: &Elements<'_, '_>,
-    places: &[usize],
-    breaches: &[Breach<'_, '_>],
+    ranks: &[usize],
+    violations: &[Violation<'_, '_>],
     form: Form,
     mut verdict: Verdict,
 ) -> Verdict {
-    let lives = &elements.lives;
-    let Breach { life, operation, .. } = breaches.iter().find(|breach| breach.is_sure).unwrap_or(&breaches[0]);
-    let not_first = breaches.iter().filter(|breach| breach.life.is_some()).count() as u64;
-    let mut kinds = [("not-first", not_first), ("not-empty", breaches.len() as u64 - not_first)];
-    if life.is_none() {
+    let lifetimes = &elements.lifetimes;
+    let Violation { lifetime, operation, .. } =
+        violations.iter().find(|violation| violation.is_sure).unwrap_or(&violations[0]);
+    let not_first = violations.iter().filter(|violation| violation.lifetime.is_some()).count() as u64;
+    let mut kinds = [("not-first", not_first), ("not-empty", violations.len() as u64 - not_first)];
+    if lifetime.is_none() {
         kinds.reverse();
     }
     kinds.into_iter().filter(|(_, count)| *count > 0).for_each(|(kind, count)| verdict.found(kind, count));
-    verdict.violations = breaches.len() as u64;
-    let Some(life) = *life else { return tell_not_empty(lives, operation, "queue", verdict) };
-    let before = |at: usize| lives[at].inside().filter(|_| places[at] < places[life]).unwrap_or((0, 0));
-    let spans: Vec<(u64, u64)> = (0..lives.len()).map(before).collect();
-    tell_inside(lives, &spans, operation, &mut verdict);
+    verdict.violations = violations.len() as u64;
+    let Some(lifetime) = *lifetime else { return explain_not_empty(lifetimes, operation, "queue", verdict) };
+    let before = |at: usize| lifetimes[at].inside().filter(|_| ranks[at] < ranks[lifetime]).unwrap_or((0, 0));
+    let spans: Vec<(u64, u64)> = (0..lifetimes.len()).map(before).collect();
+    explain_blockers(lifetimes, &spans, operation, &mut verdict);
     verdict.involve(operation.index());
     let who = capitalized(&per_key::operation_label(operation));
     let order = if form.is_max { "larger" } else { "smaller" };
@@ -321,31 +325,31 @@ fn tell(
     verdict.because(Judgement::Violated, reason)
 }
 
-/// A priority queue for the search.
+/// The sequential priority queue that the linearizability search uses.
 struct Queue {
     form: Form,
-    /// Place and number of each element by its name.
+    /// The rank and number of each element, by its identity.
     elements: BTreeMap<Datum, (usize, u32)>,
 }
 
 impl Queue {
-    /// `None`: which of some equal elements an indeterminate removal took would matter.
+    /// Returns `None` if the history has both equal priorities and indeterminate removals.
     fn of(recording: &Recording, form: Form) -> Option<Queue> {
         let operations = recording.operations().ok()?.all;
-        let inserts = operations.iter().filter(|operation| deed(operation.f()) == Some(ElementOperation::Insert));
+        let inserts = operations.iter().filter(|operation| classify(operation.f()) == Some(ElementOperation::Insert));
         let inserted: BTreeMap<&Datum, &Datum> =
             inserts.map(|operation| (form.name(operation.argument()), operation.argument())).collect();
-        let places = form.places(&inserted.values().copied().collect::<Vec<_>>());
-        let mut of_place = places.clone();
-        of_place.sort_unstable();
-        of_place.dedup();
+        let ranks = form.ranks(&inserted.values().copied().collect::<Vec<_>>());
+        let mut distinct_ranks = ranks.clone();
+        distinct_ranks.sort_unstable();
+        distinct_ranks.dedup();
         let is_open = |operation: &RecordedOperation<'_>| {
-            deed(operation.f()) == Some(ElementOperation::Remove) && operation.outcome == Outcome::Info
+            classify(operation.f()) == Some(ElementOperation::Remove) && operation.outcome == Outcome::Info
         };
-        if of_place.len() < places.len() && operations.iter().any(is_open) {
+        if distinct_ranks.len() < ranks.len() && operations.iter().any(is_open) {
             return None;
         }
-        let numbered = inserted.keys().zip(places).zip(0..);
+        let numbered = inserted.keys().zip(ranks).zip(0..);
         Some(Queue {
             form,
             elements: numbered.map(|((name, place), number)| ((*name).clone(), (place, number))).collect(),
@@ -354,7 +358,7 @@ impl Queue {
 }
 
 impl Model for Queue {
-    /// Place and number of each element that is inside, sorted.
+    /// The rank and number of each element in the queue, sorted.
     type State = Vec<(usize, u32)>;
 
     fn initial(&self) -> Self::State {
@@ -363,24 +367,24 @@ impl Model for Queue {
 
     fn step(&self, queue: &Self::State, call: &Call) -> Option<Self::State> {
         let mut queue = queue.clone();
-        let Some(deed) = deed(&call.f) else { return Some(queue) };
-        if deed == ElementOperation::Insert {
+        let Some(kind) = classify(&call.f) else { return Some(queue) };
+        if kind == ElementOperation::Insert {
             let element = self.elements[self.form.name(&call.argument)];
             queue.insert(queue.partition_point(|other| *other <= element), element);
             return Some(queue);
         }
         let Some(result) = &call.result else {
-            if deed == ElementOperation::Remove && !queue.is_empty() {
+            if kind == ElementOperation::Remove && !queue.is_empty() {
                 queue.remove(0);
             }
             return Some(queue);
         };
-        if says_empty(result) {
+        if means_empty(result) {
             return queue.is_empty().then_some(queue);
         }
         let element = self.elements.get(self.form.name(result))?;
         let at = queue.binary_search(element).ok().filter(|_| queue[0].0 == element.0)?;
-        if deed == ElementOperation::Remove {
+        if kind == ElementOperation::Remove {
             queue.remove(at);
         }
         Some(queue)

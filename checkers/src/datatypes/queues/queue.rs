@@ -1,8 +1,10 @@
-//! Every dequeue comes from somewhere (Jepsen's `checker/queue` with an unordered queue).
+//! Checks that every dequeued element was enqueued (Jepsen's `checker/queue` with an unordered
+//! queue).
 //!
-//! In the order of the recording, with every enqueue that did not fail taken as done when it begins and every `ok` dequeue
-//! when it ends: a dequeue must return an element that is there. Elements that remain are no mistake
-//! ([`crate::datatypes::queues::total_queue`] counts those). A `drain` is the dequeues of its elements. Unknown: nothing was dequeued.
+//! The recording is replayed in order. An enqueue that did not fail takes effect at its start, and
+//! a successful dequeue at its end, when its element must be in the queue. A `drain` dequeues all
+//! its elements. Remaining elements are allowed; [`crate::datatypes::queues::total_queue`] checks
+//! those. The verdict is unknown if nothing was dequeued.
 
 use std::collections::BTreeMap;
 
@@ -19,12 +21,12 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `queue` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "queue",
     meaning: "Every dequeue returns an element that was enqueued and has not been dequeued yet.",
     source: "Kingsbury, Jepsen: checker/queue",
-    domain: Domain::Data(is_about),
+    domain: Domain::Data(applies),
     order: TimeOrder::Needed,
     check,
 };
@@ -33,10 +35,10 @@ pub(crate) const CHECKER: Checker = Checker {
 pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(SIGNATURES);
 
 pub(crate) const SIGNATURES: &[Signature] = &[
-    Signature { matches: |it| it.f() == "enqueue", argument: Shape::Value, result: Shape::Acknowledgement },
-    Signature { matches: |it| it.f() == "dequeue", argument: Shape::Nothing, result: Shape::Any },
+    Signature { matches: |op| op.f() == "enqueue", argument: Shape::Value, result: Shape::Acknowledgement },
+    Signature { matches: |op| op.f() == "dequeue", argument: Shape::Nothing, result: Shape::Any },
     Signature {
-        matches: |it| it.f() == "drain",
+        matches: |op| op.f() == "drain",
         argument: Shape::Nothing,
         result: Shape::Custom("a list of elements", |value, _| is_empty(value) || value.items().is_some()),
     },
@@ -47,16 +49,15 @@ pub(crate) fn is_empty(result: &Datum) -> bool {
     result.is_nil() || matches!(result.as_name(), Some("exhausted" | "empty"))
 }
 
-pub(crate) fn is_about(seen: &Workload<'_>) -> bool {
-    seen.has("enqueue") || seen.has("dequeue")
+pub(crate) fn applies(workload: &Workload<'_>) -> bool {
+    workload.has("enqueue") || workload.has("dequeue")
 }
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
-/// The elements that an operation took out. A dequeue that returned nil found none.
+/// Returns the elements that an operation dequeued.
 pub(crate) fn dequeued<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
     match operation.f() {
         "dequeue" if is_empty(operation.value()) => &[],
@@ -78,30 +79,30 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         }
     }
     steps.sort_by_cached_key(|(position, takes, _)| (u64::from(*position), u64::from(*takes)));
-    let mut there: BTreeMap<&Datum, u64> = BTreeMap::new();
+    let mut queued: BTreeMap<&Datum, u64> = BTreeMap::new();
     let mut taken_by: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
     let (mut enqueues, mut dequeues) = (0_u64, 0_u64);
-    let mut broken: Vec<(&Datum, &RecordedOperation<'_>, Option<&RecordedOperation<'_>>)> = Vec::new();
+    let mut violations: Vec<(&Datum, &RecordedOperation<'_>, Option<&RecordedOperation<'_>>)> = Vec::new();
     for (_, takes, operation) in &steps {
         if !takes {
             enqueues += 1;
-            *there.entry(operation.argument()).or_default() += 1;
+            *queued.entry(operation.argument()).or_default() += 1;
             continue;
         }
         for element in dequeued(operation) {
             dequeues += 1;
-            match there.get_mut(element) {
+            match queued.get_mut(element) {
                 Some(count @ 1..) => *count -= 1,
-                _ => broken.push((element, operation, taken_by.get(element).copied())),
+                _ => violations.push((element, operation, taken_by.get(element).copied())),
             }
             taken_by.insert(element, operation);
         }
     }
     verdict.count("enqueues", enqueues);
     verdict.count("dequeues", dequeues);
-    verdict.count("left", there.values().sum());
-    verdict.violations = broken.len() as u64;
-    let Some((element, operation, before)) = broken.first() else {
+    verdict.count("left", queued.values().sum());
+    verdict.violations = violations.len() as u64;
+    let Some((element, operation, before)) = violations.first() else {
         if dequeues == 0 {
             return verdict.unknown(Reason::NothingToJudge, "Nothing was dequeued.");
         }
@@ -111,8 +112,8 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             format!("Checked {dequeues}: each returned an element that had been enqueued."),
         );
     };
-    let twice = broken.iter().filter(|(_, _, before)| before.is_some()).count() as u64;
-    let mut kinds = [("duplicated", twice), ("unexpected", broken.len() as u64 - twice)];
+    let twice = violations.iter().filter(|(_, _, before)| before.is_some()).count() as u64;
+    let mut kinds = [("duplicated", twice), ("unexpected", violations.len() as u64 - twice)];
     if before.is_none() {
         kinds.reverse();
     }

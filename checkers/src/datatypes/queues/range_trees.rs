@@ -1,9 +1,9 @@
-//! Trees over positions that answer for a range of them in logarithmic time.
+//! Segment trees for range queries in logarithmic time.
 
-/// The smallest of some numbers, each of which can be changed.
+/// A segment tree with point updates and range-minimum queries.
 #[derive(Clone, Debug)]
 pub(super) struct Smallest {
-    /// The root is at 1, the numbers begin in the middle.
+    /// The root is at index 1, and the leaves are the second half.
     nodes: Vec<u64>,
 }
 
@@ -27,7 +27,7 @@ impl Smallest {
         }
     }
 
-    /// The smallest from one position to another, both included, and where it is.
+    /// Returns the minimum in the inclusive range, and its position.
     pub(super) fn of(&self, first: usize, last: usize) -> (u64, usize) {
         let size = self.nodes.len() / 2;
         let (mut from, mut to) = (size + first, size + last + 1);
@@ -51,20 +51,20 @@ impl Smallest {
     }
 }
 
-/// Counts, of which all in a range can be changed at once.
+/// A segment tree of counts with range updates.
 #[derive(Clone, Debug)]
 pub(super) struct Counts {
-    /// For each node: what is added to all below it, and the smallest count below it with that.
+    /// For each node, the amount added to its entire range, and the range's minimum including that.
     nodes: Vec<(i64, i64)>,
 }
 
 impl Counts {
-    /// So many zeros.
+    /// Creates a tree in which every count is zero.
     pub(super) fn new(positions: usize) -> Counts {
         Counts { nodes: vec![(0, 0); 2 * positions.next_power_of_two()] }
     }
 
-    /// Adds to all counts from one position to another, both included.
+    /// Adds `number` to every count in the inclusive range.
     pub(super) fn add(&mut self, first: usize, last: usize, number: i64) {
         if first <= last {
             self.add_below(1, 0, self.nodes.len() / 2, (first, last + 1), number);
@@ -86,7 +86,7 @@ impl Counts {
         self.nodes[node].1 = self.nodes[node].0 + self.nodes[2 * node].1.min(self.nodes[2 * node + 1].1);
     }
 
-    /// A position whose count is zero, between two positions, both included. No count is below zero.
+    /// Returns a position in the inclusive range whose count is zero. No count may be negative.
     pub(super) fn zero(&self, first: usize, last: usize) -> Option<usize> {
         if first > last { None } else { self.zero_below(1, 0, self.nodes.len() / 2, (first, last + 1), 0) }
     }

@@ -1,10 +1,14 @@
-//! What goes in must come out (Jepsen's `checker/total-queue`), for queues that are drained at the end.
+//! Checks that every enqueued element is eventually dequeued, for queues that are drained at the
+//! end (Jepsen's `checker/total-queue`). Elements are counted as multisets:
 //!
-//! Elements are counted as multisets. *Lost*: acknowledged and never dequeued. *Unexpected*: dequeued and never enqueued.
-//! *Recovered*: dequeued though the enqueue was not acknowledged. *Duplicated*: dequeued more often than enqueued, which is
-//! counted and allowed. Lost and unexpected ones break the model. Stricter with itself than Jepsen in one point: an
-//! indeterminate dequeue may have taken an element, so as many losses as there are such dequeues stay unknown, and so does
-//! any loss with an indeterminate drain. Unknown too: no acknowledged enqueue or no dequeue.
+//! - *Lost* elements were acknowledged and never dequeued. They are violations.
+//! - *Unexpected* elements were dequeued and never enqueued. They are violations.
+//! - *Recovered* elements were dequeued although their enqueue was not acknowledged.
+//! - *Duplicated* elements were dequeued more often than they were enqueued.
+//!
+//! Unlike Jepsen, this model allows each indeterminate dequeue to have taken one element, and an
+//! indeterminate drain to have taken any number. Losses that they can explain give an unknown
+//! verdict. So does a history without an acknowledged enqueue or without a dequeue.
 
 use std::collections::BTreeMap;
 
@@ -21,12 +25,12 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `total-queue` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "total-queue",
     meaning: "Every element whose enqueue was acknowledged is eventually dequeued.",
     source: "Kingsbury, Jepsen: checker/total-queue",
-    domain: Domain::Data(|seen| queue::is_about(seen) && is_drained(seen.recording)),
+    domain: Domain::Data(|workload| queue::applies(workload) && is_drained(workload.recording)),
     order: TimeOrder::Known { in_sessions: None },
     check,
 };
@@ -34,9 +38,9 @@ pub(crate) const CHECKER: Checker = Checker {
 /// The operations that the model understands.
 pub(crate) static OPERATIONS: Vocabulary = Vocabulary { depends_on_end: true, ..Vocabulary::of(queue::SIGNATURES) };
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    // If the history never shows an empty queue, the user who chose this model vouches that it was drained.
+    // If the history never shows an empty queue, the user who chose this model vouches that it was
+    // drained.
     let shows_draining = case.recording.as_ref().is_some_and(is_drained);
     per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, shows_draining))
 }
@@ -56,17 +60,17 @@ fn is_drained(recording: &Recording) -> bool {
 
 /// Returns the start of the last operation that emptied the queue or found it empty.
 fn last_found_empty(operations: &[RecordedOperation<'_>]) -> Option<u32> {
-    let says_empty = |value: &Datum| {
-        let words = value.to_string().to_lowercase();
-        ["empty", "exhausted", "not-found", "none"].iter().any(|word| words.contains(word))
+    let means_empty = |value: &Datum| {
+        let text = value.to_string().to_lowercase();
+        ["empty", "exhausted", "not-found", "none"].iter().any(|word| text.contains(word))
     };
     let found_empty =
         |operation: &&RecordedOperation<'_>| match (operation.f(), operation.outcome, operation.completion) {
             ("drain", Outcome::Ok, _) => true,
             ("dequeue", Outcome::Ok, _) => queue::is_empty(operation.value()),
             ("dequeue" | "drain", Outcome::Fail, Some(record)) => match record.error.as_deref() {
-                Some(error) => says_empty(error) || says_empty(&record.value),
-                None => (record.value.is_nil() && operation.f() == "dequeue") || says_empty(&record.value),
+                Some(error) => means_empty(error) || means_empty(&record.value),
+                None => (record.value.is_nil() && operation.f() == "dequeue") || means_empty(&record.value),
             },
             _ => false,
         };
@@ -129,9 +133,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
     ] {
         verdict.count(name, count);
     }
-    let lost_ones = || elements.iter().filter(|(_, element)| element.due > element.dequeued);
-    let lost_surely = lost > 0 && !open_drain && lost > open_dequeues;
-    if lost_surely && let Some((element, Element { first: Some(enqueue), .. })) = lost_ones().next() {
+    let lost_elements = || elements.iter().filter(|(_, element)| element.due > element.dequeued);
+    let is_definitely_lost = lost > 0 && !open_drain && lost > open_dequeues;
+    if is_definitely_lost && let Some((element, Element { first: Some(enqueue), .. })) = lost_elements().next() {
         verdict.found("lost", lost);
         verdict.violations += lost;
         verdict.involve(enqueue.index());
@@ -139,14 +143,14 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, shows_d
             "{} enqueued {element}, and the enqueue was acknowledged.",
             capitalized(&per_key::operation_label(enqueue))
         ));
-        let others = per_key::abbreviated_list(lost_ones().map(|(element, _)| *element));
+        let others = per_key::abbreviated_list(lost_elements().map(|(element, _)| *element));
         verdict.explanation.push(format!("Enqueued and never dequeued: {others}."));
     }
     if unexpected > 0 {
-        let mut strange = elements.iter().filter(|(_, element)| element.attempts == 0);
+        let mut never_enqueued = elements.iter().filter(|(_, element)| element.attempts == 0);
         verdict.found("unexpected", unexpected);
         verdict.violations += unexpected;
-        if let Some((element, Element { first: Some(dequeue), .. })) = strange.next() {
+        if let Some((element, Element { first: Some(dequeue), .. })) = never_enqueued.next() {
             verdict.involve(dequeue.index());
             let who = capitalized(&per_key::operation_label(dequeue));
             verdict.explanation.push(format!("{who} dequeued {element}, which no client enqueued."));

@@ -1,20 +1,20 @@
-//! What was added is at every node in the end: sets that only grow, and counters (eventual consistency, judged as Maelstrom judges the
-//! final reads of its workloads `broadcast`, `g-set`, `g-counter` and `pn-counter`).
+//! Checks the eventual consistency of grow-only sets and counters, as Maelstrom checks the final
+//! reads of its `broadcast`, `g-set`, `g-counter` and `pn-counter` workloads.
 //!
-//! The last read of each node counts, if it began when every acknowledged add had ended; the history has to give nodes time before
-//! that. Adds whose end nobody knows may be in it or not. Of a set:
+//! The last read of each node counts if it began after every acknowledged add had ended. The test
+//! must give the nodes time to converge before it. Indeterminate adds may or may not be included.
 //!
-//! | kind | what happened |
+//! | Kind | Meaning |
 //! |---|---|
-//! | `lost` | no node has an element that was acknowledged, or read before |
-//! | `missing` | some nodes have it, and others lack it; with more time they may get it (liveness) |
-//! | `duplicated` | a read holds an element twice |
-//! | `unexpected` | a read holds what nobody added |
+//! | `lost` | No node has an element that was acknowledged or read earlier. |
+//! | `missing` | Only some nodes have an element (a liveness violation). |
+//! | `duplicated` | A read contains an element twice. |
+//! | `unexpected` | A read contains an element that was never added. |
+//! | `wrong-sum` | A counter is not the sum of all acknowledged and some indeterminate adds. |
 //!
-//! Of a counter: `wrong-sum`, a read is no sum of all acknowledged adds and some of the others. Where nodes differ, that is liveness, too.
-//!
-//! Unknown: no node was read after the last add, or one was asked then and never answered. Nobody's history is judged by this unasked: few
-//! have such reads.
+//! `wrong-sum` is a liveness violation if the nodes differ. The verdict is unknown if no node was
+//! read after the last add, or if a node was asked and never answered. This model is never selected
+//! automatically, because few histories have such reads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +29,7 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `eventual` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "eventual",
     meaning: "Eventual consistency of a grow-only set or a counter: after the last add, the final read at every \
@@ -40,10 +40,10 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-/// Sums that are told apart; with more indeterminate adds every number between the least and the greatest will do.
+/// The maximum number of distinct sums to track. Beyond it, any value between the smallest and
+/// largest possible sum is accepted.
 const SUMS_MAX: usize = 10_000;
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, check_one)
 }
@@ -58,7 +58,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     let quiet_from = acknowledged.iter().filter_map(|add| add.ended).max().unwrap_or(0);
     let reads = || operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
     let mut last: Last<'_, '_> = BTreeMap::new();
-    // Operations come in the order of their beginnings.
+    // The operations are in invocation order.
     for read in reads().filter(|read| read.began > quiet_from) {
         let node = read.invocation.node.as_ref().map_or_else(|| read.process().to_string(), ToString::to_string);
         last.insert(node, read);
@@ -76,10 +76,10 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         );
     }
     let is_counter = last.values().all(|read| read.value().as_int().is_some());
-    let odd = last.values().find(|read| read.value().items().is_none());
-    let verdict = match odd {
-        None => judge_set(&adds, reads(), &last, verdict),
-        Some(_) if is_counter => judge_counter(&adds, &last, verdict),
+    let non_collection = last.values().find(|read| read.value().items().is_none());
+    let verdict = match non_collection {
+        None => check_set(&adds, reads(), &last, verdict),
+        Some(_) if is_counter => check_counter(&adds, &last, verdict),
         Some(read) => {
             let reason = format!(
                 "{} read {}, but this model expects a collection of elements or an integer total.",
@@ -89,8 +89,8 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             verdict.unknown(Reason::Malformed, reason)
         }
     };
-    let asked = operations.iter().filter(|operation| is_read(operation.f()) && operation.began > quiet_from);
-    let mut nodes = asked.filter_map(|read| read.invocation.node.as_ref().map(ToString::to_string));
+    let final_reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.began > quiet_from);
+    let mut nodes = final_reads.filter_map(|read| read.invocation.node.as_ref().map(ToString::to_string));
     match nodes.find(|node| !last.contains_key(node)) {
         Some(silent) if verdict.judgement == Judgement::Holds => verdict.unknown(
             Reason::NotObserved,
@@ -100,7 +100,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     }
 }
 
-fn judge_set<'o, 'r: 'o>(
+fn check_set<'o, 'r: 'o>(
     adds: &[&'o RecordedOperation<'r>],
     reads: impl Iterator<Item = &'o RecordedOperation<'r>>,
     last: &Last<'o, 'r>,
@@ -111,7 +111,7 @@ fn judge_set<'o, 'r: 'o>(
         .iter()
         .map(|(node, read)| (node.as_str(), *read, read.value().items().unwrap_or_default().iter().collect()))
         .collect();
-    // Known beyond doubt: acknowledged, or seen before the first of these reads began.
+    // An element must exist if it was acknowledged, or seen before the first final read began.
     let first = last.values().map(|read| read.began).min().unwrap_or(0);
     let seen = reads.filter(|read| read.ended.is_some_and(|ended| ended < first));
     let seen = seen.flat_map(|read| read.value().items().unwrap_or_default()).filter(|it| by_element.contains_key(it));
@@ -129,7 +129,7 @@ fn judge_set<'o, 'r: 'o>(
     };
     let twice: BTreeSet<&Datum> = last.values().flat_map(|read| again(read)).collect();
 
-    let told = |verdict: &mut Verdict, element: &Datum| {
+    let explain_add = |verdict: &mut Verdict, element: &Datum| {
         let add = by_element[element];
         verdict.involve(add.index());
         let acknowledged =
@@ -141,7 +141,7 @@ fn judge_set<'o, 'r: 'o>(
     };
     if let Some(element) = lost.first() {
         verdict.found("lost", lost.len() as u64);
-        told(&mut verdict, element);
+        explain_add(&mut verdict, element);
         verdict.explanation.push(format!(
             "No node has that element in its final read. Lost elements: {}.",
             per_key::abbreviated_list(lost.iter().copied())
@@ -164,7 +164,7 @@ fn judge_set<'o, 'r: 'o>(
     verdict.liveness = verdict.kinds.is_empty();
     if let Some(element) = missing.first() {
         verdict.found("missing", missing.len() as u64);
-        told(&mut verdict, element);
+        explain_add(&mut verdict, element);
         let (with, without): (Vec<_>, Vec<_>) = held.iter().partition(|(_, _, held)| held.contains(element));
         for (_, read, _) in [with.first(), without.first()].into_iter().flatten() {
             verdict.involve(read.index());
@@ -196,7 +196,7 @@ fn judge_set<'o, 'r: 'o>(
     )
 }
 
-fn judge_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdict: Verdict) -> Verdict {
+fn check_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdict: Verdict) -> Verdict {
     let amount = |add: &RecordedOperation<'_>| add.argument().as_int().map(i128::from);
     if let Some(add) = adds.iter().find(|add| amount(add).is_none()) {
         let reason = format!(
@@ -207,19 +207,20 @@ fn judge_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdi
         return verdict.unknown(Reason::Malformed, reason);
     }
     let of = |outcome| adds.iter().filter(move |add| add.outcome == outcome).filter_map(|add| amount(add));
-    let sure: i128 = of(Outcome::Ok).sum();
-    let (mut least, mut greatest, mut sums) = (sure, sure, BTreeSet::from([sure]));
+    let acknowledged_sum: i128 = of(Outcome::Ok).sum();
+    let (mut least, mut greatest, mut sums) = (acknowledged_sum, acknowledged_sum, BTreeSet::from([acknowledged_sum]));
     for amount in of(Outcome::Info) {
         (least, greatest) = (least + amount.min(0), greatest + amount.max(0));
         if sums.len() <= SUMS_MAX {
             sums.extend(sums.iter().map(|sum| sum + amount).collect::<Vec<_>>());
         }
     }
-    let may_be =
+    let is_possible =
         |sum: i128| if sums.len() > SUMS_MAX { (least..=greatest).contains(&sum) } else { sums.contains(&sum) };
     let read = |read: &RecordedOperation<'_>| i128::from(read.value().as_int().unwrap_or_default());
-    let wrong: Vec<_> = last.iter().filter(|(_, it)| !may_be(read(it))).collect();
-    let expected = if least == greatest { sure.to_string() } else { format!("between {least} and {greatest}") };
+    let wrong: Vec<_> = last.iter().filter(|(_, it)| !is_possible(read(it))).collect();
+    let expected =
+        if least == greatest { acknowledged_sum.to_string() } else { format!("between {least} and {greatest}") };
     verdict.violations = wrong.len() as u64;
     let Some((node, first)) = wrong.first() else {
         let (nodes, adds) = (counted(last.len() as u64, "node"), counted(adds.len() as u64, "add"));
@@ -234,7 +235,7 @@ fn judge_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdi
     verdict.liveness = numbers.len() > 1;
     verdict.explanation.push(format!("The expected total of the adds is {expected}."));
     let why = |alone| if adds.iter().any(|add| amount(add) < Some(0)) { "lost or counted twice" } else { alone };
-    let how = match read(first) {
+    let explanation = match read(first) {
         sum if sum < least => format!("which is {} too low: adds were {}", least - sum, why("lost")),
         sum if sum > greatest => format!("which is {} too high: adds were {}", sum - greatest, why("counted twice")),
         _ => "which no combination of the adds can produce".to_owned(),
@@ -243,5 +244,8 @@ fn judge_counter(adds: &[&RecordedOperation<'_>], last: &Last<'_, '_>, mut verdi
         1 => String::new(),
         all => format!(" The total is wrong at {} of {} nodes.", all, last.len()),
     };
-    verdict.because(Judgement::Violated, format!("The final read at {node} returned {}, {how}.{others}", read(first)))
+    verdict.because(
+        Judgement::Violated,
+        format!("The final read at {node} returned {}, {explanation}.{others}", read(first)),
+    )
 }

@@ -1,12 +1,17 @@
-//! A set whose elements are removed as they were seen (an observed-remove set; Shapiro et al., *Conflict-free replicated
-//! data types*, 2011): what was added is there until its removal, and never again after it.
+//! Checks an observed-remove set (Shapiro et al., *Conflict-free replicated data types*, 2011). An
+//! element must be present from its add until its removal, and absent afterwards.
 //!
-//! An add brings one element, a removal names the elements that its client had read. A read has *lost* an element whose
-//! add was acknowledged before it began, if no removal that names it had begun when the read ended. An element is
-//! *resurrected* by a read that holds it and began after such a removal was acknowledged: elements are added only once.
-//! One that nobody added, or whose add certainly failed, is *unexpected*. Adds and removals that are indeterminate may
-//! take effect at any time. Reads are taken at their word, whenever they are made: at levels that don't overlap those of
-//! the writes, they lose and resurrect. Nothing removed and read again: unknown.
+//! Each element is added once, and a removal lists elements that its client has read. An element
+//! is:
+//!
+//! - *lost* if a read lacks it, its add was acknowledged before the read began, and no removal of
+//!   it had begun when the read ended;
+//! - *resurrected* if a read contains it and began after its removal was acknowledged;
+//! - *unexpected* if a read contains it and it was never added, or its add definitely failed.
+//!
+//! Indeterminate adds and removals may take effect at any time. Every read is checked, so reads
+//! whose quorums do not overlap the writes' quorums cause violations. The verdict is unknown if no
+//! read followed a removal.
 
 use std::collections::BTreeMap;
 
@@ -25,12 +30,12 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `removals` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "removals",
     meaning: "An added element stays in the set until its removal starts, and never returns after the removal is acknowledged.",
     source: "Shapiro et al., Conflict-free replicated data types, 2011 (observed-remove set)",
-    domain: Domain::Data(is_about),
+    domain: Domain::Data(applies),
     order: TimeOrder::Needed,
     check,
 };
@@ -41,32 +46,31 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary {
     ..Vocabulary::of(&[
         set::ADD,
         set::READ,
-        Signature { matches: |it| it.f() == "remove", argument: Shape::Collection, result: Shape::Acknowledgement },
+        Signature { matches: |op| op.f() == "remove", argument: Shape::Collection, result: Shape::Acknowledgement },
     ])
 };
 
-pub(crate) fn is_about(seen: &Workload<'_>) -> bool {
-    seen.has("add") && seen.has("remove")
+pub(crate) fn applies(workload: &Workload<'_>) -> bool {
+    workload.has("add") && workload.has("remove")
 }
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
-/// What is known of an element.
+/// The operations on one element.
 #[derive(Default)]
 struct Element<'o, 'r> {
     add: Option<&'o RecordedOperation<'r>>,
-    /// The removal that began first and may have happened.
+    /// The earliest removal that may have taken effect.
     removal: Option<&'o RecordedOperation<'r>>,
     /// The removal that was acknowledged first.
     removed: Option<&'o RecordedOperation<'r>>,
 }
 
-/// What is wrong with an element in a read.
+/// A kind of violation for one element in one read.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Wrong {
+enum Violation {
     Lost,
     Resurrected,
     Unexpected,
@@ -91,51 +95,53 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     }
     let reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
     let reads: Vec<_> = reads.filter_map(|read| Some((read, read.value().items()?))).collect();
-    let (mut missed, mut avoided) = (0_u64, 0_u64);
-    let mut wrong: Vec<(Wrong, &Datum, &RecordedOperation<'_>)> = Vec::new();
+    let (mut correctly_present, mut correctly_absent) = (0_u64, 0_u64);
+    let mut violations: Vec<(Violation, &Datum, &RecordedOperation<'_>)> = Vec::new();
     for (read, items) in &reads {
         let ended = read.ended.unwrap_or(u32::MAX);
-        for (&element, known) in &elements {
+        for (&element, state) in &elements {
             let held = items.contains(element);
-            let gone = known.removed.is_some_and(|removal| removal.ended < Some(read.began));
-            let added = known.add.is_some_and(|add| add.is_ok() && add.ended < Some(read.began));
-            let may_be_gone = known.removal.is_some_and(|removal| removal.began < ended);
+            let gone = state.removed.is_some_and(|removal| removal.ended < Some(read.began));
+            let added = state.add.is_some_and(|add| add.is_ok() && add.ended < Some(read.began));
+            let may_be_gone = state.removal.is_some_and(|removal| removal.began < ended);
             if gone {
-                avoided += u64::from(!held);
+                correctly_absent += u64::from(!held);
                 if held {
-                    wrong.push((Wrong::Resurrected, element, read));
+                    violations.push((Violation::Resurrected, element, read));
                 }
             } else if added && !may_be_gone {
-                missed += u64::from(held);
+                correctly_present += u64::from(held);
                 if !held {
-                    wrong.push((Wrong::Lost, element, read));
+                    violations.push((Violation::Lost, element, read));
                 }
             }
         }
-        let brought = |item: &&Datum| {
-            let add = elements.get(*item).and_then(|known| known.add);
+        let was_added = |item: &&Datum| {
+            let add = elements.get(*item).and_then(|state| state.add);
             add.is_some_and(|add| add.outcome != Outcome::Fail && add.began < ended)
         };
-        wrong.extend(items.iter().filter(|item| !brought(item)).map(|item| (Wrong::Unexpected, item, *read)));
+        violations
+            .extend(items.iter().filter(|item| !was_added(item)).map(|item| (Violation::Unexpected, item, *read)));
     }
     verdict.count("elements", elements.len() as u64);
     verdict.count("removals", removals);
     verdict.count("reads", reads.len() as u64);
-    verdict.count("held_as_due", missed);
-    verdict.count("gone_as_due", avoided);
-    for (kind, name) in [(Wrong::Resurrected, "resurrected"), (Wrong::Lost, "lost"), (Wrong::Unexpected, "unexpected")]
+    verdict.count("held_as_due", correctly_present);
+    verdict.count("gone_as_due", correctly_absent);
+    for (kind, name) in
+        [(Violation::Resurrected, "resurrected"), (Violation::Lost, "lost"), (Violation::Unexpected, "unexpected")]
     {
-        let of_kind: Vec<_> = wrong.iter().filter(|(found, ..)| *found == kind).collect();
+        let of_kind: Vec<_> = violations.iter().filter(|(found, ..)| *found == kind).collect();
         let Some((_, element, read)) = of_kind.first().copied() else { continue };
         verdict.found(name, of_kind.len() as u64);
         verdict.violations += of_kind.len() as u64;
-        tell(&mut verdict, kind, element, elements.get(element), read);
+        explain(&mut verdict, kind, element, elements.get(element), read);
     }
     if verdict.violations > 0 {
         verdict.judgement = Judgement::Violated;
         return verdict;
     }
-    if avoided == 0 {
+    if correctly_absent == 0 {
         if removals == 0 {
             verdict.count(per_key::IDLE_KEYS, 1);
         }
@@ -147,19 +153,19 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     }
     let reads = counted(reads.len() as u64, "read");
     let sentence = format!(
-        "Checked {reads}: removed elements were correctly absent {avoided} times, and other elements correctly present {missed} times."
+        "Checked {reads}: removed elements were correctly absent {correctly_absent} times, and other elements correctly present {correctly_present} times."
     );
     verdict.because(Judgement::Holds, sentence)
 }
 
-fn tell(
+fn explain(
     verdict: &mut Verdict,
-    wrong: Wrong,
+    violation: Violation,
     element: &Datum,
-    known: Option<&Element<'_, '_>>,
+    state: Option<&Element<'_, '_>>,
     read: &RecordedOperation<'_>,
 ) {
-    let add = known.and_then(|known| known.add);
+    let add = state.and_then(|state| state.add);
     if let Some(add) = add {
         let how = match add.outcome {
             Outcome::Ok => ", and the add was acknowledged",
@@ -169,17 +175,17 @@ fn tell(
         verdict.involve(add.index());
         verdict.explanation.push(format!("{} added {element}{how}.", capitalized(&per_key::operation_label(add))));
     }
-    if let Some(removal) = known.and_then(|known| known.removed).filter(|_| wrong == Wrong::Resurrected) {
+    if let Some(removal) = state.and_then(|state| state.removed).filter(|_| violation == Violation::Resurrected) {
         verdict.involve(removal.index());
         let who = capitalized(&per_key::operation_label(removal));
         verdict.explanation.push(format!("{who} removed the element, and the removal was acknowledged."));
     }
     verdict.involve(read.index());
     let who = capitalized(&per_key::operation_label(read));
-    verdict.explanation.push(match wrong {
-        Wrong::Resurrected => format!("{who} read the element after the removal."),
-        Wrong::Lost => format!("{who} did not see the element, although no client had started to remove it."),
-        Wrong::Unexpected if add.is_some() => format!("{who} read the element anyway."),
-        Wrong::Unexpected => format!("{who} read {element}, which no client added."),
+    verdict.explanation.push(match violation {
+        Violation::Resurrected => format!("{who} read the element after the removal."),
+        Violation::Lost => format!("{who} did not see the element, although no client had started to remove it."),
+        Violation::Unexpected if add.is_some() => format!("{who} read the element anyway."),
+        Violation::Unexpected => format!("{who} read {element}, which no client added."),
     });
 }

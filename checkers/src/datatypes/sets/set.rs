@@ -1,12 +1,14 @@
-//! A set that is added to and read at the end (Jepsen's `checker/set`).
+//! Checks a set that is read once at the end (Jepsen's `checker/set`).
 //!
-//! The last `ok` read must hold every element whose add was acknowledged before it began (else it is *lost*) and nothing
-//! that nobody tried to add (*unexpected*). An element of an indeterminate add that is there is *recovered*. Stricter than
-//! Jepsen in one point: an add that was still under way when the read began loses nothing. Elements that stand in the
-//! read twice are counted; they break only [`crate::datatypes::sets::set_full`]. Never read: unknown.
+//! The last successful read must contain every element whose add was acknowledged before it began;
+//! a missing one is *lost*. It must contain no element that no client tried to add (*unexpected*).
+//! An element of an indeterminate add that is present is *recovered*. Unlike in Jepsen, an add that
+//! was still in flight when the read began cannot be lost. Duplicates are only counted;
+//! [`crate::datatypes::sets::set_full`] rejects them. The verdict is unknown if the set was never
+//! read.
 //!
-//! An element whose adds all failed must not be present either (*revived*, as in Jepsen's tests of CockroachDB). If the
-//! history marks reads as final (`final-read`), each of them must pass.
+//! An element whose adds all failed must not be present either (*revived*, as in Jepsen's tests of
+//! CockroachDB). If the history marks reads as final (`final-read`), each of them must pass.
 
 use std::collections::BTreeMap;
 
@@ -25,12 +27,12 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `set` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "set",
     meaning: "The final read of a set contains every element whose add was acknowledged, and only elements that may have been added.",
     source: "Kingsbury, Jepsen: checker/set",
-    domain: Domain::Data(is_about),
+    domain: Domain::Data(applies),
     order: TimeOrder::Needed,
     check,
 };
@@ -40,11 +42,12 @@ pub(crate) const ADD: Signature = Signature { matches: is_add, argument: Shape::
 
 /// The signature of a read of the entire set.
 pub(crate) const READ: Signature =
-    Signature { matches: |it| is_read(it.f()), argument: Shape::Nothing, result: Shape::Collection };
+    Signature { matches: |op| is_read(op.f()), argument: Shape::Nothing, result: Shape::Collection };
 
-/// A read that is invoked as `[key nil]` but returns no such pair. As in Jepsen, the added pairs are then the elements.
+/// A read that is invoked as `[key nil]` but returns no such pair. As in Jepsen, the added pairs
+/// are then the elements.
 const READ_OF_PAIRS: Signature = Signature {
-    matches: |it| is_read(it.f()) && it.key().is_none() && matches!(it.argument().items(), Some([_, Datum::Nil])),
+    matches: |op| is_read(op.f()) && op.key().is_none() && matches!(op.argument().items(), Some([_, Datum::Nil])),
     argument: Shape::Any,
     ..READ
 };
@@ -61,11 +64,13 @@ pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflic
     };
     let reads = || operations.iter().enumerate().filter_map(|(at, operation)| Some((at, items(operation)?)));
     let (Some(_), Some((_, first))) = (adds().next(), reads().next()) else { return Vec::new() };
-    // A pair without a separate key is one element for Jepsen's checker, even if the reads do not return pairs.
+    // A pair without a separate key is one element for Jepsen's checker, even if the reads do not
+    // return pairs.
     let is_batch = |add: &RecordedOperation<'_>| {
         is_composite(add.argument()) && (add.key().is_some() || add.argument().items().is_none_or(|it| it.len() != 2))
     };
-    // In the dirty-reads workloads, a write updates every row of a table, and a read returns one value per row.
+    // In the dirty-reads workloads, a write updates every row of a table, and a read returns one
+    // value per row.
     let is_table = |(_, rows): (usize, &[Datum])| {
         (rows.len() > 2 || (rows.len() == 2 && reads().nth(1).is_some()))
             && rows.iter().all(|row| *row == rows[0])
@@ -87,26 +92,25 @@ pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflic
     reads().map(|(at, _)| (at, clause)).collect()
 }
 
-/// Whether elements are added to what is read as a whole, or written one by one.
-pub(crate) fn is_about(seen: &Workload<'_>) -> bool {
-    if seen.has("add") || seen.has("broadcast") {
-        // Nothing here knows of removals.
-        return !removals::is_about(seen) && !seen.adds_numbers();
+/// Whether clients add or write single elements and read the entire collection.
+pub(crate) fn applies(workload: &Workload<'_>) -> bool {
+    if workload.has("add") || workload.has("broadcast") {
+        // This model does not support removals.
+        return !removals::applies(workload) && !workload.adds_numbers();
     }
-    seen.collects_writes()
+    workload.collects_writes()
 }
 
-/// Judges a case.
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     per_key::check_each_key(CHECKER.name, case, check_one)
 }
 
-/// Whether an operation adds an element: in a workload of single writes whose reads return all of them, a write does.
+/// Whether an operation adds an element. Writes count, because reads return all written values.
 pub(crate) fn is_add(operation: &RecordedOperation<'_>) -> bool {
     matches!(operation.f(), "add" | "broadcast" | "write" | "w" | "put" | "append" | "insert")
 }
 
-/// How sure it is that an operation happened.
+/// Ranks an operation by how certain it is to have taken effect.
 fn certainty(operation: &RecordedOperation<'_>) -> u8 {
     match operation.outcome {
         Outcome::Fail => 0,
@@ -121,8 +125,8 @@ fn check_one(operations: &[RecordedOperation<'_>], verdict: Verdict) -> Verdict 
         return verdict.unknown(Reason::NothingToJudge, "The set was never read.");
     };
     let finals = reads().filter(|read| is_final_read(read.f()));
-    let mut of_finals = finals.map(|read| check_read(operations, read, verdict.clone()));
-    let violated = of_finals.find(|verdict| verdict.judgement == Judgement::Violated);
+    let mut final_verdicts = finals.map(|read| check_read(operations, read, verdict.clone()));
+    let violated = final_verdicts.find(|verdict| verdict.judgement == Judgement::Violated);
     violated.unwrap_or_else(|| check_read(operations, last, verdict))
 }
 
@@ -132,7 +136,7 @@ fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>
         let reason = format!("{reader} returned {} instead of the elements of the set.", read.value());
         return verdict.unknown(Reason::Malformed, reason);
     };
-    // The first add that may have brought each element; several adds of one element bring it once.
+    // For each element, the most certain add, and among acknowledged adds the first to complete.
     let mut adds: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
     for add in operations.iter().filter(|operation| is_add(operation)) {
         let best = adds.entry(add.argument()).or_insert(add);
@@ -150,17 +154,17 @@ fn check_read(operations: &[RecordedOperation<'_>], read: &RecordedOperation<'_>
         .collect();
     let before = adds.values().filter(|add| add.is_ok() && add.ended < Some(read.began)).count();
     let unexpected: Vec<&Datum> = found.keys().copied().filter(|element| !adds.contains_key(element)).collect();
-    let there = |outcome: Outcome| {
+    let present = |outcome: Outcome| {
         adds.iter().filter(|(element, add)| add.outcome == outcome && found.contains_key(*element)).count() as u64
     };
     let duplicated = found.values().filter(|count| **count > 1).count() as u64;
-    let recovered = there(Outcome::Info);
+    let recovered = present(Outcome::Info);
     verdict.count("adds", adds.len() as u64);
     verdict.count("acknowledged", acknowledged);
     verdict.count("read", found.len() as u64);
     verdict.count("recovered", recovered);
     verdict.count("duplicated", duplicated);
-    verdict.count("failed_but_read", there(Outcome::Fail));
+    verdict.count("failed_but_read", present(Outcome::Fail));
     verdict.count("lost", lost.len() as u64);
     verdict.count("unexpected", unexpected.len() as u64);
     let revived: Vec<_> =

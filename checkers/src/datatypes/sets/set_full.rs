@@ -1,12 +1,19 @@
-//! A set that is read all the time: the life of each element (Jepsen's `checker/set-full`).
+//! Checks a set that is read continuously, by following each element (Jepsen's `checker/set-full`).
 //!
-//! An element is *known* from the acknowledgement of its add on, or from the end of the first read that held it. By the
-//! last reads that held it and that lacked it (by their beginnings) it is *stable* (held last), *lost* (known, and lacked
-//! by a read that began later and after every read that held it) or *never read*. A stable element that a read lacked
-//! after it was known is *stale*; its stable latency is the time until that read began. An element twice in one read
-//! breaks the model, and so does one that nobody added, but in Jepsen's formats, whose checker looks only at what was added
-//! ([`crate::DataOptions::set_full_unexpected`] says otherwise). Stale elements break it only where the set is expected to be
-//! linearizable ([`crate::DataOptions::set_linearizable`]). No stable element and nothing broken: unknown.
+//! An element is *known* once its add is acknowledged or a read returns it. Reads are ordered by
+//! their start, and each element is classified:
+//!
+//! - *Stable*: the last read contains it. It is also *stale* if a read lacked it after it was
+//!   known, and its stable latency is the time until that read began.
+//! - *Lost*: a read that began after it was known, and after every read that contained it, lacks
+//!   it.
+//! - *Never read*: any other element.
+//!
+//! Lost elements and duplicates within a read are violations. So is an element that was never
+//! added, except in Jepsen's formats, whose checker ignores those
+//! ([`crate::DataOptions::set_full_unexpected`] overrides this). Stale elements are violations only
+//! if [`crate::DataOptions::set_linearizable`] is set. Without a violation or a stable element, the
+//! verdict is unknown.
 //!
 //! The verdict is also unknown if every read after the last acknowledged add failed.
 //!
@@ -27,46 +34,46 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-/// The checker.
+/// The `set-full` model.
 pub(crate) const CHECKER: Checker = Checker {
     name: "set-full",
     meaning: "Once an element is known to be in a set, it is never lost or duplicated.",
     source: "Kingsbury, Jepsen: checker/set-full",
-    domain: Domain::Data(set::is_about),
+    domain: Domain::Data(set::applies),
     order: TimeOrder::Needed,
     check,
 };
 
-/// Judges a case.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     let format = case.recording.as_ref().and_then(|recording| recording.format);
-    let is_of_jepsen = matches!(format, Some(Format::Edn | Format::Log));
+    let is_jepsen_format = matches!(format, Some(Format::Edn | Format::Log));
     let expects = Expects {
         linearizable: options.data.set_linearizable,
-        only_added: options.data.set_full_unexpected.unwrap_or(!is_of_jepsen),
+        only_added: options.data.set_full_unexpected.unwrap_or(!is_jepsen_format),
     };
     per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_one(operations, verdict, expects))
 }
 
-/// What is expected beside the model itself.
+/// The optional requirements of the check.
 #[derive(Clone, Copy)]
 struct Expects {
     linearizable: bool,
-    /// Nothing is read that nobody added.
+    /// Whether reading an element that was never added is a violation.
     only_added: bool,
 }
 
 #[derive(Default)]
 struct Element<'o, 'r> {
     add: Option<&'o RecordedOperation<'r>>,
-    /// Position and time of being known.
+    /// The position and time at which the element became known.
     known: Option<(u32, Option<u64>)>,
     last_present: Option<&'o RecordedOperation<'r>>,
     last_absent: Option<&'o RecordedOperation<'r>>,
-    /// Number of the last read that held it, so that one read is one pass, and how often that read did.
+    /// The number of the last read that contained the element. `times` counts its occurrences
+    /// there.
     seen: usize,
     times: u64,
-    /// Operations that may each have appended it once more: writes, where reads return a list of all of them.
+    /// The number of writes, each of which may have appended another copy to a list.
     writes: u64,
     /// Whether any add of the element may have taken effect.
     may_exist: bool,
@@ -112,7 +119,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
         .collect();
     let mut unexpected: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
     let mut duplicated: BTreeMap<&Datum, (&RecordedOperation<'_>, u64)> = BTreeMap::new();
-    // Operations come in the order of their beginnings, so the last one to be seen is the last to begin.
+    // The reads are in invocation order, so the last one visited is the last to begin.
     for (number, (read, items)) in reads.iter().enumerate() {
         let number = number + 1;
         for item in *items {
@@ -123,8 +130,8 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
             let state = &mut states[at];
             if std::mem::replace(&mut state.seen, number) == number {
                 state.times += 1;
-                let most = duplicated.get(item).map_or(1, |(_, times)| *times);
-                if state.times > most.max(state.writes) {
+                let maximum = duplicated.get(item).map_or(1, |(_, times)| *times);
+                if state.times > maximum.max(state.writes) {
                     duplicated.insert(item, (read, state.times));
                 }
                 continue;
@@ -163,9 +170,9 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
     verdict.count("stale", stale.len() as u64);
     verdict.count("duplicated", duplicated.len() as u64);
     verdict.count("unexpected", unexpected.len() as u64);
-    let broken_without = lost.len() + duplicated.len() + if linearizable { stale.len() } else { 0 };
+    let other_violations = lost.len() + duplicated.len() + if linearizable { stale.len() } else { 0 };
     if !only_added && !unexpected.is_empty() {
-        if broken_without == 0 {
+        if other_violations == 0 {
             verdict.assumptions.push(format!(
                 "{} read that no client added. Jepsen's checker allows this; set `set_full_unexpected: true` to forbid it.",
                 match unexpected.len() {
@@ -179,7 +186,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
     per_key::record_distribution(&mut verdict, "stable_latency", stable_latencies);
     per_key::record_distribution(&mut verdict, "lost_latency", lost_latencies);
 
-    let told = |verdict: &mut Verdict, at: usize| {
+    let explain_absence = |verdict: &mut Verdict, at: usize| {
         let state = &states[at];
         let Some(absent) = state.last_absent else { return };
         if let Some(add) = state.add {
@@ -206,7 +213,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
     verdict.violations += if linearizable { stale.len() as u64 } else { 0 };
     if let Some(first) = lost.first() {
         verdict.found("lost", lost.len() as u64);
-        told(&mut verdict, *first);
+        explain_absence(&mut verdict, *first);
         verdict.explanation.push(format!("Permanently lost: {}.", elements_of(&lost)));
     }
     if let Some((element, (read, times))) = duplicated.first_key_value() {
@@ -241,7 +248,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
     }
     if linearizable && let Some(first) = stale.first() {
         verdict.found("stale", stale.len() as u64);
-        told(&mut verdict, *first);
+        explain_absence(&mut verdict, *first);
         verdict.explanation.push(format!("Temporarily missing: {}.", elements_of(&stale)));
     }
     if verdict.violations > 0 {
@@ -267,7 +274,7 @@ fn check_one(operations: &[RecordedOperation<'_>], mut verdict: Verdict, expects
     }
     let latency = |name: &str| verdict.evidence.get(name).copied().unwrap_or_default();
     let latencies = match (latency("stable_latency_p50_ms"), latency("stable_latency_max_ms")) {
-        // A history without times.
+        // The history has no times.
         (_, 0.0) => String::new(),
         (half, all) => format!(" (median time until stable {half:.0} ms, maximum {all:.0} ms)"),
     };

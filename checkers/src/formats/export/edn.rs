@@ -1,4 +1,5 @@
-//! Writes Jepsen's EDN: index, time, type, process, f and value in that order, with an explicit `:value nil`.
+//! Writes Jepsen's EDN: index, time, type, process, f and value in that order, with an explicit
+//! `:value nil`.
 
 use std::fmt;
 use std::io::Write as _;

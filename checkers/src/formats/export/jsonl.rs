@@ -1,5 +1,6 @@
-//! JSON lines, fields in the order of this program's own histories. Keywords, symbols and characters become strings, sets
-//! become arrays, tags are left out, keys of maps that are no names are written as their EDN text.
+//! Writes JSON lines, with the field order of `history.jsonl`. Keywords, symbols and characters
+//! become strings, sets become arrays, and tags are dropped. Map keys that are not names are
+//! written as EDN text.
 
 use std::io::Write as _;
 

@@ -1,14 +1,15 @@
-//! Recordings written down for other tools. One file per format.
+//! Writes recordings in formats that other tools read.
 //!
-//! | format | for whom |
+//! | Format | Readers |
 //! |---|---|
-//! | JSON lines | this program's own form, and whatever reads JSON |
-//! | EDN | Jepsen, Knossos, Elle: one map per line |
-//! | text | people, Porcupine's tests: process, type, function, value between tabs |
+//! | JSON lines | Hearsay, and any tool that reads JSON |
+//! | EDN (one map per line) | Jepsen, Knossos, Elle |
+//! | text (tab-separated process, type, function, value) | people, Porcupine's tests |
 //!
-//! A written history reads back with the same verdict. Facts that the target format cannot express go into extra fields,
-//! which other tools ignore. Only details that no verdict depends on are lost: JSON has no keywords, sets or tags, and text
-//! has no nodes, and no times unless they decide the order.
+//! A written history reads back with the same verdict. Facts that the target format cannot express
+//! go into extra fields, which other tools ignore. Only details that no verdict depends on are
+//! lost: JSON has no keywords, sets or tags, and text has no nodes, and no times unless they decide
+//! the order.
 
 mod edn;
 mod jepsen_log;
@@ -24,7 +25,7 @@ use crate::history::recording::interpretation::NilReads;
 use crate::history::recording::keyed::KeyedDetector;
 use crate::history::recording::{Record, Recording};
 
-/// A form to write.
+/// An output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExportFormat {
     /// JSON lines.
@@ -36,10 +37,10 @@ pub enum ExportFormat {
 }
 
 impl ExportFormat {
-    /// All of them.
+    /// All output formats.
     pub const ALL: [ExportFormat; 3] = [ExportFormat::Jsonl, ExportFormat::Edn, ExportFormat::Text];
 
-    /// What `--to` calls it.
+    /// Returns the name that `--to` accepts.
     pub fn name(self) -> &'static str {
         match self {
             ExportFormat::Jsonl => "jsonl",
@@ -48,29 +49,29 @@ impl ExportFormat {
         }
     }
 
-    /// The form of that name.
+    /// Returns the format with the given name.
     pub fn find(name: &str) -> Option<ExportFormat> {
         ExportFormat::ALL.into_iter().find(|format| format.name() == name)
     }
 }
 
-/// A value as JSON, as JSON lines have it.
+/// Formats a value as JSON, as the JSON lines format does.
 pub fn json(value: &Datum) -> String {
     let mut text = Vec::new();
     jsonl::datum(value, &mut text);
     String::from_utf8(text).expect("JSON is text")
 }
 
-/// Appends a record as this program's own histories have it: a line of JSON.
+/// Appends a record as a line of `history.jsonl`.
 pub fn append_json_line(record: &Record, lines: &mut Vec<u8>) {
     jsonl::write(record, None, lines);
     lines.push(b'\n');
 }
 
-/// Writes all records, one a line.
+/// Writes all records, one per line.
 ///
 /// # Errors
-/// What the system says about the writer.
+/// Returns any I/O error from the writer.
 pub fn write_recording(recording: &Recording, format: ExportFormat, mut writer: impl Write) -> io::Result<()> {
     let mut line = Vec::with_capacity(256);
     let mut hints = hints(recording).to_datum();
@@ -96,7 +97,8 @@ pub fn write_recording(recording: &Recording, format: ExportFormat, mut writer: 
 /// Choices that apply to all records of a written history.
 #[derive(Clone, Copy, Debug)]
 struct Layout {
-    /// Whether a key and its value are written as the pair `[key value]`, as in Jepsen's tests of independent keys.
+    /// Whether a key and its value are written as the pair `[key value]`, as in Jepsen's tests of
+    /// independent keys.
     keys_in_pairs: bool,
     needs_times: bool,
     needs_indices: bool,

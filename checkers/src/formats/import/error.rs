@@ -7,34 +7,34 @@ use thiserror::Error;
 use crate::history::recording::format::Format;
 use crate::history::transactions::HistoryTooLarge;
 
-/// Why a file can't be read.
+/// The reason why a file cannot be imported.
 #[derive(Debug, Error)]
 pub enum ImportError {
     /// The file cannot be read.
     #[error("line {line}: {source}")]
     Io {
-        /// From 1.
+        /// The line number, starting at 1.
         line: u64,
-        /// What the system says.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// Something in the file is wrong.
+    /// The file has a syntax error or an invalid record.
     #[error("line {line}, column {column}: {problem}")]
     Malformed {
-        /// From 1.
+        /// The line number, starting at 1.
         line: u64,
-        /// From 1, in bytes.
+        /// The column in bytes, starting at 1.
         column: usize,
-        /// What is wrong and what was expected, as a sentence without its end.
+        /// The problem and what was expected, as a sentence without a final period.
         problem: String,
     },
-    /// No format fits.
+    /// The format was not recognized.
     #[error(
         "the format of the file was not recognized\nhelp: name it with --format; the formats are {known}",
         known = Format::ALL.map(Format::name).join(", ")
     )]
     UnknownFormat,
-    /// More operations than can be numbered.
+    /// The history has too many operations.
     #[error(transparent)]
     TooLarge(HistoryTooLarge),
 }
@@ -54,7 +54,8 @@ pub enum LoadError {
     /// The fields cannot be mapped to roles without guessing. The message says how to settle it.
     #[error("{0}")]
     Mapping(String),
-    /// The history does not fit into [`Settings::memory_bytes_max`](crate::formats::import::options::Settings::memory_bytes_max).
+    /// The history does not fit into
+    /// [`Settings::memory_bytes_max`](crate::formats::import::options::Settings::memory_bytes_max).
     #[error(
         "the history needs more than the {} MB of memory that are available; reading stopped after {records} records\n\
          help: raise --memory if the machine has more, or check a shorter history",

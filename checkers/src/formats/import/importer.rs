@@ -48,8 +48,8 @@ pub struct Description {
     pub times: Option<String>,
     /// Whether nothing in the files reveals the unit of their times.
     pub is_time_unit_assumed: bool,
-    /// Set if a crash at the end of a file could have falsified some records. A violation is then certain only if it
-    /// remains with [`Settings::drops_doubtful`]. The text explains the doubt.
+    /// Set if a crash at the end of a file could have falsified some records. A violation is then
+    /// certain only if it remains with [`Settings::drops_doubtful`]. The text explains the doubt.
     pub doubt: Option<String>,
 }
 
@@ -263,7 +263,8 @@ impl Settings {
                     .to_owned(),
             );
         }
-        // An index that only counts the rows of an application log says less about their order than their times do.
+        // An index that only counts the rows of an application log says less about their order than
+        // their times do.
         let counts_rows =
             || recording.records.is_sorted_by(|earlier, later| earlier.index.checked_add(1) == Some(later.index));
         if is_textual && numbered.is_all() && recording.has_times() && counts_rows() {
@@ -311,16 +312,16 @@ impl Settings {
     }
 }
 
-/// What a stream of records had to say at its end.
+/// The summary of a file that was streamed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Streamed {
     /// The format of the file.
     pub format: Format,
     /// Sentences for [`Recording::notes`].
     pub notes: Vec<String>,
-    /// As [`Recording::no_real_time`].
+    /// See [`Recording::no_real_time`].
     pub no_real_time: bool,
-    /// Which records have an index of their own; that of others is their position.
+    /// The records that have an explicit index. The others use their position.
     pub numbered: Numbered,
 }
 

@@ -1,5 +1,5 @@
-//! Facts about a history that its records cannot express. `hearsay convert` writes them into the first record, so that the
-//! converted history gets the same verdict as the original.
+//! Facts about a history that its records cannot express. `hearsay convert` writes them into the
+//! first record, so that the converted history gets the same verdict as the original.
 
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;

@@ -9,13 +9,15 @@
 //! assert_eq!(recording.operations().unwrap().all.len(), 1);
 //! ```
 //!
-//! CSV, JSON and EDN files go through the same steps. A reader turns each record into a row of named cells. A mapping gives
-//! each field a role, such as the process, the key or the start time. A decoder turns rows into records. An audit then
-//! refuses the history if a role is empty while an ignored field could fill it. [`Settings`] overrides the mapping and
-//! reads histories that consist of several files.
+//! CSV, JSON and EDN files go through the same steps. A reader turns each record into a row of
+//! named cells. A mapping gives each field a role, such as the process, the key or the start time.
+//! A decoder turns rows into records. An audit then refuses the history if a role is empty while an
+//! ignored field could fill it. [`Settings`] overrides the mapping and reads histories that consist
+//! of several files.
 //!
-//! Files are read in pieces ([`stream_records`]), so a history can be larger than memory. A last record that is cut off is
-//! skipped with a warning. No input causes a panic: nesting, record length and the number of records are limited.
+//! Files are read in pieces ([`stream_records`]), so a history can be larger than memory. A last
+//! record that is cut off is skipped with a warning. No input causes a panic: nesting, record
+//! length and the number of records are limited.
 
 pub(crate) mod assembly;
 pub(crate) mod error;
@@ -47,18 +49,19 @@ pub use options::{ImportOptions, Settings};
 /// Reads a complete file.
 ///
 /// # Errors
-/// Returns the first problem in the file with its line and column, or an error if the format is not recognized.
+/// Returns the first problem in the file with its line and column, or an error if the format is not
+/// recognized.
 pub fn read_recording(mut reader: impl Read, options: &ImportOptions) -> Result<Recording, ImportError> {
     Ok(Settings::from(*options).read(&mut [("", &mut reader)]).recording?)
 }
 
 /// Reads a file record by record, without splitting pairs of a key and a value.
 ///
-/// Two kinds of file are held in memory, because their records are not in order: those with one record per operation, and
-/// those in the formats of transaction checkers.
+/// Two kinds of file are held in memory, because their records are not in order: those with one
+/// record per operation, and those in the formats of transaction checkers.
 ///
 /// # Errors
-/// As [`read_recording`].
+/// See [`read_recording`].
 pub fn stream_records(
     mut reader: impl Read,
     format: Option<Format>,
@@ -67,7 +70,7 @@ pub fn stream_records(
     stream_in_order(&mut reader, format, &mut sink)
 }
 
-/// Not generic, so that the parsers are compiled once.
+/// Implements streaming without generics, so that the parsers are compiled only once.
 fn stream_in_order(
     reader: &mut dyn Read,
     format: Option<Format>,
@@ -93,11 +96,12 @@ pub(crate) fn format_of(reader: &mut dyn Read, settings: &Settings) -> Result<Fo
     scan::detect_format(&mut Source::new(reader, u64::MAX), settings)
 }
 
-/// Reads a file in the format of a transaction checker directly into transactions. This is several times faster than
-/// [`read_recording`] and needs a fraction of its memory. Returns `None` for any other format.
+/// Reads a file in the format of a transaction checker directly into transactions. This is several
+/// times faster than [`read_recording`] and needs a fraction of its memory. Returns `None` for any
+/// other format.
 ///
 /// # Errors
-/// As [`read_recording`].
+/// See [`read_recording`].
 pub fn read_transactions(
     mut reader: impl Read,
     format: Option<Format>,

@@ -4,16 +4,17 @@ use super::fields::roles::FieldMap;
 use super::fields::time::TimeUnit;
 use crate::history::recording::format::Format;
 
-/// How to read a file.
+/// The basic options for importing a file.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ImportOptions {
-    /// The format; `None`: guessed from the file.
+    /// The format, or `None` to detect it.
     pub format: Option<Format>,
-    /// Whether values are pairs `[key value]` (see [`Recording::split_keys`](crate::history::recording::Recording::split_keys)); `None`: if they look like it.
+    /// Whether values are `[key value]` pairs, or `None` to detect that. See
+    /// [`Recording::split_keys`](crate::history::recording::Recording::split_keys).
     pub keyed: Option<bool>,
 }
 
-/// How to read a history.
+/// All settings for importing a history.
 ///
 /// ```
 /// use hearsay_checkers::import::Settings;
@@ -36,7 +37,8 @@ pub struct Settings {
     pub time_unit: Option<TimeUnit>,
     /// The memory available for the history and for checking it. A larger history is refused.
     pub memory_bytes_max: u64,
-    /// Whether to drop everything that a crash at the end of a file could have falsified. See [`Description::doubt`](crate::formats::import::importer::Description::doubt).
+    /// Whether to drop everything that a crash at the end of a file could have falsified. See
+    /// [`Description::doubt`](crate::formats::import::importer::Description::doubt).
     pub drops_doubtful: bool,
 }
 

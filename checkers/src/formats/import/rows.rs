@@ -138,7 +138,8 @@ impl<'r> RowFile<'r> {
     }
 }
 
-/// Whether the fields are those of a Jepsen history. JSON needs `index`, too, which application logs rarely have.
+/// Whether the fields are those of a Jepsen history. JSON needs `index`, too, which application
+/// logs rarely have.
 fn is_jepsen(fields: &Fields, is_edn: bool) -> bool {
     let has = |name: &str| fields.all.iter().any(|field| *field.name == *name);
     has("type") && (is_edn || (has("index") && has("f") && has("value")))
@@ -158,7 +159,8 @@ pub(crate) struct Rows {
 /// A row that [`Rows::next`] has decoded.
 pub(crate) struct Found {
     pub(crate) records: Decoded,
-    /// Set if the file ends in the last cell of the row: the role of that cell, and whether the cell is short.
+    /// Set if the file ends in the last cell of the row: the role of that cell, and whether the
+    /// cell is short.
     pub(crate) unterminated: Option<(Role, bool)>,
 }
 
@@ -274,7 +276,8 @@ impl Rows {
         }
     }
 
-    /// Extends the mapping to fields that first appear in the current row, such as an `error` after many successes.
+    /// Extends the mapping to fields that first appear in the current row, such as an `error` after
+    /// many successes.
     fn add_fields(&mut self, settings: &Settings) {
         self.sample.add(self.row.clone());
         let mapping = Mapping::infer(&self.fields, &self.sample, &settings.map);
@@ -294,7 +297,8 @@ impl Rows {
     }
 }
 
-/// Whether an error can be the consequence of a file that ends in the middle of the row's last cell.
+/// Whether an error can be the consequence of a file that ends in the middle of the row's last
+/// cell.
 fn is_in_last_cell(row: &Row, stop: &Stop) -> bool {
     let Stop::Wrong { at, .. } = stop else { return false };
     row.unterminated.is_some() && (*at == 0 || row.cells.last().is_some_and(|cell| cell.at == *at))

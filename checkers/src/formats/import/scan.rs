@@ -1,4 +1,5 @@
-//! One pass over the files of a history that hands each record to a sink, in the order of the files.
+//! One pass over the files of a history that hands each record to a sink, in the order of the
+//! files.
 
 use std::io::Read;
 use std::ops::Range;
@@ -25,8 +26,8 @@ use crate::util::text::counted;
 /// The maximum number of records in one history, because positions have 32 bits.
 const RECORDS_MAX: u64 = 1 << 31;
 
-/// Takes a record and whether it is an event in the order of the file, as opposed to half of a row that holds a complete
-/// operation. Returns whether it wants more records.
+/// Takes a record and whether it is an event in the order of the file, as opposed to half of a row
+/// that holds a complete operation. Returns whether it wants more records.
 pub(crate) type Sink<'s> = &'s mut dyn FnMut(Record, bool) -> bool;
 
 /// Everything that a pass found besides the records.
@@ -40,7 +41,8 @@ pub(crate) struct Scan {
     pub(crate) rows: Option<Rows>,
     /// Each note with the number of its file.
     pub(crate) notes: Vec<(usize, String)>,
-    /// Last lines without a line end, with the numbers of their files. Their records went to the sink.
+    /// Last lines without a line end, with the numbers of their files. Their records went to the
+    /// sink.
     pub(crate) last_lines: Vec<(usize, LastLine)>,
     /// Whether a file ends in the middle of a record.
     pub(crate) is_cut_off: bool,

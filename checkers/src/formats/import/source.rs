@@ -1,14 +1,17 @@
-//! A file in pieces: parsers see a window of bytes, ask for more when something goes on beyond it, and name places in it.
+//! Reads a file through a sliding window. Parsers see the window's bytes, request more if a form
+//! extends past it, and report positions within it.
 //!
-//! The window holds one form (a record) at least, so a file may be larger than memory; a form may not.
+//! The window holds at least one form (a record), so a file may be larger than memory but a form
+//! may not.
 
 use std::io::{self, Read};
 
 use super::error::ImportError;
 
-/// Longest form or line, in bytes: a file that is no history must not fill the memory.
+/// The maximum length of a form or line in bytes. It prevents a file that is not a history from
+/// exhausting memory.
 const FORM_BYTES_MAX: usize = 256 << 20;
-/// Bytes read at a time, while forms are short.
+/// The number of bytes read at a time, unless a form is longer.
 const CHUNK_BYTES: usize = 128 << 10;
 
 /// Bytes of memory that one item of a list can take while the list grows.
@@ -19,46 +22,46 @@ pub(crate) const NOT_UTF8: &str = "this text is not valid UTF-8\nhelp: save the 
 /// Why a parser stopped.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Stop {
-    /// The form goes on beyond the window.
+    /// The form extends past the window.
     More,
-    /// It is wrong.
+    /// The input is invalid.
     Wrong {
-        /// Where, from the start of the window.
+        /// The byte offset from the start of the window.
         at: usize,
-        /// What is wrong and what was expected, as a sentence without its end.
+        /// The problem and what was expected, as a sentence without a final period.
         problem: String,
     },
 }
 
-/// What a parser returns.
+/// The result of a parser.
 pub(crate) type Parsed<T> = Result<T, Stop>;
 
-/// A mistake at a place of the window.
+/// Returns a syntax error at an offset in the window.
 pub(crate) fn syntax_error<T>(at: usize, problem: impl Into<String>) -> Parsed<T> {
     Err(Stop::Wrong { at, problem: problem.into() })
 }
 
-/// How a form ended.
+/// The result of reading the next form.
 #[derive(Debug)]
 pub(crate) enum Next<T> {
-    /// It was understood.
+    /// The form was parsed.
     Form(T),
-    /// The file ended inside of it.
+    /// The file ended inside the form.
     CutOff,
 }
 
-/// The window of a file. Not generic over its reader, so that the parsers are compiled once.
+/// A window over a file. It is not generic over the reader, so the parsers are compiled only once.
 pub(crate) struct Source<'r> {
     reader: &'r mut dyn Read,
     buffer: Vec<u8>,
     /// Start of the window in the buffer.
     start: usize,
-    /// Line of the start, from 1.
+    /// The line on which the window starts, counted from 1.
     line: u64,
     /// Bytes between the beginning of that line and the start.
     column: usize,
     ended: bool,
-    /// Bytes before the buffer.
+    /// The number of bytes of the file that precede the buffer.
     drained: u64,
     /// The memory that one form may take.
     memory_bytes_max: u64,
@@ -82,12 +85,14 @@ impl<'r> Source<'r> {
         self.drained + self.start as u64
     }
 
-    /// The bytes of the form that was just parsed. `start` is the result of [`Source::consumed`] before that.
+    /// The bytes of the form that was just parsed. `start` is the result of [`Source::consumed`]
+    /// before that.
     pub(crate) fn form_since(&self, start: u64) -> &[u8] {
         &self.buffer[(start - self.drained) as usize..self.start]
     }
 
-    /// The number of NUL bytes at the end of the file, as a power cut leaves them. Parsers never see these bytes.
+    /// The number of NUL bytes at the end of the file, as a power cut leaves them. Parsers never
+    /// see these bytes.
     pub(crate) fn padding(&self) -> u64 {
         self.padding
     }
@@ -97,20 +102,20 @@ impl<'r> Source<'r> {
         self.line
     }
 
-    /// Skips the mark that some editors put before UTF-8 text.
+    /// Skips a UTF-8 byte order mark.
     pub(crate) fn skip_byte_order_mark(&mut self) {
         if self.window().starts_with(b"\xef\xbb\xbf") {
             self.start += 3;
         }
     }
 
-    /// The bytes not yet consumed that are known.
+    /// Returns the buffered bytes that have not been consumed.
     pub(crate) fn window(&self) -> &[u8] {
         &self.buffer[self.start..]
     }
 
-    /// Parses one form and consumes it. The parser gets the window and whether the file ends with it, and returns how many
-    /// bytes it used.
+    /// Parses one form and consumes it. The parser gets the window and whether the file ends with
+    /// it, and returns how many bytes it used.
     pub(crate) fn next<T>(
         &mut self,
         mut parse: impl FnMut(&[u8], bool) -> Parsed<(usize, T)>,
@@ -128,15 +133,15 @@ impl<'r> Source<'r> {
         }
     }
 
-    /// The next line without its end, for formats of lines; `None` at the end of the file. The last line may lack its
-    /// newline: the second part of the result says so.
+    /// Parses the next line, or returns `None` at the end of the file. The second part of the
+    /// result reports a last line without a newline.
     pub(crate) fn next_line<T>(
         &mut self,
         mut parse: impl FnMut(&[u8], bool) -> Parsed<T>,
     ) -> Result<Option<T>, ImportError> {
         loop {
             let window = &self.buffer[self.start..];
-            let (used, line, whole) = match memchr::memchr(b'\n', window) {
+            let (used, line, is_terminated) = match memchr::memchr(b'\n', window) {
                 Some(end) => (end + 1, &window[..end], true),
                 None if !self.ended => {
                     self.fill()?;
@@ -145,7 +150,7 @@ impl<'r> Source<'r> {
                 None if window.is_empty() => return Ok(None),
                 None => (window.len(), window, false),
             };
-            return match parse(line.strip_suffix(b"\r").unwrap_or(line), whole) {
+            return match parse(line.strip_suffix(b"\r").unwrap_or(line), is_terminated) {
                 Ok(parsed) => {
                     self.start += used;
                     (self.line, self.column) = (self.line + 1, 0);
@@ -157,7 +162,7 @@ impl<'r> Source<'r> {
         }
     }
 
-    /// An error at a place of the window.
+    /// Creates an error at an offset in the window.
     pub(crate) fn error(&self, at: usize, problem: String) -> ImportError {
         let (mut line, mut column) = (self.line, self.column);
         advance(&self.buffer[self.start..][..at], &mut line, &mut column);
@@ -177,7 +182,7 @@ impl<'r> Source<'r> {
         self.drained += self.start as u64;
         self.buffer.drain(..self.start);
         self.start = 0;
-        // A long form is parsed again from its beginning, so every piece is as long as all before.
+        // A long form is parsed again from its start, so double the window to keep the cost linear.
         let wanted = window.max(CHUNK_BYTES);
         let read = (&mut self.reader).take(wanted as u64).read_to_end(&mut self.buffer);
         let read = read.map_err(|source: io::Error| ImportError::Io { line: self.line, source })?;
@@ -225,7 +230,7 @@ impl<'r> Source<'r> {
 }
 
 fn advance(bytes: &[u8], line: &mut u64, column: &mut usize) {
-    // Most forms stand on one line.
+    // Most forms fit on one line.
     match memchr::memrchr(b'\n', bytes) {
         None => *column += bytes.len(),
         Some(last) => {

@@ -1,12 +1,13 @@
-//! Operations without a process: which completion belongs to which invocation.
+//! Matches completions to invocations for operations that have no process.
 //!
-//! Function, key and value say it. A completion has the value of its invocation, but for what was read: there an invocation
-//! has `nil` (`:read nil`, `[:r :x nil]`, `[key nil]`). Invocations that say the same are told apart by nothing, so the oldest
-//! is completed first; of equal operations that is the order under which most histories fit. Where the others began at another
-//! moment in real time, the operation is *unsure*, and may have begun as early as the oldest of them.
+//! Records are matched by function, key and value. A completion has the value of its invocation,
+//! except that the invocation has `nil` in place of a result (`:read nil`, `[:r :x nil]`, `[key
+//! nil]`). Identical invocations cannot be distinguished, so the oldest completes first, which is
+//! the order that most histories satisfy. If the others began at a different moment, the match is
+//! ambiguous, and the operation may have begun as early as the oldest of them.
 //!
-//! A completion that fits several different invocations is a mistake of the file if it is ok. One that failed, or is not known
-//! to have happened, leaves all of them open: each may have happened.
+//! A successful completion that matches several different invocations is an error in the file. A
+//! failed or indeterminate one leaves all of them in flight, because each may have taken effect.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -16,87 +17,87 @@ use super::pairing::PairingError;
 use crate::history::event::EventType;
 use crate::util::text;
 
-/// What an invocation says: function, key and value.
-type Said<'r> = (&'r str, Option<&'r Datum>, &'r Datum);
+/// The function, key and value of an invocation.
+type Request<'r> = (&'r str, Option<&'r Datum>, &'r Datum);
 
-/// Open operations that say the same.
+/// The operations in flight that have the same request.
 #[derive(Debug)]
-struct Alike<'r> {
-    said: Said<'r>,
-    /// Positions in the operations, the oldest first, with the lines of their invocations.
+struct Group<'r> {
+    request: Request<'r>,
+    /// The position and invocation line of each operation, oldest first.
     open: VecDeque<(u32, u32)>,
-    /// Position in the recording from which on one of them was open all the time.
+    /// The position in the recording since which at least one of them has been in flight.
     earliest: u32,
-    /// Something ended between the beginnings of two of them.
-    apart: bool,
+    /// Whether some operation completed between two of their invocations.
+    staggered: bool,
 }
 
-/// The open operations without a process.
+/// The operations in flight that have no process.
 #[derive(Debug, Default)]
 pub(super) struct Unnamed<'r> {
-    alike: Vec<Alike<'r>>,
-    /// Where in that list; and places that are free.
-    places: BTreeMap<Said<'r>, usize>,
+    groups: Vec<Group<'r>>,
+    /// The index in `groups` for each request. `free` lists the unused indices.
+    places: BTreeMap<Request<'r>, usize>,
     free: Vec<usize>,
     /// Position of the last completion of any process.
     pub(super) last_ended: u32,
     pub(super) any_begun: bool,
 }
 
-/// Which operation a completion ends.
+/// The operation that a completion belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ends {
-    /// This one; it may have begun as early as that, if that is unsure.
+    /// A single operation. If the match is ambiguous, `earliest` is its earliest possible start.
     One { operation: u32, earliest: Option<u32> },
-    /// One of several, which all stay open.
+    /// One of several operations, which all stay in flight.
     Any,
-    /// None that is open.
+    /// No operation in flight.
     Nothing,
 }
 
 impl<'r> Unnamed<'r> {
-    /// Something ended, of whatever process.
+    /// Records that an operation of any process completed.
     pub(super) fn ended(&mut self, position: u32) {
         self.last_ended = position;
     }
 
     pub(super) fn begin(&mut self, record: &'r Record, operation: u32, position: u32) {
         self.any_begun = true;
-        let said = (record.f.as_ref(), record.key.as_ref(), &record.value);
-        let place = *self.places.entry(said).or_insert_with(|| {
-            let new = Alike { said, open: VecDeque::new(), earliest: position, apart: false };
+        let request = (record.f.as_ref(), record.key.as_ref(), &record.value);
+        let place = *self.places.entry(request).or_insert_with(|| {
+            let new = Group { request, open: VecDeque::new(), earliest: position, staggered: false };
             match self.free.pop() {
                 Some(place) => {
-                    self.alike[place] = new;
+                    self.groups[place] = new;
                     place
                 }
                 None => {
-                    self.alike.push(new);
-                    self.alike.len() - 1
+                    self.groups.push(new);
+                    self.groups.len() - 1
                 }
             }
         });
-        let alike = &mut self.alike[place];
-        alike.apart |= self.last_ended > alike.earliest;
-        alike.open.push_back((operation, record.line));
+        let group = &mut self.groups[place];
+        group.staggered |= self.last_ended > group.earliest;
+        group.open.push_back((operation, record.line));
     }
 
     /// Finds the operation that a record completes.
     ///
     /// # Errors
-    /// It could be one of several that did different things.
+    /// Returns an error if a successful completion matches several different invocations.
     pub(super) fn end(&mut self, record: &Record) -> Result<Ends, PairingError> {
-        let place = match self.asked(record) {
+        let place = match self.exact_match(record) {
             Some(place) => place,
             None => {
-                let may_be = |(f, key, _): &Said<'_>| {
+                let is_candidate = |(f, key, _): &Request<'_>| {
                     *f == record.f.as_ref() && (record.key.is_none() || key.is_none() || *key == record.key.as_ref())
                 };
-                let of_f: Vec<usize> =
-                    self.places.iter().filter(|(said, _)| may_be(said)).map(|(_, place)| *place).collect();
-                let fits = |place: &usize| fits(self.alike[*place].said.2, &record.value);
-                let fitting: Vec<usize> = of_f.iter().copied().filter(fits).collect();
-                match (fitting.as_slice(), of_f.as_slice()) {
+                let candidates: Vec<usize> =
+                    self.places.iter().filter(|(request, _)| is_candidate(request)).map(|(_, place)| *place).collect();
+                let fits = |place: &usize| fits(self.groups[*place].request.2, &record.value);
+                let fitting: Vec<usize> = candidates.iter().copied().filter(fits).collect();
+                match (fitting.as_slice(), candidates.as_slice()) {
                     ([only], _) | ([], [only]) => *only,
                     (_, []) => return Ok(Ends::Nothing),
                     _ if record.kind != EventType::Ok => return Ok(Ends::Any),
@@ -104,26 +105,26 @@ impl<'r> Unnamed<'r> {
                 }
             }
         };
-        let alike = &mut self.alike[place];
-        let (operation, _) = alike.open.pop_front().expect("what is kept has an open operation");
-        let earliest = alike.apart.then_some(alike.earliest);
-        if alike.open.is_empty() {
-            self.places.remove(&alike.said);
+        let group = &mut self.groups[place];
+        let (operation, _) = group.open.pop_front().expect("what is kept has an open operation");
+        let earliest = group.staggered.then_some(group.earliest);
+        if group.open.is_empty() {
+            self.places.remove(&group.request);
             self.free.push(place);
         }
         Ok(Ends::One { operation, earliest })
     }
 
-    /// Where the open operations are that asked for exactly this.
-    fn asked(&self, record: &Record) -> Option<usize> {
-        let places: &BTreeMap<Said<'_>, usize> = &self.places;
+    /// Returns the index of the group whose request exactly matches the completion.
+    fn exact_match(&self, record: &Record) -> Option<usize> {
+        let places: &BTreeMap<Request<'_>, usize> = &self.places;
         let find = |value: &Datum| places.get(&(record.f.as_ref(), record.key.as_ref(), value)).copied();
-        find(&record.value).or_else(|| find(&Datum::Nil)).or_else(|| find(&unread(&record.value)))
+        find(&record.value).or_else(|| find(&Datum::Nil)).or_else(|| find(&without_results(&record.value)))
     }
 
     fn several(&self, record: &Record, several: &[usize]) -> PairingError {
         let mut lines: Vec<u32> =
-            several.iter().flat_map(|place| self.alike[*place].open.iter().map(|(_, line)| *line)).collect();
+            several.iter().flat_map(|place| self.groups[*place].open.iter().map(|(_, line)| *line)).collect();
         lines.sort_unstable();
         let count = lines.len();
         let lines: Vec<String> = lines.iter().take(4).map(ToString::to_string).collect();
@@ -137,8 +138,9 @@ impl<'r> Unnamed<'r> {
     }
 }
 
-/// A value as its invocation has it, if it is a list of micro-operations or a pair of a key and what was read.
-fn unread(value: &Datum) -> Datum {
+/// Replaces the results in a list of micro-operations or a key-value pair with `nil`, as the
+/// invocation would have it.
+fn without_results(value: &Datum) -> Datum {
     let without = |item: &Datum| match item.as_list() {
         Some([f, key, _]) if matches!(f.as_name(), Some("r" | "read")) => {
             Datum::List(vec![f.clone(), key.clone(), Datum::Nil])
@@ -152,13 +154,14 @@ fn unread(value: &Datum) -> Datum {
     }
 }
 
-/// Whether a completion may have this value if its invocation asked for that: `nil` is what was not known yet.
-fn fits(asked: &Datum, value: &Datum) -> bool {
-    match (asked, value) {
+/// Whether a completion's value is compatible with an invocation's, in which `nil` matches
+/// anything.
+fn fits(argument: &Datum, value: &Datum) -> bool {
+    match (argument, value) {
         (Datum::Nil, _) => true,
-        (Datum::List(asked), Datum::List(value)) => {
-            asked.len() == value.len() && asked.iter().zip(value).all(|(asked, value)| fits(asked, value))
+        (Datum::List(argument), Datum::List(value)) => {
+            argument.len() == value.len() && argument.iter().zip(value).all(|(argument, value)| fits(argument, value))
         }
-        _ => asked == value,
+        _ => argument == value,
     }
 }

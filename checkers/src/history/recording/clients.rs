@@ -1,7 +1,8 @@
-//! Which processes of a recording are clients, and what belongs to each.
+//! Determines which processes of a recording are clients, and stores per-process state.
 //!
-//! A number is a client, and so is a name that begins or ends operations (`"client-a"`). Left out: Jepsen's `nemesis`, other
-//! names that only give information, and nodes that tell what was delivered to them or whom they see.
+//! A numbered process is a client. So is a named process that invokes or completes operations
+//! (`"client-a"`). Jepsen's `nemesis`, names that only have `info` records, and nodes that report
+//! deliveries or views are not clients.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,13 +11,14 @@ use super::datum::Text;
 use super::{Process, Record};
 use crate::history::event::EventType;
 
-/// Numbers of clients that are looked up in a list.
-const SMALL: u64 = 4096;
+/// Client numbers below this limit are indexed in a vector instead of a map.
+const DENSE_MAX: u64 = 4096;
 
-/// Clients whose process has no such number get one from here on, and so do processes with larger ones.
+/// The first number that is assigned to clients whose process has no number, or a number this
+/// large.
 pub(crate) const SYNTHETIC_PROCESS_BASE: u64 = 1 << 61;
 
-/// Names of clients.
+/// The names of the named processes that are clients.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Clients(BTreeSet<Text>);
 
@@ -35,8 +37,8 @@ impl Clients {
     }
 }
 
-/// The clients among the processes of some records. Names are looked at when the first one is asked for: most histories have
-/// none.
+/// Like [`Clients`], but scans the records only when a named process is first looked up, because
+/// most histories have none.
 #[derive(Debug)]
 pub(crate) struct LazyClients<'r> {
     records: &'r [Record],
@@ -48,7 +50,7 @@ impl<'r> LazyClients<'r> {
         LazyClients { records, names: OnceCell::new() }
     }
 
-    /// As [`Clients::has`].
+    /// See [`Clients::has`].
     pub(crate) fn has(&self, process: &Process) -> bool {
         match process {
             Process::Client(_) | Process::Unnamed => true,
@@ -56,7 +58,7 @@ impl<'r> LazyClients<'r> {
         }
     }
 
-    /// The clients, to be kept while the records change; every process was asked for.
+    /// Releases the borrow of the records. Every process must have been looked up first.
     pub(crate) fn finish(self) -> Clients {
         self.names.into_inner().unwrap_or_default()
     }
@@ -80,7 +82,7 @@ fn names(records: &[Record]) -> Clients {
     Clients(clients)
 }
 
-/// Something for each process that has a name or a number.
+/// A map from named and numbered processes to values.
 #[derive(Debug)]
 pub(crate) struct ByProcess<'r, T> {
     small: Vec<T>,
@@ -94,11 +96,11 @@ impl<T> Default for ByProcess<'_, T> {
 }
 
 impl<'r, T: Default> ByProcess<'r, T> {
-    /// What belongs to a process; `None`: the record says nothing of its process.
+    /// Returns the value for a process, or `None` if the record has no process.
     pub(crate) fn of(&mut self, process: &'r Process) -> Option<&mut T> {
         match process {
             Process::Unnamed => None,
-            Process::Client(number) if *number < SMALL => {
+            Process::Client(number) if *number < DENSE_MAX => {
                 let number = *number as usize;
                 if self.small.len() <= number {
                     self.small.resize_with(number + 1, T::default);

@@ -1,24 +1,24 @@
-//! Values as data: what EDN and JSON can say.
+//! A dynamically typed value that can represent EDN and JSON data.
 //!
-//! Equality and order are total and structural, as Clojure's `=` on one type: `1` is not `1.0`, a float equals itself
-//! even if it is no number, and the entries of maps and sets are kept sorted, so their order in the file does not matter.
-//! Left out: metadata, and the difference between a list and a vector.
+//! Equality and ordering are total and structural. `1` differs from `1.0`, as in Clojure, and NaN
+//! equals itself. Map and set entries are sorted, so their order in the file does not matter.
+//! Metadata and the difference between lists and vectors are not preserved.
 
 use std::cmp::Ordering;
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
 
-/// Text that many records share.
+/// A string that many records can share.
 pub type Text = Arc<str>;
 
-/// A value.
+/// An EDN or JSON value.
 #[derive(Clone, Debug)]
 pub enum Datum {
     /// `nil`, `null`.
     Nil,
     /// `true`, `false`.
     Bool(bool),
-    /// A whole number of 64 bits.
+    /// A 64-bit integer.
     Int(i64),
     /// Any other exact number as it was written: `12345678901234567890N`, `2/3`, `1.5M`.
     Exact(Text),
@@ -48,17 +48,17 @@ impl Datum {
         Datum::Str(text.into())
     }
 
-    /// A keyword, its name without the colon.
+    /// Creates a keyword from its name without the colon.
     pub fn keyword(name: &str) -> Datum {
         Datum::Keyword(name.into())
     }
 
-    /// A list of whole numbers.
+    /// Creates a list of integers.
     pub fn numbers(numbers: impl IntoIterator<Item = i64>) -> Datum {
         Datum::List(numbers.into_iter().map(Datum::Int).collect())
     }
 
-    /// The number, if it is a whole one of 64 bits.
+    /// Returns the value if it is a 64-bit integer.
     pub fn as_int(&self) -> Option<i64> {
         match self {
             Datum::Int(number) => Some(*number),
@@ -98,13 +98,13 @@ impl Datum {
         }
     }
 
-    /// The entry of a map whose key is that keyword, string or symbol.
+    /// Returns the map value whose key is a keyword, string or symbol with this name.
     pub fn get(&self, name: &str) -> Option<&Datum> {
         let entries = self.entries()?;
         entries.iter().find(|(key, _)| key.as_name() == Some(name)).map(|(_, value)| value)
     }
 
-    /// Whether it is `nil`.
+    /// Whether the value is `nil`.
     pub fn is_nil(&self) -> bool {
         matches!(self, Datum::Nil)
     }
@@ -178,7 +178,7 @@ impl std::hash::Hash for Datum {
             Datum::Bool(value) => value.hash(state),
             Datum::Int(number) => number.hash(state),
             Datum::Float(number) => number.to_bits().hash(state),
-            Datum::Char(letter) => letter.hash(state),
+            Datum::Char(character) => character.hash(state),
             Datum::Exact(text) | Datum::Str(text) | Datum::Keyword(text) | Datum::Symbol(text) => text.hash(state),
             Datum::List(items) | Datum::Set(items) => items.hash(state),
             Datum::Map(entries) => entries.hash(state),
@@ -187,7 +187,7 @@ impl std::hash::Hash for Datum {
     }
 }
 
-/// As EDN, on one line.
+/// Formats the value as EDN on one line.
 impl fmt::Display for Datum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -196,7 +196,7 @@ impl fmt::Display for Datum {
             Datum::Int(number) => write!(f, "{number}"),
             Datum::Exact(text) | Datum::Symbol(text) => f.write_str(text),
             Datum::Float(number) => write_float(f, *number),
-            Datum::Char(letter) => write_char(f, *letter),
+            Datum::Char(character) => write_char(f, *character),
             Datum::Str(text) => write_string(f, text),
             Datum::Keyword(name) => write!(f, ":{name}"),
             Datum::List(items) => write_items(f, "[", items, "]"),
@@ -227,33 +227,37 @@ fn write_float(f: &mut fmt::Formatter<'_>, number: f64) -> fmt::Result {
     } else if number.is_infinite() {
         f.write_str(if number > 0.0 { "##Inf" } else { "##-Inf" })
     } else {
-        // The shortest text that reads back as the same number, with its point.
+        // `Debug` prints the shortest text that round-trips, and keeps the decimal point.
         write!(f, "{number:?}")
     }
 }
 
-fn write_char(f: &mut fmt::Formatter<'_>, letter: char) -> fmt::Result {
-    match letter {
+fn write_char(f: &mut fmt::Formatter<'_>, character: char) -> fmt::Result {
+    match character {
         '\n' => f.write_str("\\newline"),
         '\r' => f.write_str("\\return"),
         ' ' => f.write_str("\\space"),
         '\t' => f.write_str("\\tab"),
-        letter if letter.is_control() && (letter as u32) < 0x1_0000 => write!(f, "\\u{:04x}", letter as u32),
-        letter => write!(f, "\\{letter}"),
+        character if character.is_control() && (character as u32) < 0x1_0000 => {
+            write!(f, "\\u{:04x}", character as u32)
+        }
+        character => write!(f, "\\{character}"),
     }
 }
 
 fn write_string(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
     f.write_char('"')?;
-    for letter in text.chars() {
-        match letter {
+    for character in text.chars() {
+        match character {
             '"' => f.write_str("\\\"")?,
             '\\' => f.write_str("\\\\")?,
             '\n' => f.write_str("\\n")?,
             '\r' => f.write_str("\\r")?,
             '\t' => f.write_str("\\t")?,
-            letter if letter.is_control() && (letter as u32) < 0x1_0000 => write!(f, "\\u{:04x}", letter as u32)?,
-            letter => f.write_char(letter)?,
+            character if character.is_control() && (character as u32) < 0x1_0000 => {
+                write!(f, "\\u{:04x}", character as u32)?
+            }
+            character => f.write_char(character)?,
         }
     }
     f.write_char('"')

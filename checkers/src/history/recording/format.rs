@@ -2,31 +2,32 @@
 
 use std::fmt;
 
-/// A format of histories.
+/// A history file format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Format {
-    /// One JSON object per line (this program's own `history.jsonl` among them), or one array of them.
+    /// One JSON object per line, as in `history.jsonl`, or one array of objects.
     Json,
-    /// Jepsen's operations as EDN: one map per line, or one vector or list of maps. Maps with a `:key` too.
+    /// Jepsen's operations as EDN: one map per line, or one vector or list of maps. The maps may
+    /// have a `:key`.
     Edn,
     /// Jepsen's log lines: process, type, function, value.
     Log,
     /// `w(key,value,session,transaction)` per line, as AWDIT and Plume read them.
     Plume,
-    /// `w key value` per line, `---` between transactions, `===` between sessions: AWDIT's own.
+    /// AWDIT's format: `w key value` per line, `---` between transactions, `===` between sessions.
     Awdit,
     /// DBCop's JSON.
     Dbcop,
-    /// A table with a header line: an event a row, or an operation with its start and end.
+    /// A table with a header line. Each row is an event, or an operation with its start and end.
     Csv,
 }
 
 impl Format {
-    /// All of them.
+    /// All formats.
     pub const ALL: [Format; 7] =
         [Format::Json, Format::Edn, Format::Log, Format::Plume, Format::Awdit, Format::Dbcop, Format::Csv];
 
-    /// What `--format` calls it.
+    /// Returns the name that `--format` accepts.
     pub fn name(self) -> &'static str {
         match self {
             Format::Json => "json",
@@ -39,7 +40,7 @@ impl Format {
         }
     }
 
-    /// The format of that name.
+    /// Returns the format with the given name.
     pub fn find(name: &str) -> Option<Format> {
         Format::ALL.into_iter().find(|format| format.name() == name)
     }

@@ -1,39 +1,41 @@
-//! How the records of a recording are to be taken, beyond what they say.
+//! Settings that determine how the records of a recording are interpreted.
 //!
-//! The order in real time is not always known to the last: clocks differ, many records have one time, and where operations
-//! have no process a completion may belong to one of several. A history is then judged between two bounds ([`Bound`]):
-//! what is violated under the loosest order is violated, and what holds under the tightest one holds.
+//! The real-time order is not always fully known: clocks differ, records share a timestamp, and a
+//! completion without a process may match several invocations. Such a history is checked under two
+//! bounds ([`Bound`]). A violation under the loosest order is definite, and so is a `holds` verdict
+//! under the tightest order.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// How much order in real time is taken for known.
+/// The amount of real-time order that a check assumes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Bound {
-    /// What the records say, clocks taken for equal.
+    /// The recorded order, with all clocks assumed to agree.
     #[default]
     Recorded,
-    /// No less than there was: an operation goes on for as long as the clocks may differ, but no longer than to the next one of
-    /// its process.
+    /// At least the true order. Each operation is extended by the clock error, but not past the
+    /// next operation of its process.
     Tight,
-    /// No more than there was: the same without an end at the next one of its process, so that operations of one process
-    /// overlap. For models that know the order of a process by something else than times.
+    /// At most the true order. Each operation is extended by the full clock error, so operations of
+    /// one process may overlap. This is for models that do not derive process order from times.
     Late,
-    /// The same for all other models: each operation is a client of its own.
+    /// Like `Late`, but each operation gets its own client. This is for all other models.
     Loose,
 }
 
-/// How the records are to be taken.
+/// The settings with which the records of a recording are interpreted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reading {
-    /// By position of an invocation: whether the operation took effect, as was found out afterwards.
+    /// Outcomes that were determined afterwards: whether the operation took effect, by the position
+    /// of its invocation.
     pub(crate) known: BTreeMap<u32, bool>,
-    /// Some records have an index of their own.
+    /// Whether some records have an explicit index.
     pub(crate) numbered: bool,
-    /// Records have one time that may have been in another order.
+    /// Whether some records share a timestamp, so that their true order is unknown.
     pub(crate) tied: bool,
-    /// A completion without a process has the index of its invocation.
+    /// Whether a completion without a process has the index of its invocation.
     pub(crate) paired_by_index: bool,
     /// The meaning of a read of nil in the format from which the history was converted.
     pub(crate) nil_reads: Option<NilReads>,
@@ -42,12 +44,12 @@ pub struct Reading {
     pub(crate) bound: Bound,
 }
 
-/// What an ok read of nil says.
+/// The meaning of a successful read that returned nil.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum NilReads {
-    /// Nothing was there.
+    /// The key was absent.
     Absent,
-    /// What was read is not known.
+    /// The result of the read is unknown.
     Unknown,
 }

@@ -1,38 +1,40 @@
-//! Whether the values of a history are pairs `[key value]`, as Jepsen's independent tests write them, and such pairs taken apart.
+//! Detects and splits `[key value]` pairs, which Jepsen's independent tests use as values.
 //!
-//! | shape | is a pair |
+//! | Shape | Meaning |
 //! |---|---|
-//! | `[3 7]`, `(3 7)` | of key 3 and value 7; `[3 nil]` where something is asked for by key |
-//! | `#jepsen.independent.Tuple[3 7]`, `#clojure.lang.MapEntry[3 7]` | the same, beyond doubt |
-//! | `{:key 3, :value 7}`, `{:k 3, :v 7}`, `{3 7}` | the same |
+//! | `[3 7]`, `(3 7)` | key 3 and value 7; a read is invoked with `[3 nil]` |
+//! | `#jepsen.independent.Tuple[3 7]`, `#clojure.lang.MapEntry[3 7]` | unambiguously a pair |
+//! | `{:key 3, :value 7}`, `{:k 3, :v 7}`, `{3 7}` | key 3 and value 7 |
 //!
-//! Pairs alone are no proof: compare-and-set has them too, and registers may hold lists. So what is asked for and what is
-//! returned decide: a compare-and-set of a keyed history is `[3 [7 8]]`, its read asks for `[3 nil]`. Where every write is a pair
-//! and reads return pairs without having named a key, the register holds pairs. What failed or is open returned nothing, so
-//! its completion says nothing here; nor does an invocation without a value.
+//! Pairs alone are not proof, because compare-and-set uses pairs and registers may hold lists.
+//! Arguments and results decide: in a keyed history, a compare-and-set is `[3 [7 8]]` and a read is
+//! invoked with `[3 nil]`. If every write is a pair and reads return pairs without naming a key,
+//! the register holds pairs. Failed and indeterminate completions are ignored, as are invocations
+//! without a value.
 
 use super::datum::Datum;
 use super::{Record, Recording};
 use crate::history::event::EventType;
 
-/// What the client records of a history say about that, one after the other.
+/// Decides from a sequence of client records whether a history is keyed.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct KeyedDetector {
-    /// Something can't be of a keyed history.
-    others: bool,
+    /// Some record cannot belong to a keyed history.
+    ruled_out: bool,
     /// There was an invocation.
     begun: bool,
-    /// Something names its key: it asks for `[key nil]`, compares and sets `[key [old new]]`, or is written as a tuple.
+    /// Some record names its key: it is `[key nil]`, a compare-and-set `[key [old new]]`, or a
+    /// tuple.
     names_key: bool,
-    /// Something is changed to a pair.
+    /// Some update has a pair as its argument.
     changes: bool,
-    /// Something was returned that names no key.
+    /// Some result has no key.
     bare: bool,
     /// A pair was returned.
     returns: bool,
 }
 
-/// Whether it only returns what it was given, so that its completion says nothing new.
+/// Whether the function is an update, whose completion only repeats its argument.
 fn is_change(f: &str) -> bool {
     matches!(f, "write" | "w" | "put" | "add" | "append" | "remove" | "delete" | "d" | "enqueue") || is_cas(f)
 }
@@ -42,60 +44,60 @@ fn is_cas(f: &str) -> bool {
 }
 
 impl KeyedDetector {
-    /// Takes the next record of a client; false: whatever follows, the history is not keyed.
+    /// Examines the next client record. Returns false once the history cannot be keyed.
     pub(crate) fn see(&mut self, record: &Record) -> bool {
-        self.others |= record.key.is_some();
+        self.ruled_out |= record.key.is_some();
         match record.kind {
             EventType::Invoke => {
                 self.begun = true;
-                self.asked(record);
+                self.see_argument(record);
             }
-            // A file may leave out the invocations.
-            EventType::Ok if is_change(&record.f) && !self.begun => self.asked(record),
-            EventType::Ok if !is_change(&record.f) => self.returned(&record.value),
+            // A file may omit the invocations.
+            EventType::Ok if is_change(&record.f) && !self.begun => self.see_argument(record),
+            EventType::Ok if !is_change(&record.f) => self.see_result(&record.value),
             EventType::Ok | EventType::Fail | EventType::Info => {}
         }
-        !self.others
+        !self.ruled_out
     }
 
-    fn asked(&mut self, record: &Record) {
+    fn see_argument(&mut self, record: &Record) {
         let Some((key, value)) = pair_of(&record.value) else {
-            self.others |= !record.value.is_nil();
+            self.ruled_out |= !record.value.is_nil();
             return;
         };
         let is_tuple = matches!(record.value, Datum::Tagged(..));
         if !is_tuple && matches!(key, Datum::List(_) | Datum::Map(_) | Datum::Nil) {
             // Micro-operations of a transaction, or a register of lists.
-            self.others = true;
+            self.ruled_out = true;
         } else if is_cas(&record.f) {
             let is_of_key = value.as_list().is_some_and(|both| both.len() == 2);
             self.names_key |= is_of_key;
-            self.others |= !is_of_key;
+            self.ruled_out |= !is_of_key;
         } else {
-            self.names_key |= is_tuple || asks_for_all(value) || is_transaction(value);
+            self.names_key |= is_tuple || is_read_argument(value) || is_transaction(value);
             self.changes |= is_change(&record.f);
         }
     }
 
-    fn returned(&mut self, value: &Datum) {
+    fn see_result(&mut self, value: &Datum) {
         match value {
             Datum::Nil => self.bare = true,
             value if pair_of(value).is_some() => self.returns = true,
-            // A client may answer a question that named the key with the value alone; a collection is its own answer.
-            Datum::List(_) | Datum::Set(_) | Datum::Map(_) | Datum::Tagged(..) => self.others = true,
+            // A read that names its key may return a bare scalar, but a collection rules out keys.
+            Datum::List(_) | Datum::Set(_) | Datum::Map(_) | Datum::Tagged(..) => self.ruled_out = true,
             _ => self.bare = true,
         }
     }
 
-    /// Whether the history is keyed, after all of its records.
+    /// Whether the history is keyed. Call this after all records have been examined.
     pub(crate) fn are_keyed(self) -> bool {
-        !self.others && (self.names_key || (self.changes && !self.returns && !self.bare))
+        !self.ruled_out && (self.names_key || (self.changes && !self.returns && !self.bare))
     }
 
-    /// What to say of a history whose values may be pairs of a key and a value, and are taken as they are.
+    /// Returns a note if the values might be key-value pairs but are not treated as such.
     pub(crate) fn doubt(self) -> Option<String> {
-        let may_be = !self.others && !self.are_keyed() && self.changes && self.returns;
-        may_be.then(|| {
+        let is_possible = !self.ruled_out && !self.are_keyed() && self.changes && self.returns;
+        is_possible.then(|| {
             "Writes and reads have pairs as values, but no read names a key in its invocation, so the pairs count as values \
              of one register. `--keyed yes` treats them as [key value] pairs."
                 .to_owned()
@@ -103,13 +105,13 @@ impl KeyedDetector {
     }
 }
 
-/// Whether it is a list of micro-operations such as `[:r 1 nil]`.
+/// Whether the value is a list of micro-operations such as `[:r 1 nil]`.
 fn is_transaction(value: &Datum) -> bool {
     let is_micro = |item: &Datum| matches!(item.as_list(), Some([f, _, _]) if f.as_name().is_some());
     value.as_list().is_some_and(|items| !items.is_empty() && items.iter().all(is_micro))
 }
 
-/// Key and value, if it is a pair in one of the shapes above.
+/// Returns the key and value of a pair in one of the shapes in the module documentation.
 fn pair_of(value: &Datum) -> Option<(&Datum, &Datum)> {
     match value {
         Datum::List(items) => match items.as_slice() {
@@ -135,7 +137,7 @@ fn is_tuple(tag: &str) -> bool {
     tag.rsplit(['.', '/']).next().is_some_and(|name| matches!(name, "Tuple" | "MapEntry" | "tuple"))
 }
 
-/// Takes a pair of a key and a value apart; what is none comes back.
+/// Splits a key-value pair. Returns any other value unchanged as the error.
 pub(super) fn take_apart(value: Datum) -> Result<(Datum, Datum), Datum> {
     match value {
         Datum::List(mut items) if items.len() == 2 => {
@@ -150,24 +152,24 @@ pub(super) fn take_apart(value: Datum) -> Result<(Datum, Datum), Datum> {
 }
 
 impl Recording {
-    /// Takes pairs of a key and a value apart if `keyed` says so, or, where it says nothing, if they look like it. Notes say what
-    /// was done.
+    /// Splits key-value pairs if `keyed` is true, or if it is `None` and the history looks keyed.
+    /// Adds a note about the decision.
     pub fn take_keys(&mut self, keyed: Option<bool>) {
-        let mut pairs = KeyedDetector::default();
+        let mut detector = KeyedDetector::default();
         let keyed = keyed.unwrap_or_else(|| {
-            // Most histories that are not keyed say so in their first records.
-            let all = self.client_records().all(|record| pairs.see(record));
-            all && pairs.are_keyed()
+            // Most histories that are not keyed stop this scan within a few records.
+            let all = self.client_records().all(|record| detector.see(record));
+            all && detector.are_keyed()
         });
         if keyed {
             self.split_keys();
         } else {
-            self.notes.extend(pairs.doubt());
+            self.notes.extend(detector.doubt());
         }
     }
 }
 
-/// Whether it is the argument of a read: nothing, or `[nil nil]` where a version and a value are asked for.
-fn asks_for_all(value: &Datum) -> bool {
+/// Whether the value is the argument of a read: nil, or `[nil nil]` for a version and a value.
+fn is_read_argument(value: &Datum) -> bool {
     value.is_nil() || *value == Datum::List(vec![Datum::Nil, Datum::Nil])
 }

@@ -1,4 +1,5 @@
-//! What happened to requests that failed or were never answered, told afterwards, such as from a write-ahead log.
+//! Applies outcomes of failed or indeterminate operations that were determined afterwards, for
+//! example from a write-ahead log.
 //!
 //! ```text
 //! # found in the log of n2
@@ -6,9 +7,9 @@
 //! op 13 did not take effect
 //! ```
 //!
-//! Operations have the numbers that explanations give them. One that took effect did so between its invocation and its end; one
-//! that is open, before the history ended. What it returned stays unknown, so an open read that took effect says nothing, and
-//! neither does a transaction that reads: those stay as they are.
+//! The numbers are the ones that explanations show. An operation that took effect did so between
+//! its invocation and its completion, or before the end of the history if it is indeterminate. Its
+//! result stays unknown, so reads and transactions that read remain indeterminate.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,28 +22,29 @@ use super::{Record, Recording};
 use crate::history::event::{EventType, Outcome};
 use crate::util::text::counted;
 
-/// Functions whose result is not what they were asked for.
-const ANSWERED: [&str; 12] =
+/// Functions whose result differs from their argument.
+const HAVE_RESULTS: [&str; 12] =
     ["read", "r", "get", "scan", "dequeue", "drain", "poll", "pop", "peek", "take", "generate", "send"];
 
-/// A line that can't be true of a recording, or that says nothing.
+/// A line of known outcomes that is invalid or contradicts the recording.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("line {line}: {problem}")]
 pub struct KnownError {
-    /// Line of the text, from 1.
+    /// The line number, starting at 1.
     pub line: u32,
-    /// What is wrong and what was expected, as a sentence without its end.
+    /// The problem and what was expected, as a sentence without a final period.
     pub problem: String,
 }
 
-/// What is known of operations: by the number of each whether it took effect, and the line that says so.
+/// The outcomes of operations that were determined after the history was recorded.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Known {
+    /// For each operation number: whether it took effect, and the line that states it.
     operations: BTreeMap<u64, (bool, u32)>,
 }
 
 impl Known {
-    /// Reads what is known: one operation a line, `#` begins a comment.
+    /// Parses known outcomes, one operation per line. `#` starts a comment.
     ///
     /// ```
     /// use hearsay_checkers::record::Known;
@@ -52,17 +54,17 @@ impl Known {
     /// ```
     ///
     /// # Errors
-    /// The first line that says nothing known, or the contrary of one before.
+    /// Returns an error for the first line that is invalid or contradicts an earlier line.
     pub fn parse(text: &str) -> Result<Known, KnownError> {
         let mut known = Known::default();
-        for (line, words) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
-            let words = words.split('#').next().unwrap_or_default().trim().trim_end_matches('.').to_lowercase();
-            let words: Vec<&str> = words.split([' ', '\t', ':']).filter(|word| !word.is_empty()).collect();
-            let (number, said) = match words.as_slice() {
+        for (line, tokens) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
+            let tokens = tokens.split('#').next().unwrap_or_default().trim().trim_end_matches('.').to_lowercase();
+            let tokens: Vec<&str> = tokens.split([' ', '\t', ':']).filter(|word| !word.is_empty()).collect();
+            let (number, statement) = match tokens.as_slice() {
                 [] => continue,
-                ["op", number, said @ ..] | [number, said @ ..] => (*number, said),
+                ["op", number, statement @ ..] | [number, statement @ ..] => (*number, statement),
             };
-            let took_effect = match said {
+            let took_effect = match statement {
                 ["took", "effect"] => Some(true),
                 ["did", "not", "take", "effect"] | ["didn't", "take", "effect"] => Some(false),
                 _ => None,
@@ -70,7 +72,7 @@ impl Known {
             let (Ok(number), Some(took_effect)) = (number.parse::<u64>(), took_effect) else {
                 let problem = format!(
                     "cannot parse `{}`\nhelp: write `op 12 took effect` or `op 12 did not take effect`",
-                    words.join(" ")
+                    tokens.join(" ")
                 );
                 return Err(KnownError { line, problem });
             };
@@ -86,12 +88,11 @@ impl Known {
 }
 
 impl Recording {
-    /// Takes what is known of its operations into account from now on; a note says so. Nothing that was known before counts any
-    /// more.
+    /// Applies known outcomes to the recording and adds a note. They replace any earlier ones.
     ///
     /// # Errors
-    /// The first line of what is known that can't be true: there is no such operation, or it is acknowledged and said not to have
-    /// taken effect. Then the recording is as it was.
+    /// Returns an error for the first line that names a nonexistent operation, or states that an
+    /// acknowledged operation did not take effect. The recording is then unchanged.
     pub fn know(&mut self, known: &Known) -> Result<(), KnownError> {
         let before = std::mem::take(&mut self.reading.known);
         let positions = match self.positions(known) {
@@ -102,10 +103,10 @@ impl Recording {
             }
         };
         let took = positions.values().filter(|took_effect| **took_effect).count() as u64;
-        let told = counted(positions.len() as u64, "operation");
+        let description = counted(positions.len() as u64, "operation");
         if !positions.is_empty() {
             self.notes.push(format!(
-                "--known gives the outcome of {told} that failed or stayed indeterminate: {took} took effect, and {} did not.",
+                "--known gives the outcome of {description} that failed or stayed indeterminate: {took} took effect, and {} did not.",
                 positions.len() as u64 - took
             ));
         }
@@ -113,7 +114,8 @@ impl Recording {
         Ok(())
     }
 
-    /// Where the invocations are of the operations of which something new is known, and whether they took effect.
+    /// Maps the invocation position of each operation with a newly known outcome to whether it took
+    /// effect.
     fn positions(&self, known: &Known) -> Result<BTreeMap<u32, bool>, KnownError> {
         let operations = self.operations().map_err(|error| KnownError { line: 0, problem: error.to_string() })?;
         let by_index: BTreeMap<u64, &RecordedOperation<'_>> =
@@ -124,12 +126,12 @@ impl Recording {
         let mut lines: Vec<_> = known.operations.iter().collect();
         lines.sort_by_cached_key(|(_, (_, line))| *line);
         for (number, &(took_effect, line)) in lines {
-            let wrong = |problem| Err(KnownError { line, problem });
+            let reject = |problem| Err(KnownError { line, problem });
             let Some(operation) = by_index.get(number) else {
                 let ends = |operation: &&&RecordedOperation<'_>| {
                     operation.completion.is_some_and(|completion| completion.index == *number)
                 };
-                return wrong(match by_index.values().find(ends) {
+                return reject(match by_index.values().find(ends) {
                     Some(operation) => {
                         format!(
                             "{number} is the completion of {}\nhelp: use the index of the invocation",
@@ -144,7 +146,7 @@ impl Recording {
             };
             if operation.is_ok() && !took_effect {
                 let end = operation.completion.map_or(0, |completion| completion.line);
-                return wrong(format!(
+                return reject(format!(
                     "op {number} took effect, because line {end} of the history acknowledges it\nhelp: remove this line"
                 ));
             }
@@ -156,23 +158,24 @@ impl Recording {
     }
 }
 
-/// Puts what is known into the operations, which stand in the order of their invocations. `codes`: numbers of clients in use.
+/// Applies the known outcomes to operations in invocation order. `codes` is the number of client
+/// codes in use.
 pub(super) fn apply<'r>(all: &mut [RecordedOperation<'r>], records: &'r [Record], reading: &Reading, mut codes: u32) {
-    let answered: BTreeSet<&str> = all
+    let have_results: BTreeSet<&str> = all
         .iter()
         .filter(|operation| {
             operation.result().is_some_and(|result| !result.is_nil() && result != operation.argument())
                 && writes_only(operation.argument()).is_none()
         })
         .map(|operation| operation.f())
-        .chain(ANSWERED)
+        .chain(HAVE_RESULTS)
         .collect();
     for operation in all.iter_mut().filter(|operation| operation.invocation.kind == EventType::Invoke) {
         let Some(took_effect) = reading.known.get(&operation.began) else { continue };
         let is_open = operation.outcome == Outcome::Info;
         if *took_effect {
-            if !writes_only(operation.argument()).unwrap_or_else(|| !answered.contains(operation.f())) {
-                // That it failed is wrong; what it returned is not known.
+            if !writes_only(operation.argument()).unwrap_or_else(|| !have_results.contains(operation.f())) {
+                // The operation did not fail, but its result is unknown.
                 (operation.outcome, operation.ended) = (Outcome::Info, None);
                 continue;
             }
@@ -182,7 +185,7 @@ pub(super) fn apply<'r>(all: &mut [RecordedOperation<'r>], records: &'r [Record]
             operation.outcome = Outcome::Fail;
         }
         if is_open {
-            // Its process went on, so it is no part of that session any more.
+            // Its process continued, so the operation is no longer part of that session.
             operation.ended = Some(records.len() as u32);
             codes += 1;
             operation.code = codes;
@@ -190,7 +193,7 @@ pub(super) fn apply<'r>(all: &mut [RecordedOperation<'r>], records: &'r [Record]
     }
 }
 
-/// Whether a transaction has no reads; `None`: it is none.
+/// Whether a transaction has no reads, or `None` if the value is not a transaction.
 fn writes_only(value: &Datum) -> Option<bool> {
     let function = |item: &Datum| match item.as_list() {
         Some([f, _, _]) => f.as_name().map(str::to_owned),

@@ -1,12 +1,12 @@
-//! A recording of any system, as it was written down: one [`Record`] per event, its values kept as data ([`Datum`]).
+//! A history from any system: one [`Record`] per event, with arbitrary values ([`Datum`]).
 //!
-//! The way of a foreign history: a file -> [`crate::formats::import`] -> [`Recording`] -> [`RecordedOperation`](crate::history::recording::pairing::RecordedOperation)s (an invocation and
-//! its completion) -> what a family of models needs (registers, transactions, sets, queues, ...). The shapes follow
-//! Jepsen's histories (`jepsen.history`).
+//! [`crate::formats::import`] reads a file into a [`Recording`]. Its records are paired into
+//! [`RecordedOperation`]s, from which each family of models (registers, transactions, sets, queues
+//! and so on) builds its own input. The types follow `jepsen.history`.
 //!
-//! Invariants: records stand in the order of the recording, and that order is the real-time order (clocks of a foreign
-//! file may be missing or coarse); positions count from 0. Values mean nothing here: what `[:append 5 1]` or
-//! `[3 4]` says is for the models.
+//! The order of the records is the real-time order, because the timestamps of an imported file may
+//! be missing or coarse. Positions start at 0. Values such as `[:append 5 1]` are interpreted by
+//! the models, not by this module.
 
 mod anonymous;
 pub(crate) mod clients;
@@ -31,21 +31,21 @@ pub use known_outcomes::{Known, KnownError};
 pub use names::Names;
 pub use pairing::{Operations, PairingError, RecordedOperation};
 
-/// Who did it.
+/// The process that produced a record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Process {
     /// A client: one sequential process.
     Client(u64),
-    /// A process with a name: a client, such as `client-a`, if it begins and ends operations. The records of others, such as
-    /// `nemesis`, are no operations of the history.
+    /// A named process, such as `client-a`. It is a client if it invokes or completes operations.
+    /// Records of other named processes, such as `nemesis`, are not operations of the history.
     Named(Text),
-    /// The record says nothing of its process: nothing is known of the order of its operations but time.
+    /// The record has no process, so its operation is ordered only by time.
     Unnamed,
 }
 
 impl Process {
-    /// Whether its records are operations on the system, by the process alone: of one with a name only the recording knows
-    /// ([`Recording::client_records`]).
+    /// Whether the process is a client regardless of context. Named processes return false; use
+    /// [`Recording::client_records`] to classify them.
     pub fn is_client(&self) -> bool {
         !matches!(self, Process::Named(_))
     }
@@ -55,7 +55,7 @@ impl std::fmt::Display for Process {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Process::Client(number) => write!(f, "process {number}"),
-            // A number that no client of ours could have.
+            // A number that does not fit in `Process::Client`.
             Process::Named(name) if name.parse::<i64>().is_ok() => write!(f, "process {name}"),
             Process::Named(name) => f.write_str(name),
             Process::Unnamed => f.write_str("a client"),
@@ -66,34 +66,35 @@ impl std::fmt::Display for Process {
 /// One event: an operation begins or ends.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Record {
-    /// What the file calls it (`:index`); its position where the file has none.
+    /// The index in the file (`:index`), or the record's position if the file has none.
     pub index: u64,
-    /// Nanoseconds since some start; `None`: the file does not say.
+    /// The time in nanoseconds since an arbitrary origin, if the file has one.
     pub time: Option<u64>,
-    /// Line of the file on which it begins, from 1; 0 where there is no file.
+    /// The line on which the record begins, starting at 1, or 0 if there is no file.
     pub line: u32,
-    /// What happened.
+    /// Whether the record starts the operation, or how it completes it.
     pub kind: EventType,
-    /// Who did it.
+    /// The process that produced the record.
     pub process: Process,
-    /// What is done, such as `read`, `cas` or `txn`; without the colon of a keyword.
+    /// The function, such as `read`, `cas` or `txn`, without a keyword's colon.
     pub f: Text,
-    /// The key, where the format has one apart from the value.
+    /// The key, if the format stores it separately from the value.
     pub key: Option<Datum>,
     /// The value: an argument or a result.
     pub value: Datum,
-    /// The node that was asked, such as `n3`.
+    /// The node that received the request, such as `n3`.
     pub node: Option<Text>,
-    /// What went wrong.
+    /// The error, if there was one.
     pub error: Option<Box<Datum>>,
-    /// The version that the system gave to what was written or read: a revision or commit number, which grows.
+    /// The increasing revision or commit number that the system assigned to the value.
     pub version: Option<u64>,
-    /// Other fields that a model looks at, as a map: `:rebalance-log` and `:seek-to-beginning?` of a log's consumers.
+    /// A map of other fields that models use, such as a log consumer's `:rebalance-log` and
+    /// `:seek-to-beginning?`.
     pub details: Option<Box<Datum>>,
 }
 
 impl Record {
-    /// A record that says no more than this; the rest can be set.
+    /// Creates a record with default values for the remaining fields.
     pub fn new(kind: EventType, process: Process, f: &str, value: Datum) -> Record {
         Record {
             index: 0,
@@ -111,7 +112,7 @@ impl Record {
         }
     }
 
-    /// Takes a value `[key value]` apart, if it is one.
+    /// Splits a `[key value]` pair into the two fields. Returns whether the value was a pair.
     pub(crate) fn split_key(&mut self) -> bool {
         match keyed::take_apart(std::mem::replace(&mut self.value, Datum::Nil)) {
             Ok((key, value)) => {
@@ -125,45 +126,45 @@ impl Record {
         }
     }
 
-    /// Its index, as models name operations.
+    /// Returns the index by which models refer to the operation.
     pub fn op_index(&self) -> OpIndex {
         OpIndex(self.index)
     }
 }
 
-/// All that a file said.
+/// The contents of a history file.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Recording {
     /// The records, in the order of the recording.
     pub records: Vec<Record>,
-    /// What a reader of the verdicts should know about the file, in sentences: what was cut off, left out, assumed.
+    /// Remarks to show with the verdicts: what was truncated, skipped or assumed.
     pub notes: Vec<String>,
-    /// The format that it came in; `None`: it was made in memory.
+    /// The source format, or `None` if the recording was built in memory.
     pub format: Option<Format>,
-    /// The order of the records says nothing about time: the format only has the order of each session. All operations of
-    /// different processes count as concurrent then.
+    /// Whether the format records only the order within each session. If so, all operations of
+    /// different processes are treated as concurrent.
     pub no_real_time: bool,
-    /// How the records are to be taken, beyond what they say.
+    /// The settings with which the records are interpreted.
     pub reading: Reading,
 }
 
 impl Recording {
-    /// The client operations, in the order of their beginnings.
+    /// Returns the client operations in invocation order.
     ///
     /// # Errors
-    /// A record that does not fit the ones before: two operations of one process under way at once, or a completion of
-    /// another function than its invocation.
+    /// Returns an error if a process has two operations in flight, or if a completion has a
+    /// different function than its invocation.
     pub fn operations(&self) -> Result<Operations<'_>, PairingError> {
         pairing::pair(self)
     }
 
-    /// Records of clients.
+    /// Returns the records of client processes.
     pub fn client_records(&self) -> impl Iterator<Item = &Record> {
         let clients = LazyClients::new(&self.records);
         self.records.iter().filter(move |record| clients.has(&record.process))
     }
 
-    /// The same without the records that `is_kept` refuses.
+    /// Returns a copy with only the records that `is_kept` accepts.
     pub(crate) fn only(&self, is_kept: impl Fn(&Record) -> bool) -> Recording {
         let (mut records, mut reading) = (Vec::new(), self.reading.clone());
         reading.known.clear();
@@ -176,7 +177,7 @@ impl Recording {
         Recording { records, reading, notes: self.notes.clone(), ..*self }
     }
 
-    /// Whether every operation says which process did it; without that there are no sessions to judge.
+    /// Whether every operation has a process, which session guarantees require.
     pub fn has_sessions(&self) -> bool {
         self.records.iter().all(|record| record.process != Process::Unnamed || record.kind == EventType::Info)
     }
@@ -186,16 +187,17 @@ impl Recording {
         self.client_records().all(|record| record.time.is_some())
     }
 
-    /// Whether client values are pairs `[key value]`, as Jepsen's independent tests write them: by all that is asked for and
-    /// returned. Pairs alone are no proof: compare-and-set has pairs too.
+    /// Whether client values are `[key value]` pairs, as in Jepsen's independent tests. This
+    /// examines all arguments and results, because compare-and-set also uses pairs.
     pub fn looks_keyed(&self) -> bool {
-        let mut pairs = KeyedDetector::default();
-        // Most histories that are not keyed say so in their first records.
-        self.client_records().all(|record| pairs.see(record)) && pairs.are_keyed()
+        let mut detector = KeyedDetector::default();
+        // Most histories that are not keyed stop this scan within a few records.
+        self.client_records().all(|record| detector.see(record)) && detector.are_keyed()
     }
 
-    /// Takes each `[key value]` apart: the key goes to [`Record::key`]. A completion whose value is no pair (an error, or
-    /// nothing) keeps its value; its operation has the key of its invocation. A note says what was done.
+    /// Splits each `[key value]` pair, moves the key to [`Record::key`] and adds a note. A
+    /// completion whose value is not a pair keeps its value, and its operation uses the key of the
+    /// invocation.
     pub fn split_keys(&mut self) {
         let (mut split, mut others) = (0_u64, 0_u64);
         let clients = Clients::of(&self.records);
@@ -209,7 +211,8 @@ impl Recording {
     }
 }
 
-/// What to say of pairs of a key and a value that were taken apart, and of completions that were none.
+/// Returns the notes about `split` pairs that were split and `others` completions that were not
+/// pairs.
 pub(crate) fn split_notes(split: u64, others: u64) -> Vec<String> {
     let mut notes = Vec::new();
     if split > 0 {

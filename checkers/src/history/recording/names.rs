@@ -1,12 +1,12 @@
-//! Names that come again and again are kept once.
+//! Interns names that occur repeatedly.
 
 use std::collections::BTreeSet;
 
 use super::datum::Text;
 
-/// How many names are looked through before the tree is asked.
+/// The number of recent names that are searched before the tree.
 const RECENT_MAX: usize = 8;
-/// Names kept; a file with more different ones than this gets new copies.
+/// The maximum number of interned names. Further names are allocated on each use.
 const NAMES_MAX: usize = 1 << 20;
 
 /// The names of one file: functions, keywords, keys, nodes.
@@ -18,10 +18,10 @@ pub struct Names {
 }
 
 impl Names {
-    /// The name, shared with all who asked for it before.
+    /// Returns a shared copy of the name.
     pub fn get(&mut self, name: &str) -> Text {
-        if let Some(known) = self.recent.iter().find(|known| known.as_ref() == name) {
-            return Text::clone(known);
+        if let Some(cached) = self.recent.iter().find(|cached| cached.as_ref() == name) {
+            return Text::clone(cached);
         }
         let text = self.all.get(name).cloned().unwrap_or_else(|| {
             let text = Text::from(name);

@@ -1,9 +1,10 @@
-//! Records to operations: each invocation with its completion.
+//! Pairs each invocation with its completion to form operations.
 //!
-//! An operation that never completes, or completes as `info`, stays open to the end: it may take effect at any time from
-//! its invocation on. Foreign files are taken as Jepsen takes them: a process may go on after an `info` (a note counts
-//! them), and a completion without an invocation is an operation that began at some moment after the one before of that
-//! process. What can't be paired without guessing is an error.
+//! An operation that never completes, or completes as `info`, may take effect at any time after its
+//! invocation. Imported files are treated as Jepsen treats them. A process may continue after an
+//! `info`, and a note counts those cases. A completion without an invocation began at some time
+//! after the previous operation of its process. A record that cannot be paired without guessing is
+//! an error.
 
 use std::collections::BTreeMap;
 
@@ -16,60 +17,60 @@ use super::interpretation::Bound;
 use super::{Process, Record, Recording, known_outcomes, time_bounds};
 use crate::history::event::{EventType, OpIndex, Outcome, ProcessId};
 
-/// A record that does not fit the ones before.
+/// A record that conflicts with earlier records.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("line {line}: {problem}")]
 pub struct PairingError {
-    /// Line of the record, from 1; 0 where there is no file.
+    /// The line of the record, starting at 1, or 0 if there is no file.
     pub line: u32,
-    /// What is wrong and what was expected, as a sentence without its end.
+    /// The problem and what was expected, as a sentence without a final period.
     pub problem: String,
 }
 
 /// One client operation: its invocation, and how it ended.
 #[derive(Clone, Copy, Debug)]
 pub struct RecordedOperation<'r> {
-    /// The invocation; of an operation that has none, its completion.
+    /// The invocation, or the completion if the operation has no invocation.
     pub invocation: &'r Record,
     /// The completion, `info` included.
     pub completion: Option<&'r Record>,
-    /// Position in the recording of the moment from which on it may have taken effect.
+    /// The earliest position in the recording at which the operation may have taken effect.
     pub began: u32,
-    /// Position in the recording at which it had ended; `None`: it is open to the end. One operation was before
-    /// another in real time if it had ended at a smaller position than the other began.
+    /// The position of the completion, or `None` if the operation is indeterminate. An operation
+    /// precedes another in real time if its `ended` is less than the other's `began`.
     pub ended: Option<u32>,
-    /// How it ended.
+    /// The outcome.
     pub outcome: Outcome,
-    /// 0: its client is known by the number of its process. Else a number for the client, from 1.
+    /// A synthetic client number starting at 1, or 0 if the process number identifies the client.
     pub(super) code: u32,
-    /// Position in the recording from which on it may have begun, where it is not sure which invocation is its own.
+    /// The earliest position at which the operation may have begun if its invocation is ambiguous.
     pub(super) earliest: u32,
 }
 
 /// The operations of a recording.
 #[derive(Clone, Debug, Default)]
 pub struct Operations<'r> {
-    /// In the order of their beginnings.
+    /// The operations, in invocation order.
     pub all: Vec<RecordedOperation<'r>>,
-    /// What was assumed, in sentences.
+    /// Sentences that describe the assumptions made during pairing.
     pub notes: Vec<String>,
-    /// Line of the first completion that may belong to another invocation, which began at another moment.
+    /// The line of the first completion that could also match an invocation with a different start.
     pub(crate) ambiguous_line: Option<u32>,
 }
 
 impl<'r> RecordedOperation<'r> {
-    /// What explanations call it: the index of its invocation.
+    /// Returns the index of the invocation, by which explanations refer to the operation.
     pub fn index(&self) -> OpIndex {
         self.invocation.op_index()
     }
 
-    /// Who did it.
+    /// Returns the process that performed the operation.
     pub fn process(&self) -> &'r Process {
         &self.invocation.process
     }
 
-    /// The client that did it, which is its session: an operation without a process is a client of its own. Explanations
-    /// that hold such a number get the name of the process ([`crate::process_names`]).
+    /// Returns the client, which identifies the session. An operation without a process has its own
+    /// client. [`crate::process_names`] maps synthetic numbers back to names for explanations.
     pub(crate) fn client(&self) -> ProcessId {
         match (self.code, &self.invocation.process) {
             (0, Process::Client(number)) => ProcessId(*number),
@@ -77,27 +78,27 @@ impl<'r> RecordedOperation<'r> {
         }
     }
 
-    /// What it does.
+    /// Returns the function name.
     pub fn f(&self) -> &'r str {
         &self.invocation.f
     }
 
-    /// The name of what it does, to share.
+    /// Returns the function name as a shared string.
     pub fn f_text(&self) -> &'r Text {
         &self.invocation.f
     }
 
-    /// Its key, where the format has one.
+    /// Returns the key, if the format has one.
     pub fn key(&self) -> Option<&'r Datum> {
         self.invocation.key.as_ref().or_else(|| self.completion.and_then(|record| record.key.as_ref()))
     }
 
-    /// What it was asked for: the value of the invocation.
+    /// Returns the value of the invocation.
     pub fn argument(&self) -> &'r Datum {
         &self.invocation.value
     }
 
-    /// What it returned, if it is ok.
+    /// Returns the value of the completion if the operation succeeded.
     pub fn result(&self) -> Option<&'r Datum> {
         self.completion.filter(|_| self.outcome == Outcome::Ok).map(|record| &record.value)
     }
@@ -107,44 +108,44 @@ impl<'r> RecordedOperation<'r> {
         self.result().unwrap_or(&self.invocation.value)
     }
 
-    /// When it began, nanoseconds, if the file says.
+    /// Returns the invocation time in nanoseconds, if the file has one.
     pub fn invoked_at(&self) -> Option<u64> {
         self.invocation.time
     }
 
-    /// When it ended (ok or fail), nanoseconds, if it did and the file says.
+    /// Returns the time in nanoseconds at which the operation succeeded or failed, if it is known.
     pub fn ended_at(&self) -> Option<u64> {
         let completion = self.ended.and(self.completion);
-        // That it took effect may have been found out afterwards, and then not when.
+        // An outcome that was determined afterwards has no completion time.
         completion.filter(|record| record.kind != EventType::Invoke).and_then(|record| record.time)
     }
 
-    /// Whether it is ok.
+    /// Whether the operation succeeded.
     pub fn is_ok(&self) -> bool {
         self.outcome == Outcome::Ok
     }
 }
 
-/// A process while records go by.
+/// The state of one process during pairing.
 #[derive(Debug, Default)]
 struct State {
-    /// Position in the operations of the open one.
+    /// The index of the operation in flight.
     open: Option<u32>,
     /// Position in the recording of the last completion.
     last_ended: u32,
     retired: bool,
-    /// As [`RecordedOperation::code`].
+    /// See [`RecordedOperation::code`].
     code: u32,
 }
 
-/// Operations while records go by.
+/// The operations and counts accumulated during pairing.
 #[derive(Default)]
 struct Pairing<'r> {
     all: Vec<RecordedOperation<'r>>,
     codes: u32,
     reused: u64,
-    not_begun: u64,
-    unsure: Option<u32>,
+    without_invocation: u64,
+    first_ambiguous: Option<u32>,
 }
 
 impl<'r> Pairing<'r> {
@@ -153,7 +154,7 @@ impl<'r> Pairing<'r> {
         self.codes
     }
 
-    /// An operation begins; of one that has no invocation, `record` is the completion.
+    /// Starts an operation. If it has no invocation, `record` is its completion.
     fn begin(&mut self, record: &'r Record, began: u32, code: u32) -> u32 {
         let (completion, ended, outcome) = (None, None, Outcome::Info);
         self.all.push(RecordedOperation {
@@ -175,7 +176,7 @@ impl<'r> Pairing<'r> {
                 "{} completes ({}) {}, but its operation in flight is the {} from line {}",
                 record.process,
                 record.kind.as_str(),
-                a(&record.f),
+                with_article(&record.f),
                 operation.invocation.f,
                 operation.invocation.line
             );
@@ -202,7 +203,7 @@ impl<'r> Pairing<'r> {
             Some(operation) => operation,
             None => {
                 let is_invocation = record.kind == EventType::Invoke;
-                self.not_begun += u64::from(!is_invocation);
+                self.without_invocation += u64::from(!is_invocation);
                 let code = self.code();
                 self.begin(record, if is_invocation { position } else { 0 }, code)
             }
@@ -214,7 +215,7 @@ impl<'r> Pairing<'r> {
         self.end(operation, record, position)
     }
 
-    /// A record without a process.
+    /// Pairs a record that has no process.
     fn unnamed(&mut self, record: &'r Record, position: u32, open: &mut Unnamed<'r>) -> Result<(), PairingError> {
         if record.kind == EventType::Invoke {
             let code = self.code();
@@ -226,16 +227,16 @@ impl<'r> Pairing<'r> {
             Ends::One { operation, earliest } => {
                 if let Some(earliest) = earliest {
                     self.all[operation as usize].earliest = earliest;
-                    self.unsure.get_or_insert(record.line);
+                    self.first_ambiguous.get_or_insert(record.line);
                 }
                 operation
             }
             Ends::Any => return Ok(()),
-            // Such as a fault that somebody wrote down.
+            // This may be an annotation, such as a fault.
             Ends::Nothing if record.kind == EventType::Info => return Ok(()),
             Ends::Nothing => {
-                self.not_begun += 1;
-                // Results alone, one after the other, are taken as that.
+                self.without_invocation += 1;
+                // If the file has only completions, treat them as sequential.
                 let began = if open.any_begun { 0 } else { open.last_ended };
                 let code = self.code();
                 self.begin(record, began, code)
@@ -281,7 +282,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
         let at = match state.open.take() {
             Some(at) => at,
             None => {
-                pairing.not_begun += 1;
+                pairing.without_invocation += 1;
                 pairing.begin(record, state.last_ended, state.code)
             }
         };
@@ -290,9 +291,9 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
         state.retired = record.kind == EventType::Info;
         unnamed.ended(position);
     }
-    let Pairing { mut all, codes, reused, not_begun, unsure } = pairing;
+    let Pairing { mut all, codes, reused, without_invocation, first_ambiguous } = pairing;
     let reading = &recording.reading;
-    let mut out_of_order = not_begun > 0;
+    let mut out_of_order = without_invocation > 0;
     if !reading.known.is_empty() {
         known_outcomes::apply(&mut all, records, reading, codes);
     }
@@ -309,22 +310,22 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
     if out_of_order {
         all.sort_by_cached_key(|operation| operation.began);
     }
-    let not_begun = if recording.no_real_time { 0 } else { not_begun };
-    Ok(Operations { notes: notes(&all, reused, not_begun), all, ambiguous_line: unsure })
+    let without_invocation = if recording.no_real_time { 0 } else { without_invocation };
+    Ok(Operations { notes: notes(&all, reused, without_invocation), all, ambiguous_line: first_ambiguous })
 }
 
-/// `a read`, `an add`.
-fn a(f: &str) -> String {
+/// Adds the indefinite article: `a read`, `an add`.
+fn with_article(f: &str) -> String {
     let article = if f.starts_with(['a', 'e', 'i', 'o']) { "an" } else { "a" };
     format!("{article} {f}")
 }
 
 fn overlap(record: &Record, open: &Record) -> String {
     let (process, f) = (&record.process, &record.f);
-    format!("{process} starts {} while its {} from line {} is still in flight", a(f), open.f, open.line)
+    format!("{process} starts {} while its {} from line {} is still in flight", with_article(f), open.f, open.line)
 }
 
-fn notes(all: &[RecordedOperation<'_>], reused: u64, not_begun: u64) -> Vec<String> {
+fn notes(all: &[RecordedOperation<'_>], reused: u64, without_invocation: u64) -> Vec<String> {
     let mut notes = Vec::new();
     let open = all.iter().filter(|operation| operation.completion.is_none()).count();
     if open > 0 {
@@ -333,8 +334,8 @@ fn notes(all: &[RecordedOperation<'_>], reused: u64, not_begun: u64) -> Vec<Stri
         notes.push(format!("{open} still in flight at the end of the history, so {they} indeterminate."));
     }
     notes.extend(reused_note(reused));
-    if not_begun > 0 {
-        let completions = counted(not_begun, "completion has", "completions have");
+    if without_invocation > 0 {
+        let completions = counted(without_invocation, "completion has", "completions have");
         notes.push(format!(
             "{completions} no invocation. Such an operation may have started at any time after the previous operation of its process."
         ));
@@ -342,7 +343,7 @@ fn notes(all: &[RecordedOperation<'_>], reused: u64, not_begun: u64) -> Vec<Stri
     notes
 }
 
-/// What to say of processes that went on after an indeterminate operation, so many times.
+/// Returns a note about processes that continued after an indeterminate operation `reused` times.
 pub(crate) fn reused_note(reused: u64) -> Option<String> {
     let times = counted(reused, "time", "times");
     (reused > 0)

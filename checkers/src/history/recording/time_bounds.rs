@@ -1,10 +1,12 @@
-//! Operations under the loosest and under the tightest order in real time that their times allow ([`crate::history::recording::interpretation`]).
+//! Adjusts operations to the loosest or tightest real-time order that their timestamps allow. See
+//! [`crate::history::recording::interpretation`].
 //!
-//! One operation was before another of another process only if it ended more than the error of the clocks before that began.
-//! So its end is put later by that error; what began at that very moment still overlaps it. Under the tight bound an operation
-//! ends before the next one of its process begins, which orders it before others too: that is more than is known, and keeps
-//! sessions. Afterwards positions are no positions in the recording any more, but they have the same meaning: one operation was
-//! before another if its end is at a smaller one than the other's beginning.
+//! An operation precedes one of another process only if it ended more than the clock error before
+//! the other began. Each end is therefore delayed by that error, and an operation that begins at
+//! exactly that time still overlaps it. Under the tight bound, an operation also ends before the
+//! next one of its process begins. That assumes more order than is known, but preserves sessions.
+//!
+//! The resulting positions no longer index the recording, but they compare in the same way.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +15,12 @@ use super::interpretation::{Bound, Reading};
 use super::pairing::RecordedOperation;
 use crate::history::event::ProcessId;
 
-/// When something begins or ends: a time, whether that is after what begins then, and a number to tell them apart.
+/// The sort key of a start or end: the time, whether it follows starts at that time, and a
+/// tie-breaker.
 type Moment = (u64, bool, u64);
 
-/// Puts the beginnings and ends of operations, which stand in the order of their beginnings, where the bound has them.
+/// Moves the starts and ends of the operations according to the bound. The operations must be in
+/// invocation order.
 pub(super) fn apply(all: &mut [RecordedOperation<'_>], records: &[Record], reading: &Reading) {
     let is_loose = reading.bound != Bound::Tight;
     if reading.bound == Bound::Loose {
@@ -34,14 +38,14 @@ pub(super) fn apply(all: &mut [RecordedOperation<'_>], records: &[Record], readi
     }
     let time_of = |position: u32| records.get(position as usize).map_or(u64::MAX, |record| record.time.unwrap_or(0));
     let mut moments: Vec<(Moment, u32, bool)> = Vec::with_capacity(all.len() * 2);
-    // Of each client, when its next operation begins.
+    // The start of each client's next operation.
     let mut next: BTreeMap<ProcessId, Moment> = BTreeMap::new();
     for (at, operation) in all.iter().enumerate().rev() {
         let number = at as u64 * 2;
         let mut began = time_of(if is_loose { operation.earliest } else { operation.began });
         let following = if is_loose { None } else { next.get(&operation.client()).copied() };
         if let Some((time, ..)) = following {
-            // A clock that went back: the order of the process counts.
+            // If the clock went backwards, process order takes precedence.
             began = began.min(time);
         }
         moments.push(((began, false, number + 1), at as u32, false));

@@ -1,9 +1,9 @@
-//! Values that are pairs `[version value]`, as the register workload of Jepsen's tests of etcd writes them.
+//! Detects and splits `[version value]` pairs, which Jepsen's etcd register workload uses.
 //!
-//! Operations begin with `[nil value]`, reads with `[nil nil]`, and come back with the version that the system gave to what
-//! was written or read, nil where it did not say. That is no pair of a key and a value, whose key is known from the beginning.
-//! Taken only where it is beyond doubt: every operation begins so, some read or come back with a version, and what was asked
-//! for comes back unchanged beside it.
+//! A write is invoked with `[nil value]` and a read with `[nil nil]`. The completion has the
+//! version that the system assigned, or nil. A key-value pair differs because its key is known at
+//! invocation. Values are split only if every invocation has this form, some operation is a read or
+//! returns a version, and every update returns its argument unchanged.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::datum::Datum;
 use super::{Process, Record, Recording};
 use crate::history::event::EventType;
 
-/// The two halves of a value, if the first can be a version.
+/// Splits a pair whose first element can be a version.
 fn halves(value: &Datum) -> Option<(Option<u64>, &Datum)> {
     match value.as_list()? {
         [Datum::Nil, value] => Some((None, value)),
@@ -24,9 +24,9 @@ fn is_read(record: &Record) -> bool {
     matches!(&*record.f, "read" | "r" | "get")
 }
 
-/// Whether the values are such pairs.
+/// Whether all values are `[version value]` pairs.
 fn are_versioned(recording: &Recording) -> bool {
-    let mut asked: BTreeMap<&Process, &Datum> = BTreeMap::new();
+    let mut arguments: BTreeMap<&Process, &Datum> = BTreeMap::new();
     let mut any = false;
     for record in recording.client_records() {
         let is_known = is_read(record) || matches!(&*record.f, "write" | "w" | "put" | "cas" | "compare-and-set");
@@ -35,30 +35,30 @@ fn are_versioned(recording: &Recording) -> bool {
             _ if !is_known || record.version.is_some() => return false,
             EventType::Invoke => match halves {
                 Some((None, value)) if !is_read(record) || value.is_nil() => {
-                    // Who reads one value asks with one nil.
+                    // An unversioned read would be invoked with a single nil.
                     any |= is_read(record);
-                    asked.insert(&record.process, value)
+                    arguments.insert(&record.process, value)
                 }
                 _ => return false,
             },
             EventType::Ok => {
                 let Some((version, value)) = halves else { return false };
-                let Some(asked) = asked.remove(&record.process) else { return false };
-                if !is_read(record) && asked != value {
+                let Some(argument) = arguments.remove(&record.process) else { return false };
+                if !is_read(record) && argument != value {
                     return false;
                 }
                 any |= version.is_some();
                 None
             }
-            EventType::Fail | EventType::Info => asked.remove(&record.process),
+            EventType::Fail | EventType::Info => arguments.remove(&record.process),
         };
     }
     any
 }
 
 impl Recording {
-    /// Takes values `[version value]` apart, if that is beyond doubt what they are: the version goes to [`Record::version`].
-    /// A note says so. True if it was done.
+    /// Splits the values if they are definitely `[version value]` pairs, moves each version to
+    /// [`Record::version`] and adds a note. Returns whether they were split.
     pub fn split_versions(&mut self) -> bool {
         if !are_versioned(self) {
             return false;

@@ -1,8 +1,8 @@
-//! A history of registers as a stream ([`Events`]): one event after another, each checked against what is open in its
-//! process. Here is that of `history.jsonl`; those of other systems are [`crate::history::registers::foreign`].
+//! Streams the events of a register history ([`Events`]), and validates each one against the state
+//! of its process. This module reads `history.jsonl`; `stream::imported` reads other formats.
 //!
-//! Accepts and refuses what [`crate::read_jsonl`] does; lines that are not exactly as this program writes them go to
-//! serde_json. What is kept is the names of keys and one state per process: coordinators and errors are left out.
+//! It accepts the same input as [`crate::read_jsonl`], and also falls back to serde_json for lines
+//! that miss the fast path. It stores one state per process, and drops node names and errors.
 
 use std::io::BufRead;
 
@@ -11,11 +11,11 @@ use crate::history::builder::HistoryError;
 use crate::history::event::{Event, EventType, Function, OpIndex, ProcessId, out_of_order};
 use crate::history::jsonl::{self, LINE_BYTES_MAX, Line, ReadError, malformed, parse_line};
 
-/// What an event says.
+/// An event on a register.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RegisterEvent<'a> {
     pub(crate) index: u64,
-    /// Nanoseconds.
+    /// The time in nanoseconds.
     pub(crate) time: u64,
     pub(crate) kind: EventType,
     pub(crate) process: ProcessId,
@@ -24,34 +24,34 @@ pub(crate) struct RegisterEvent<'a> {
     pub(crate) value: Option<u64>,
 }
 
-/// A history that is gone through event by event, from its beginning each time.
+/// A history that can be read event by event. Each read starts at the beginning.
 pub(crate) trait Events {
-    /// Why it can't be gone through.
+    /// The error that reading can return.
     type Error;
 
-    /// Hands over every event. Returns notes for the reader of the verdict.
+    /// Passes every event to `sink`. Returns notes to show with the verdict.
     ///
     /// # Errors
-    /// The first thing that is wrong in the file, or what `sink` refuses.
+    /// Returns the first error in the file, or the first error from `sink`.
     fn read(&mut self, sink: impl FnMut(&RegisterEvent<'_>) -> Result<(), String>) -> Result<Vec<String>, Self::Error>;
 
-    /// What its times mean.
+    /// Returns the meaning of the event times.
     fn clock(&self) -> Clock {
         Clock::Nanoseconds
     }
 
-    /// Texts of the values so far, where they are numbers of values that are not whole numbers.
+    /// Returns the text of each value so far, if the numbers stand for non-integer values.
     fn values(&self) -> Option<Vec<Box<str>>> {
         None
     }
 
-    /// Its processes, before the first event.
+    /// Returns the initial process table.
     fn processes(&self) -> Processes {
-        Processes { go_on: self.clock() != Clock::Nanoseconds, ..Processes::default() }
+        Processes { allows_reuse: self.clock() != Clock::Nanoseconds, ..Processes::default() }
     }
 }
 
-/// A `history.jsonl` that is gone through once.
+/// A `history.jsonl` stream that can be read only once.
 pub(crate) struct Lines<R>(pub(crate) R);
 
 impl<R: BufRead> Events for Lines<R> {
@@ -62,24 +62,24 @@ impl<R: BufRead> Events for Lines<R> {
     }
 }
 
-/// An operation under way.
+/// An operation in flight.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingOperation {
     pub(crate) index: OpIndex,
     pub(crate) invoked: u64,
-    /// What it writes.
+    /// The value that the operation writes.
     pub(crate) value: Option<u64>,
     pub(crate) key: u32,
-    /// What the caller wants to know again at its end.
+    /// A number that the caller supplies at the start and gets back at the end.
     pub(crate) token: u32,
     pub(crate) f: Function,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum State {
-    /// Where its operation is.
+    /// The slot of the process's operation in flight.
     Busy(u32),
-    /// When its last operation ended.
+    /// The time at which the process's last operation ended.
     Idle(u64),
     Retired,
 }
@@ -89,25 +89,25 @@ enum State {
 pub(crate) struct Processes {
     sessions: Sessions,
     states: Vec<State>,
-    /// A process may go on after an indeterminate operation, as a new session.
-    go_on: bool,
-    /// Operations under way, and places for more.
+    /// Whether a process may continue as a new session after an indeterminate operation.
+    allows_reuse: bool,
+    /// Slots for the operations in flight. `free` lists the empty slots.
     open: Vec<Option<PendingOperation>>,
     free: Vec<u32>,
 }
 
 impl Processes {
-    /// How many sessions there were.
+    /// Returns the number of sessions so far.
     pub(crate) fn sessions(&self) -> u32 {
         self.sessions.count
     }
 
-    /// Operations under way.
+    /// Returns the operations in flight.
     pub(crate) fn open(&self) -> impl Iterator<Item = &PendingOperation> {
         self.open.iter().flatten()
     }
 
-    /// What to say of operations that are open at the end.
+    /// Returns a note about the operations that are still in flight, if there are any.
     pub(crate) fn note(&self) -> Option<String> {
         let open = self.open().count();
         let (was, they) = if open == 1 { ("operation was", "it is") } else { ("operations were", "they are") };
@@ -122,7 +122,7 @@ impl Processes {
         session
     }
 
-    /// An operation begins: its session, and what it is.
+    /// Validates an invocation. Returns its session and the new operation.
     pub(crate) fn begin(
         &mut self,
         event: &RegisterEvent<'_>,
@@ -134,7 +134,7 @@ impl Processes {
             return Err(format!("`{}` is not a register operation: expected read, write or delete", f.as_str()));
         }
         let mut session = self.session_of(process);
-        if self.go_on && matches!(self.states[session as usize], State::Retired) {
+        if self.allows_reuse && matches!(self.states[session as usize], State::Retired) {
             self.sessions.retire(process);
             session = self.session_of(process);
         }
@@ -162,7 +162,7 @@ impl Processes {
             }
             _ => {}
         }
-        // What a reader expects is not what it read.
+        // The value in a read's invocation is not a result, so ignore it.
         let value = value.filter(|_| f == Function::Write);
         let begun = PendingOperation { index: OpIndex(event.index), invoked: time, value, key, token, f };
         let at = self.free.pop().unwrap_or_else(|| {
@@ -174,7 +174,7 @@ impl Processes {
         Ok((session, begun))
     }
 
-    /// An operation ends: its session, and what it was.
+    /// Validates a completion. Returns its session and the operation that it completes.
     pub(crate) fn end(&mut self, event: &RegisterEvent<'_>, key: u32) -> Result<(u32, PendingOperation), String> {
         let RegisterEvent { process, time, f, value, .. } = *event;
         let session = self.session_of(process);
@@ -217,21 +217,21 @@ impl Processes {
     }
 }
 
-/// Reads event by event. Returns notes for the reader of the verdict: a last line that is cut off is left out.
+/// Passes each event to `sink`. Skips a truncated last line and returns a note about it.
 ///
 /// # Errors
-/// The first line that is no event, or what `sink` refuses, with what was expected.
+/// Returns an error for the first line that is not an event or that `sink` rejects.
 pub(crate) fn read_events(
     mut reader: impl BufRead,
     mut sink: impl FnMut(&RegisterEvent<'_>) -> Result<(), String>,
 ) -> Result<Vec<String>, ReadError> {
     let mut events = 0_u64;
     let mut line = 1;
-    let mut take = |said: &RegisterEvent<'_>, line: u64| {
-        let (index, is_misplaced) = (said.index, said.index != events);
-        let taken = if is_misplaced { Err(out_of_order(events)) } else { sink(said) };
+    let mut emit = |event: &RegisterEvent<'_>, line: u64| {
+        let (index, is_misplaced) = (event.index, event.index != events);
+        let result = if is_misplaced { Err(out_of_order(events)) } else { sink(event) };
         events += 1;
-        taken.map_err(|problem| ReadError::History { line, source: HistoryError { index, problem, is_misplaced } })
+        result.map_err(|problem| ReadError::History { line, source: HistoryError { index, problem, is_misplaced } })
     };
     let mut buffer = Vec::with_capacity(256);
     let mut notes = Vec::new();
@@ -240,19 +240,19 @@ pub(crate) fn read_events(
         if text.is_empty() {
             break;
         }
-        // Whole lines as they are in the reader's buffer, without a copy.
+        // Parse complete lines directly from the reader's buffer, without copying.
         let mut rest = text;
         while let Some((event, after)) = parse_line(rest)
             && let Some(after) = after.strip_prefix(b"\n")
         {
             let Line { index, time, kind, process, f, key, value, .. } = event;
-            take(&RegisterEvent { index, time, kind, process, f, key, value }, line)?;
+            emit(&RegisterEvent { index, time, kind, process, f, key, value }, line)?;
             line += 1;
             rest = after;
         }
         let used = text.len() - rest.len();
         reader.consume(used);
-        // A line of another form, or one that goes on behind the buffer.
+        // The next line misses the fast path or extends past the buffer.
         buffer.clear();
         let mut limited = std::io::Read::take(&mut reader, LINE_BYTES_MAX as u64 + 1);
         let read = limited.read_until(b'\n', &mut buffer).map_err(|source| ReadError::Io { line, source })?;
@@ -278,7 +278,7 @@ pub(crate) fn read_events(
             Err(error) => return Err(malformed(line, &error)),
         };
         let Event { index, time, kind, process, f, key, value, .. } = event;
-        take(&RegisterEvent { index, time, kind, process, f, key: &key, value }, line)?;
+        emit(&RegisterEvent { index, time, kind, process, f, key: &key, value }, line)?;
         line += 1;
     }
     Ok(notes)

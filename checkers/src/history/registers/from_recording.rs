@@ -1,4 +1,4 @@
-//! Foreign recordings of plain registers: reads, writes and deletes by the names that systems use.
+//! Converts an imported recording of reads, writes and deletes to compact registers.
 
 use std::collections::BTreeMap;
 
@@ -11,23 +11,23 @@ use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::{Operations, PairingError, RecordedOperation};
 use crate::util::hash::Interner;
 
-/// Why a recording is no history of registers.
+/// The reason why a recording is not a register history.
 #[derive(Clone, Debug, Error)]
 pub enum NotRegisters {
-    /// Its records do not pair.
+    /// The records cannot be paired into operations.
     #[error(transparent)]
     Pairing(#[from] PairingError),
-    /// It does something else than reading and writing.
+    /// The recording has a function other than read, write and delete.
     #[error("line {line}: `{f}` is not a register operation: expected read, write or delete")]
     Function {
-        /// Line of the record, from 1; 0 where there is no file.
+        /// The line of the record, starting at 1, or 0 if there is no file.
         line: u32,
         /// The function.
         f: String,
     },
 }
 
-/// What a function of a foreign history does to a register; `None`: something else.
+/// Maps a function name from an imported history to a register function, if it is one.
 pub(crate) fn register_function(f: &str) -> Option<Function> {
     match f {
         "read" | "r" | "get" => Some(Function::Read),
@@ -37,10 +37,11 @@ pub(crate) fn register_function(f: &str) -> Option<Function> {
     }
 }
 
-/// What is said with a verdict on registers that began as 0.
+/// The assumption that a verdict lists if registers start at 0.
 pub(crate) const INITIAL_ZERO_ASSUMPTION: &str = "Each register held 0 before its first write.";
 
-/// Whether registers begin as 0 instead of nil, as systems under test often do: 0 was read, and nil never.
+/// Whether registers start at 0 instead of nil, as in many systems: some read returned 0 and none
+/// returned nil.
 pub(crate) fn begins_as_zero(recording: &Recording) -> bool {
     let mut zero = false;
     for record in recording.client_records() {
@@ -54,7 +55,7 @@ pub(crate) fn begins_as_zero(recording: &Recording) -> bool {
     zero
 }
 
-/// Of each key, from which position on 0 may have been written.
+/// Returns, for each key, the earliest position at which 0 may have been written.
 fn zeros_written<'r>(all: &[RecordedOperation<'r>]) -> BTreeMap<Option<&'r Datum>, u32> {
     let mut written = BTreeMap::new();
     for operation in all.iter().filter(|operation| register_function(operation.f()) == Some(Function::Write)) {
@@ -66,12 +67,16 @@ fn zeros_written<'r>(all: &[RecordedOperation<'r>]) -> BTreeMap<Option<&'r Datum
 }
 
 impl Registers {
-    /// The registers of a recording. Values that are not whole numbers from 0 get numbers; one without a key has the key
-    /// `register`. Writing `nil` is deleting. Where nil is never read, a 0 that was read before anybody began to write one
-    /// is the initial version. Times are positions in the recording, which is their real-time order.
+    /// Converts a recording to registers.
+    ///
+    /// Values are interned unless all of them are non-negative integers. An operation without a key
+    /// gets the key `register`. A write of `nil` is a delete. If no read returns nil, a 0 that is
+    /// read before any write of 0 begins is the initial value. Times are positions in the
+    /// recording.
     ///
     /// # Errors
-    /// The first record that does not pair or is neither a read, a write nor a delete.
+    /// Returns an error for the first record that cannot be paired or is not a read, write or
+    /// delete.
     pub fn from_recording(recording: &Recording) -> Result<Registers, NotRegisters> {
         let Operations { all, notes, .. } = recording.operations()?;
         let mut keys = Interner::default();

@@ -1,4 +1,4 @@
-//! `history.jsonl` straight to compact registers: no text is kept but the names of keys.
+//! Reads `history.jsonl` directly into compact registers. Key names are the only stored text.
 
 use std::io::BufRead;
 
@@ -8,8 +8,8 @@ use crate::history::event::{EventType, Function, Outcome};
 use crate::history::jsonl::ReadError;
 use crate::util::hash::Interner;
 
-/// Reads a history into compact form. What is wrong is refused as [`crate::read_jsonl`] does, and a last line that is cut
-/// off is left out with a note.
+/// Reads a history into compact form. Like [`crate::read_jsonl`], it rejects invalid input and
+/// skips a truncated last line with a note.
 ///
 /// ```
 /// let text = "{\"index\":0,\"time\":5,\"type\":\"invoke\",\"process\":0,\"f\":\"write\",\"key\":\"x\",\"value\":7}\n";
@@ -18,23 +18,23 @@ use crate::util::hash::Interner;
 /// ```
 ///
 /// # Errors
-/// The first line that is no event or does not fit the ones before, with what was expected.
+/// Returns an error for the first line that is not an event or conflicts with earlier events.
 pub fn registers_from_jsonl(reader: impl BufRead) -> Result<Registers, ReadError> {
     registers_of_keys(&mut Lines(reader), 0, |_| true)
 }
 
-/// Any history of registers in compact form, of some keys only; `operations` is how many are expected, so that memory is asked for once. All events are
-/// checked.
+/// Reads the operations on the `wanted` keys into compact form, and validates the events of all
+/// keys. `operations` is the expected count, which is used to allocate once.
 pub(crate) fn registers_of_keys<E: Events>(
     events: &mut E,
     operations: usize,
     mut wanted: impl FnMut(&str) -> bool,
 ) -> Result<Registers, E::Error> {
-    const LEFT_OUT: u32 = u32::MAX;
+    const SKIPPED: u32 = u32::MAX;
     let mut registers = Registers { ops: Vec::with_capacity(operations), ..Registers::default() };
     let mut processes = events.processes();
     let mut keys = Interner::default();
-    // By number of the key in the file: its number here.
+    // Maps a key's number in the file to its number in the result.
     let mut numbers: Vec<u32> = Vec::new();
     let notes = events.read(|event| {
         let key = keys.number(event.key);
@@ -43,13 +43,13 @@ pub(crate) fn registers_of_keys<E: Events>(
                 registers.keys.push(event.key.into());
                 registers.keys.len() as u32 - 1
             } else {
-                LEFT_OUT
+                SKIPPED
             });
         }
         let number = numbers[key as usize];
         if event.kind == EventType::Invoke {
             let (session, begun) = processes.begin(event, key, registers.ops.len() as u32)?;
-            if number != LEFT_OUT {
+            if number != SKIPPED {
                 registers.ops.push(RegisterOp {
                     invoked: begun.invoked,
                     completed: OPEN,
@@ -66,7 +66,7 @@ pub(crate) fn registers_of_keys<E: Events>(
             return Ok(());
         }
         let (_, begun) = processes.end(event, key)?;
-        if number == LEFT_OUT {
+        if number == SKIPPED {
             return Ok(());
         }
         let op = &mut registers.ops[begun.token as usize];

@@ -1,9 +1,12 @@
-//! Register histories in compact form: what the models of registers work on.
+//! The compact form of a register history, on which the register models run.
 //!
-//! An operation is 56 bytes without text; keys are numbers, and so are the values of foreign histories. Invariants: operations
-//! stand in the order of their invocations, the operations of a session do not overlap, and a session ends with an
-//! indeterminate operation (a process that goes on after one is a new session). Made from a [`History`] or from a
-//! [`crate::history::recording::Recording`] of reads and writes; what is neither is refused with the reason.
+//! An operation takes 56 bytes and holds no text: keys and imported values are interned. The form
+//! is built from a [`History`], or from a [`crate::history::recording::Recording`] of reads and
+//! writes. Its invariants are:
+//!
+//! - Operations are in invocation order.
+//! - The operations of a session do not overlap.
+//! - An indeterminate operation ends its session. If the process continues, it starts a new one.
 
 pub(crate) mod events;
 pub(crate) mod from_recording;
@@ -12,22 +15,23 @@ pub(crate) mod jsonl;
 use super::event::{Function, History, OpIndex, Outcome, ProcessId};
 use crate::util::hash::Interner;
 
-/// [`RegisterOp::completed`] of an operation that has no certain end.
+/// The value of [`RegisterOp::completed`] for an indeterminate operation.
 pub const OPEN: u64 = u64::MAX;
 
-/// With the number of a session: the process, in a history with names, of a session whose process had another one before.
+/// In a [`History`], a later session of a reused process gets this number plus its session number
+/// as its process.
 pub(crate) const SESSION_PROCESS_BASE: u64 = 1 << 62;
-/// In a [`History`], which has only numbers, the values that are text are numbered from here on.
+/// The first number that represents a text value in a [`History`], which can hold only numbers.
 pub(crate) const TEXT_VALUES: u64 = 1_234_000_000_000_000_000;
-/// The digits with which all those numbers start.
+/// The leading digits of every number that represents a text value.
 pub(crate) const TEXT_VALUE_DIGITS: &str = "123400000";
 
 /// An operation on a register.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RegisterOp {
-    /// When it began: nanoseconds, or the position in a recording without times.
+    /// The invocation time in nanoseconds, or the position in the recording. See [`Clock`].
     pub invoked: u64,
-    /// When it ended, in the same unit; [`OPEN`] for an indeterminate one.
+    /// The completion time in the same unit, or [`OPEN`] if the operation is indeterminate.
     pub completed: u64,
     /// The value read or written, unless [`RegisterOp::absent`].
     pub value: u64,
@@ -39,21 +43,22 @@ pub struct RegisterOp {
     pub session: u32,
     /// Number of the key, from 0.
     pub key: u32,
-    /// What it does.
+    /// The kind of operation.
     pub f: Function,
-    /// How it ended.
+    /// The outcome.
     pub outcome: Outcome,
-    /// The register was read as absent, or deleted; or what a read returned is not known.
+    /// Whether there is no value: the operation is a delete, or a read that found nothing or has no
+    /// result.
     pub absent: bool,
 }
 
 impl RegisterOp {
-    /// Whether it is a read that is ok.
+    /// Whether the operation is a successful read.
     pub fn is_read(&self) -> bool {
         self.f == Function::Read && self.outcome == Outcome::Ok
     }
 
-    /// Whether it writes or deletes, and may have happened.
+    /// Whether the operation is a write or delete that may have taken effect.
     pub fn is_change(&self) -> bool {
         self.f != Function::Read && self.outcome != Outcome::Fail
     }
@@ -64,40 +69,40 @@ impl RegisterOp {
     }
 }
 
-/// What the times of a history mean.
+/// The meaning of the times in a history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Clock {
-    /// Nanoseconds of one clock.
+    /// Times are nanoseconds on a single clock.
     #[default]
     Nanoseconds,
-    /// Positions in the recording: an order in real time without lengths.
+    /// Times are positions in the recording, which give a real-time order but no durations.
     Positions,
-    /// Nothing: only sessions have an order.
+    /// Times have no meaning. Operations are ordered only within sessions.
     Nothing,
 }
 
 /// A history of registers.
 #[derive(Clone, Debug, Default)]
 pub struct Registers {
-    /// By invocation.
+    /// The operations, in invocation order.
     pub ops: Vec<RegisterOp>,
     /// Names of the keys.
     pub keys: Vec<Box<str>>,
-    /// How many sessions there are.
+    /// The number of sessions.
     pub sessions: u32,
-    /// Texts of the values, where they are numbers of values that are not whole numbers.
+    /// The text of each value, if the values are interned instead of being plain integers.
     pub values: Option<Vec<Box<str>>>,
-    /// What the times mean.
+    /// The meaning of the operations' times.
     pub clock: Clock,
-    /// What a reader of the verdict should know.
+    /// Remarks about the history to show with the verdict.
     pub notes: Vec<String>,
 }
 
 impl Registers {
-    /// The compact form of a history.
+    /// Converts a history to compact form.
     ///
     /// # Panics
-    /// The history has 2^32 operations or more.
+    /// Panics if the history has 2^32 operations or more.
     pub fn from_history(history: &History) -> Registers {
         assert!(
             u32::try_from(history.operations.len()).is_ok(),
@@ -105,8 +110,8 @@ impl Registers {
         );
         let mut keys = Interner::default();
         let mut sessions = Sessions::default();
-        let of_registers = history.operations.iter().filter(|operation| operation.f.is_of_register());
-        let ops = of_registers.map(|operation| RegisterOp {
+        let register_operations = history.operations.iter().filter(|operation| operation.f.is_of_register());
+        let ops = register_operations.map(|operation| RegisterOp {
             invoked: operation.invoked,
             completed: operation.completed.unwrap_or(OPEN),
             value: operation.value.unwrap_or_default(),
@@ -129,13 +134,14 @@ impl Registers {
         }
     }
 
-    /// Replaces the numbers that [`Registers::named`] gave to text values in a sentence with those texts.
+    /// Replaces the numbers that [`Registers::named`] gave to text values in a sentence with those
+    /// texts.
     pub(crate) fn restore_texts(&self, sentence: &str) -> String {
-        let is_digit = |letter: char| letter.is_ascii_digit();
+        let is_digit = |character: char| character.is_ascii_digit();
         let mut restored = String::with_capacity(sentence.len());
         let mut rest = sentence;
         while let Some(start) = rest.find(is_digit) {
-            let end = rest[start..].find(|letter| !is_digit(letter)).map_or(rest.len(), |length| start + length);
+            let end = rest[start..].find(|character| !is_digit(character)).map_or(rest.len(), |length| start + length);
             let number = rest[start..end].parse::<u64>().ok().and_then(|number| number.checked_sub(TEXT_VALUES));
             let text = number.and_then(|number| self.values.as_ref()?.get(usize::try_from(number).ok()?));
             restored.push_str(&rest[..start]);
@@ -150,7 +156,7 @@ impl Registers {
         &self.keys[op.key as usize]
     }
 
-    /// A value as explanations write it.
+    /// Formats a value for an explanation.
     pub fn text_of(&self, value: Option<u64>) -> String {
         match (value, &self.values) {
             (None, _) => "null".to_owned(),
@@ -160,7 +166,7 @@ impl Registers {
     }
 }
 
-/// Sessions by process: small numbers in a list, others in a table.
+/// Maps processes to sessions, with a vector for small process numbers and a map for the rest.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
     small: Vec<u32>,
@@ -171,7 +177,7 @@ pub(crate) struct Sessions {
 impl Sessions {
     const SMALL: u64 = 1 << 16;
 
-    /// The session of a process, a new one if it has none.
+    /// Returns the session of a process, and starts one if it has none.
     pub(crate) fn of(&mut self, process: ProcessId) -> u32 {
         let session = if process.0 < Self::SMALL {
             if self.small.len() <= process.0 as usize {
@@ -188,7 +194,7 @@ impl Sessions {
         *session
     }
 
-    /// The process goes on in a new session.
+    /// Ends the process's session, so that its next operation starts a new one.
     pub(crate) fn retire(&mut self, process: ProcessId) {
         if process.0 < Self::SMALL {
             self.small[process.0 as usize] = u32::MAX;

@@ -18,7 +18,7 @@ pub(crate) enum Function {
     Read,
 }
 
-/// Names of functions, as they are written most often first.
+/// The function names, most common first.
 const FUNCTIONS: [(&str, Function); 5] = [
     ("append", Function::Append),
     ("r", Function::Read),

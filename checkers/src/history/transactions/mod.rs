@@ -1,7 +1,8 @@
-//! Transactions as clients saw them, compactly: names are numbers, all operations lie in one vector.
+//! The compact form of a transaction history. Keys and values are interned, and all
+//! micro-operations share one vector.
 //!
-//! Transactions stand in the order of their invocations. `invoked` and `completed` are on one scale for all processes:
-//! positions in the recording, or nanoseconds.
+//! Transactions are in invocation order. `invoked` and `completed` use one scale for all processes:
+//! either positions in the recording or nanoseconds.
 
 pub(crate) mod micro_operations;
 pub mod notation;
@@ -11,7 +12,7 @@ use thiserror::Error;
 use super::event::{OpIndex, Outcome, ProcessId};
 use crate::util::hash::{Interner, PairInterner};
 
-/// Number of a key.
+/// An interned key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key(pub u32);
 
@@ -19,14 +20,15 @@ pub struct Key(pub u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TransactionId(pub u32);
 
-/// An integer as it was recorded, or the number of any other value ([`TransactionHistoryBuilder::value`]).
+/// A recorded integer, or an interned value of any other type
+/// ([`TransactionHistoryBuilder::value`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Value(pub i64);
 
-/// Integers below this are numbers of other values.
-const NAMED: i64 = i64::MIN + (1 << 32);
+/// Integers below this limit represent interned values.
+const INTERNED_LIMIT: i64 = i64::MIN + (1 << 32);
 
-/// Where the elements of a list that was read lie ([`TransactionHistory::list`]).
+/// A handle to the elements that a list read returned ([`TransactionHistory::list`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct List {
     from: u32,
@@ -40,31 +42,30 @@ pub enum MicroOp {
     Append(Key, Value),
     /// Writes a register.
     Write(Key, Value),
-    /// Read this list.
+    /// A read that returned this list.
     ReadList(Key, List),
-    /// Read this value of a register; `None`: nothing was there (also: an empty list).
+    /// A read that returned this register value. `None` is an absent key or an empty list.
     Read(Key, Option<Value>),
-    /// A read whose result is not known, because the transaction did not end well.
+    /// A read whose result is unknown because the transaction did not succeed.
     Unread(Key),
 }
 
 impl List {
-    /// No elements.
+    /// The empty list.
     pub const EMPTY: List = List { from: 0, len: 0 };
 
-    /// Its first elements.
+    /// Returns the prefix with at most `len` elements.
     pub(crate) fn first(self, len: u32) -> List {
         List { len: len.min(self.len), ..self }
     }
 
-    /// How many elements it has.
     pub(crate) fn len(self) -> u32 {
         self.len
     }
 }
 
 impl MicroOp {
-    /// The key.
+    /// Returns the key that the operation acts on.
     pub fn key(self) -> Key {
         match self {
             MicroOp::Append(key, _)
@@ -79,26 +80,27 @@ impl MicroOp {
 /// A transaction without its operations ([`TransactionHistory::operations`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transaction {
-    /// Index of its invocation in the recording.
+    /// The index of the invocation in the recording.
     pub index: OpIndex,
-    /// The process, which is also its session.
+    /// The process, which identifies the session.
     pub process: ProcessId,
     /// The session as a number from 0, in order of appearance.
     pub session: u32,
-    /// When it was invoked.
+    /// The invocation time.
     pub invoked: u64,
-    /// When it completed; `None`: not known.
+    /// The completion time, if it is known.
     pub completed: Option<u64>,
-    /// How it ended.
+    /// The outcome.
     pub outcome: Outcome,
     first_operation: u32,
 }
 
-/// Process numbers from here on stand for one operation each, of which the recording names no process.
+/// The first synthetic process number. Each transaction without a process gets its own.
 const UNNAMED: u64 = 1 << 63;
 
 impl Transaction {
-    /// Whether the recording says nothing of its process: then it belongs to no session.
+    /// Whether the transaction has no recorded process, and therefore shares a session with no
+    /// other.
     pub fn is_unnamed(&self) -> bool {
         self.process.0 >= UNNAMED
     }
@@ -114,26 +116,27 @@ pub struct TransactionHistory {
     values: Interner,
     sessions: u32,
     untimed: bool,
-    /// Commit numbers by transaction; empty: there are none.
+    /// The commit number of each transaction. Empty if there are none.
     versions: Vec<Option<u64>>,
-    /// A sentence that names the first operation that was skipped although it may affect the verdict.
+    /// A sentence that names the first operation that was skipped although it may affect the
+    /// verdict.
     pub(crate) skipped: Option<String>,
-    /// What a reader of the verdict should know about the recording, in sentences.
+    /// Remarks about the recording to show with the verdict.
     pub notes: Vec<String>,
 }
 
 impl TransactionHistory {
-    /// All transactions, by invocation.
+    /// Returns all transactions in invocation order.
     pub fn transactions(&self) -> &[Transaction] {
         &self.transactions
     }
 
-    /// A transaction.
+    /// Returns the transaction with the given ID.
     pub fn transaction(&self, id: TransactionId) -> &Transaction {
         &self.transactions[id.0 as usize]
     }
 
-    /// The operations of a transaction, in its order.
+    /// Returns the operations of a transaction in program order.
     pub fn operations(&self, id: TransactionId) -> &[MicroOp] {
         let from = self.transactions[id.0 as usize].first_operation as usize;
         let to = self
@@ -143,7 +146,7 @@ impl TransactionHistory {
         &self.operations[from..to]
     }
 
-    /// Every transaction with its number.
+    /// Iterates over the transactions and their IDs.
     pub fn iter(&self) -> impl Iterator<Item = (TransactionId, &Transaction)> {
         self.transactions.iter().enumerate().map(|(at, transaction)| (TransactionId(at as u32), transaction))
     }
@@ -153,7 +156,8 @@ impl TransactionHistory {
         &self.elements[list.from as usize..list.from as usize + list.len as usize]
     }
 
-    /// The commit number that the recording gives a transaction ([`crate::history::recording::Record::version`]).
+    /// The commit number that the recording gives a transaction
+    /// ([`crate::history::recording::Record::version`]).
     pub fn version(&self, id: TransactionId) -> Option<u64> {
         self.versions.get(id.0 as usize).copied().flatten()
     }
@@ -173,36 +177,37 @@ impl TransactionHistory {
         &self.keys.texts()[key.0 as usize]
     }
 
-    /// Keys there are.
+    /// Returns the number of keys.
     pub fn key_count(&self) -> usize {
         self.keys.texts().len()
     }
 
-    /// Sessions there are.
+    /// Returns the number of sessions.
     pub fn session_count(&self) -> usize {
         self.sessions as usize
     }
 
-    /// Operations of all transactions.
+    /// Returns the total number of micro-operations.
     pub fn operation_count(&self) -> usize {
         self.operations.len()
     }
 
-    /// A value as it was recorded.
+    /// Returns a value's recorded text.
     pub fn value_text(&self, value: Value) -> String {
-        if value.0 >= NAMED {
+        if value.0 >= INTERNED_LIMIT {
             return value.0.to_string();
         }
         self.values.texts()[(value.0 - i64::MIN) as usize].to_string()
     }
 
-    /// Whether `invoked` and `completed` tell what was before what; some formats record only the order within sessions.
+    /// Whether `invoked` and `completed` give a real-time order. Some formats record only the order
+    /// within sessions.
     pub fn is_timed(&self) -> bool {
         !self.untimed
     }
 }
 
-/// The history has more operations or elements than can be numbered.
+/// The error for a history with more operations or list elements than a `u32` can index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the history has more than {max} operations or list elements\nhelp: split the history and check each part", max = u32::MAX - 1)]
 pub struct HistoryTooLarge;
@@ -212,28 +217,28 @@ pub struct HistoryTooLarge;
 pub struct TransactionHistoryBuilder {
     history: TransactionHistory,
     sessions: PairInterner,
-    is_sorted_no_more: bool,
+    is_unsorted: bool,
     is_too_large: bool,
 }
 
 impl TransactionHistoryBuilder {
-    /// The number of a key.
+    /// Interns a key.
     pub fn key(&mut self, name: &str) -> Key {
         Key(self.history.keys.number(name))
     }
 
-    /// The value for a text: the integer that it is, or a number for it.
+    /// Parses a value as an integer, or interns it if it is not one.
     pub fn value(&mut self, text: &str) -> Value {
         match text.parse::<i64>() {
-            // Only what is written back the same: `+7` and `007` are other values than `7`.
-            Ok(number) if number >= NAMED && (number.to_string() == text) => Value(number),
+            // Only the canonical form is an integer: `+7` and `007` differ from `7`.
+            Ok(number) if number >= INTERNED_LIMIT && (number.to_string() == text) => Value(number),
             _ => Value(i64::MIN + i64::from(self.history.values.number(text))),
         }
     }
 
-    /// The value that is an integer.
+    /// Returns the value for an integer.
     pub fn integer(&mut self, number: i64) -> Value {
-        if number >= NAMED {
+        if number >= INTERNED_LIMIT {
             Value(number)
         } else {
             Value(i64::MIN + i64::from(self.history.values.number(&number.to_string())))
@@ -244,7 +249,7 @@ impl TransactionHistoryBuilder {
     pub fn begin(&mut self, index: OpIndex, process: ProcessId, invoked: u64) {
         let (session, _) = self.sessions.number(process.0, 0);
         self.history.sessions = self.history.sessions.max(session + 1);
-        self.is_sorted_no_more |= self.history.transactions.last().is_some_and(|last| last.invoked > invoked);
+        self.is_unsorted |= self.history.transactions.last().is_some_and(|last| last.invoked > invoked);
         self.history.transactions.push(Transaction {
             index,
             process,
@@ -256,13 +261,13 @@ impl TransactionHistoryBuilder {
         });
     }
 
-    /// Begins a transaction of which no process is known: it is a session by itself.
+    /// Begins a transaction that has no process. It forms its own session.
     pub fn begin_unnamed(&mut self, index: OpIndex, invoked: u64) {
         let number = self.history.transactions.len() as u64;
         self.begin(index, ProcessId(UNNAMED + number), invoked);
     }
 
-    /// Gives the transaction that was begun last its commit number: greater ones are of later commits.
+    /// Sets the commit number of the current transaction. Later commits have greater numbers.
     pub fn version(&mut self, version: u64) {
         let at =
             self.history.transactions.len().checked_sub(1).expect("a transaction was begun before it has a version");
@@ -270,7 +275,7 @@ impl TransactionHistoryBuilder {
         self.history.versions.push(Some(version));
     }
 
-    /// Adds an operation to the transaction that was begun last. Lists are added by [`Self::read_list`].
+    /// Adds an operation to the current transaction. Use [`Self::read_list`] for list reads.
     pub fn push(&mut self, operation: MicroOp) {
         self.is_too_large |= self.history.operations.len() >= u32::MAX as usize - 1;
         if !self.is_too_large {
@@ -291,14 +296,14 @@ impl TransactionHistoryBuilder {
         self.push(MicroOp::ReadList(key, List { from: from as u32, len }));
     }
 
-    /// Ends the transaction that was begun last. Without it the transaction is [`Outcome::Info`].
+    /// Ends the current transaction. If this is not called, its outcome is [`Outcome::Info`].
     pub fn end(&mut self, outcome: Outcome, completed: Option<u64>) {
         let last = self.history.transactions.last_mut().expect("a transaction was begun before it ends");
         last.outcome = outcome;
         last.completed = completed;
     }
 
-    /// Says that times mean nothing between processes.
+    /// Marks the history as having no real-time order between processes.
     pub fn untimed(&mut self) {
         self.history.untimed = true;
     }
@@ -313,19 +318,19 @@ impl TransactionHistoryBuilder {
         self.history.notes.push(sentence);
     }
 
-    /// The history.
+    /// Returns the history, sorted by invocation time.
     ///
     /// # Errors
-    /// More operations or list elements than can be numbered.
+    /// Returns an error if there are too many operations or list elements.
     pub fn finish(self) -> Result<TransactionHistory, HistoryTooLarge> {
         if self.is_too_large {
             return Err(HistoryTooLarge);
         }
-        Ok(if self.is_sorted_no_more { sorted(self.history) } else { self.history })
+        Ok(if self.is_unsorted { sorted(self.history) } else { self.history })
     }
 }
 
-/// The same transactions by invocation; equal ones stay as they are.
+/// Sorts the transactions by invocation time. The sort is stable.
 fn sorted(history: TransactionHistory) -> TransactionHistory {
     let mut order: Vec<u32> = (0..history.transactions.len() as u32).collect();
     order.sort_by_cached_key(|at| history.transactions[*at as usize].invoked);
@@ -351,19 +356,22 @@ mod tests {
     #[test]
     fn transactions_are_sorted_with_their_operations_and_values_keep_their_text() {
         let mut builder = TransactionHistoryBuilder::default();
-        let (x, seven, word) = (builder.key("x"), builder.value("7"), builder.value("007"));
+        let (x, seven, text_value) = (builder.key("x"), builder.value("7"), builder.value("007"));
         builder.begin(OpIndex(4), ProcessId(1), 20);
-        builder.push(MicroOp::Append(x, word));
+        builder.push(MicroOp::Append(x, text_value));
         builder.end(Outcome::Ok, Some(30));
         builder.begin(OpIndex(2), ProcessId(3), 10);
-        builder.read_list(x, [seven, word]);
+        builder.read_list(x, [seven, text_value]);
         builder.push(MicroOp::Unread(x));
         let history = builder.finish().unwrap();
         assert_eq!(history.transactions().iter().map(|t| t.index.0).collect::<Vec<_>>(), [2, 4]);
-        assert_eq!(history.operations(TransactionId(1)), [MicroOp::Append(x, word)]);
+        assert_eq!(history.operations(TransactionId(1)), [MicroOp::Append(x, text_value)]);
         let MicroOp::ReadList(_, list) = history.operations(TransactionId(0))[0] else { panic!("not the list") };
-        assert_eq!(history.list(list), [seven, word]);
-        assert_eq!((seven, history.value_text(seven), history.value_text(word)), (Value(7), "7".into(), "007".into()));
+        assert_eq!(history.list(list), [seven, text_value]);
+        assert_eq!(
+            (seven, history.value_text(seven), history.value_text(text_value)),
+            (Value(7), "7".into(), "007".into())
+        );
         assert_eq!((history.transaction(TransactionId(0)).outcome, history.session_count()), (Outcome::Info, 2));
     }
 }

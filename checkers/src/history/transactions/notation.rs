@@ -1,7 +1,7 @@
 //! A small text format for transactions, a part of the format for cases ([`crate::formats::dsl`]).
 //!
 //! ```text
-//! # process, txn, operations, [begin..end] in milliseconds, outcome (ok unless said)
+//! # process, txn, operations, [begin..end] in milliseconds, outcome (default ok)
 //! p0 txn append(x,1) r(y)=[2,3] [0..10]
 //! p1 txn w(a,1) r(b)=null r(c)=5 [5..8]
 //! p2 txn append(x,2) r(y)        [12..] info
@@ -16,15 +16,15 @@ const MILLISECOND: u64 = 1_000_000;
 /// Whether a line of a case is about transactions.
 pub(crate) fn is_transaction_line(line: &str) -> bool {
     let code = line.split('#').next().unwrap_or_default();
-    let mut words = code.split_ascii_whitespace();
-    let (first, second) = (words.next(), words.next());
+    let mut tokens = code.split_ascii_whitespace();
+    let (first, second) = (tokens.next(), tokens.next());
     second == Some("txn") || (first == Some("untimed") && second.is_none())
 }
 
-/// Reads a history of transactions.
+/// Parses a transaction history.
 ///
 /// # Errors
-/// The first line that is not understood, with its number and what was expected.
+/// Returns a message with the number of the first invalid line and what was expected.
 pub fn transactions(text: &str) -> Result<TransactionHistory, String> {
     let mut builder = TransactionHistoryBuilder::default();
     let mut lines: Vec<(usize, u64, Option<u64>, &str)> = Vec::new();
@@ -37,7 +37,7 @@ pub fn transactions(text: &str) -> Result<TransactionHistory, String> {
             lines.push((at, from, to, code));
         }
     }
-    // Every invocation and completion has its place in the recording.
+    // A transaction's index is the rank of its invocation among all events.
     let mut events: Vec<(u64, usize)> = Vec::new();
     for (at, from, to, _) in &lines {
         events.push((*from, at * 2));
@@ -51,14 +51,14 @@ pub fn transactions(text: &str) -> Result<TransactionHistory, String> {
     builder.finish().map_err(|error| error.to_string())
 }
 
-fn is_times(word: &str) -> bool {
-    word.starts_with('[') && word.contains("..")
+fn is_times(token: &str) -> bool {
+    token.starts_with('[') && token.contains("..")
 }
 
 fn times(code: &str) -> Result<(u64, Option<u64>), String> {
     let expected = "expected times such as [0..10] or [5..]";
-    let word = code.split_ascii_whitespace().find(|word| is_times(word)).ok_or(expected)?;
-    let inner = word.strip_prefix('[').and_then(|word| word.strip_suffix(']')).ok_or(expected)?;
+    let token = code.split_ascii_whitespace().find(|token| is_times(token)).ok_or(expected)?;
+    let inner = token.strip_prefix('[').and_then(|token| token.strip_suffix(']')).ok_or(expected)?;
     let (from, to) = inner.split_once("..").ok_or(expected)?;
     let number = |text: &str| text.parse::<u64>().map(|ms| ms * MILLISECOND).map_err(|_| expected.to_owned());
     Ok((number(from)?, if to.is_empty() { None } else { Some(number(to)?) }))
@@ -70,26 +70,26 @@ fn line(
     (from, to): (u64, Option<u64>),
     code: &str,
 ) -> Result<(), String> {
-    let mut words = code.split_ascii_whitespace();
-    let process = words.next().and_then(|word| word.strip_prefix('p')).and_then(|number| number.parse().ok());
+    let mut tokens = code.split_ascii_whitespace();
+    let process = tokens.next().and_then(|token| token.strip_prefix('p')).and_then(|number| number.parse().ok());
     builder.begin(
         OpIndex(index),
         ProcessId(process.ok_or("expected the line to start with a process, such as p0")?),
         from,
     );
-    if words.next() != Some("txn") {
+    if tokens.next() != Some("txn") {
         return Err("expected `txn` after the process".to_owned());
     }
     let mut outcome = if to.is_some() { Outcome::Ok } else { Outcome::Info };
-    for word in words.by_ref().take_while(|word| !is_times(word)) {
-        operation(builder, word)?;
+    for token in tokens.by_ref().take_while(|token| !is_times(token)) {
+        operation(builder, token)?;
     }
-    for word in words {
-        outcome = match word {
+    for token in tokens {
+        outcome = match token {
             "ok" => Outcome::Ok,
             "fail" => Outcome::Fail,
             "info" => Outcome::Info,
-            _ => return Err(format!("unknown outcome `{word}`; expected ok, fail or info")),
+            _ => return Err(format!("unknown outcome `{token}`; expected ok, fail or info")),
         };
     }
     if to.is_none() && outcome != Outcome::Info {
@@ -99,10 +99,10 @@ fn line(
     Ok(())
 }
 
-fn operation(builder: &mut TransactionHistoryBuilder, word: &str) -> Result<(), String> {
+fn operation(builder: &mut TransactionHistoryBuilder, token: &str) -> Result<(), String> {
     let not_understood =
-        || format!("unknown operation `{word}`; expected append(x,1), w(x,1), r(x)=[1,2], r(x)=1, r(x)=null or r(x)");
-    let (name, rest) = word.split_once('(').ok_or_else(not_understood)?;
+        || format!("unknown operation `{token}`; expected append(x,1), w(x,1), r(x)=[1,2], r(x)=1, r(x)=null or r(x)");
+    let (name, rest) = token.split_once('(').ok_or_else(not_understood)?;
     let (arguments, result) = rest.split_once(')').ok_or_else(not_understood)?;
     match (name, arguments.split_once(','), result.strip_prefix('=')) {
         ("append", Some((key, value)), None) => {
@@ -135,7 +135,8 @@ fn operation(builder: &mut TransactionHistoryBuilder, word: &str) -> Result<(), 
     Ok(())
 }
 
-/// A history in this format, times as they are in nanoseconds.
+/// Formats a history in this notation. Times are written unchanged, without conversion to
+/// milliseconds.
 pub fn written(history: &TransactionHistory) -> String {
     let mut out = String::new();
     for (id, transaction) in history.iter() {
@@ -158,7 +159,7 @@ pub fn written(history: &TransactionHistory) -> String {
     out
 }
 
-/// `append(x, 1)`, `r(x)=[1, 2]`.
+/// Formats a micro-operation, such as `append(x, 1)` or `r(x)=[1, 2]`.
 pub(crate) fn operation_text(history: &TransactionHistory, operation: MicroOp) -> String {
     let key = history.key_name(operation.key());
     match operation {
@@ -174,11 +175,11 @@ pub(crate) fn operation_text(history: &TransactionHistory, operation: MicroOp) -
 /// Elements shown at each end of a long list.
 const SHOWN: usize = 6;
 
-/// `[1, 2]`, long lists in short.
+/// Formats a list such as `[1, 2]`, and omits the middle of a long one.
 pub(crate) fn list_text(history: &TransactionHistory, elements: &[Value]) -> String {
     let text = |elements: &[Value]| {
-        let words: Vec<String> = elements.iter().map(|element| history.value_text(*element)).collect();
-        words.join(", ")
+        let tokens: Vec<String> = elements.iter().map(|element| history.value_text(*element)).collect();
+        tokens.join(", ")
     };
     if elements.len() <= 2 * SHOWN + 1 {
         return format!("[{}]", text(elements));

@@ -1,6 +1,7 @@
 //! Orders the records of a file that has one row per operation.
 //!
-//! Only times order such operations. The order of the rows means nothing, so operations with equal times overlap.
+//! Only times order such operations. The order of the rows means nothing, so operations with equal
+//! times overlap.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Tells apart the clients of a history that comes in several files.
+//! Distinguishes the clients of a history that consists of several files.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,11 +10,12 @@ use crate::history::recording::{Process, Record};
 /// The first and the last time of a process in one file.
 type Activity = (Option<u64>, Option<u64>);
 
-/// Renames processes so that the clients of different files stay different. Returns a note if it renamed any.
+/// Renames processes so that the clients of different files stay different. Returns a note if it
+/// renamed any.
 ///
-/// `files` gives the name of each file and the positions of its records. Records without a process belong to the client
-/// that wrote the file. A process that appears in several files is one client only if the files look like consecutive
-/// parts of one log.
+/// `files` gives the name of each file and the positions of its records. Records without a process
+/// belong to the client that wrote the file. A process that appears in several files is one client
+/// only if the files look like consecutive parts of one log.
 pub(crate) fn separate_clients(records: &mut [Record], files: &[(&str, Range<usize>)]) -> Option<String> {
     let is_client = |process: &Process| !matches!(process, Process::Named(name) if is_nemesis(name));
     let mut activities: BTreeMap<&Process, Vec<Activity>> = BTreeMap::new();

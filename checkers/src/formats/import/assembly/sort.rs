@@ -1,13 +1,14 @@
-//! The records of a whole file, brought into the order in which they happened.
+//! Sorts the records of a file into the order in which they happened.
 //!
-//! Logs of several clients are often put together one after the other. The order is then that of `index`, where every record
-//! of a client has one of its own; else that of `time`, where each has one; else that of the file. An index that starts anew
-//! in each client's log is no order, and neither is one that an invocation shares with its completion.
+//! Logs of several clients are often concatenated. Records are ordered by `index` if every client
+//! record has a unique one, otherwise by `time` if every record has one, and otherwise by file
+//! position. An index is not an order if it restarts in each client's log, or if an invocation
+//! shares it with its completion.
 //!
-//! Invariants: a file that is in order is gone through once and not touched. The records of a process keep their order, so
-//! an invocation never comes after its own completion. Of records of different processes with one time, beginnings come
-//! first: nothing says which was earlier, so the operations overlap. Where the order between processes can't be known, the
-//! recording says so ([`Recording::no_real_time`]), and models of real time are not judged by it.
+//! A file that is already in order is scanned once and left unchanged. The records of a process
+//! keep their order, so an invocation never follows its completion. Among records of different
+//! processes with equal times, invocations come first, so the operations overlap. If the order
+//! between processes cannot be determined, [`Recording::no_real_time`] is set.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -18,7 +19,7 @@ use crate::history::recording::clients::{ByProcess, Clients, LazyClients};
 use crate::history::recording::{Process, Record, Recording};
 use crate::util::text::UNIX_TIME_MIN;
 
-/// Which records of a file have an index of their own, as ranges of positions.
+/// The ranges of positions whose records have an explicit index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Numbered {
     ranges: Vec<Range<u64>>,
@@ -26,7 +27,7 @@ pub struct Numbered {
 }
 
 impl Numbered {
-    /// Takes the next record.
+    /// Records whether the next record has an explicit index.
     pub(crate) fn see(&mut self, numbered: bool) {
         let at = self.records;
         self.records += 1;
@@ -51,31 +52,32 @@ impl Numbered {
         (self.ranges, self.records) = (ranges, moved(self.records));
     }
 
-    /// Whether none has.
+    /// Whether no record has an explicit index.
     pub fn is_empty(&self) -> bool {
         self.ranges.is_empty()
     }
 
-    /// Whether each has.
+    /// Whether every record has an explicit index.
     pub fn is_all(&self) -> bool {
         matches!(self.ranges.as_slice(), [only] if *only == (0..self.records))
     }
 }
 
-/// Watches whether records come in order, one after the other.
+/// Tracks whether a sequence of records is in order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OrderTracker {
     clients: u64,
     timed: u64,
     index: Option<u64>,
     time: u64,
-    /// Line of the first record whose index is not above that of the one before, and of the first whose time is below.
+    /// The line of the first record whose index does not increase. `time_falls` is the line of the
+    /// first whose time decreases.
     index_falls: Option<u32>,
     time_falls: Option<u32>,
 }
 
 impl OrderTracker {
-    /// Takes the next record of a client.
+    /// Examines the next client record.
     pub(crate) fn see(&mut self, record: &Record) {
         self.clients += 1;
         if self.index.is_some_and(|last| last >= record.index) {
@@ -96,8 +98,8 @@ impl OrderTracker {
         self.timed > 0
     }
 
-    /// Line of the first record that may not be in order; `None`: the file is in order. `numbered`: every client's record has
-    /// an index.
+    /// Returns the line of the first record that may be out of order. `numbered` says that every
+    /// client record has an index.
     pub(crate) fn falls(&self, numbered: bool) -> Option<u32> {
         if numbered { self.index_falls } else { self.time_falls.or(self.index_falls) }
     }
@@ -120,22 +122,22 @@ fn are_numbered(records: &[Record], clients: &Clients, numbered: &Numbered) -> b
         })
 }
 
-/// What the indices of a file are.
+/// The meaning of a file's indices.
 #[derive(Clone, Copy, PartialEq)]
 enum Indices {
-    /// Each is of one event: they order the file.
-    OfEvents,
-    /// An invocation shares its index with its completion: they name operations, and order nothing.
-    OfOperations,
-    /// They start anew, or some records have none.
-    Anew,
+    /// Each event has a unique index, so the indices order the file.
+    PerEvent,
+    /// An invocation shares its index with its completion, so the indices only identify operations.
+    PerOperation,
+    /// The indices restart, or some records have none.
+    Unusable,
 }
 
 fn indices(records: &[Record], clients: &Clients) -> Indices {
     let of_clients = records.iter().zip(0_u32..).filter(|(record, _)| clients.has(&record.process));
     let mut sorted: Vec<(u64, u32)> = of_clients.map(|(record, at)| (record.index, at)).collect();
     sorted.sort_unstable();
-    let mut found = Indices::OfEvents;
+    let mut found = Indices::PerEvent;
     for same in sorted.chunk_by(|one, other| one.0 == other.0) {
         match same {
             [_] => {}
@@ -145,11 +147,11 @@ fn indices(records: &[Record], clients: &Clients) -> Indices {
                     && one.f == other.f
                     && (one.kind == EventType::Invoke) != (other.kind == EventType::Invoke);
                 if !is_pair {
-                    return Indices::Anew;
+                    return Indices::Unusable;
                 }
-                found = Indices::OfOperations;
+                found = Indices::PerOperation;
             }
-            _ => return Indices::Anew,
+            _ => return Indices::Unusable,
         }
     }
     found
@@ -157,7 +159,7 @@ fn indices(records: &[Record], clients: &Clients) -> Indices {
 
 const UNKNOWN_ORDER: &str = "so the order between processes is unknown";
 
-/// Brings the records into order; notes say what was done.
+/// Sorts the records, and adds notes about any reordering.
 pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
     if recording.no_real_time {
         return;
@@ -175,13 +177,13 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
     let records = &mut recording.records;
     let all_numbered = are_numbered(records, clients, numbered);
     let indices = match order.index_falls {
-        None if all_numbered => Indices::OfEvents,
-        _ if numbered.is_empty() => Indices::OfOperations,
+        None if all_numbered => Indices::PerEvent,
+        _ if numbered.is_empty() => Indices::PerOperation,
         _ if all_numbered => indices(records, clients),
-        _ => Indices::Anew,
+        _ => Indices::Unusable,
     };
-    recording.reading.paired_by_index = all_numbered && indices == Indices::OfOperations;
-    if indices == Indices::OfEvents {
+    recording.reading.paired_by_index = all_numbered && indices == Indices::PerOperation;
+    if indices == Indices::PerEvent {
         if order.index_falls.is_some() {
             let mut keys = keys(records, |record| clients.has(&record.process).then_some(record.index));
             keys.sort_unstable();
@@ -203,7 +205,7 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
                  time, {UNKNOWN_ORDER}."
             ));
         }
-        None if indices == Indices::Anew && !is_timed => {
+        None if indices == Indices::Unusable && !is_timed => {
             if let Some(line) = order.index_falls {
                 recording.no_real_time = true;
                 recording.notes.push(format!(
@@ -220,12 +222,12 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
         }
         None => {}
     }
-    // What explanations name has to be found again: numbers that several operations share would not be.
+    // Explanations refer to operations by index, so indices must not be shared.
     let moved = order.time_falls.is_some() && is_timed;
     let is_renumbered = match indices {
         _ if numbered.is_empty() => moved,
-        Indices::Anew => order.index_falls.is_some(),
-        _ => !rise(&recording.records, clients),
+        Indices::Unusable => order.index_falls.is_some(),
+        _ => !indices_increase(&recording.records, clients),
     };
     if is_renumbered {
         recording.reading.paired_by_index = false;
@@ -236,16 +238,16 @@ pub(crate) fn arrange(recording: &mut Recording, numbered: &Numbered) {
     }
 }
 
-/// Clients whose places in a file are remembered.
-const APART_MAX: usize = 4096;
-/// What is said of a file without any order of its own whose clients stand one after the other.
-const APART: &str = "The records are grouped by process and have neither an index nor a time, so they are checked in file \
+/// The maximum number of clients that are tracked to detect grouping.
+const GROUPED_CLIENTS_MAX: usize = 4096;
+/// The note for a file that is grouped by client and has neither indices nor times.
+const GROUPED_NOTE: &str = "The records are grouped by process and have neither an index nor a time, so they are checked in file \
                      order. If this file joins the logs of several clients, give each record an index or a time.";
 
-/// Watches whether the records of each client stand together, as when logs of several were put one after the other.
+/// Detects whether each client's records are contiguous, as in concatenated logs.
 #[derive(Debug, Default)]
 pub(crate) struct ClientGrouping {
-    /// Records of each client so far.
+    /// The number of records of each client so far.
     seen: BTreeMap<Process, u64>,
     last: Option<(Process, u64)>,
     busy: u64,
@@ -253,7 +255,7 @@ pub(crate) struct ClientGrouping {
 }
 
 impl ClientGrouping {
-    /// Takes the next record of a client.
+    /// Examines the next client record.
     pub(crate) fn see(&mut self, process: &Process) {
         if self.mixed {
             return;
@@ -264,21 +266,21 @@ impl ClientGrouping {
                 if let Some((last, count)) = last.replace((process.clone(), 1)) {
                     self.seen.insert(last, count);
                 }
-                self.mixed = self.seen.contains_key(process) || self.seen.len() >= APART_MAX;
+                self.mixed = self.seen.contains_key(process) || self.seen.len() >= GROUPED_CLIENTS_MAX;
             }
         }
-        // Two operations and more.
+        // Four records are two operations.
         self.busy += u64::from(self.last.as_ref().is_some_and(|(_, count)| *count == 4));
     }
 
-    /// What a reader should know, if they do and several have more than one operation.
+    /// Returns a note if the records are grouped and several clients have more than one operation.
     pub(crate) fn note(&self) -> Option<String> {
-        (!self.mixed && self.busy > 1).then(|| APART.to_owned())
+        (!self.mixed && self.busy > 1).then(|| GROUPED_NOTE.to_owned())
     }
 }
 
-/// Whether later operations of a process have larger indices, as models take them.
-fn rise(records: &[Record], clients: &Clients) -> bool {
+/// Whether the indices increase within each process, as the models assume.
+fn indices_increase(records: &[Record], clients: &Clients) -> bool {
     let mut last: ByProcess<'_, Option<u64>> = ByProcess::default();
     let begun = |record: &&Record| record.kind == EventType::Invoke && clients.has(&record.process);
     records.iter().filter(begun).all(|record| {
@@ -287,7 +289,7 @@ fn rise(records: &[Record], clients: &Clients) -> bool {
     })
 }
 
-/// Each record with what it is ordered by: its own, or that of the one before.
+/// Returns each record's sort key and position. A record without a key inherits the previous one.
 fn keys(records: &[Record], key: impl Fn(&Record) -> Option<u64>) -> Vec<(u64, u32)> {
     let mut last = 0;
     let with_last = |(record, at): (&Record, u32)| {
@@ -297,10 +299,10 @@ fn keys(records: &[Record], key: impl Fn(&Record) -> Option<u64>) -> Vec<(u64, u
     records.iter().zip(0..).map(with_last).collect()
 }
 
-/// Puts the records into an order of their positions.
+/// Permutes the records in place into the given order of positions.
 pub(crate) fn put(records: &mut [Record], mut order: Vec<u32>) {
     for start in 0..order.len() {
-        // Round each cycle: the record that is in the way goes on to where the next one is taken from.
+        // Follow each cycle of the permutation, swapping one record into place at a time.
         let mut at = start;
         while order[at] as usize != start {
             let from = order[at] as usize;
@@ -312,8 +314,8 @@ pub(crate) fn put(records: &mut [Record], mut order: Vec<u32>) {
     }
 }
 
-/// Orders by time. Where the clock of a process went back, its records are in the order of the file, and others can't be
-/// compared with them.
+/// Sorts by time. If a process's clock went backwards, its records keep their file order and cannot
+/// be compared with those of other processes.
 fn by_time(recording: &mut Recording, clients: &Clients) {
     let records = &mut recording.records;
     if is_newest_first(records, clients) {
@@ -338,25 +340,27 @@ fn by_time(recording: &mut Recording, clients: &Clients) {
     recording.notes.push("The records were sorted by their time.".to_owned());
 }
 
-/// Sorts records by time. Returns whether the order of some records with equal times had to be chosen arbitrarily.
+/// Sorts records by time. Returns whether the order of some records with equal times had to be
+/// chosen arbitrarily.
 pub(crate) fn sort_by_time(records: &mut [Record]) -> bool {
     let mut order = keys(records, |record| record.time);
     order.sort_unstable();
     let mut tied = false;
     for same in order.chunk_by_mut(|one, other| one.0 == other.0).filter(|same| same.len() > 1) {
-        tied |= beginnings_first(records, same);
+        tied |= invocations_first(records, same);
     }
     put(records, order.into_iter().map(|(_, at)| at).collect());
     tied
 }
 
-/// Of records with one time, the order in which most operations overlap. Whether some that may overlap still do not.
-fn beginnings_first(records: &[Record], same: &mut [(u64, u32)]) -> bool {
+/// Orders records with equal times so that as many operations as possible overlap. Returns whether
+/// some operations that may overlap still do not.
+fn invocations_first(records: &[Record], same: &mut [(u64, u32)]) -> bool {
     let time = same[0].0;
     let mut waiting: BTreeMap<(&Process, u32), VecDeque<u32>> = BTreeMap::new();
     for (_, at) in same.iter() {
         let process = &records[*at as usize].process;
-        // Without a process each record is on its own.
+        // A record without a process is independent of all others.
         let own = if *process == Process::Unnamed { at + 1 } else { 0 };
         waiting.entry((process, own)).or_default().push_back(*at);
     }
@@ -385,7 +389,7 @@ fn beginnings_first(records: &[Record], same: &mut [(u64, u32)]) -> bool {
     tied && is_tied
 }
 
-/// The first record whose time is before that of the one before of its process, and that one, as lines.
+/// Returns the lines of the first two consecutive records of a process whose time decreases.
 fn steps_back(records: &[Record], clients: &Clients) -> Option<(u32, u32)> {
     let mut last: ByProcess<'_, (u64, u32)> = ByProcess::default();
     records.iter().filter(|record| clients.has(&record.process)).find_map(|record| {
@@ -395,8 +399,8 @@ fn steps_back(records: &[Record], clients: &Clients) -> Option<(u32, u32)> {
     })
 }
 
-/// Whether the file goes backward, as viewers of logs save it: by the times of each process, or where they are equal, by
-/// completions that come before their invocations.
+/// Whether the file is in reverse order, as log viewers save it. This is detected from each
+/// process's times or, if they are equal, from completions that precede their invocations.
 fn is_newest_first(records: &[Record], clients: &Clients) -> bool {
     let mut last: ByProcess<'_, Option<u64>> = ByProcess::default();
     let (mut back, mut forth) = (0_u64, 0_u64);
@@ -408,7 +412,7 @@ fn is_newest_first(records: &[Record], clients: &Clients) -> bool {
     if back == forth { !alternate(records, clients) } else { back > forth }
 }
 
-/// Whether the records of each process begin and end its operations in turn.
+/// Whether invocations and completions alternate within each process.
 fn alternate(records: &[Record], clients: &Clients) -> bool {
     let mut open: ByProcess<'_, bool> = ByProcess::default();
     records.iter().filter(|record| clients.has(&record.process)).all(|record| {
@@ -417,8 +421,8 @@ fn alternate(records: &[Record], clients: &Clients) -> bool {
     })
 }
 
-/// Whether one recorder wrote the file, whose clock went back: there is one client, or time falls once, and several clients
-/// have records on both sides of that.
+/// Whether a single recorder whose clock went backwards wrote the file. That is assumed if there is
+/// one client, or if the time decreases once and several clients have records on both sides.
 fn is_one_log(records: &[Record], clients: &Clients) -> bool {
     let of_clients: Vec<&Record> = records.iter().filter(|record| clients.has(&record.process)).collect();
     if of_clients.iter().all(|record| record.process == of_clients[0].process) {
@@ -439,19 +443,21 @@ fn is_one_log(records: &[Record], clients: &Clients) -> bool {
     both > 1
 }
 
-/// A process while records in the order of their indices go by.
+/// The state of a process while its records are visited in index order.
 #[derive(Clone, Copy, Default)]
 struct Told {
-    /// Time and line of its last record.
+    /// The time and line of its last record.
     last: (u64, u32),
-    /// Of the operations that were over when its own began: the latest beginning, with its line.
+    /// The latest start, with its line, among the operations that completed before this process's
+    /// began.
     over: (u64, u32),
     began: u64,
 }
 
-/// The first place where the times contradict the indices, as a sentence: in one process, or an operation that by its times was
-/// over before another began, though its index says that it began after the end of that. Times that are a little out of order
-/// between processes contradict nothing: each client takes its own before it reaches the recorder.
+/// Describes the first contradiction between the times and the indices: within one process, or two
+/// operations that the times and the indices order in opposite ways. Small inversions between
+/// processes are allowed, because each client takes its timestamp before the event reaches the
+/// recorder.
 fn disagreement(records: &[Record], clients: &Clients) -> Option<String> {
     let mut processes: ByProcess<'_, Told> = ByProcess::default();
     let mut over = (0, 0);

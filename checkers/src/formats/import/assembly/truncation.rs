@@ -1,8 +1,9 @@
 //! Decides whether a last line without a line end is complete or was cut off by a crash.
 //!
-//! Only the last cell of such a line can be incomplete. Dropping a complete line could hide a violation, and keeping an
-//! incomplete line could invent one, so the rest of the history has to settle the question. If it cannot, the line is
-//! doubtful, and a violation that depends on the line does not count.
+//! Only the last cell of such a line can be incomplete. Dropping a complete line could hide a
+//! violation, and keeping an incomplete line could invent one, so the rest of the history has to
+//! settle the question. If it cannot, the line is doubtful, and a violation that depends on the
+//! line does not count.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -75,7 +76,8 @@ impl LastLine {
                 let longest =
                     [before, after].iter().flat_map(|part| part.as_chunks().0).map(duration).max().unwrap_or(0);
                 let (start, end) = (first.time.unwrap_or(0), last.time.unwrap_or(0));
-                // One more digit would make the operation take far longer than any other. A decimal could grow by less.
+                // One more digit would make the operation take far longer than any other. A decimal
+                // could grow by less.
                 let is_integer = others().filter_map(|other| other.time).chain([end]).all(|time| time < 1_000_000);
                 let extended = end.saturating_mul(10) - start.min(end);
                 if is_integer && extended > longest.saturating_mul(10) { Finding::Complete } else { Finding::Doubtful }
@@ -99,7 +101,8 @@ fn by_prefix(text: &str, others: impl Iterator<Item = String>) -> Finding {
     }
 }
 
-/// The positions of reads whose value no operation wrote. The write may have been on a line that was cut off.
+/// The positions of reads whose value no operation wrote. The write may have been on a line that
+/// was cut off.
 pub(crate) fn unexplained_reads(records: &[Record]) -> Vec<usize> {
     let writes = records.iter().filter(|record| record.kind == EventType::Invoke);
     let written: BTreeSet<_> = writes.map(|record| (&record.key, &record.value)).collect();

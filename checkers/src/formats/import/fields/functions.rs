@@ -1,4 +1,5 @@
-//! Function names as other tools spell them, and what the importer needs to know about each function.
+//! Function names as other tools spell them, and what the importer needs to know about each
+//! function.
 
 use crate::history::recording::datum::Datum;
 use crate::history::recording::names::Names;
@@ -65,7 +66,8 @@ const FUNCTIONS: [&str; 58] = [
     "resign",
 ];
 
-/// The standard spelling of a function. Returns `None` if the name is already standard or is unknown.
+/// The standard spelling of a function. Returns `None` if the name is already standard or is
+/// unknown.
 pub(crate) fn function(name: &str) -> Option<&'static str> {
     // Nearly all names are in lower case.
     let is_plain = !name.bytes().any(|byte| byte.is_ascii_uppercase() || matches!(byte, b':' | b' '));
@@ -107,7 +109,8 @@ pub(crate) fn needs_value(f: &str) -> bool {
     is_write(f) || is_cas(f) || matches!(f, "add" | "append" | "enqueue" | "push" | "insert" | "transfer" | "txn")
 }
 
-/// Gives the micro-operations of a transaction their standard spelling: `["W" 1 2]` becomes `["w" 1 2]`.
+/// Gives the micro-operations of a transaction their standard spelling: `["W" 1 2]` becomes `["w" 1
+/// 2]`.
 pub(crate) fn respell_micro_operations(value: &mut Datum, names: &mut Names) {
     let known = |operation: &Datum| operation.as_list()?.first()?.as_name().and_then(function);
     let Datum::List(all) = value else { return };

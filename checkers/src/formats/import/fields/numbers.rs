@@ -1,8 +1,9 @@
-//! Keys and values of application logs are compared as text: `007` is not `7`, and `1.10` is not `1.1`.
+//! Keys and values of application logs are compared as text: `007` is not `7`, and `1.10` is not
+//! `1.1`.
 //!
-//! A text becomes an integer or a float only if the number prints as the same text again. Two values are then equal
-//! exactly when their texts are equal, whether or not the file quoted them. [`settle`] makes the exceptions that depend on
-//! the complete history.
+//! A text becomes an integer or a float only if the number prints as the same text again. Two
+//! values are then equal exactly when their texts are equal, whether or not the file quoted them.
+//! [`settle`] makes the exceptions that depend on the complete history.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,8 @@ use crate::history::event::EventType;
 use crate::history::recording::Record;
 use crate::history::recording::datum::Datum;
 
-/// A number by its value: the sign, the digits without leading and trailing zeros, and the power of ten.
+/// A number by its value: the sign, the digits without leading and trailing zeros, and the power of
+/// ten.
 type Decimal = (bool, String, i64);
 
 /// Parses a decimal number, with or without an exponent.
@@ -175,7 +177,7 @@ fn two_spellings(records: &[Record], role: &str, get: fn(&Record) -> Option<&Dat
     })
 }
 
-/// A whole number in decimal digits, if it fits.
+/// Parses a decimal integer that fits in 64 bits.
 pub(crate) fn parse_integer(token: &[u8]) -> Option<i64> {
     let (negative, digits) = match token {
         [b'-', digits @ ..] => (true, digits),
@@ -191,7 +193,7 @@ pub(crate) fn parse_integer(token: &[u8]) -> Option<i64> {
         if digit > 9 {
             return None;
         }
-        // Downwards: the smallest number has no opposite.
+        // Accumulate negatively, because `i64::MIN` has no positive counterpart.
         number = number.checked_mul(10)?.checked_sub(digit)?;
     }
     if negative { Some(number) } else { number.checked_neg() }

@@ -1,7 +1,7 @@
 //! The words and codes with which logs report the outcome of an operation.
 //!
-//! An operation counts as failed only if the log says that it certainly had no effect. Every other error makes it
-//! indeterminate, because a request that timed out may still have been applied.
+//! An operation counts as failed only if the log says that it certainly had no effect. Every other
+//! error makes it indeterminate, because a request that timed out may still have been applied.
 
 use super::numbers;
 use crate::history::event::EventType;
@@ -12,7 +12,8 @@ use crate::history::recording::datum::Datum;
 pub(crate) enum Signal {
     /// The operation returned. Other fields may say how.
     Returned,
-    /// An error field has text that does not look like an error. It counts as an error unless the status says `ok`.
+    /// An error field has text that does not look like an error. It counts as an error unless the
+    /// status says `ok`.
     Remark,
     Ok,
     /// The operation reported an error and may or may not have taken effect.
@@ -84,7 +85,8 @@ pub(crate) fn of_word(word: &str) -> Option<Signal> {
     })
 }
 
-/// The signal of free text that describes an error. Returns `None` if nothing in the text suggests an error.
+/// The signal of free text that describes an error. Returns `None` if nothing in the text suggests
+/// an error.
 pub(crate) fn of_message(text: &str) -> Option<Signal> {
     const NO_ANSWER: [&str; 12] = [
         "timeout",
@@ -151,7 +153,7 @@ pub(crate) fn of_status(value: &Datum) -> Option<Signal> {
     match value {
         Datum::Int(code) => of_http_status(*code),
         _ => value.as_name().and_then(|text| {
-            // As in `200 OK`.
+            // The text may start with a code, as in `200 OK`.
             let code = text.split_once(' ').and_then(|(code, _)| code.parse().ok()).and_then(of_http_status);
             // A message that is not a status word does not prove that the operation had no effect.
             let message = || of_message(text).map(|it| if it == Signal::Failed { Signal::Error } else { it });

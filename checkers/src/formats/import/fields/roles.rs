@@ -1,4 +1,5 @@
-//! The roles that a field can have in a history, and the field names that usually stand for each role.
+//! The roles that a field can have in a history, and the field names that usually stand for each
+//! role.
 
 use std::fmt;
 use std::str::FromStr;
@@ -80,7 +81,8 @@ impl Role {
         matches!(self, Role::Time | Role::Start | Role::End)
     }
 
-    /// Whether all fields with this role count. For other roles, only the best field of a record counts.
+    /// Whether all fields with this role count. For other roles, only the best field of a record
+    /// counts.
     pub(crate) fn is_shared(self) -> bool {
         matches!(self, Role::Outcome | Role::Error)
     }
@@ -89,7 +91,8 @@ impl Role {
 /// The longest field name that is compared with the usual names.
 const NAME_BYTES_MAX: usize = 64;
 
-/// A field name in lower case, with its words joined by `-`: `startTime` and `Start Time` both become `start-time`.
+/// A field name in lower case, with its words joined by `-`: `startTime` and `Start Time` both
+/// become `start-time`.
 ///
 /// A namespace (`jepsen/type`) is removed.
 pub(crate) fn normalize(name: &str) -> String {
@@ -125,7 +128,8 @@ pub(crate) fn split_unit(name: &str) -> (&str, Option<TimeUnit>) {
     (rest, Some(unit))
 }
 
-/// The role that a normalized name suggests, with its rank among the usual names. A lower rank is better.
+/// The role that a normalized name suggests, with its rank among the usual names. A lower rank is
+/// better.
 pub(crate) fn suggested_role(name: &str) -> Option<(Role, u8)> {
     let find = |name: &str, is_allowed: fn(Role) -> bool| {
         ROLES
@@ -150,7 +154,8 @@ pub(crate) fn suggested_role(name: &str) -> Option<(Role, u8)> {
 
 /// The roles that the user assigned to fields, as in `process=client,start=t0,result=body`.
 ///
-/// A role without a field (`key=`) stays empty. A nested JSON field is written with a dot (`key=request.path`).
+/// A role without a field (`key=`) stays empty. A nested JSON field is written with a dot
+/// (`key=request.path`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FieldMap {
     pub(crate) entries: Vec<(Role, String)>,

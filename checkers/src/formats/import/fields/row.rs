@@ -1,4 +1,5 @@
-//! One record of a file as named cells, before the cells have a meaning. CSV, JSON and EDN readers all produce rows.
+//! One record of a file as named cells, before the cells have a meaning. CSV, JSON and EDN readers
+//! all produce rows.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +38,8 @@ pub(crate) struct Fields {
 }
 
 impl Fields {
-    /// The number of the field that is at `position` in its row. `at` is the byte offset for an error.
+    /// The number of the field that is at `position` in its row. `at` is the byte offset for an
+    /// error.
     pub(crate) fn number(&mut self, name: &str, position: usize, at: usize) -> Parsed<usize> {
         if let Some(&field) = self.previous.get(position)
             && *self.all[field].name == *name
@@ -53,7 +55,8 @@ impl Fields {
         Ok(field)
     }
 
-    /// The field that the previous row had at `position`, with the length of its name, if `bytes` start with that name.
+    /// The field that the previous row had at `position`, with the length of its name, if `bytes`
+    /// start with that name.
     ///
     /// This spares the readers from parsing and validating the same names in every record.
     pub(crate) fn predicted(&self, position: usize, bytes: &[u8]) -> Option<(usize, usize)> {
@@ -120,7 +123,8 @@ pub(crate) struct Row {
     pub(crate) is_text: bool,
     /// Whether a comma in a time is a decimal comma.
     pub(crate) has_decimal_comma: bool,
-    /// Set for the last row of a table if it has no line end, so that its last cell may be incomplete.
+    /// Set for the last row of a table if it has no line end, so that its last cell may be
+    /// incomplete.
     pub(crate) unterminated: Option<Unterminated>,
 }
 

@@ -1,8 +1,9 @@
 //! Converts the times of a file to nanoseconds.
 //!
-//! A time is a number or an ISO 8601 date. The unit of numbers comes from the first source that applies: the user, the
-//! field name (`start_ms`), the magnitude of a Unix time, decimals (seconds), and finally Jepsen's convention
-//! (nanoseconds). Names of time zones and times before 1970 are not supported.
+//! A time is a number or an ISO 8601 date. The unit of numbers comes from the first source that
+//! applies: the user, the field name (`start_ms`), the magnitude of a Unix time, decimals
+//! (seconds), and finally Jepsen's convention (nanoseconds). Names of time zones and times before
+//! 1970 are not supported.
 
 use std::fmt;
 
@@ -15,9 +16,11 @@ use crate::history::recording::datum::Datum;
 const BILLION: u64 = 1_000_000_000;
 /// Unix seconds from 2010 to 2039. A wider range would take more monotonic clocks for Unix times.
 const UNIX_SECONDS: std::ops::Range<u64> = 1_262_304_000..2_208_988_800;
-/// The longest span of a sample of Unix times, in seconds. Nanoseconds from the start of a test vary much more.
+/// The longest span of a sample of Unix times, in seconds. Nanoseconds from the start of a test
+/// vary much more.
 const UNIX_SPAN_SECONDS_MAX: u64 = 100 * 86_400;
-/// Decimals from this size on are not seconds, but nanoseconds that a tool wrote as floating-point numbers.
+/// Decimals from this size on are not seconds, but nanoseconds that a tool wrote as floating-point
+/// numbers.
 const SECONDS_MAX: u64 = 100_000_000_000;
 
 /// The unit of numeric times.
@@ -96,7 +99,8 @@ pub(crate) enum Scale {
 }
 
 impl Scale {
-    /// Chooses the scale from a sample of times. `is_jepsen` says that the field is Jepsen's `time`.
+    /// Chooses the scale from a sample of times. `is_jepsen` says that the field is Jepsen's
+    /// `time`.
     pub(crate) fn infer(sample: &[Stamp], is_jepsen: bool) -> Option<Scale> {
         if let Stamp::Date { has_zone, .. } = sample.first()? {
             return Some(Scale::Dates { has_zone: *has_zone });
@@ -125,7 +129,8 @@ impl Scale {
         })
     }
 
-    /// Converts a time to nanoseconds. `unit` is the unit in the field's name. An error is a message with its help.
+    /// Converts a time to nanoseconds. `unit` is the unit in the field's name. An error is a
+    /// message with its help.
     pub(crate) fn nanoseconds(self, value: &Datum, unit: Option<TimeUnit>) -> Result<u64, String> {
         let Some(stamp) = Stamp::parse(value) else {
             return Err(format!(
@@ -189,7 +194,8 @@ pub(crate) fn date(nanoseconds: u64) -> Option<String> {
     Timestamp::from_second(seconds).ok().map(|date| date.to_string())
 }
 
-/// Parses the digits directly, because a Unix time with nanoseconds has more digits than a float holds.
+/// Parses the digits directly, because a Unix time with nanoseconds has more digits than a float
+/// holds.
 fn of_number(text: &str) -> Option<Stamp> {
     let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     match text.split_once('.') {

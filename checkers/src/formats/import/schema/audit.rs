@@ -1,7 +1,8 @@
 //! Refuses a history in which a role is empty while a leftover field could fill it.
 //!
-//! Ignoring such a field changes the verdict: without the key, all operations act on one register, and without the
-//! outcome, a timeout looks like a success. The error names the fields and the `--map` option that settles the question.
+//! Ignoring such a field changes the verdict: without the key, all operations act on one register,
+//! and without the outcome, a timeout looks like a success. The error names the fields and the
+//! `--map` option that settles the question.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +24,8 @@ const OPERATIONS_FOR_REPEATS: u64 = 6;
 /// The number of field names in one message.
 const LISTED_MAX: usize = 8;
 
-/// Words in the names of fields that describe a request but cannot identify its key, process, value or outcome.
+/// Words in the names of fields that describe a request but cannot identify its key, process, value
+/// or outcome.
 #[rustfmt::skip]
 const METADATA_WORDS: [&str; 44] = [
     "attempt", "attempts", "az", "bytes", "cache", "cached", "caller", "comment", "comments", "consistency", "correlation",
@@ -32,7 +34,8 @@ const METADATA_WORDS: [&str; 44] = [
     "service", "severity", "size", "span", "tag", "tags", "trace", "zone",
 ];
 
-/// Names that suggest a key. In a Jepsen history, the key is normally part of the value, so only these names count.
+/// Names that suggest a key. In a Jepsen history, the key is normally part of the value, so only
+/// these names count.
 const KEY_WORDS: [&str; 12] =
     ["object", "obj", "item", "name", "path", "resource", "row", "doc", "document", "slot", "cell", "reg"];
 
@@ -176,7 +179,8 @@ impl Audit {
             gaps.push((Role::Result, candidates(&fits)));
         }
 
-        // A field that only ever says "returned" or "ok" leaves room for another field to report the errors.
+        // A field that only ever says "returned" or "ok" leaves room for another field to report
+        // the errors.
         let reports_errors = mapping.has(Role::Outcome) && (self.unsuccessful > 0 || is_edn);
         if !reports_errors && !map.has(Role::Outcome) && !map.has(Role::Error) {
             let is_status = |profile: &Profile| profile.all(profile.statuses) && profile.failures > 0;
@@ -351,7 +355,8 @@ fn quoted(names: &[&str]) -> String {
     text::listed(&listed)
 }
 
-/// `map` with a different candidate for each gap. `FIELD` stands for a choice that only the user can make.
+/// `map` with a different candidate for each gap. `FIELD` stands for a choice that only the user
+/// can make.
 fn suggestion(gaps: &[(Role, Vec<&str>)], map: &FieldMap) -> String {
     let mut map = map.clone();
     for (role, candidates) in gaps {

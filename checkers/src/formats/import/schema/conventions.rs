@@ -28,7 +28,8 @@ impl Conventions {
             cells.filter(|cell| !cell.value.is_nil()).map(|cell| cell.value.clone()).collect()
         };
         let mut habits = Conventions::default();
-        // For each value of an error field: its number of rows, and whether one of these rows returned a value.
+        // For each value of an error field: its number of rows, and whether one of these rows
+        // returned a value.
         let mut errors: BTreeMap<Datum, (usize, bool)> = BTreeMap::new();
         for row in &sample.rows {
             let f = mapping.function(row);
@@ -60,7 +61,8 @@ impl Conventions {
         habits
     }
 
-    /// Whether the log says so when an operation of this function succeeds. Its silence then means something.
+    /// Whether the log says so when an operation of this function succeeds. Its silence then means
+    /// something.
     pub(crate) fn confirms(&self, f: &str) -> bool {
         self.confirmed.contains(f)
     }

@@ -32,7 +32,8 @@ pub(crate) struct Decoder {
     pub(crate) mapping: Mapping,
     pub(crate) clock: Clock,
     pub(crate) audit: Audit,
-    /// Whether keys and values are text, as in application logs, instead of typed data, as in Jepsen's histories.
+    /// Whether keys and values are text, as in application logs, instead of typed data, as in
+    /// Jepsen's histories.
     pub(crate) is_textual: bool,
     pub(crate) habits: Conventions,
     /// For each field, whether it filled a role in some row.
@@ -138,7 +139,7 @@ impl Decoder {
             };
             if binding.role.is_shared() {
                 self.used[cell.field] = true;
-                let said = match (binding.role, binding.style) {
+                let reported = match (binding.role, binding.style) {
                     (Role::Error, _) if self.habits.no_error.as_ref() == Some(&cell.value) => None,
                     (Role::Error, _) => outcome::of_error(&cell.value),
                     (_, Style::Existence) => {
@@ -159,8 +160,8 @@ impl Decoder {
                         .or_else(|it| syntax_error(cell.at, it))?,
                 };
                 let strongest = if binding.role == Role::Error { &mut error } else { &mut signal };
-                *strongest = said.max(*strongest);
-                if binding.role == Role::Outcome || cell.value.is_nil() || (said.is_none() && self.is_textual) {
+                *strongest = reported.max(*strongest);
+                if binding.role == Role::Outcome || cell.value.is_nil() || (reported.is_none() && self.is_textual) {
                     continue;
                 }
             }
@@ -228,7 +229,8 @@ impl Decoder {
         Ok(value)
     }
 
-    /// Logs of lock services use fields such as `owner` and `token` where Jepsen's tests use a map as the value.
+    /// Logs of lock services use fields such as `owner` and `token` where Jepsen's tests use a map
+    /// as the value.
     fn lock_parts(&mut self, row: &mut Row, fields: &mut Fields) -> Datum {
         let mut parts = Vec::new();
         for cell in row.cells.iter_mut().filter(|cell| self.mapping.uses[cell.field] == Use::Leftover) {
@@ -300,7 +302,8 @@ impl Decoder {
             let what = if claims_success { "succeeded" } else { "returned a value" };
             return syntax_error(0, format!("this operation {what}, but it has no end time\nhelp: add the time"));
         }
-        // Without this, an increment by 1 that returned 1 would look as if it only repeated its argument.
+        // Without this, an increment by 1 that returned 1 would look as if it only repeated its
+        // argument.
         let is_implied = has_result && argument == Datum::Int(1) && matches!(&*record.f, "inc" | "incr" | "increment");
         let argument = if is_implied { Datum::Nil } else { argument };
         // Some logs have the value of a write in the result field.
@@ -338,7 +341,7 @@ impl Decoder {
             let argument = if input.is_nil() { std::mem::replace(&mut record.value, Datum::Nil) } else { input };
             let only_acknowledges =
                 functions::is_write(f) || functions::is_cas(f) || matches!(f, "delete" | "d" | "append");
-            let said = match &result {
+            let reported = match &result {
                 _ if result == argument => None,
                 _ if argument.is_nil() && self.habits.stores_error_words && functions::needs_value(f) => None,
                 // The answer of a conditional operation whose condition was false.
@@ -349,11 +352,11 @@ impl Decoder {
                     outcome::of_http_status(*code).map(|_| Signal::Error)
                 }
                 _ if argument.is_nil() && functions::needs_value(f) => {
-                    result.as_name().and_then(outcome::of_word).filter(|said| *said != Signal::Invoked)
+                    result.as_name().and_then(outcome::of_word).filter(|reported| *reported != Signal::Invoked)
                 }
                 _ => outcome::of_status(&result).filter(|_| result.as_name().is_some()),
             };
-            if said.is_none()
+            if reported.is_none()
                 && only_acknowledges
                 && !argument.is_nil()
                 && result != argument
@@ -369,9 +372,9 @@ impl Decoder {
                     ),
                 );
             }
-            signal = signal.max(said.unwrap_or(Signal::Returned));
+            signal = signal.max(reported.unwrap_or(Signal::Returned));
             let is_acknowledgment =
-                said.is_some() || (only_acknowledges && !(argument.is_nil() && functions::needs_value(f)));
+                reported.is_some() || (only_acknowledges && !(argument.is_nil() && functions::needs_value(f)));
             record.value = if result.is_nil() || is_acknowledgment { argument } else { result };
         }
         record.kind = match signal {

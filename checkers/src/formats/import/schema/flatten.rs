@@ -1,4 +1,5 @@
-//! Expands objects that wrap the fields of an operation, such as Porcupine's `Input` and `Output`, into dotted fields.
+//! Expands objects that wrap the fields of an operation, such as Porcupine's `Input` and `Output`,
+//! into dotted fields.
 
 use crate::formats::import::fields::roles::{FieldMap, Role, normalize, suggested_role};
 use crate::formats::import::fields::row::{Cell, Field, Fields, Row};
@@ -60,7 +61,8 @@ impl Nesting {
                 let role = name.as_name().and_then(|name| suggested_role(&normalize(name)));
                 matches!(role, Some((Role::Function | Role::Key | Role::Value | Role::Outcome | Role::Error, _)))
             };
-            // A known wrapper stays a wrapper when it is empty, as Go writes a structure without set fields.
+            // A known wrapper stays a wrapper when it is empty, as Go writes a structure without
+            // set fields.
             if !self.candidates[parent]
                 || !(self.wrappers[parent] || entries.iter().any(names_role))
                 || entries.iter().any(|(name, _)| name.as_name().is_none())

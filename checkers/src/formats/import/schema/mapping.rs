@@ -1,6 +1,8 @@
-//! Assigns a role to each field: the role from `--map`, or else the role that its name and its values agree on.
+//! Assigns a role to each field: the role from `--map`, or else the role that its name and its
+//! values agree on.
 //!
-//! A field without a role is left over. [`crate::formats::import::schema::audit`] checks that no leftover field could change the verdict.
+//! A field without a role is left over. [`crate::formats::import::schema::audit`] checks that no
+//! leftover field could change the verdict.
 
 use std::collections::BTreeSet;
 
@@ -87,7 +89,8 @@ impl Mapping {
         if !has_invocations && [Role::Start, Role::End, Role::Duration].into_iter().any(|role| mapping.has(role)) {
             mapping.layout = Layout::Operations;
         }
-        // In a Jepsen history, `start` and `end` are not times but arguments, for example of a scan.
+        // In a Jepsen history, `start` and `end` are not times but arguments, for example of a
+        // scan.
         let unused: &[Role] = match mapping.layout {
             Layout::Operations if mapping.has(Role::Start) && mapping.has(Role::End) => {
                 &[Role::Time, Role::Index, Role::Duration]
@@ -136,7 +139,8 @@ impl Mapping {
         }
     }
 
-    /// `return` is an end time next to a start time, and a result otherwise. `returned` is the other way round.
+    /// `return` is an end time next to a start time, and a result otherwise. `returned` is the
+    /// other way round.
     fn settle_return(&mut self, fields: &Fields, map: &FieldMap) {
         let named =
             |word: &str| fields.all.iter().position(|field| field.word == word && map.role_of(&field.name).is_none());
@@ -155,7 +159,8 @@ impl Mapping {
         }
     }
 
-    /// A field named `result` holds the outcome if it has only statuses, while reads have their values elsewhere.
+    /// A field named `result` holds the outcome if it has only statuses, while reads have their
+    /// values elsewhere.
     fn settle_results(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
         for field in self.fields(Role::Result).collect::<Vec<_>>() {
             let profile = sample.profile(field);
@@ -193,7 +198,8 @@ impl Mapping {
         }
     }
 
-    /// A result field is something else, such as a return code, if reads have their values in the value field.
+    /// A result field is something else, such as a return code, if reads have their values in the
+    /// value field.
     fn drop_unrelated_results(&mut self, fields: &Fields, sample: &Sample, map: &FieldMap) {
         for field in self.fields(Role::Result).collect::<Vec<_>>() {
             let value =
@@ -227,7 +233,8 @@ impl Mapping {
         let has_comma = sample.rows.first().is_some_and(|row| row.has_decimal_comma);
         let stamp = |value: &Datum| Stamp::parse(&decimal_point(value, has_comma));
         let ends = self.fields(Role::End).flat_map(|end| sample.values(end));
-        // An end time can be a placeholder for "never", so it only shows whether the file has decimals.
+        // An end time can be a placeholder for "never", so it only shows whether the file has
+        // decimals.
         let decimal_ends = ends.filter_map(stamp).filter(|end| matches!(end, Stamp::Number { is_decimal: true, .. }));
         let mut stamps: Vec<Stamp> = sample.values(field).filter_map(stamp).collect();
         stamps.extend(decimal_ends.take(1));

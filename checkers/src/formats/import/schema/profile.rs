@@ -1,4 +1,5 @@
-//! Statistics about the values of a field. They settle names with several meanings and show which roles a field could fill.
+//! Statistics about the values of a field. They settle names with several meanings and show which
+//! roles a field could fill.
 
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::outcome::{self, Signal};

@@ -10,7 +10,8 @@ use crate::history::recording::names::Names;
 /// The longest text that shares its memory with equal texts. Longer texts rarely repeat.
 const SHARED_BYTES_MAX: usize = 24;
 
-/// The value of a cell. Text that cannot be parsed stays text; [`problem`] explains it if the cell matters.
+/// The value of a cell. Text that cannot be parsed stays text; [`problem`] explains it if the cell
+/// matters.
 pub(crate) fn value(text: &str, names: &mut Names) -> Datum {
     match text {
         _ if numbers::is_nil(text) => return Datum::Nil,

@@ -1,7 +1,7 @@
 //! Reads CSV (RFC 4180) with a header line. Commas, semicolons, tabs or bars separate the cells.
 //!
-//! Titles may precede the header. A later header, as in concatenated files, may order the columns differently. A header
-//! that spans several lines is not supported.
+//! Titles may precede the header. A later header, as in concatenated files, may order the columns
+//! differently. A header that spans several lines is not supported.
 
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 
@@ -56,7 +56,8 @@ impl Header {
         Header::find(window, |cells, _| names_roles(cells, map))
     }
 
-    /// Finds a header with unknown names: a line of names above a line that has at least as many cells and a digit.
+    /// Finds a header with unknown names: a line of names above a line that has at least as many
+    /// cells and a digit.
     pub(crate) fn by_shape(window: &[u8]) -> Option<Header> {
         Header::find(window, |cells, next| {
             let is_name = |name: &&str| name.starts_with(|first: char| first.is_alphabetic() || first == '_');
@@ -250,7 +251,8 @@ impl Table {
         Ok((used, Line::Row))
     }
 
-    /// Splits the first line of the window into cells and returns its length. Returns `None` if the file ends in quotes.
+    /// Splits the first line of the window into cells and returns its length. Returns `None` if the
+    /// file ends in quotes.
     fn split_line(&mut self, window: &[u8], ended: bool) -> Parsed<Option<usize>> {
         if self.text.len() < window.len() + 2 {
             self.text.resize(window.len() + 2, 0);

@@ -1,14 +1,14 @@
-//! Which format a file has, from its first bytes.
+//! Detects the format of a file from its first bytes.
 
 use super::csv::Header;
 use super::jepsen_log;
 use crate::formats::import::fields::roles::FieldMap;
 use crate::history::recording::format::Format;
 
-/// Lines that are looked through for an operation behind other text.
+/// The number of lines that are searched for an operation that follows a prefix.
 const LINES_MAX: usize = 100;
 
-/// The format that the beginning of a file looks like; `None`: none that is known.
+/// Returns the format that the start of a file resembles, if any.
 pub(crate) fn guess(window: &[u8], map: &FieldMap) -> Option<Format> {
     let start = beginning(window);
     match start {
@@ -16,7 +16,7 @@ pub(crate) fn guess(window: &[u8], map: &FieldMap) -> Option<Format> {
         [b'[' | b'(', rest @ ..] if beginning(rest).first() == Some(&b'{') => Some(of_map(beginning(rest))),
         // A title above the header can start with anything.
         _ if Header::by_names(window, map).is_some() => Some(Format::Csv),
-        // Sessions of transactions, without anything around them.
+        // A bare array of DBCop sessions.
         [b'[', rest @ ..] if beginning(rest).first() == Some(&b'[') && has(start, b"\"events\"") => Some(Format::Dbcop),
         [b'[' | b'(', ..] => Some(Format::Edn),
         [b'#', b'{' | b'_' | b':' | b'a'..=b'z', ..] => Some(Format::Edn),
@@ -29,7 +29,8 @@ pub(crate) fn guess(window: &[u8], map: &FieldMap) -> Option<Format> {
     }
 }
 
-/// Where an operation begins on its line behind other text, as log shippers put times and names there.
+/// Returns the offset in its line of an operation that follows a prefix, such as the timestamp that
+/// a log shipper adds.
 pub(crate) fn behind_text(window: &[u8]) -> Option<usize> {
     let mut start = 0;
     for line in window.split(|byte| *byte == b'\n').take(LINES_MAX) {
@@ -44,7 +45,8 @@ pub(crate) fn behind_text(window: &[u8]) -> Option<usize> {
     None
 }
 
-/// An object in quotes is JSON, unless that is EDN with strings as keys, which nobody writes for operations.
+/// Determines the format of a file that starts with a map. Quoted keys imply JSON, because EDN
+/// operations use keywords.
 fn of_map(window: &[u8]) -> Format {
     let first = beginning(&window[1..]);
     if first.first() != Some(&b'"') {
@@ -62,13 +64,13 @@ fn has(window: &[u8], name: &[u8]) -> bool {
     memchr::memmem::find(window, name).is_some()
 }
 
-/// What follows blanks, commas, comments and a byte order mark.
+/// Skips leading whitespace, commas, comments and a byte order mark.
 fn beginning(mut window: &[u8]) -> &[u8] {
     window = window.strip_prefix(b"\xef\xbb\xbf").unwrap_or(window);
     loop {
         match window {
             [b' ' | b'\n' | b'\r' | b'\t' | b',', rest @ ..] => window = rest,
-            // `# a comment` and `// a comment`, as people put into JSON.
+            // People add `#` and `//` comments to JSON files.
             [b';', ..] | [b'#', b' ' | b'#' | b'!', ..] | [b'/', b'/', ..] => {
                 match window.iter().position(|byte| *byte == b'\n') {
                     Some(end) => window = &window[end + 1..],
@@ -81,7 +83,7 @@ fn beginning(mut window: &[u8]) -> &[u8] {
 }
 
 impl Format {
-    /// The format that these first bytes of a file look like; `None`: none that is known.
+    /// Returns the format that the first bytes of a file resemble, if any.
     pub fn guess(beginning: &[u8]) -> Option<Format> {
         guess(beginning, &FieldMap::default())
     }

@@ -1,30 +1,32 @@
-//! Extensible data notation, from bytes to [`Datum`]s (edn-format.org, and what Clojure's printer adds: ratios,
-//! `##Inf`, namespaced maps, metadata, hexadecimal, octal and radix numbers, regular expressions, objects).
+//! Parses EDN (edn-format.org) into [`Datum`]s. It also accepts the extensions of Clojure's
+//! printer: ratios, `##Inf`, namespaced maps, metadata, hexadecimal, octal and radix numbers,
+//! regular expressions and objects.
 //!
-//! Whitespace, commas, `;` comments and `#_` discards may stand anywhere. Unknown tags are kept ([`Datum::Tagged`]); quotes
-//! before a value mean nothing. `#<...>`, which can't be read back, is kept as text if it ends on its line.
+//! Whitespace, commas, `;` comments and `#_` discards may appear anywhere. Unknown tags are
+//! preserved ([`Datum::Tagged`]), and a quote before a value is ignored. An unreadable `#<...>` is
+//! kept as text if it ends on the same line.
 
 use crate::formats::import::fields::numbers::parse_integer;
 use crate::formats::import::source::{NOT_UTF8, Parsed, Stop, syntax_error};
 use crate::history::recording::datum::{Datum, Text};
 use crate::history::recording::names::Names;
 
-/// Deepest nesting that is read: a hostile file must not overflow the stack.
+/// The maximum nesting depth. It prevents a malicious file from overflowing the stack.
 pub(crate) const DEPTH_MAX: usize = 128;
 
 pub(crate) fn too_deep<T>(at: usize) -> Parsed<T> {
     syntax_error(at, format!("this value is nested more than {DEPTH_MAX} levels deep"))
 }
 
-/// Digits that fit 64 bits whatever they are.
+/// Any number with at most this many digits fits in 64 bits.
 const SHORT_DIGITS_MAX: usize = 18;
 
-/// A place in a window of a file.
+/// A position in a window of a file.
 #[derive(Debug)]
 pub(crate) struct Cursor<'a> {
     pub(crate) bytes: &'a [u8],
     pub(crate) at: usize,
-    /// Nothing follows the window.
+    /// Whether the window reaches the end of the file.
     pub(crate) ended: bool,
 }
 
@@ -37,7 +39,7 @@ impl<'a> Cursor<'a> {
         self.bytes.get(self.at).copied().ok_or(Stop::More)
     }
 
-    /// Skips what means nothing. Stops at the end of the window too.
+    /// Skips whitespace, comments and discards, up to the end of the window.
     pub(crate) fn blank(&mut self, names: &mut Names, depth: usize) -> Parsed<()> {
         loop {
             match self.bytes.get(self.at) {
@@ -47,7 +49,7 @@ impl<'a> Cursor<'a> {
                     None if self.ended => self.at = self.bytes.len(),
                     None => return Err(Stop::More),
                 },
-                // A byte order mark, where files were put together.
+                // Concatenated files can have a byte order mark in the middle.
                 Some(0xef) if self.bytes[self.at..].starts_with(b"\xef\xbb\xbf") => self.at += 3,
                 Some(0xef) if self.bytes.len() - self.at < 3 && !self.ended => return Err(Stop::More),
                 Some(b'#') => match self.bytes.get(self.at + 1) {
@@ -63,7 +65,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// The bytes up to the next delimiter; the first byte is taken whatever it is.
+    /// Returns the bytes up to the next delimiter. The first byte is always included.
     pub(crate) fn token(&mut self) -> Parsed<&'a [u8]> {
         let start = self.at;
         let rest = &self.bytes[start..];
@@ -83,7 +85,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// One value.
+    /// Parses one value.
     pub(crate) fn datum(&mut self, names: &mut Names, depth: usize) -> Parsed<Datum> {
         if depth > DEPTH_MAX {
             return too_deep(self.at);
@@ -126,8 +128,8 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// A vector of short numbers with a space between each two, which what is read of a list is as a rule: one allocation of
-    /// the right size. `None`: it is of another form, and nothing was consumed.
+    /// A fast path for a vector of short, space-separated numbers, the usual result of a list read.
+    /// It allocates once. For any other input, it consumes nothing and returns `None`.
     fn digits(&mut self) -> Option<Vec<Datum>> {
         let rest = &self.bytes[self.at + 1..];
         let is_of_it = |byte: &u8| byte.is_ascii_digit() || *byte == b' ';
@@ -135,7 +137,7 @@ impl<'a> Cursor<'a> {
         let count = rest[..end].iter().filter(|byte| **byte == b' ').count() + 1;
         let mut numbers = Vec::with_capacity(count);
         for token in rest[..end].split(|byte| *byte == b' ') {
-            // A leading zero says that they are octal.
+            // A leading zero indicates an octal number.
             if token.is_empty() || token.len() > SHORT_DIGITS_MAX || (token[0] == b'0' && token.len() > 1) {
                 return None;
             }
@@ -269,7 +271,7 @@ impl<'a> Cursor<'a> {
 
     fn number(&mut self) -> Parsed<Datum> {
         let start = self.at;
-        // Most numbers are a few digits and a delimiter: one walk over them.
+        // Fast path: most numbers are a few digits followed by a delimiter.
         let (mut at, mut number) = (start, 0_i64);
         while let Some(digit @ b'0'..=b'9') = self.bytes.get(at).copied()
             && at - start < SHORT_DIGITS_MAX
@@ -303,7 +305,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// What begins with `#`.
+    /// Parses a form that begins with `#`.
     fn dispatch(&mut self, names: &mut Names, depth: usize) -> Parsed<Datum> {
         let start = self.at;
         let next = *self.bytes.get(start + 1).ok_or(Stop::More)?;
@@ -324,7 +326,7 @@ impl<'a> Cursor<'a> {
                 }
             }
             b'"' => {
-                // Its backslashes are its own.
+                // Backslashes in a regular expression are kept verbatim.
                 let (from, mut at) = (start + 2, start + 2);
                 loop {
                     match self.bytes.get(at).ok_or(Stop::More)? {
@@ -360,7 +362,8 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// `#<Object java.lang.Object@5ab3c>`, as old printers write what can't be read back: up to the bracket that closes it.
+    /// Parses an unreadable object such as `#<Object java.lang.Object@5ab3c>`, which old printers
+    /// write.
     fn object(&mut self) -> Parsed<Datum> {
         let start = self.at;
         let (mut open, mut at) = (0_u32, start + 1);
@@ -371,7 +374,7 @@ impl<'a> Cursor<'a> {
                     return syntax_error(start, "this `#<` has no `>` on its line\nhelp: remove the value");
                 }
                 Some(b'<') => open += 1,
-                // The arrow of a name, such as `map->Op`, closes nothing.
+                // The arrow in a name such as `map->Op` is not a closing bracket.
                 Some(b'>') if self.bytes[at - 1] != b'-' => {
                     open -= 1;
                     if open == 0 {
@@ -387,8 +390,8 @@ impl<'a> Cursor<'a> {
         Ok(Datum::text(text))
     }
 
-    /// Skips the tag before a form, if there is one: `#jepsen.history.Op{..}` is its map, and so is `#:jepsen{..}`, whose
-    /// names of fields are taken without their namespace.
+    /// Skips a tag before a form, as in `#jepsen.history.Op{..}` or `#:jepsen{..}`. Field names are
+    /// then read without a namespace.
     pub(crate) fn skip_tag(&mut self) -> Parsed<()> {
         let tagged = self.peek()? == b'#' && {
             let next = *self.bytes.get(self.at + 1).ok_or(Stop::More)?;
@@ -401,7 +404,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Keys without a namespace get that of their map.
+/// Adds the map's namespace to each key that has none.
 fn within(space: &str, entries: Vec<(Datum, Datum)>, names: &mut Names) -> Datum {
     let mut qualify = |name: &Text| names.get(&format!("{space}/{name}"));
     let mut entries: Vec<(Datum, Datum)> = entries
@@ -422,7 +425,7 @@ pub(crate) fn is_delimiter(byte: u8) -> bool {
     )
 }
 
-/// The character at a place, as a message shows it.
+/// Formats the character at an offset for an error message.
 pub(crate) fn shown(bytes: &[u8], at: usize) -> String {
     match bytes.get(at) {
         None => "the end".to_owned(),
@@ -435,7 +438,8 @@ fn is_digit(byte: u8) -> bool {
     byte.is_ascii_digit()
 }
 
-/// Hexadecimal, octal and radix numbers: `0x1F`, `017`, `2r101`; `None`: it is none of them, or too large.
+/// Parses a hexadecimal, octal or radix number (`0x1F`, `017`, `2r101`). Returns `None` for other
+/// text and on overflow.
 fn based(text: &str, digits: &str) -> Option<Datum> {
     let digits = digits.strip_suffix('N').unwrap_or(digits);
     let (radix, digits) = match digits.split_once(['r', 'R']) {
@@ -453,7 +457,7 @@ fn based(text: &str, digits: &str) -> Option<Datum> {
     Some(i64::try_from(number).map_or_else(|_| Datum::Exact(number.to_string().into()), Datum::Int))
 }
 
-/// Numbers that are not whole ones of 64 bits.
+/// Parses a number that is not a 64-bit integer.
 fn number(text: &str) -> Option<Datum> {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -473,8 +477,8 @@ fn number(text: &str) -> Option<Datum> {
     Some(if decimal.len() < text.len() { Datum::Exact(text.into()) } else { Datum::Float(number) })
 }
 
-/// The character that an escape sequence stands for, and the length of the sequence. The same in JSON, whose own are
-/// some of these.
+/// Returns the character that an escape sequence represents, and the sequence's length. JSON uses
+/// this too, because its escapes are a subset of EDN's.
 pub(crate) fn escape(bytes: &[u8], at: usize) -> Parsed<(char, usize)> {
     let letter = match *bytes.get(at + 1).ok_or(Stop::More)? {
         b'n' => '\n',

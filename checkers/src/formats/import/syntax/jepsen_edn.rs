@@ -1,5 +1,6 @@
-//! Jepsen's operations as EDN: one map per line, or one vector or list of maps, in any layout; maps may be tagged
-//! (`#jepsen.history.Op{..}`), their keys stand in any order. The key-value form has a `:key` beside the value.
+//! Reads Jepsen operations in EDN: one map per line, or one vector or list of maps, in any layout.
+//! Maps may be tagged (`#jepsen.history.Op{..}`), may have their keys in any order, and may have a
+//! separate `:key`.
 
 use super::edn::{Cursor, shown};
 use crate::formats::import::fields::row::{Cell, Fields, Row};
@@ -7,12 +8,12 @@ use crate::formats::import::source::{Parsed, Stop, syntax_error};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::names::Names;
 
-/// What comes next in a file of records.
+/// The next syntactic piece of a file of records.
 #[derive(Debug)]
 pub(crate) enum Piece {
     /// A list of records begins.
     Open(u8),
-    /// It ends.
+    /// The list of records ends.
     Close,
     /// A record, whose cells are now in the row.
     Row,
@@ -20,14 +21,14 @@ pub(crate) enum Piece {
     End,
 }
 
-/// Skips to the next piece, so that the line of its beginning is known.
+/// Skips to the next piece, so that its starting line is known.
 pub(crate) fn blank(window: &[u8], ended: bool, names: &mut Names) -> Parsed<(usize, ())> {
     let mut cursor = Cursor::new(window, ended);
     cursor.blank(names, 0)?;
     if cursor.at == window.len() && !ended { Err(Stop::More) } else { Ok((cursor.at, ())) }
 }
 
-/// The next piece of a file. `inside` is what closes the list that is open.
+/// Parses the next piece. `inside` is the closing bracket of the open list, if there is one.
 pub(crate) fn piece(
     window: &[u8],
     ended: bool,
@@ -40,7 +41,7 @@ pub(crate) fn piece(
     if cursor.at == window.len() && ended && inside.is_none() {
         return Ok((cursor.at, Piece::End));
     }
-    // Nothing but a bracket ends a record, so a word that the end of the file touches is cut off, whatever it says.
+    // Only a bracket ends a record, so a token at the end of the file is always truncated.
     cursor.ended = false;
     cursor.skip_tag()?;
     cursor.blank(&mut fields.names, 0)?;
@@ -119,15 +120,15 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
     }
 }
 
-/// Whether the rest of a file from where a record was cut off holds another record: then it was not cut off, but lacks its
-/// end.
+/// Whether another record follows one that seems truncated. If so, the first record is missing its
+/// closing bracket instead.
 pub(crate) fn more_records(rest: &[u8]) -> bool {
     let begins = |line: &[u8]| line.trim_ascii_start().first() == Some(&b'{');
     rest.split(|byte| *byte == b'\n').skip(1).any(begins)
 }
 
-/// One value on its own, such as the value of a log line; the rest of the text must be blank. Returns the value and where
-/// it ends.
+/// Parses a standalone value, such as that of a log line. The rest of the text must be blank.
+/// Returns the value and its end offset.
 pub(crate) fn value(text: &[u8], names: &mut Names) -> Parsed<(Datum, usize)> {
     let mut cursor = Cursor::new(text, true);
     match cursor.datum(names, 0) {

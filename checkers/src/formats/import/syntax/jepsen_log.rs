@@ -1,4 +1,5 @@
-//! Jepsen's text log lines: process, type, function, value and perhaps an error, between tabs or spaces.
+//! Reads Jepsen's text log lines: a process, a type, a function, a value and an optional error,
+//! separated by tabs or spaces.
 //!
 //! ```text
 //! INFO  jepsen.util - 3   :invoke   :cas   [1 2]
@@ -6,8 +7,8 @@
 //! 4   :fail   :read   nil   :timed-out
 //! ```
 //!
-//! Anything may stand before the process (levels, loggers, times). Lines that hold no operation are counted and left out;
-//! one that begins as an operation and goes on wrongly is a mistake.
+//! Any prefix, such as a log level or a time, may precede the process. Lines without an operation
+//! are counted and skipped. A line that starts as an operation but is malformed is an error.
 
 use super::jepsen_edn;
 use crate::formats::import::fields::functions;
@@ -19,17 +20,17 @@ use crate::history::recording::datum::Datum;
 use crate::history::recording::names::Names;
 use crate::history::recording::{Process, Record};
 
-/// Words of a line that are looked through for the process.
-const WORDS_MAX: usize = 24;
+/// The number of tokens in a line that are searched for the process.
+const TOKENS_MAX: usize = 24;
 
 /// The tag of the map in which `hearsay convert` writes fields that log lines cannot express.
 pub(crate) const EXTRAS_TAG: &str = "#hearsay/fields";
 /// The index of a record whose line gives none.
 pub(crate) const NO_INDEX: u64 = u64::MAX;
 
-/// The operation of a line; `None`: it holds none.
+/// Parses the operation on a line, if it has one.
 pub(crate) fn line(line: &[u8], names: &mut Names, hints: &mut Option<Datum>) -> Parsed<Option<Record>> {
-    // A byte order mark, where files were put together, hides the process.
+    // In concatenated files, a byte order mark may precede the process.
     if let Some(rest) = line.strip_prefix(b"\xef\xbb\xbf") {
         return self::line(rest, names, hints);
     }
@@ -79,11 +80,11 @@ pub(crate) fn line(line: &[u8], names: &mut Names, hints: &mut Option<Datum>) ->
     if value_at == line.len() {
         return Ok(Some(record));
     }
-    // How an operation failed may be said in words; what was asked for and what was returned must be data.
-    let in_words = matches!(kind, EventType::Fail | EventType::Info);
+    // A failure may be described in free text. Arguments and results must be EDN.
+    let allows_text = matches!(kind, EventType::Fail | EventType::Info);
     let (value, end) = match jepsen_edn::value(&line[value_at..], names) {
         Ok((value, end)) => (value, value_at + end),
-        Err(_) if in_words => (text(&line[value_at..]), line.len()),
+        Err(_) if allows_text => (text(&line[value_at..]), line.len()),
         Err(Stop::Wrong { at, problem }) => return syntax_error(value_at + at, problem),
         Err(Stop::More) => unreachable!("a line is whole"),
     };
@@ -131,25 +132,25 @@ fn apply_extras(extras: Datum, record: &mut Record, hints: &mut Option<Datum>) {
     record.details = (!details.is_empty()).then(|| Box::new(Datum::Map(details)));
 }
 
-/// Whether the line holds an operation, right or wrong.
+/// Whether the line starts an operation, even a malformed one.
 pub(crate) fn is_operation(line: &[u8]) -> bool {
     beginning(line).is_some()
 }
 
-/// The process and the type of an operation, with where they stand.
+/// The process and type of an operation, with their positions in the line.
 struct Beginning<'l> {
     process_at: usize,
     process: &'l [u8],
     kind_at: usize,
     kind_end: usize,
-    /// `None`: it is no type that is known.
+    /// The event type, or `None` if it is not recognized.
     kind: Option<EventType>,
 }
 
 fn beginning(line: &[u8]) -> Option<Beginning<'_>> {
     let mut before: Option<(usize, &[u8])> = None;
     let mut at = 0;
-    for _ in 0..WORDS_MAX {
+    for _ in 0..TOKENS_MAX {
         at = skip(line, at);
         if at == line.len() {
             return None;

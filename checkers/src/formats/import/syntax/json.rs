@@ -1,4 +1,5 @@
-//! Operations as JSON (RFC 8259): one object per line, or one array of objects. Names are strings where EDN has keywords.
+//! Reads operations in JSON (RFC 8259): one object per line, or one array of objects. Strings take
+//! the place of EDN's keywords.
 //!
 //! This parser exists because serde_json rejects input that real logs contain (comments, `NaN`) and
 //! does not keep the spelling of numbers. The rows `json-parsers/any fields` of `benches/import.rs`
@@ -15,11 +16,11 @@ use crate::history::recording::names::Names;
 /// Skips to the next piece, with the comma before it.
 pub(crate) fn blank(window: &[u8], ended: bool) -> Parsed<(usize, ())> {
     let mut at = skip(window, 0);
-    // Records of an array that stand without its brackets have their commas too.
+    // Records copied out of an array keep their separating commas.
     if window.get(at) == Some(&b',') {
         at = skip(window, at + 1);
     }
-    // Nearly always a record follows; else a comment, or a byte order mark where files were put together.
+    // Skip comments, and byte order marks in concatenated files.
     while let Some(b'#' | b'/' | 0xef) = window.get(at) {
         match &window[at..] {
             [0xef, 0xbb, 0xbf, ..] => at = skip(window, at + 3),
@@ -35,7 +36,7 @@ pub(crate) fn blank(window: &[u8], ended: bool) -> Parsed<(usize, ())> {
     if at == window.len() && !ended { Err(Stop::More) } else { Ok((at, ())) }
 }
 
-/// The next piece of a file.
+/// Parses the next piece of a file.
 pub(crate) fn piece(
     window: &[u8],
     ended: bool,
@@ -46,7 +47,7 @@ pub(crate) fn piece(
     let (start, ()) = blank(window, ended)?;
     match window.get(start) {
         Some(b'{') => {
-            // Nothing but a bracket ends a record, so a word that the end of the file touches is cut off.
+            // Only a bracket ends a record, so a token at the end of the file is always truncated.
             let mut cursor = Cursor::new(window, false);
             cursor.at = start;
             cells(&mut cursor, fields, row)?;
@@ -146,7 +147,7 @@ fn object<'a>(cursor: &mut Cursor<'a>, mut entry: impl FnMut(&mut Cursor<'a>) ->
     }
 }
 
-/// Any value.
+/// Parses any value.
 pub(crate) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) -> Parsed<Datum> {
     if depth > DEPTH_MAX {
         return too_deep(cursor.at);
@@ -158,7 +159,7 @@ pub(crate) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
             let mut escaped = String::new();
             let text = string(cursor, &mut escaped)?;
             Ok(match text.unwrap_or(&escaped) {
-                // Such as the `append` of a micro-operation.
+                // Intern short names, such as the `append` of a micro-operation.
                 word if word.len() <= 8 && word.bytes().all(|byte| byte.is_ascii_lowercase()) => {
                     Datum::Str(names.get(word))
                 }
@@ -200,7 +201,7 @@ pub(crate) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
             entries.sort();
             Ok(Datum::Map(entries))
         }
-        // Not of JSON, but what Python and others write for what it can't say.
+        // This is not valid JSON, but Python and other languages write it.
         b'-' if cursor.bytes[start..].starts_with(b"-Infinity") => {
             token(cursor)?;
             Ok(Datum::Float(f64::NEG_INFINITY))
@@ -244,7 +245,7 @@ fn number(cursor: &mut Cursor<'_>, start: usize) -> Parsed<Datum> {
     }
 }
 
-/// A string as it stands in the file, or, where it has escapes, in `escaped`.
+/// Parses a string. Returns it if it has no escapes, and otherwise decodes it into `escaped`.
 fn string<'a>(cursor: &mut Cursor<'a>, escaped: &mut String) -> Parsed<Option<&'a str>> {
     escaped.clear();
     let (mut at, mut any) = (cursor.at + 1, false);

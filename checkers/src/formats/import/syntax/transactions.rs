@@ -1,14 +1,16 @@
-//! Formats of transaction checkers: committed transactions of reads and writes on registers, by session.
+//! Reads the formats of transaction checkers, which list transactions on registers by session.
 //!
-//! | format | form | who |
-//! |---|---|---|
-//! | plume | `w(key,value,session,transaction)` or `r(..)` per line; transaction -1 is aborted | AWDIT, Plume |
-//! | awdit | `w key value` or `r key value` per line, `---` between transactions, `===` between sessions | AWDIT's tests |
-//! | dbcop | one JSON object whose `data` are sessions of transactions of events: `{write, variable, value, success}`, `{Read: {variable, version}}` or `["r", variable, version]` | DBCop |
+//! - `plume` (AWDIT, Plume): `w(key,value,session,transaction)` or `r(..)` per line. Transaction -1
+//!   is aborted.
+//! - `awdit` (AWDIT's tests): `w key value` or `r key value` per line, with `---` between
+//!   transactions and `===` between sessions.
+//! - `dbcop` (DBCop): a JSON object whose `data` has sessions of transactions. An event is `{write,
+//!   variable, value, success}`, `{Read: {variable, version}}` or `["r", variable, version]`.
 //!
-//! Each transaction becomes one `ok` record `txn` (`fail` if aborted) of micro-operations `[:w key value]`, in the order of
-//! its session; there is no real time. In plume and dbcop every key begins as 0: a read of 0 that nobody wrote is a read
-//! of nothing. Left out: Cobra's and PolySI's directories of binary logs, and DBCop's bincode.
+//! Each transaction becomes one `txn` record of micro-operations, which is `ok`, or `fail` if it
+//! aborted. There is no real-time order. In `plume` and `dbcop` every key starts at 0, so a read of
+//! an unwritten 0 is a read of the initial state. The binary logs of Cobra and PolySI, and DBCop's
+//! bincode, are not supported.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,16 +25,16 @@ use crate::history::recording::{Process, Record};
 use crate::history::transactions::{HistoryTooLarge, TransactionHistory};
 use crate::transactions::from_recording::Converter;
 
-/// Transactions, as they come.
+/// Accumulates transactions while a file is parsed.
 #[derive(Debug)]
 pub(crate) struct Transactions {
     begun: Vec<Begun>,
-    /// What they did, in the order of the file.
-    did: Vec<Did>,
-    /// Number of a session's transaction (plume), and the one that was looked for last.
+    /// The reads and writes, in file order.
+    did: Vec<Access>,
+    /// The number of each transaction by session and ID (`plume`). The last lookup is cached.
     known: BTreeMap<(i64, i64), u32>,
     last: Option<((i64, i64), u32)>,
-    /// Session and transaction that the next line belongs to (awdit), and whether that has a line yet.
+    /// The session and transaction of the next line (`awdit`), and whether it has a line yet.
     session: u64,
     open: bool,
     read: Text,
@@ -50,7 +52,7 @@ struct Begun {
 
 /// A read or write.
 #[derive(Debug)]
-struct Did {
+struct Access {
     /// Number of the transaction.
     by: u32,
     write: bool,
@@ -73,11 +75,11 @@ impl Transactions {
         }
     }
 
-    /// Brings what was done into the order of the transactions. Reads of 0 that nobody wrote are reads of nothing if
-    /// `zero_is_initial`.
+    /// Sorts the accesses by transaction. If `zero_is_initial`, a read of an unwritten 0 becomes a
+    /// read of nil.
     fn arrange(&mut self, zero_is_initial: bool) {
         if zero_is_initial {
-            let zero = |did: &&Did| did.write && did.value == Datum::Int(0);
+            let zero = |did: &&Access| did.write && did.value == Datum::Int(0);
             let written_zero: BTreeSet<Datum> = self.did.iter().filter(zero).map(|did| did.key.clone()).collect();
             for did in &mut self.did {
                 if !did.write && did.value == Datum::Int(0) && !written_zero.contains(&did.key) {
@@ -90,14 +92,14 @@ impl Transactions {
         }
     }
 
-    /// All transactions as records.
+    /// Converts the transactions to records.
     pub(crate) fn finish(mut self, zero_is_initial: bool) -> Vec<Record> {
         self.arrange(zero_is_initial);
         let mut did = self.did.into_iter().peekable();
         let mut records = Vec::with_capacity(self.begun.len());
         for (number, begun) in (0..).zip(&self.begun) {
             let mut operations = Vec::new();
-            while let Some(Did { write, key, value, .. }) = did.next_if(|did| did.by == number) {
+            while let Some(Access { write, key, value, .. }) = did.next_if(|did| did.by == number) {
                 let f = Datum::Keyword(Text::clone(if write { &self.write } else { &self.read }));
                 operations.push(Datum::List(vec![f, key, value]));
             }
@@ -109,7 +111,8 @@ impl Transactions {
         records
     }
 
-    /// All transactions as a history, as [`TransactionHistory::from_recording`] would make it of the records.
+    /// Converts the transactions to the history that [`TransactionHistory::from_recording`] would
+    /// build from their records.
     pub(crate) fn into_history(
         mut self,
         zero_is_initial: bool,
@@ -122,7 +125,7 @@ impl Transactions {
         for (number, begun) in (0..).zip(&self.begun) {
             converter.builder.begin(OpIndex(u64::from(number)), ProcessId(begun.process), 0);
             let is_ok = begun.kind == EventType::Ok;
-            while let Some(Did { write, key, value, .. }) = did.next_if(|did: &Did| did.by == number) {
+            while let Some(Access { write, key, value, .. }) = did.next_if(|did: &Access| did.by == number) {
                 converter.register(write, &key, &value, is_ok);
             }
             converter.builder.end(if is_ok { Outcome::Ok } else { Outcome::Fail }, Some(end));
@@ -138,10 +141,10 @@ impl Transactions {
     }
 
     fn add(&mut self, by: u32, write: bool, key: Datum, value: Datum) {
-        self.did.push(Did { by, write, key, value });
+        self.did.push(Access { by, write, key, value });
     }
 
-    /// `w(key,value,session,transaction)`.
+    /// Parses a line such as `w(key,value,session,transaction)`.
     pub(crate) fn plume(&mut self, line: &[u8], number: u64) -> Parsed<()> {
         let text = line.trim_ascii();
         if text.is_empty() {
@@ -190,7 +193,7 @@ impl Transactions {
         Ok(())
     }
 
-    /// `w key value`, `---`, `===`.
+    /// Parses a line such as `w key value`, `---` or `===`.
     pub(crate) fn awdit(&mut self, line: &[u8], number: u64) -> Parsed<()> {
         let text = line.trim_ascii();
         if text.is_empty() {
@@ -217,7 +220,7 @@ impl Transactions {
         Ok(())
     }
 
-    /// A whole file of DBCop.
+    /// Parses a complete DBCop file.
     pub(crate) fn dbcop(&mut self, window: &[u8], ended: bool, names: &mut Names) -> Parsed<(usize, ())> {
         if !ended {
             return Err(Stop::More);
@@ -262,7 +265,8 @@ fn succeeded(datum: &Datum) -> bool {
     datum.get("success") != no && datum.get("committed") != no
 }
 
-/// An event in one of the three forms of DBCop: whether it is a write, its variable and its value.
+/// Parses a DBCop event in any of its three forms. Returns whether it is a write, its variable and
+/// its value.
 fn dbcop_event(event: &Datum) -> Option<(bool, Datum, Datum)> {
     if let Some([f, key, value]) = event.as_list() {
         let write = match f.as_name()? {
